@@ -46,7 +46,7 @@ def resource(one, configs):
 
 def describe(client, asked):
     if any(one.get("ConfigurationKeys") == [] for one in asked["resources"]):
-        raise Unsupported("an empty list of keys stands for all configs")
+        raise Unsupported("an empty list of keys means all configs")
     resources = [resource(one, dict.fromkeys(one.get("ConfigurationKeys") or [])) for one in asked["resources"]]
     answers = call(client.describe_configs(resources, include_synonyms=asked.get("synonyms", False)))
     return {"Results": in_order(asked, [one for answer in answers for one in named(answer.to_object()["resources"])])}
@@ -99,7 +99,7 @@ def list_offsets(consumer, asked):
     for one in asked["resources"]:
         partition, time = package.TopicPartition(one["Topic"], one["Partition"]), one["Timestamp"]
         if time < -2:
-            raise Unsupported("it has the end, the start, and times")
+            raise Unsupported("the client supports only latest, earliest and timestamps")
         offsets.setdefault(min(time, 0) or "time", {})[partition] = time
     shown = {}
     for kind, partitions in offsets.items():

@@ -64,7 +64,7 @@ def paired(schema, definition, fields, version):
     ours = iter(known)
     pairs = [(None if kind is None else next(ours, None), kind) for kind in theirs]
     if any(field is None and kind is not None for field, kind in pairs) or any(isinstance(kind, types.Schema) for kind in theirs):
-        raise No("gap", "%s are other fields than %s" % (schema.names, [field["name"] for field in known]))
+        raise No("gap", "fields %s do not match %s" % (schema.names, [field["name"] for field in known]))
     return pairs
 
 
@@ -96,7 +96,7 @@ def struct_to_json(schema, values, definition, fields, version):
         if field:
             shown[field["name"]] = to_json(kind, value, definition, field, version)
         elif any(tag in declared(fields, version) for tag in value):
-            raise No("unsupported", "%s takes a declared tagged field for an unknown one" % PEER)
+            raise No("unsupported", "%s treats a declared tagged field as unknown" % PEER)
         elif value:
             shown["_tags"] = [{"tag": tag, "hex": payload.hex()} for tag, payload in value.items()]
     return shown
@@ -130,7 +130,7 @@ def struct_from_json(schema, value, definition, fields, version):
             given.append(tags)
             tags = {}
     if value or tags:
-        raise No("unsupported", "%s has no place for %s" % (PEER, ", ".join(value) or "tagged fields"))
+        raise No("unsupported", "%s has no field for %s" % (PEER, ", ".join(value) or "tagged fields"))
     return tuple(given)
 
 
@@ -144,7 +144,7 @@ def perform(op, name, version, part, asked):
     if version not in classes or op != ("encode" if definition["type"] == "request" else "decode"):
         raise No("unsupported", "%s has no %s of %s version %s" % (PEER, op, name, version))
     if part != "body":
-        raise No("unsupported", "its client makes and reads headers and frames, and not its user")
+        raise No("unsupported", "the library does not expose headers and frames")
     message = classes[version]
     if op == "encode":
         given = struct_from_json(message.SCHEMA, asked["value"], definition, definition["fields"], version)

@@ -4,4 +4,4 @@ from aiokafka.protocol.admin import DescribeConfigsRequest
 
 # One topic without a name, in version 0: the array's count, the type, the name, and null for all keys.
 request = DescribeConfigsRequest(resources=[(2, None, None)], include_synonyms=False).prepare({32: (0, 0)})
-print("a null name, where none is allowed, is written as %s" % request.encode().hex()[10:14])
+print("null in a non-nullable name is written as %s" % request.encode().hex()[10:14])

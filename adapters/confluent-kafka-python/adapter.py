@@ -101,7 +101,7 @@ def describe(client, asked):
 
 def alter(client, asked):
     if any(config["Value"] is None for one in asked["resources"] for config in one["Configs"]):
-        raise Unsupported("a value is a text")
+        raise Unsupported("a value must be a string")
     resources = [
         resource(one, set_config={config["Name"]: config["Value"] for config in one["Configs"]}) for one in asked["resources"]
     ]

@@ -91,7 +91,7 @@ func InOrder(a Asked, results []Result) []Result {
 			})
 		})
 		if at < 0 {
-			of["error"] = "the client shows no result for it"
+			of["error"] = "the client returned no result for this resource"
 			shown = append(shown, of)
 		} else {
 			shown = append(shown, rest[at])
@@ -170,7 +170,7 @@ func (l Library[C]) Run() {
 		if err := in.Decode(&a); err == io.EOF || a.Op == "stop" {
 			return
 		} else if err != nil || a.Op == "start" && a.Protocol != 1 {
-			fmt.Fprintf(os.Stderr, "%s adapter: a line that is not of protocol 1: %v\n", l.Peer, err)
+			fmt.Fprintf(os.Stderr, "%s adapter: invalid line for protocol 1: %v\n", l.Peer, err)
 			os.Exit(2)
 		}
 		if a.Op == "start" {

@@ -71,7 +71,7 @@ func Run(peer, module string, codec Codec) {
 		} else if a.Op != "start" {
 			out.Encode(answer(a, messages, codec))
 		} else if a.Protocol != 1 {
-			quit(peer, fmt.Errorf("it speaks protocol 1, not %d", a.Protocol))
+			quit(peer, fmt.Errorf("expected protocol 1, got %d", a.Protocol))
 		} else {
 			out.Encode(handshake(peer, module, messages, codec))
 		}
@@ -124,7 +124,7 @@ func answer(a asked, messages map[string]Definition, codec Codec) (answer map[st
 	if !ok || a.Version < first || a.Version > last || (a.Op == "encode") != (d.Type == "request") || a.Op == "recode" {
 		Say("unsupported", "no %s of %s version %d", a.Op, a.Message, a.Version)
 	} else if a.Part != "body" && a.Part != "" {
-		Say("unsupported", "its client makes and reads headers and frames, and not its user")
+		Say("unsupported", "the library does not expose headers and frames")
 	}
 	if a.Op == "encode" {
 		written, err := codec.Encode(*d.APIKey, a.Version, d.tokens(d.Fields, a.Version, a.Value))

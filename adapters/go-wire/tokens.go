@@ -20,7 +20,7 @@ const exact = 1 << 53
 // tokens converts a JSON struct to tokens.
 func (d *Definition) tokens(fields []Field, version int, value map[string]any) (all []any) {
 	if tags, _ := value["_tags"].([]any); len(tags) > 0 {
-		Say("unsupported", "unknown tagged fields cannot be given to it")
+		Say("unsupported", "the library does not accept unknown tagged fields")
 	}
 	for i := range fields {
 		f := &fields[i]
@@ -32,7 +32,7 @@ func (d *Definition) tokens(fields []Field, version int, value map[string]any) (
 		case !f.TaggedVersions.has(version):
 			all = append(all, d.token(f, f.Type, version, given)...)
 		case !f.isDefault(given):
-			Say("gap", "this adapter has no tagged fields")
+			Say("gap", "this adapter does not support tagged fields")
 		}
 	}
 	return all
@@ -67,7 +67,7 @@ func (d *Definition) token(f *Field, kind string, version int, given any) (all [
 			}
 			return []any{raw}
 		} else if f.NullableVersions.has(version) && f.Type == kind {
-			Say("gap", "this adapter has no structures that may be null")
+			Say("gap", "this adapter does not support nullable structs")
 		}
 		return d.tokens(inner, version, given)
 	}
@@ -124,7 +124,7 @@ func (d *Definition) value(fields []Field, version int, r *reader) map[string]an
 func (d *Definition) one(f *Field, kind string, version int, r *reader) any {
 	if !strings.HasPrefix(kind, "[]") && d.inner(f) != nil {
 		if f.NullableVersions.has(version) && f.Type == kind {
-			Say("gap", "this adapter has no structures that may be null")
+			Say("gap", "this adapter does not support nullable structs")
 		}
 		return d.value(d.inner(f), version, r)
 	}
@@ -167,7 +167,7 @@ func (d *Definition) one(f *Field, kind string, version int, r *reader) any {
 	}
 	if !fits {
 		text, _ := json.Marshal(token)
-		Say("gap", "the library shows %s where %s is due", text, f.Name)
+		Say("gap", "the library returned %s, expected %s", text, f.Name)
 	}
 	return token
 }

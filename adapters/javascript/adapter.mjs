@@ -72,7 +72,7 @@ export const noting = async (prototype, note, run) => {
   try {
     return await run()
   } catch (error) {
-    throw error instanceof Say ? error : new Say('gap', `this adapter cannot follow how the library does it: ${error.message}`)
+    throw error instanceof Say ? error : new Say('gap', `this adapter cannot trace the library: ${error.message}`)
   } finally {
     Object.defineProperties(prototype, methods)
   }
@@ -87,7 +87,7 @@ const writes = async (Writer, request) => {
     if (!/^(write|append)/.test(name)) return undefined
     // A varint alone is the count of tagged fields.
     if (/Tag|VarInt$/.test(name)) return function () { return this }
-    if (/Buffer$/.test(name)) return () => { throw new Say('gap', 'the library is given these bytes as they stand on the wire') }
+    if (/Buffer$/.test(name)) return () => { throw new Say('gap', 'the library takes these bytes already encoded') }
     return function (value, each) {
       const notes = (this.notes ??= [])
       if (/Encoder$/.test(name)) notes.push(...value.notes)
@@ -151,13 +151,13 @@ const reads = async (Reader, answer) => {
 const pair = (definition, fields, version, notes) => {
   const [there, tagged] = definition.split(fields, version)
   if (there.length !== notes.length) {
-    throw new Say('gap', `the library has ${notes.length} fields where ${there.map(field => field.name)} are due`)
+    throw new Say('gap', `the library has ${notes.length} fields, expected ${there.map(field => field.name)}`)
   }
   const pairs = there.map((field, at) => {
     const inner = definition.inner(field)
-    if (!notes[at].path && !('constant' in notes[at])) throw new Say('gap', `the library does not show ${field.name} as it stands`)
+    if (!notes[at].path && !('constant' in notes[at])) throw new Say('gap', `the library does not expose the raw ${field.name}`)
     if (field.type.startsWith('[]') !== Boolean(notes[at].inner)) throw new Say('gap', `the library has another type for ${field.name}`)
-    if (inner && !notes[at].inner) throw new Say('gap', 'this adapter has no structures outside of arrays')
+    if (inner && !notes[at].inner) throw new Say('gap', 'this adapter supports structs only in arrays')
     if (inner) return { ...notes[at], field, inner: pair(definition, inner, version, notes[at].inner) }
     // Some libraries have an object where the definition has a scalar.
     return { ...notes[at], field, inner: undefined, element: notes[at].inner?.[0]?.path }
@@ -230,7 +230,7 @@ const fromJson = ({ pairs, tagged, version }, json, depth, library) => {
     delete rest[field.name]
   }
   if (rest._tags?.length || Object.keys(rest).some(name => name !== '_tags')) {
-    throw new Say('unsupported', `the library has no place for ${Object.keys(rest)}`)
+    throw new Say('unsupported', `the library has no field for ${Object.keys(rest)}`)
   }
   return object
 }
@@ -264,7 +264,7 @@ export const run = async library => {
     if (!definition?.versions.includes(version) || op !== (isRequest ? 'encode' : 'decode')) {
       throw new Say('unsupported', `no ${op} of ${message} version ${version}`)
     }
-    if (part !== 'body') throw new Say('unsupported', 'its client makes and reads headers and frames, and not its user')
+    if (part !== 'body') throw new Say('unsupported', 'the library does not expose headers and frames')
     const api = library.apis.get(`${definition.apiKey}/${version}`)
     const plan = (definition.plans ??= {})
     plan[version] ??= pair(definition, definition.fields, version, isRequest
@@ -275,7 +275,7 @@ export const run = async library => {
       return { bytes: (await call(async () => library.bytes(await api.request(data)))).toString('hex') }
     }
     const { answer, left, tags } = await call(() => library.read(api, Buffer.from(bytes, 'hex')))
-    if (tags && definition.isTagged(version)) throw new Say('gap', 'this adapter has no tagged fields')
+    if (tags && definition.isTagged(version)) throw new Say('gap', 'this adapter does not support tagged fields')
     return { value: toJson(definition, plan[version], answer), left }
   }
 

@@ -19,7 +19,7 @@ export const inOrder = (resources, results) => {
   const asked = resources.map(resource => {
     const wanted = Object.entries(identity(resource))
     const at = rest.findIndex(result => wanted.every(([field, value]) => result[field] === value))
-    return at < 0 ? { ...identity(resource), error: 'the client shows no result for it' } : rest.splice(at, 1)[0]
+    return at < 0 ? { ...identity(resource), error: 'the client returned no result for this resource' } : rest.splice(at, 1)[0]
   })
   return [...asked, ...rest]
 }
@@ -72,7 +72,7 @@ export const serve = async ({ peer, version, operations, connect, close, failure
     const asked = JSON.parse(line)
     if (asked.op === 'stop') break
     if (asked.op === 'start' && asked.protocol !== 1) {
-      console.error('it speaks protocol 1 only')
+      console.error('only protocol 1 is supported')
       process.exit(2)
     }
     const declared = Object.entries(operations).map(([name, { call, connect, ...options }]) => [name, options])

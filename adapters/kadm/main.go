@@ -98,7 +98,7 @@ func call(c *kadm.Client, a client.Asked) ([]client.Result, error) {
 		names[r.ResourceType] = append(names[r.ResourceType], r.ResourceName)
 	}
 	if len(names) != 1 || names[topic] == nil && names[broker] == nil {
-		return nil, client.Unsupported("a call is about topics or about brokers")
+		return nil, client.Unsupported("a call cannot mix topics and brokers")
 	}
 	var results map[string]client.Result
 	var err error
@@ -117,7 +117,7 @@ func inOrder(a client.Asked, results map[string]client.Result) []client.Result {
 		shown[i] = client.Of(r)
 		fields, ok := results[r.Name+r.ResourceName]
 		if !ok {
-			fields = client.Result{"error": "the client shows no result for this resource"}
+			fields = client.Result{"error": "the client returned no result for this resource"}
 		}
 		for name, value := range fields {
 			shown[i][name] = value
@@ -177,7 +177,7 @@ func offsets(ctx context.Context, c *kadm.Client, a client.Asked) ([]client.Resu
 			maps.Copy(result, outcome(found.Err, ""))
 			result["Offset"], result["Timestamp"], result["LeaderEpoch"] = found.Offset, found.Timestamp, found.LeaderEpoch
 		} else {
-			result["error"] = "the client shows no offset"
+			result["error"] = "the client returned no offset"
 		}
 		results = append(results, result)
 	}
@@ -223,7 +223,7 @@ func topics(ctx context.Context, c *kadm.Client, a client.Asked) (map[string]cli
 	for _, r := range a.Resources {
 		names = append(names, r.Name)
 		if r.NumPartitions != first.NumPartitions || !reflect.DeepEqual(r.Configs, first.Configs) {
-			return nil, client.Unsupported("all topics of a call are made alike")
+			return nil, client.Unsupported("all topics of a call get the same settings")
 		}
 	}
 	for _, config := range first.Configs {
@@ -353,7 +353,7 @@ func nodes(names []string) ([]int32, error) {
 	for _, name := range names {
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil {
-			return nil, client.Unsupported("a broker is a node id")
+			return nil, client.Unsupported("a broker name must be a node id")
 		}
 		ids = append(ids, int32(id))
 	}

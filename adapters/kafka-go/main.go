@@ -64,7 +64,7 @@ func (codec) Encode(key int16, version int, tokens []any) ([]byte, error) {
 
 func (codec) Decode(key int16, version int, isTagged bool, body []byte) (tokens []any, left int, err error) {
 	if isTagged {
-		wire.Say("gap", "this adapter has no tagged fields")
+		wire.Say("gap", "this adapter does not support tagged fields")
 	}
 	read := func(n int) (protocol.Message, error) {
 		header := make([]byte, 8)
@@ -203,7 +203,7 @@ func (f *filler) fill(v reflect.Value, nullable bool) {
 	}
 	given := reflect.ValueOf(token)
 	if !given.CanConvert(v.Type()) || (given.Kind() == reflect.String) != (v.Kind() == reflect.String) {
-		wire.Say("gap", "kafka-go has a %s where %v is due", v.Type(), token)
+		wire.Say("gap", "kafka-go has a %s, expected %v", v.Type(), token)
 	}
 	v.Set(given.Convert(v.Type()))
 }

@@ -39,7 +39,7 @@ const connect = make => asked => {
 const describe = async ({ call }, { resources, synonyms }) => {
   const asked = resources.map(({ ResourceType, ResourceName, ConfigurationKeys }) => {
     if (!types.has(ResourceType)) throw new Say('unsupported', `no resource of type ${ResourceType}`)
-    if (ConfigurationKeys?.length === 0) throw new Say('unsupported', 'an empty list of keys stands for all configs')
+    if (ConfigurationKeys?.length === 0) throw new Say('unsupported', 'an empty list of keys means all configs')
     return { resourceType: types.get(ResourceType), resourceName: ResourceName, configNames: ConfigurationKeys ?? [] }
   })
   const shown = await call('describeConfigs', { resources: asked, includeSynonyms: synonyms ?? false })

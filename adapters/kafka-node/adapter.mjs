@@ -15,9 +15,9 @@ for (const [name, versions] of Object.entries(apiMap)) {
   for (const [version, [encode]] of (versions ?? []).entries()) {
     const request = data => {
       const frame = encode?.('', 0, ...Array.from({ length: 8 }, (_, at) => data[at]))
-      return frame instanceof Buffer ? frame.subarray(HEADER) : gap('its request is made in several steps, which this adapter does not know')
+      return frame instanceof Buffer ? frame.subarray(HEADER) : gap('this adapter does not support requests that are built in several steps')
     }
-    apis.set(`${REQUEST_TYPE[name]}/${version}`, { request, answer: () => gap('the library does not show its user what an answer holds') })
+    apis.set(`${REQUEST_TYPE[name]}/${version}`, { request, answer: () => gap('the library does not expose the response') })
   }
 }
 
@@ -41,7 +41,7 @@ const writes = async (Writer, request, definition, version) => {
     const inner = definition.inner(field)
     const found = inner ? fields(inner) : [scalar(field.type.slice(2))]
     // An element's path is its array's path plus an index.
-    const path = found.find(one => one.path)?.path ?? gap(`the library always writes the same for ${field.name}`)
+    const path = found.find(one => one.path)?.path ?? gap(`the library always writes a constant for ${field.name}`)
     const end = path.lastIndexOf(0)
     return { path: path.slice(0, end), inner: found }
   })

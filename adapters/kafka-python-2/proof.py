@@ -19,7 +19,7 @@ def answer(version, body):
 def null():
     # One topic without a name: the array's count, the type, the name, and null for all keys.
     request = DescribeConfigsRequest[0]([(2, None, None)])
-    print("a null name, where none is allowed, is written as %s" % request.encode().hex()[10:14])
+    print("null in a non-nullable name is written as %s" % request.encode().hex()[10:14])
 
 
 def tags():

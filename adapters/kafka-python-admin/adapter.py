@@ -117,7 +117,7 @@ def list_offsets(client, asked):
     return {
         "Responses": [
             {"Topic": one.topic, "Partition": one.partition, "Offset": shown[one].offset, "Timestamp": shown[one].timestamp}
-            if one in shown else {"Topic": one.topic, "Partition": one.partition, "error": "the client shows no offset"}
+            if one in shown else {"Topic": one.topic, "Partition": one.partition, "error": "the client returned no offset"}
             for one in specs
         ]
     }
@@ -133,7 +133,7 @@ def of_topics(asked, shown):
         result = {"Name": one["Name"]}
         found = next((topic for topic in shown if topic["name"] == one["Name"]), None)
         if found is None:
-            result["error"] = "the client shows no result for this topic"
+            result["error"] = "the client returned no result for this topic"
         for name, field in fields.items():
             if found and found.get(name) is not None:
                 result[field] = str(found[name]) if name == "topic_id" else found[name]
@@ -148,7 +148,7 @@ def results(resources, shown, fields):
         if resource.name in of_type:
             yield {**identity, **fields(of_type[resource.name])}
         else:
-            yield {**identity, "error": "the client shows no result for this resource"}
+            yield {**identity, "error": "the client returned no result for this resource"}
 
 
 def failure(error):

@@ -255,7 +255,7 @@ def perform(op, name, version, part, asked):
     if not first <= version <= last:
         raise Unsupported("%s has versions %d-%d" % (name, first, last))
     if part == "header":
-        raise Gap("this adapter has no header alone: ask for RequestHeader or ResponseHeader")
+        raise Gap("this adapter needs the header's name: use RequestHeader or ResponseHeader")
     if op == "encode":
         with refusing(*BAD_VALUE):
             return {"bytes": encode(name, version, part, build(name, version, part, asked["value"])).hex()}
@@ -284,7 +284,7 @@ def main():
         if asked["op"] == "stop":
             return
         if asked["op"] == "start" and asked["protocol"] != 1:
-            raise ValueError("it speaks protocol 1, not %s" % asked["protocol"])
+            raise ValueError("expected protocol 1, got %s" % asked["protocol"])
         print(json.dumps(handshake() if asked["op"] == "start" else answer(asked)), flush=True)
 
 

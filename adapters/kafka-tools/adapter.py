@@ -91,7 +91,7 @@ def alter(asked, resource):
     sets = [f"{one['Name']}=[{one['Value']}]" for one in resource["Configs"] if one["ConfigOperation"] == 0]
     deletes = [one["Name"] for one in resource["Configs"] if one["ConfigOperation"] == 1]
     if len(sets) + len(deletes) < len(resource["Configs"]):
-        raise Unsupported("kafka-configs sets and deletes")
+        raise Unsupported("kafka-configs can only set and delete")
     options = [("--add-config", ",".join(sets)), ("--delete-config", ",".join(deletes))]
     manage(CONFIGS, asked, "--alter", *entity(resource), *(text for option in options if option[1] for text in option))
 

@@ -127,7 +127,7 @@ const describeCluster = async cluster => {
 
 const produce = async (producer, { resources }) => {
   const headers = ({ Headers = [] }) => {
-    if (new Set(Headers.map(one => one.Key)).size < Headers.length) throw new Say('unsupported', 'a record has one header for a key')
+    if (new Set(Headers.map(one => one.Key)).size < Headers.length) throw new Say('unsupported', 'the client does not support duplicate header keys')
     return toObject(Headers)
   }
   await producer.send(resources.flatMap(({ Topic: topic, Partition: partition, Records }) => Records.map(record => ({

@@ -101,7 +101,7 @@ const listGroups = async admin => {
 const listOffsets = async (admin, { resources }) => {
   const results = []
   for (const { Topic, Partition, Timestamp } of resources) {
-    if (Timestamp < -2) throw new Say('unsupported', 'it has the end, the start, and times')
+    if (Timestamp < -2) throw new Say('unsupported', 'the client supports only latest, earliest and timestamps')
     const all = await (Timestamp < 0 ? admin.fetchTopicOffsets(Topic) : admin.fetchTopicOffsetsByTimestamp(Topic, Timestamp))
     const found = all.find(one => one.partition === Partition)
     results.push(...(found ? [{ Topic, Partition, Offset: toNumber(Timestamp === -2 ? found.low : found.offset) }] : []))

@@ -28,7 +28,7 @@ const body = (api, version, port) => {
   if (api === 3) return fault === 'list' ? [...node, int32(2), ...topics] : [...node, int32(0)]
   // No result for any topic.
   if (api === 20) return [int32(0)]
-  if (fault === 'version') console.log(`version ${version} was sent, and 100 to 101 are there`)
+  if (fault === 'version') console.log(`version ${version} was sent, but the broker supports 100 to 101`)
   // One of two topics has an error, or a name's length exceeds the input.
   if (api === 33) return [int32(0), int32(1), int16(0), int16(-1), int8(2), int16(100), Buffer.from('t')]
   const good = [...result(0, 'good'), int32(0)]

@@ -46,7 +46,7 @@ def paired(entity, fields, version):
     """Pairs the fields of a definition with the library's."""
     ours, theirs = [one for one in fields if within(one["versions"], version)], dataclasses.fields(entity)
     if len(ours) != len(theirs):
-        raise No("gap", "%s has other fields than %s" % (entity.__name__, [one["name"] for one in ours]))
+        raise No("gap", "the fields of %s do not match %s" % (entity.__name__, [one["name"] for one in ours]))
     return zip(ours, theirs)
 
 
@@ -108,7 +108,7 @@ def struct_from_json(entity, value, fields, definition, version):
         if ours["name"] in value:
             given[theirs.name] = from_json(value.pop(ours["name"]), ours, theirs, definition, version)
     if any(value.values()):
-        raise No("unsupported", "kio has no place for %s" % ", ".join(value))
+        raise No("unsupported", "kio has no field for %s" % ", ".join(value))
     return entity(**given)
 
 
@@ -125,7 +125,7 @@ def perform(op, name, version, part, asked):
     if version not in versions:
         raise No("unsupported", "kio has no %s version %s" % (name, version))
     if part != "body":
-        raise No("unsupported", "its user puts together headers and frames")
+        raise No("unsupported", "the library leaves headers and frames to the caller")
     entity = load_entity_schema(own_name, version, kind)
     if op == "encode":
         return {"bytes": write(struct_from_json(entity, asked["value"], definition["fields"], definition, version))}

@@ -53,7 +53,7 @@ func main() {
 		} else if a.Op != "start" {
 			out.Encode(answer(a, messages))
 		} else if a.Protocol != 1 {
-			quit(fmt.Errorf("it speaks protocol 1, not %d", a.Protocol))
+			quit(fmt.Errorf("expected protocol 1, got %d", a.Protocol))
 		} else {
 			out.Encode(handshake(messages))
 		}

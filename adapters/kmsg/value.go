@@ -86,7 +86,7 @@ func tagsOf(v reflect.Value) (*kmsg.Tags, bool) {
 // of is kmsg's field in a structure.
 func (f *field) of(v reflect.Value) reflect.Value {
 	if f.index < 0 {
-		panic(gap(fmt.Sprintf("no one field of kmsg's %s is %s", v.Type().Name(), f.Name)))
+		panic(gap(fmt.Sprintf("no unique field of kmsg's %s matches %s", v.Type().Name(), f.Name)))
 	}
 	return v.Field(f.index)
 }

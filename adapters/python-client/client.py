@@ -64,7 +64,7 @@ def serve(peer, version, operations, connect, close, failure):
             return
         if asked["op"] == "start":
             if asked["protocol"] != 1:
-                sys.exit("it speaks protocol 1 only")
+                sys.exit("only protocol 1 is supported")
             answer = {"protocol": 1, "peer": peer, "version": version, "language": "python"}
             answer["operations"] = {name: options for name, (options, _) in operations.items()}
         else:
@@ -84,7 +84,7 @@ def in_order(asked, results):
         identity = {field: one[field] for field in ("Name", "ResourceType", "ResourceName") if field in one}
         found = next((result for result in rest if identity.items() <= result.items()), None)
         if found is None:
-            yield {**identity, "error": "the client shows no result for it"}
+            yield {**identity, "error": "the client returned no result for this resource"}
         else:
             rest.remove(found)
             yield found

@@ -67,5 +67,5 @@ def run(peer, version, supports, perform):
         if line["op"] == "stop":
             break
         if line["op"] == "start" and line["protocol"] != 1:
-            sys.exit("%s adapter: it speaks protocol 1, not %s" % (peer, line["protocol"]))
+            sys.exit("%s adapter: expected protocol 1, got %s" % (peer, line["protocol"]))
         print(json.dumps(handshake if line["op"] == "start" else answer(line)), flush=True)

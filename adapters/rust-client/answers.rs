@@ -77,7 +77,7 @@ fn answer(mut client: TcpStream, port: u16, changed: u8, place: usize) -> Option
         // After the header: no topics named, three or four flags, and no tagged fields.
         let asks = request.get(10 + usize::from(request[9]) + 1..).unwrap_or_default();
         if api == 3 && asks.first() == Some(&0) {
-            println!("Metadata 12 of all topics has {} bytes, and 4 are right", asks.len());
+            println!("Metadata 12 of all topics has {} bytes, expected 4", asks.len());
         }
         if api == changed && api == LIST_GROUPS {
             body.truncate(place);

@@ -159,7 +159,7 @@ pub struct Config {
     /// The new value, or null.
     #[serde(default)]
     pub value: Option<String>,
-    /// What to do (IncrementalAlterConfigs): 0 set, 1 delete, 2 append, 3 subtract.
+    /// The operation (IncrementalAlterConfigs): 0 set, 1 delete, 2 append, 3 subtract.
     #[serde(default)]
     #[allow(dead_code, reason = "not every client has IncrementalAlterConfigs")]
     pub config_operation: i8,
@@ -218,7 +218,7 @@ pub fn serve<P: Peer>(peer: &P) -> u8 {
         let answer = match message["op"].as_str() {
             Some("stop") => return 0,
             Some("start") if message["protocol"] != 1 => {
-                eprintln!("protocol {} is not spoken here, only 1", message["protocol"]);
+                eprintln!("expected protocol 1, got {}", message["protocol"]);
                 return 2;
             }
             Some("start") => peer.introduce(),
@@ -313,7 +313,7 @@ fn in_order_asked(asked: &[Resource], shown: Vec<Value>) -> Vec<Value> {
         let is_it = |result: &Value| identity.iter().all(|(field, value)| result.get(field) == Some(value));
         let found = shown.iter_mut().find(|slot| slot.as_ref().is_some_and(is_it));
         elements.push(found.and_then(Option::take).unwrap_or_else(|| {
-            identity.insert("error".to_owned(), "the client shows no result for this resource".into());
+            identity.insert("error".to_owned(), "the client returned no result for this resource".into());
             identity.into()
         }));
     }
@@ -361,7 +361,7 @@ mod tests {
 
     #[test]
     fn a_missing_result_is_an_error_of_its_resource() {
-        let error = "the client shows no result for this resource";
+        let error = "the client returned no result for this resource";
         check("ab", "b", json!([{ "Name": "a", "error": error }, { "Name": "b", "place": 0 }]));
     }
 

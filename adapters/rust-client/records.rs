@@ -42,10 +42,10 @@ pub struct Resource {
     /// Its number.
     #[serde(default)]
     pub partition: i32,
-    /// Where to begin to read.
+    /// The position to read from.
     #[serde(default)]
     pub offset: i64,
-    /// What to write.
+    /// The records to write.
     #[serde(default)]
     pub records: Vec<Record>,
 }

@@ -86,7 +86,7 @@ pub fn run(peer: &str) -> ExitCode {
             Ok(asked) if asked["op"] == "start" && asked["protocol"] == 1 => handshake(peer),
             Ok(asked) if asked["op"] != "start" => answer(&asked),
             other => {
-                eprintln!("{peer} adapter: it speaks protocol 1 in JSON lines, not {other:?}");
+                eprintln!("{peer} adapter: expected protocol 1 in JSON lines, got {other:?}");
                 return ExitCode::from(2);
             }
         };
@@ -140,7 +140,9 @@ fn perform(asked: &Value) -> Result<Value, (&'static str, String)> {
             kind = MessageType::named(header).expect("the library has both headers");
             version = header_version(version);
         }
-        (part, _) => return Err(unsupported(format!("its user puts together a {}", part.unwrap_or("frame")))),
+        (part, _) => {
+            return Err(unsupported(format!("the library leaves the {} to the caller", part.unwrap_or("frame"))));
+        }
     }
     let write = |message: &dyn Message| {
         let mut bytes = BytesMut::new();

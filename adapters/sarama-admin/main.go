@@ -144,7 +144,7 @@ func describe(admin sarama.ClusterAdmin, a client.Asked) ([]client.Result, error
 	var results []client.Result
 	for _, r := range a.Resources {
 		result := client.Of(r)
-		result["error"] = "the client shows no result for this resource"
+		result["error"] = "the client returned no result for this resource"
 		for _, c := range came {
 			if int8(c.Type) == r.ResourceType && c.Name == r.ResourceName {
 				delete(result, "error")
@@ -176,7 +176,7 @@ func offsets(admin sarama.ClusterAdmin, a client.Asked) ([]client.Result, error)
 	asked := map[string]map[int32]int64{}
 	for _, r := range a.Resources {
 		if r.Timestamp < sarama.OffsetOldest {
-			return nil, client.Unsupported("it has the newest offset, the oldest, and times")
+			return nil, client.Unsupported("the client supports only latest, earliest and timestamps")
 		} else if asked[r.Topic] == nil {
 			asked[r.Topic] = map[int32]int64{}
 		}

@@ -25,7 +25,7 @@ for (const name of readdirSync(folder).filter(name => name.endsWith('.json'))) {
 const scalar = (type, text, size) => {
   const isPlain = /^"[ !#-[\]-~]{0,120}"$/.test(text) && (text === '"[ Null ]"' || [1, 2].includes(size - text.length + 2))
   if (type === 'bool') return { True: true, False: false }[text] ?? gap(`it shows ${text}`)
-  if (type === 'string') return isPlain ? (text === '"[ Null ]"' ? null : text.slice(1, -1)) : gap('it shows long and unusual text in its own way')
+  if (type === 'string') return isPlain ? (text === '"[ Null ]"' ? null : text.slice(1, -1)) : gap('Wireshark reformats long and unusual text')
   if (type.includes('int') && /^-?\d+$/.test(text)) return Number.isSafeInteger(+text) ? +text : text
   return type === 'uuid' ? text : gap(`it shows ${type} as ${text}`)
 }
@@ -33,11 +33,11 @@ const scalar = (type, text, size) => {
 await serve({ peer: 'wireshark', version: '4.4.5', language: 'c' }, supports, async ({ op, message, version, part = 'body', bytes }) => {
   const definition = definitions.get(message)
   if (!definition || op !== 'decode') throw new Say('unsupported', `it has no ${op} of ${message}`)
-  if (part !== 'body') gap('this adapter has no headers and frames')
+  if (part !== 'body') gap('this adapter does not support headers and frames')
   const [key, isFlexible, isRequest] = [definition.apiKey, within(definition.flexibleVersions, version), definition.type === 'request']
   const tags = Buffer.alloc(isFlexible && (isRequest || key !== 18) ? 1 : 0)
   const body = Buffer.from(bytes, 'hex')
-  if (body.length > 32000) gap('this adapter has no messages that take several packets')
+  if (body.length > 32000) gap('this adapter does not support multi-packet messages')
   const request = header(key, version)
   const before = isRequest ? request : numbers([4, 7])
   const frame = Buffer.concat([before, tags, body])
@@ -70,14 +70,14 @@ await serve({ peer: 'wireshark', version: '4.4.5', language: 'c' }, supports, as
       const { value, size } = next(field.name)
       return scalar(type, value, size)
     }
-    if (!field.type.startsWith('[]')) return inner ? gap('this adapter has no structures outside of arrays') : one()
+    if (!field.type.startsWith('[]')) return inner ? gap('this adapter supports structs only in arrays') : one()
     const length = count()
     return length < 0 ? null : Array.from({ length }, one)
   }
   const struct = fields => {
     const [there, tagged] = definition.split(fields, version)
     const all = there.map(field => [field.name, value(field)])
-    if (isFlexible && next('the tagged fields').size > 1) gap('this adapter has no tagged fields')
+    if (isFlexible && next('the tagged fields').size > 1) gap('this adapter does not support tagged fields')
     return Object.fromEntries(all)
   }
   const read = struct(definition.fields)

@@ -36,6 +36,6 @@ fn null_name() {
     match response.encode(&mut out, 3) {
         // After the throttle time and the count.
         Ok(()) => println!("version 3 has no null name, and wrote {:02x} {:02x}", out[8], out[9]),
-        Err(error) => println!("refused: {error}"),
+        Err(error) => println!("rejected: {error}"),
     }
 }

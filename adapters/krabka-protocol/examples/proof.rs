@@ -12,6 +12,6 @@ fn main() {
     match response.encode(&mut bytes, 3) {
         // After the throttle time and the count.
         Ok(()) => println!("version 3 has no null name, and wrote {:02x} {:02x}", bytes[8], bytes[9]),
-        Err(error) => println!("refused: {error}"),
+        Err(error) => println!("rejected: {error}"),
     }
 }

@@ -76,7 +76,7 @@ fn native_options(client: &Client, operation: &Operation) -> Result<Owned<rd::rd
     unsafe {
         let options = rd::rd_kafka_AdminOptions_new(client.ptr(), for_api);
         let options = Owned::new(options, rd::rd_kafka_AdminOptions_destroy)
-            .ok_or_else(|| Failure::Refused("rd_kafka_AdminOptions_new knows no such call".to_owned()))?;
+            .ok_or_else(|| Failure::Refused("rd_kafka_AdminOptions_new rejected the call".to_owned()))?;
         let mut code = rd::rd_kafka_AdminOptions_set_request_timeout(options.ptr(), timeout_ms, start, size) as c_int;
         if code == 0 && operation.validate_only {
             code = rd::rd_kafka_AdminOptions_set_validate_only(options.ptr(), 1, start, size) as c_int;
@@ -106,7 +106,7 @@ fn native_resource(api: Api, asked: &Resource) -> Result<NativeResource, Failure
         Api::DescribeConfigs => match asked.configuration_keys.as_deref() {
             None => {}
             Some([]) => {
-                let why = "librdkafka has one way to ask for no keys, and it sends null: all configs";
+                let why = "librdkafka sends an empty key list as null, which means all configs";
                 return Err(Failure::Unsupported(why.to_owned()));
             }
             // The value is not sent, but must not be NULL.
@@ -202,7 +202,7 @@ unsafe fn results(api: Api, event: *mut rd::rd_kafka_event_t) -> Result<Vec<Valu
         };
         let Some(resources) = resources else {
             let name = CStr::from_ptr(rd::rd_kafka_event_name(event)).to_string_lossy().into_owned();
-            return Err(Failure::Error { text: format!("an event of another kind: {name}"), code: None });
+            return Err(Failure::Error { text: format!("unexpected event type: {name}"), code: None });
         };
         let resources = elements(resources, count).iter();
         // The list is in request order. An entry is NULL if the broker omitted it but answered a later one.

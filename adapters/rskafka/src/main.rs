@@ -165,7 +165,7 @@ async fn change(client: &Client, operation: &Operation) -> Result<Vec<Value>, Fa
         } else if topic.configs.is_empty() {
             controller.create_topic(name, topic.num_partitions, topic.replication_factor, limit).await
         } else {
-            return Err(unsupported("the client makes topics without configs"));
+            return Err(unsupported("the client cannot set configs on new topics"));
         };
         let mut result = json!({ "Name": name, "ErrorCode": 0 });
         outcome.or_else(|error| fail(&mut result, &error))?;
@@ -216,10 +216,10 @@ fn record(asked: &records::Record) -> Result<Record, Failure> {
     let mut headers = BTreeMap::new();
     for header in &asked.headers {
         let Some(value) = &header.value else {
-            return Err(unsupported("the client has no header without a value"));
+            return Err(unsupported("the client rejects null header values"));
         };
         if headers.insert(header.key.clone(), value.0.clone()).is_some() {
-            return Err(unsupported("the client keeps headers in a map: one value a name"));
+            return Err(unsupported("the client keeps headers in a map: one value per name"));
         }
     }
     let timestamp = asked.timestamp.map_or_else(|| Some(Utc::now()), DateTime::from_timestamp_millis);
@@ -227,7 +227,7 @@ fn record(asked: &records::Record) -> Result<Record, Failure> {
         key: asked.key.as_ref().map(|key| key.0.clone()),
         value: asked.value.as_ref().map(|value| value.0.clone()),
         headers,
-        timestamp: timestamp.ok_or_else(|| unsupported("the client has no such time"))?,
+        timestamp: timestamp.ok_or_else(|| unsupported("timestamp out of range"))?,
     })
 }
 

@@ -156,7 +156,7 @@ fn alteration(asked: &Resource) -> Result<AlterConfig<'_>, Failure> {
             return Err(unsupported("the wrapper takes no null value"));
         };
         if alteration.entries.insert(&config.name, value).is_some() {
-            return Err(unsupported("the wrapper keeps configs in a map: one value a name"));
+            return Err(unsupported("the wrapper keeps configs in a map: one value per name"));
         }
     }
     Ok(alteration)
@@ -182,7 +182,9 @@ fn failure(error: KafkaError) -> Failure {
         KafkaError::AdminOp(
             RDKafkaErrorCode::UnsupportedFeature | RDKafkaErrorCode::InvalidArgument | RDKafkaErrorCode::Conflict,
         ) => Failure::Refused(text),
-        KafkaError::AdminOp(code) if code as i32 >= messages::LOCAL_CODES_END => Failure::Error { text, code: Some(code as i32) },
+        KafkaError::AdminOp(code) if code as i32 >= messages::LOCAL_CODES_END => {
+            Failure::Error { text, code: Some(code as i32) }
+        }
         _ => Failure::Error { text, code: None },
     }
 }

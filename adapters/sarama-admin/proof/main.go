@@ -100,7 +100,7 @@ func answer(client net.Conn, port uint32, fault string) {
 			body = "\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\xff\xff\x02\x00\x01t\x00\x00\x00\x01\x00\x01k\xff\xff\x00\x01\x00\x00\x00\x00\x00"
 		case alterConfigs:
 			if fault == "version" {
-				fmt.Println("AlterConfigs version", version, "was sent, and 100 to 101 are there")
+				fmt.Println("AlterConfigs version", version, "was sent, but the broker supports 100 to 101")
 			}
 			// No result at all; or a success, and in the header a tagged field 2 that nobody knows.
 			body = "\x00\x00\x00\x00\x00\x00\x00\x00"

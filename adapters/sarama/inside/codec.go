@@ -257,6 +257,6 @@ func (t *taken) putNullableString(text *string) error {
 func (t *taken) putEmptyTaggedFieldArray() {}
 func (t *taken) putUVarint(tags uint64) {
 	if tags > 0 {
-		wire.Say("gap", "this adapter has no tagged fields")
+		wire.Say("gap", "this adapter does not support tagged fields")
 	}
 }

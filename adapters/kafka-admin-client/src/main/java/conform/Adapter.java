@@ -76,7 +76,7 @@ public final class Adapter {
             if (op.equals("stop")) {
                 System.exit(0);
             } else if (op.equals("start") && asked.path("protocol").asInt() != 1) {
-                System.err.println("it speaks protocol 1, not " + asked.path("protocol"));
+                System.err.println("expected protocol 1, got " + asked.path("protocol"));
                 System.exit(2);
             }
             out.println(op.equals("start") ? handshake() : adapter.answer(op, asked).set("id", asked.get("id")));

@@ -69,7 +69,7 @@ public final class Adapter {
                 if (op.equals("stop")) {
                     return;
                 } else if (op.equals("start") && asked.path("protocol").asInt() != 1) {
-                    throw new IOException("it speaks protocol 1, not " + asked.path("protocol"));
+                    throw new IOException("expected protocol 1, got " + asked.path("protocol"));
                 } else if (!asked.isMissingNode()) {
                     out.println(op.equals("start") ? handshake() : answer(op, asked));
                 }
@@ -106,7 +106,7 @@ public final class Adapter {
             if (cause instanceof Unsupported) {
                 answer.put("unsupported", cause.getMessage());
             } else if (cause instanceof JsonProcessingException || cause instanceof CharacterCodingException) {
-                answer.put("unsupported", "no Java value is that: " + why);
+                answer.put("unsupported", "cannot convert to a Java value: " + why);
             } else {
                 // The generated classes reject input with a plain RuntimeException, so callers must catch all its
                 // subclasses, as the broker does. Callers do not expect an Error, such as OutOfMemoryError.

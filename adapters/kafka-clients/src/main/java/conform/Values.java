@@ -27,7 +27,7 @@ import org.apache.kafka.common.protocol.types.RawTaggedField;
 
 /**
  * Kafka's message classes to and from the suite's JSON. It uses their accessors: the generated JSON converters drop unknown tags,
- * and refuse some values before the codec sees them.
+ * and reject some values before the codec sees them.
  */
 final class Values {
     static final JsonMapper JSON = JsonMapper.builder().enable(DeserializationFeature.FAIL_ON_NULL_FOR_PRIMITIVES).build();

@@ -1,4 +1,4 @@
-# What ClusterFuzzLite builds the targets in: its Rust image, and this repository in $SRC.
+# ClusterFuzzLite builds the targets in its Rust image, with this repository in $SRC.
 FROM gcr.io/oss-fuzz-base/base-builder-rust
 COPY . $SRC/kafka-conform
 WORKDIR $SRC/kafka-conform

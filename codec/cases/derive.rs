@@ -83,7 +83,7 @@ pub struct Derived {
     pub rule: &'static str,
     /// Citations.
     pub cite: Vec<String>,
-    /// What a correct codec does.
+    /// The behavior of a correct codec.
     pub requires: String,
     /// The bytes, or `None` if the encoder must reject the value.
     pub bytes: Option<Vec<u8>>,

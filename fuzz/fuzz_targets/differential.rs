@@ -21,12 +21,12 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     }
     let theirs = match (kind.read)(&mut Bytes::copy_from_slice(bytes), version) {
         Ok(theirs) => theirs,
-        Err(error) => panic!("{layout}: kafka-protocol refuses what is canonical: {error:#}"),
+        Err(error) => panic!("{layout}: kafka-protocol rejects canonical bytes: {error:#}"),
     };
     let ours = decoded.view().value().to_json();
     let json = theirs.show();
     let read = Value::from_json(layout, &json, AbsentFields::Drop)
-        .unwrap_or_else(|error| panic!("{layout}: kafka-protocol's value is none of this version: {error}: {json}"));
+        .unwrap_or_else(|error| panic!("{layout}: kafka-protocol's value is invalid in this version: {error}: {json}"));
     assert_eq!(read.to_json(), ours, "{layout}: kafka-protocol reads another value");
     let mut again = BytesMut::new();
     match theirs.write(&mut again, version) {

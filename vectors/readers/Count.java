@@ -10,7 +10,7 @@ class Count {
         var counts = new TreeMap<String, Integer>();
         var lines = new ObjectMapper().readerFor(JsonNode.class).<JsonNode>readValues(System.in);
         while (lines.hasNext()) {
-            // To test a codec: message, version and part say what the bytes (hex) are, value is due.
+            // To test a codec: message, version and part describe the bytes (hex); value is the expected result.
             JsonNode vector = lines.next();
             byte[] bytes = HexFormat.of().parseHex(vector.get("bytes").asText(""));
             counts.merge(vector.get("result").asText() + " cases", 1, Integer::sum);

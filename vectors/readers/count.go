@@ -11,7 +11,7 @@ import (
 func main() {
 	counts := map[string]int{}
 	for lines := json.NewDecoder(os.Stdin); lines.More(); {
-		// To test a codec: Message, Version and Part say what Bytes are, Value is due.
+		// To test a codec: Message, Version and Part describe Bytes; Value is the expected result.
 		var vector struct{ Result, Bytes string }
 		if err := lines.Decode(&vector); err != nil {
 			panic(err)

@@ -9,7 +9,7 @@ const numbers = (ranges) =>
     const [low, high = low] = range.split("-").map(Number);
     return upFrom(low, high - low + 1);
   });
-// Hex, each _ of which is a digit of a number that counts up.
+// Hex; each _ is one digit of a counter.
 const expand = ({ repeat, bytes, from = 0, base = 16 }) => {
   const [start, ...rest] = bytes.split("_");
   const digits = (n) => n.toString(base).padStart(rest.length, "0");
@@ -26,7 +26,7 @@ for (const file of readdirSync(`${root}/codec`).map((name) => read(`codec/${name
       const parts = [bytes[version] ?? ""].flat().map((part) => (typeof part === "string" ? part : expand(part)));
       const whole = Buffer.from(parts.join("").replaceAll(" ", ""), "hex");
       for (const end of numbers(cuts[version] ?? `${whole.length}`)) {
-        // To test a codec: file.message, version and part say what the first `end` bytes of `whole` are, value is due.
+        // To test a codec: file.message, version and part describe the first `end` bytes of `whole`; expect value.
         add(`${results[rule]} cases`, 1);
         add(`${results[rule]} bytes`, end);
       }

@@ -44,7 +44,7 @@ class Reader:
         if length >= 0:
             return length
         if not nullable:
-            raise Refused("null where there is none")
+            raise Refused("null in a non-nullable field")
 
 class Message:
     def __init__(self, definition):

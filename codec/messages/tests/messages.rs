@@ -8,7 +8,7 @@ use messages::{Message, elements, payload};
 use proptest::prelude::*;
 use std::sync::{Arc, LazyLock};
 
-// What the definitions of the product lack.
+// Covers features that the bundled definitions lack.
 mod odd {
     use super::{Message, elements, payload};
     include!(concat!(env!("OUT_DIR"), "/tests.rs"));
@@ -194,7 +194,7 @@ fn a_tagged_struct_is_left_out_by_what_the_version_has_of_it_bit_by_bit() {
     assert_eq!(encoded(late(), 2), encoded(plain(), 2));
     assert_ne!(encoded(late(), 3), encoded(plain(), 3));
     assert_ne!(encoded(tagged(For { self_: -0.0, ..For::default() }), 2), encoded(plain(), 2));
-    // What only versions 1 and 2 have.
+    // Only versions 1 and 2 have these fields.
     assert!(lists(within(-0.5)).encode(ApiVersion(3)).is_ok());
     assert!(lists(within(0.5)).encode(ApiVersion(3)).is_err());
 }

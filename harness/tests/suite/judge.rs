@@ -340,7 +340,7 @@ fn a_flag_of_two_is_true() {
 fn tagged_fields_may_be_written_with_their_defaults() {
     let with_default = "codec/fetch-snapshot-response/v0/topics-partitions-current-leader-default-sent-v0";
     let with_default = Observation::Bytes(case(with_default).bytes.clone().unwrap());
-    // By hand from the definition: no API, and each of the four tagged fields, of which the epoch is -1.
+    // By hand from the definition: no API, and each of the four tagged fields. The epoch is -1.
     let each = wrote("0000 01 00000000 04 00 01 01 01 08 ffffffffffffffff 02 01 01 03 01 00");
     for (id, bytes) in [
         ("codec/fetch-snapshot-response/v0/smallest-v0", &with_default),
@@ -601,7 +601,7 @@ fn what_is_asked_twice_is_refused() {
     let case = |id: &str, keys: Json| {
         json!({
             "id": id, "rule": "encode-not-encodable", "versions": "4", "cite": ["DescribeConfigsRequest.Resources"],
-            "requires": "An encoder refuses a null.",
+            "requires": "An encoder rejects a null.",
             "value": { "Resources": keys, "IncludeSynonyms": false, "IncludeDocumentation": false },
         })
     };

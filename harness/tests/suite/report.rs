@@ -295,7 +295,7 @@ fn matrix_json_counts_every_verdict_by_peer_api_and_version() {
     let find = |name: &str| peers.iter().find(|peer| peer["peer"] == name).unwrap();
     let kmsg = find("kmsg@1.15.1");
     assert_eq!((&kmsg["role"], &kmsg["status"], &kmsg["language"]), (&json!("codec"), &json!("ran"), &json!("go")));
-    // 5 cases x 3 operations, two of which fail at version 4.
+    // 5 cases x 3 operations. Two fail at version 4.
     let expected = json!({"pass": 13, "fail": 2, "differs": 0, "variant": 0, "unsupported": 0, "not-run": 0, "known": 0,
         "unexpected-pass": 0, "flaky": 0, "adapter-gap": 0, "harness-error": 0});
     assert_eq!(kmsg["apis"]["DescribeConfigs"]["4"], expected);

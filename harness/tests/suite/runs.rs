@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use kafka_conform::rows::{Class, Outcome, Results, Run, Verdict};
 use std::io::{Read as _, Write as _};
 
-/// What a server does with a request.
+/// A server's reaction to a request.
 enum Act {
     /// Answers ApiVersions, and supports only version 0.
     Answer,
@@ -1150,7 +1150,7 @@ fn a_secret_that_is_a_word_of_the_protocol_changes_no_verdict() {
     let mut command = Command::new(binary());
     command.arg("certify").args(ONE_CASE).arg("--out").arg(out.path()).args(["--", "sh", "-c", &decoder(":")]);
     let output = command.env("SIGNING_KEY", "decode").output().unwrap();
-    assert_eq!(output.status.code(), Some(1), "it refuses valid bytes: {output:?}");
+    assert_eq!(output.status.code(), Some(1), "it rejects valid bytes: {output:?}");
 }
 
 #[test]
@@ -1188,7 +1188,7 @@ fn a_run_under_nohup_outlives_its_terminal() {
         std::thread::sleep(Duration::from_millis(10));
     }
     rustix::process::kill_process(rustix::process::Pid::from_child(&suite), rustix::process::Signal::HUP).unwrap();
-    assert_eq!(suite.wait().unwrap().code(), Some(1), "it is judged to the end: it refuses valid bytes");
+    assert_eq!(suite.wait().unwrap().code(), Some(1), "it is judged to the end: it rejects valid bytes");
     let rows = std::fs::read_to_string(out.path().join("results.jsonl")).unwrap();
     assert!(!Results::from_jsonl(rows.as_bytes()).unwrap().run.partial);
 }
@@ -1230,7 +1230,7 @@ fn a_peer_from_outside_is_judged_without_a_rebuild() {
     let out = folder.path().join("report");
     let output = run(&["matrix", "--case", ONE_CASE[2], "--out", out.to_str().unwrap()]);
     let said = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(1), "it refuses valid bytes: {output:?}");
+    assert_eq!(output.status.code(), Some(1), "it rejects valid bytes: {output:?}");
     let replay = format!("kafka-conform replay {} --peer mine@1 --adapters {}", ONE_CASE[2], mine.display());
     assert!(said.contains(&replay), "{said}");
     assert_eq!(run(&["replay", ONE_CASE[2]]).status.code(), Some(1));
@@ -1313,7 +1313,7 @@ fn a_case_from_outside_is_judged_without_a_rebuild() {
     let vectors = folder.path().join("my cases");
     std::fs::create_dir_all(vectors.join("broker")).unwrap();
     let file = r#"{ "api": "ApiVersions", "cases": [{ "id": "mine", "versions": "0", "level": "must", "cite": ["KIP-35"],
-        "requires": "ApiVersions is refused for a test.", "steps": [{ "send": {}, "expect": { "ErrorCode": 7 } }] }] }"#;
+        "requires": "ApiVersions is rejected for a test.", "steps": [{ "send": {}, "expect": { "ErrorCode": 7 } }] }] }"#;
     std::fs::write(vectors.join("broker/mine.json"), file).unwrap();
     let id = "broker/api-versions/v0/mine";
     let vectors = vectors.to_str().unwrap();
@@ -1322,7 +1322,7 @@ fn a_case_from_outside_is_judged_without_a_rebuild() {
     assert_eq!(certified.code, Some(1), "{}", certified.said);
     assert_eq!(certified.faults()[0].case, id);
     let list = |folder: &str| Command::new(binary()).args(["list", id, "--vectors", folder]).output().unwrap();
-    assert!(String::from_utf8_lossy(&list(vectors).stdout).contains("ApiVersions is refused for a test."));
+    assert!(String::from_utf8_lossy(&list(vectors).stdout).contains("ApiVersions is rejected for a test."));
 
     // An error names the file.
     std::fs::write(Path::new(vectors).join("broker/mine.json"), file.replace("KIP-35", "me")).unwrap();

@@ -43,7 +43,7 @@ fn files_obey_their_published_schemas() {
             let wrong: Vec<String> = errors.map(|error| format!("{} at {}", error, error.instance_path())).collect();
             assert!(wrong.is_empty(), "{path}: {wrong:?}");
         }
-        assert!(wrong.iter().all(|wrong| !validator.is_valid(wrong)), "{name}.schema.json refuses something");
+        assert!(wrong.iter().all(|wrong| !validator.is_valid(wrong)), "{name}.schema.json must reject bad input");
     }
 }
 
@@ -60,7 +60,7 @@ fn schema_and_lint_take_the_same_codec_cases() {
     });
     let invalid = json!({
         "id": "cut", "rule": "truncated", "versions": "4", "cite": ["DescribeConfigsRequest.Resources"],
-        "requires": "An array that is cut is refused.", "bytes": { "4": "02" }, "source": ["kmsg@1.15.1"],
+        "requires": "A truncated array is rejected.", "bytes": { "4": "02" }, "source": ["kmsg@1.15.1"],
     });
     let with = |case: &Json, key: &str, value: Json| {
         let mut case = case.clone();

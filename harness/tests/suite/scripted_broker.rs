@@ -407,7 +407,7 @@ fn the_record_is_bounded() {
 #[test]
 fn a_request_of_very_many_values_is_not_recorded() {
     let broker = broker(&[]);
-    // ApiVersions v3 behind a header v2 with 25,000 unknown tags, none of which holds a byte.
+    // ApiVersions v3 behind a header v2 with 25,000 empty unknown tags.
     let tags = (0..25_000_u32).flat_map(|tag| [tag as u8 | 0x80, (tag >> 7) as u8 | 0x80, (tag >> 14) as u8, 0]);
     let start = parse_hex("0012 0003 00000007 ffff a8c301").unwrap();
     let body: Vec<u8> = start.into_iter().chain(tags).chain([2, b'a', 2, b'b', 0]).collect();

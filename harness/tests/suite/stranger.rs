@@ -108,7 +108,7 @@ fn text(json: &Json, name: &str) -> String {
 fn answer(state: &mut State, frame: &[u8]) -> Option<Vec<u8>> {
     let number = |at: usize| i16::from_be_bytes([frame[at], frame[at + 1]]);
     if frame.len() < 12 {
-        state.harm.push(format!("{frame:?} is no request"));
+        state.harm.push(format!("{frame:?} is not a request"));
         return None;
     }
     let (key, mut version) = (ApiKey(number(4)), ApiVersion(number(6)));
@@ -125,7 +125,7 @@ fn answer(state: &mut State, frame: &[u8]) -> Option<Vec<u8>> {
         Some(decoded.body().value().to_json())
     });
     if body.is_none() && !refused {
-        state.harm.push(format!("{frame:?} is no request"));
+        state.harm.push(format!("{frame:?} is not a request"));
         return None;
     }
     let body = body.unwrap_or_default();

@@ -10,6 +10,9 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::case::expect::{Datum, Expect, Matcher, Path};
 
+/// The all-zero UUID, which means "no id".
+pub const NO_ID: &str = "00000000-0000-0000-0000-000000000000";
+
 /// The contents of `apis.toml`.
 pub const TEXT: &str = include_str!("../../apis.toml");
 
@@ -76,7 +79,7 @@ pub struct ApiFacts {
     pub answer_ms: Option<u64>,
     /// Error codes that result from a broker's environment and say nothing about its conformance.
     #[serde(default)]
-    pub refusals: Vec<Refusal>,
+    pub blockers: Vec<Blocker>,
     /// How many codec cases are derived.
     #[serde(default)]
     pub codec_cases: HowMany,
@@ -187,7 +190,7 @@ impl OperationFacts {
 /// An error code caused by a broker's environment: an authoriser, a policy, a quota or another controller.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Refusal {
+pub struct Blocker {
     /// The code.
     pub code: i16,
     /// The cause and the remedy.

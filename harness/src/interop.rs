@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 
 use crate::api;
+use crate::api::NO_ID;
 use crate::application::Application;
 use crate::brokers::live::{LiveBroker, Settings, Target};
-use crate::brokers::transcript::NO_ID;
 use crate::case::expect::{Found, Matcher, Path, map_text};
 use crate::clients::operations;
 use crate::interrupt::interrupted;

@@ -50,8 +50,7 @@ pub fn catch_interrupts() -> io::Result<()> {
 
 /// Returns whether the process was started with SIGHUP ignored, as under `nohup`.
 fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let ignored = crate::procfs::field("self/status", "SigIgn").and_then(|mask| u64::from_str_radix(&mask, 16).ok());
     ignored.is_some_and(|signals| signals >> (SIGHUP - 1) & 1 == 1)
 }
 

@@ -46,7 +46,7 @@ pub struct Judgement {
     /// A one-sentence explanation.
     pub detail: Option<String>,
     /// The error code with which a broker's environment blocked the request.
-    pub refused: Option<i16>,
+    pub blocked_by: Option<i16>,
     /// The redacted conversation behind a broker's deviation.
     pub frames: Vec<Frame>,
 }
@@ -64,7 +64,7 @@ impl Judgement {
             want: None,
             got: None,
             detail: None,
-            refused: None,
+            blocked_by: None,
             frames: Vec::new(),
         }
     }
@@ -129,7 +129,7 @@ pub fn outcome_of(subject: Subject, peer: &str, judgement: Judgement, fails: Lev
         want: judgement.want,
         got: judgement.got,
         detail: judgement.detail,
-        refused: judgement.refused,
+        blocked_by: judgement.blocked_by,
         known: None,
         declared: None,
         always_must: role == Role::Broker && judgement.class.is_some() && judgement.level == Some(Level::Must),

@@ -21,6 +21,7 @@ pub mod output;
 pub mod parallel;
 pub mod pattern;
 pub mod peer;
+mod procfs;
 pub mod proxy;
 pub mod record;
 pub mod report;

@@ -11,6 +11,7 @@ pub mod login;
 mod sessions;
 mod transactions;
 
+use crate::api::NO_ID;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -25,7 +26,6 @@ use transactions::Transaction;
 /// The broker's node id.
 const NODE: i64 = 1;
 const CLUSTER: &str = "fake-cluster";
-const NO_ID: &str = "00000000-0000-0000-0000-000000000000";
 /// Means that the authorized operations were not requested (KIP-430).
 const UNKNOWN_OPERATIONS: i32 = i32::MIN;
 

@@ -96,6 +96,9 @@ pub struct Peer {
     /// True if `certify` judged it. The peer or its owner then chose the name, and only the owner can start it again.
     #[serde(default)]
     pub certified: bool,
+    /// True if its manifest says that it is Apache Kafka's own broker. Such brokers decide which checks are void.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub apache: bool,
     /// The arguments of `certify`, quoted for a shell: options that affect verdicts, the broker's connection settings,
     /// or `--` and the adapter's command. Options that select cases or output paths are omitted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -317,7 +320,7 @@ pub struct Outcome {
     /// For `not-run`: the error code with which the broker's environment blocked the request, such as 29 for a missing
     /// ACL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refused: Option<i16>,
+    pub blocked_by: Option<i16>,
     /// How long the peer took, in milliseconds: the only field in which two runs of one commit differ.
     pub elapsed_ms: u64,
 }

@@ -143,7 +143,18 @@ impl Candidate {
                 (language.clone(), *internal, option.into_iter().collect())
             }
         };
-        Peer { peer: self.name(), role: self.role(), language, status, why, internal, certified: false, options }
+        let apache = matches!(self, Candidate::Manifest(peer, Role::Broker) if peer.release().is_some());
+        Peer {
+            peer: self.name(),
+            role: self.role(),
+            language,
+            status,
+            why,
+            internal,
+            certified: false,
+            apache,
+            options,
+        }
     }
 }
 
@@ -579,6 +590,7 @@ impl Session<'_> {
             why,
             internal: false,
             certified: true,
+            apache: false,
             options,
         };
         self.recorder.peer(peer, self.stopped());

@@ -11,7 +11,7 @@ use super::checks::BROKER_LOGGER;
 use super::judge::Judge;
 use super::message::{Answer, Request};
 use super::mismatch::ERROR_CODE;
-use super::transcript::{Facts, Names, Received, Transcript};
+use super::transcript::{Facts, Received, Transcript, Variables};
 use crate::api::{self, ApiFacts};
 use crate::case::expect::map_text;
 
@@ -148,7 +148,7 @@ fn shown(protocol: &Protocol, request: &Request, received: &Received) -> Json {
 /// Returns the differences between two transcripts of a case. `judge` belongs to the first.
 pub fn in_case(judge: &Judge, [one, other]: [&Transcript; 2]) -> Vec<Found> {
     let protocol = judge.protocol;
-    let names = [&one.names, &other.names];
+    let variables = [&one.variables, &other.variables];
     let mut found = Vec::new();
     for (index, (step, (one, other))) in judge.case.steps.iter().zip(one.steps.iter().zip(&other.steps)).enumerate() {
         // Login tokens change every time, and requests at different versions are not comparable.
@@ -156,22 +156,22 @@ pub fn in_case(judge: &Judge, [one, other]: [&Transcript; 2]) -> Vec<Found> {
         let Some(request) = judge.request(index, step).ok().filter(|_| is_compared) else { continue };
         let received = [&one.received, &other.received];
         let [one, other] = [0, 1].map(|side| {
-            let is_leftover = |text: &str| is_leftover(text, names[side]);
+            let is_leftover = |text: &str| is_leftover(text, variables[side]);
             without_chance(shown(protocol, &request, received[side]), &is_leftover)
         });
-        let differences = differences(&one, &map_text(&other, &|text| renamed(text, names))).into_iter();
+        let differences = differences(&one, &map_text(&other, &|text| renamed(text, variables))).into_iter();
         found.extend(differences.map(|difference| Found::new(protocol, request.clone(), difference, received)));
     }
     found
 }
 
 /// Whether a name was left behind by another case.
-fn is_leftover(name: &str, own: &Names) -> bool {
+fn is_leftover(name: &str, own: &Variables) -> bool {
     name.starts_with("conform-") && !name.starts_with(&own.prefix) && !own.kept.values().any(|kept| kept == name)
 }
 
 /// Replaces the second conversation's scratch names in a string with those of the first.
-fn renamed(text: &str, [one, other]: [&Names; 2]) -> String {
+fn renamed(text: &str, [one, other]: [&Variables; 2]) -> String {
     let kept = other.kept.iter().find(|(_, value)| *value == text).and_then(|(name, _)| one.kept.get(name)?.as_str());
     kept.map_or_else(|| text.replace(&other.prefix, &one.prefix), str::to_owned)
 }
@@ -383,20 +383,20 @@ mod tests {
 
     #[test]
     fn what_is_there_by_chance_is_not_compared() {
-        let names = |prefix: &str, group: &str| Names {
+        let variables = |prefix: &str, group: &str| Variables {
             prefix: prefix.to_owned(),
             kept: [("group".to_owned(), json!(group))].into(),
-            ..Names::default()
+            ..Variables::default()
         };
         // Cases share a group member, so the group may be named after another case.
-        let names = [names("conform-1", "conform-0-members"), names("conform-1", "conform-1-members")];
+        let variables = [variables("conform-1", "conform-0-members"), variables("conform-1", "conform-1-members")];
         let body = |groups: &[&str]| {
             let groups: Vec<Json> = groups.iter().map(|group| json!({ "GroupId": group })).collect();
             json!({ "Groups": groups, "Results": [{ "ResourceType": 8, "Configs": groups }] })
         };
         let seen = |side: usize, groups: &[&str]| {
-            let seen = without_chance(body(groups), &|text| is_leftover(text, &names[side]));
-            map_text(&seen, &|text| if side == 1 { renamed(text, names.each_ref()) } else { text.to_owned() })
+            let seen = without_chance(body(groups), &|text| is_leftover(text, &variables[side]));
+            map_text(&seen, &|text| if side == 1 { renamed(text, variables.each_ref()) } else { text.to_owned() })
         };
         let one = seen(0, &["mine", "conform-0-members", "conform-7-group"]);
         assert_eq!(found(one.clone(), seen(1, &["conform-1-members", "mine"])), []);

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value as Json;
 
-use crate::api::{self, Refusal};
+use crate::api::{self, Blocker};
 use crate::case::expect::{Datum, Expect, Matcher, Path};
 use crate::rows::Outcome;
 use show::error_name;
@@ -14,18 +14,18 @@ use show::error_name;
 const DENIED: &str = "the broker denied access: grant ACLs to the suite's user (without SASL it is User:ANONYMOUS)";
 
 /// The codes that any API may return.
-static OF_ANY_API: LazyLock<[Refusal; 5]> = LazyLock::new(|| {
+static OF_ANY_API: LazyLock<[Blocker; 5]> = LazyLock::new(|| {
     let forbidden = "a broker policy forbids the request: test a broker without that policy";
     let used_up = "a broker quota is exceeded: test a broker without that quota";
     [(29, DENIED), (30, DENIED), (31, DENIED), (44, forbidden), (89, used_up)]
-        .map(|(code, why)| Refusal { code, why: why.to_owned() })
+        .map(|(code, why)| Blocker { code, why: why.to_owned() })
 });
 
-impl Refusal {
+impl Blocker {
     /// Looks up an API's error code. Returns `None` if the code is not caused by the environment.
-    pub fn of(api: &str, code: i64) -> Option<&'static Refusal> {
-        let own = api::named(api).into_iter().flat_map(|facts| &facts.refusals);
-        own.chain(&*OF_ANY_API).find(|refusal| i64::from(refusal.code) == code)
+    pub fn of(api: &str, code: i64) -> Option<&'static Blocker> {
+        let own = api::named(api).into_iter().flat_map(|facts| &facts.blockers);
+        own.chain(&*OF_ANY_API).find(|blocker| i64::from(blocker.code) == code)
     }
 
     /// The text for reports: `error 29 TOPIC_AUTHORIZATION_FAILED: ` followed by the remedy.
@@ -35,11 +35,11 @@ impl Refusal {
 }
 
 /// Returns the first error in a response that the environment caused and that `expected` does not name.
-pub(super) fn refusal(api: &str, body: Datum<'_>, expected: &[&Expect]) -> Option<&'static Refusal> {
+pub(super) fn blocker(api: &str, body: Datum<'_>, expected: &[&Expect]) -> Option<&'static Blocker> {
     let codes = api::named(api).into_iter().flat_map(|facts| &facts.error_codes).flat_map(|path| path.find(body));
-    let mut refusals = codes.filter_map(Datum::number).filter_map(|code| Refusal::of(api, code));
+    let mut blockers = codes.filter_map(Datum::number).filter_map(|code| Blocker::of(api, code));
     let expects = |code: i16| expected.iter().any(|expect| names(expect, code.into()));
-    refusals.find(|refusal| !expects(refusal.code))
+    blockers.find(|blocker| !expects(blocker.code))
 }
 
 /// Whether an expectation explicitly names this code.
@@ -66,16 +66,16 @@ fn names_code(matcher: &Matcher, code: i64) -> bool {
 }
 
 /// Counts the cases that the environment blocked, keyed by reason and remedy.
-pub fn refused(outcomes: &[Outcome]) -> BTreeMap<&'static str, usize> {
-    let mut refused = BTreeMap::new();
-    for code in outcomes.iter().filter_map(|outcome| outcome.refused) {
+pub fn blocked(outcomes: &[Outcome]) -> BTreeMap<&'static str, usize> {
+    let mut blocked = BTreeMap::new();
+    for code in outcomes.iter().filter_map(|outcome| outcome.blocked_by) {
         // The blocked request may use a different API than the one that the case tests.
-        let all = api::all().iter().flat_map(|facts| &facts.refusals).chain(&*OF_ANY_API);
-        if let Some(refusal) = all.into_iter().find(|refusal| refusal.code == code) {
-            *refused.entry(&*refusal.why).or_default() += 1;
+        let all = api::all().iter().flat_map(|facts| &facts.blockers).chain(&*OF_ANY_API);
+        if let Some(blocker) = all.into_iter().find(|blocker| blocker.code == code) {
+            *blocked.entry(&*blocker.why).or_default() += 1;
         }
     }
-    refused
+    blocked
 }
 
 #[cfg(test)]
@@ -83,26 +83,26 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn refusal_of(api: &str, body: Json, expect: Json) -> bool {
+    fn blocker_of(api: &str, body: Json, expect: Json) -> bool {
         let expect = Expect::parse(&expect).unwrap();
-        refusal(api, (&body).into(), &[&expect]).is_some()
+        blocker(api, (&body).into(), &[&expect]).is_some()
     }
 
     #[test]
-    fn a_code_of_the_environment_refuses_unless_it_is_expected() {
+    fn a_code_of_the_environment_blocks_unless_it_is_expected() {
         let denied = |name: &str| json!({ name: [{ "ErrorCode": 0 }, { "ErrorCode": 29 }] });
-        assert!(refusal_of("DescribeConfigs", denied("Results"), json!({ "Results[0].ErrorCode": 0 })));
-        assert!(refusal_of("AlterConfigs", denied("Responses"), json!({ "Responses[0].ErrorCode": { "not": 0 } })));
-        assert!(refusal_of("Metadata", json!({ "ErrorCode": 31 }), json!(0)));
-        assert!(!refusal_of("Metadata", json!({ "ErrorCode": 31 }), json!(31)));
-        assert!(!refusal_of("DescribeConfigs", denied("Results"), json!({ "Results[].ErrorCode": [0, 29] })));
-        assert!(!refusal_of("AlterConfigs", json!({ "Responses": [{ "ErrorCode": 42 }] }), json!(0)));
+        assert!(blocker_of("DescribeConfigs", denied("Results"), json!({ "Results[0].ErrorCode": 0 })));
+        assert!(blocker_of("AlterConfigs", denied("Responses"), json!({ "Responses[0].ErrorCode": { "not": 0 } })));
+        assert!(blocker_of("Metadata", json!({ "ErrorCode": 31 }), json!(0)));
+        assert!(!blocker_of("Metadata", json!({ "ErrorCode": 31 }), json!(31)));
+        assert!(!blocker_of("DescribeConfigs", denied("Results"), json!({ "Results[].ErrorCode": [0, 29] })));
+        assert!(!blocker_of("AlterConfigs", json!({ "Responses": [{ "ErrorCode": 42 }] }), json!(0)));
     }
 
     #[test]
     fn codes_that_only_some_apis_have_are_faults_of_others() {
         let not_controller = json!({ "Topics": [{ "ErrorCode": 41 }], "Responses": [{ "ErrorCode": 41 }] });
-        assert!(refusal_of("CreateTopics", not_controller.clone(), json!(0)));
-        assert!(!refusal_of("IncrementalAlterConfigs", not_controller, json!(0)));
+        assert!(blocker_of("CreateTopics", not_controller.clone(), json!(0)));
+        assert!(!blocker_of("IncrementalAlterConfigs", not_controller, json!(0)));
     }
 }

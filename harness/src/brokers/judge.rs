@@ -8,12 +8,12 @@ use codec::{ApiVersion, FieldSpec, MessageKind, MessageSpec, NodeRef, Protocol, 
 use serde_json::{Map, Value as Json, json};
 
 use super::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each, has_results_of};
-use super::environment::refusal;
+use super::environment::blocker;
 use super::evidence::{evidence, frames, masked};
 use super::message::{Answer, Body, Request};
 use super::mismatch::{ERROR_CODE, Mismatch, WrongValue, has_error};
 use super::transcript::{
-    After, Exchange, Facts, FailedRequest, MEMORY_BOUND, Names, Presence, Received, Seen, Stopped, Transcript, Why,
+    After, Facts, FailedRequest, MEMORY_BOUND, Presence, Received, RoundTrip, Seen, Stopped, Transcript, Variables, Why,
 };
 use super::{Case, Consent, Listener, Send, Step, StepVersion};
 use crate::api;
@@ -41,7 +41,7 @@ pub struct Judge<'j> {
     /// The facts known about the broker.
     pub facts: &'j Facts,
     /// The values of the case's variables.
-    pub names: &'j Names,
+    pub variables: &'j Variables,
     /// Secrets to redact from judgements.
     pub secrets: &'j Secrets,
 }
@@ -55,7 +55,7 @@ pub fn judge(
     version: ApiVersion,
     transcript: &Transcript,
 ) -> Judgement {
-    Judge { protocol, case, version, facts, names: &transcript.names, secrets }.judge(transcript)
+    Judge { protocol, case, version, facts, variables: &transcript.variables, secrets }.judge(transcript)
 }
 
 impl Judge<'_> {
@@ -64,17 +64,17 @@ impl Judge<'_> {
     pub fn without_secrets(&self, transcript: &Transcript, judgement: &Judgement) -> Transcript {
         let Judge { protocol, case, secrets, .. } = *self;
         let mut kept = transcript.clone();
-        for (index, exchange) in kept.steps.iter_mut().enumerate() {
-            exchange.sent = secrets.blanked(std::mem::take(&mut exchange.sent));
+        for (index, round_trip) in kept.steps.iter_mut().enumerate() {
+            round_trip.sent = secrets.blanked(std::mem::take(&mut round_trip.sent));
             // Login tokens were redacted on arrival.
             let is_bare = matches!(&case.steps[index].send, Send::Token(token) if token.bare);
-            if let Received::Frame(frame) = &exchange.received
+            if let Received::Frame(frame) = &round_trip.received
                 && !is_bare
             {
                 let request = self.request(index, &case.steps[index]);
                 let answer =
                     request.and_then(|request| Ok(masked(&Answer::read(protocol, &request, frame)?, None, secrets)));
-                exchange.received = answer.map_or_else(Received::Broken, Received::Frame);
+                round_trip.received = answer.map_or_else(Received::Broken, Received::Frame);
             }
         }
         if let Some(after) = &mut kept.after {
@@ -87,7 +87,7 @@ impl Judge<'_> {
     pub fn judge(&self, transcript: &Transcript) -> Judgement {
         let judgement = match &transcript.stopped {
             Some(Stopped::Unasked(verdict, why)) => self.judgement(*verdict, why),
-            Some(Stopped::Unprepared(lack, refused)) => self.unprepared(lack, refused),
+            Some(Stopped::Unprepared(lack, failed)) => self.unprepared(lack, failed),
             None => self.conversation(transcript),
         };
         let mut judgement = match &transcript.after {
@@ -107,9 +107,9 @@ impl Judge<'_> {
 
     /// Judges a case whose setup failed. The broker is at fault if it did not answer a setup request, but not if it
     /// rejected the request with an error code.
-    fn unprepared(&self, lack: &str, refused: &FailedRequest) -> Judgement {
-        let detail = format!("{lack}: {}", refused.what);
-        match (refused.why, refused.why.fault(), refused.seen.as_deref()) {
+    fn unprepared(&self, lack: &str, failed: &FailedRequest) -> Judgement {
+        let detail = format!("{lack}: {}", failed.what);
+        match (failed.why, failed.why.fault(), failed.seen.as_deref()) {
             (_, Some((class, must)), Some(Seen { sent, want, got })) => Judgement {
                 class: Some(class),
                 level: must.then_some(Level::Must),
@@ -119,10 +119,10 @@ impl Judge<'_> {
                 ..self.judgement(Verdict::Fail, &detail)
             },
             (why, ..) => {
-                let refused = if let Why::Error(code) = why { code } else { None };
+                let blocked_by = if let Why::Error(code) = why { code } else { None };
                 // No definition requires a broker to support a particular config.
                 let verdict = if why == Why::Config { Verdict::Unsupported } else { Verdict::NotRun };
-                Judgement { refused, ..self.judgement(verdict, &detail) }
+                Judgement { blocked_by, ..self.judgement(verdict, &detail) }
             }
         }
     }
@@ -136,16 +136,16 @@ impl Judge<'_> {
                 Ok(request) => request,
                 Err(what) => return self.judgement(Verdict::HarnessError, &what),
             };
-            let Some(exchange) = transcript.steps.get(index) else {
+            let Some(round_trip) = transcript.steps.get(index) else {
                 let what = format!("the transcript ends before step {}: the rules changed after the run", index + 1);
                 return self.judgement(Verdict::NotRun, &what);
             };
-            match self.step(index, step, &request, exchange) {
+            match self.step(index, step, &request, round_trip) {
                 Ok(more) => taken.extend(more),
                 Err(deviation) => {
                     return match deviation.instead {
                         Some(verdict) => {
-                            Judgement { refused: deviation.refused, ..self.judgement(verdict, &deviation.detail) }
+                            Judgement { blocked_by: deviation.blocked_by, ..self.judgement(verdict, &deviation.detail) }
                         }
                         None => self.deviation(*deviation),
                     };
@@ -188,7 +188,7 @@ impl Judge<'_> {
                 got: "a response".into(),
                 again: false,
                 instead: None,
-                refused: None,
+                blocked_by: None,
                 // After well-formed requests, a client would mistake these bytes for the next response.
                 level: (self.case.consent != Consent::Hostile).then_some(Level::Must),
             }),
@@ -206,10 +206,10 @@ impl Judge<'_> {
         index: usize,
         step: &Step,
         request: &Request,
-        exchange: &Exchange,
+        round_trip: &RoundTrip,
     ) -> Result<Taken, Box<Deviation>> {
         let Some(expect) = &step.expect else { return Ok(Taken::default()) };
-        let received = &exchange.received;
+        let received = &round_trip.received;
         let answer = match received {
             Received::Frame(frame) if !request.is_bare => Some(Answer::read(self.protocol, request, frame)),
             Received::Unreadable(what, _) => Some(Err(what.clone())),
@@ -217,7 +217,7 @@ impl Judge<'_> {
         };
         let readable = answer.as_ref().and_then(|answer| answer.as_ref().ok());
         let variants = || self.case.variants.iter().filter(|variant| variant.step == index);
-        let judged = self.compare(expect, request, exchange, answer.as_ref());
+        let judged = self.compare(expect, request, round_trip, answer.as_ref());
         let judged = judged.and_then(|()| self.has_kept(step, request, readable));
         // An ACL, policy or quota error does not excuse a violation that is always a `must`.
         let breaks = judged.as_ref().is_err_and(|mismatch| mismatch.must);
@@ -228,10 +228,10 @@ impl Judge<'_> {
             && self.case.guest != Some(step.connection)
         {
             let expected: Vec<&Expect> = variants().map(|variant| &variant.expect).chain([expect]).collect();
-            if let Some(refusal) = refusal(&request.api, answer.body(), &expected) {
-                let plain = Mismatch::at_case_level(Class::WrongAnswer, refusal.text());
-                let refused = Mismatch { refused: Some(refusal.code), ..plain };
-                return Err(Box::new(self.explain(index, step, request, expect, received, readable, refused)));
+            if let Some(blocker) = blocker(&request.api, answer.body(), &expected) {
+                let plain = Mismatch::at_case_level(Class::WrongAnswer, blocker.text());
+                let blocked = Mismatch { blocked_by: Some(blocker.code), ..plain };
+                return Err(Box::new(self.explain(index, step, request, expect, received, readable, blocked)));
             }
         }
         let taken = |note: Option<String>| {
@@ -263,7 +263,7 @@ impl Judge<'_> {
                 (Some(releases), Some(release)) => releases.contain(release),
                 _ => true,
             };
-            let compared = || self.compare(&variant.expect, request, exchange, answer.as_ref());
+            let compared = || self.compare(&variant.expect, request, round_trip, answer.as_ref());
             if applies && compared().and_then(|()| self.has_kept(step, request, readable)).is_ok() {
                 return Ok(taken(Some(variant.note.clone())));
             }
@@ -275,11 +275,11 @@ impl Judge<'_> {
         &self,
         expect: &Expect,
         request: &Request,
-        exchange: &Exchange,
+        round_trip: &RoundTrip,
         answer: Option<&Result<Answer, String>>,
     ) -> Result<(), Mismatch> {
         let plain = |class: Class, what: String| Err(Mismatch::at_case_level(class, what));
-        if exchange.shows_secret {
+        if round_trip.shows_secret {
             let what = "the response contains a secret in plaintext".to_owned();
             return Err(Mismatch { must: true, ..Mismatch::at_case_level(Class::WrongValue, what) });
         }
@@ -288,7 +288,7 @@ impl Judge<'_> {
         let is_bound = is_due(expect) || request.has_header();
         let breach =
             |class: Class, what: String| Err(Mismatch { must: is_bound, ..Mismatch::at_case_level(class, what) });
-        let answer = match (expect, &exchange.received, answer) {
+        let answer = match (expect, &round_trip.received, answer) {
             (Expect::Nothing, ..) => return Ok(()),
             (Expect::Closed, Received::Closed, _) | (Expect::Silent, Received::Silent, _) => return Ok(()),
             (Expect::Closed, Received::Silent, _) => {
@@ -300,11 +300,11 @@ impl Judge<'_> {
             (_, Received::Closed, _) => return plain(Class::Closed, "the broker closed the connection".into()),
             (_, Received::Silent, _) => return plain(Class::NoAnswer, "no response before the timeout".into()),
             (Expect::Closed, Received::Alert, _) if self.case.listener == Some(Listener::Tls) => return Ok(()),
-            (_, Received::Alert, _) => return breach(Class::WrongBytes, exchange.received.describe()),
+            (_, Received::Alert, _) => return breach(Class::WrongBytes, round_trip.received.describe()),
             (_, Received::Broken(what), _) => return breach(Class::WrongBytes, what.clone()),
-            (_, Received::Cut, _) => return breach(Class::Closed, exchange.received.describe()),
+            (_, Received::Cut, _) => return breach(Class::Closed, round_trip.received.describe()),
             (Expect::Silent, Received::Unfinished, _) => return plain(Class::TooLenient, "unexpected response".into()),
-            (_, Received::Unfinished, _) => return breach(Class::NoAnswer, exchange.received.describe()),
+            (_, Received::Unfinished, _) => return breach(Class::NoAnswer, round_trip.received.describe()),
             _ if !is_bound => return plain(Class::TooLenient, "unexpected response".into()),
             // The run has already verified the bare token with its SASL mechanism.
             (_, Received::Frame(_), None) => return Ok(()),
@@ -373,7 +373,7 @@ impl Judge<'_> {
                         (listed, Datum::from(&declared))
                     }
                 }
-                other => (other.map(&|text| self.names.in_text(text)), body),
+                other => (other.map(&|text| self.variables.in_text(text)), body),
             };
             if let Err(found) = matcher.check(&path, body) {
                 wrong.push(WrongValue { path, matcher, found });
@@ -385,7 +385,7 @@ impl Judge<'_> {
 
     /// A path of the case with its variables replaced.
     fn path(&self, text: &str) -> Path {
-        let text = self.names.in_text(text);
+        let text = self.variables.in_text(text);
         Path::parse(text.as_str().unwrap_or_default()).expect("paths are linted")
     }
 
@@ -430,7 +430,7 @@ impl Judge<'_> {
         !is_there && !of_topic && !self.case.steps.iter().any(sets)
     }
 
-    #[allow(clippy::too_many_arguments, reason = "each is a part of one exchange")]
+    #[allow(clippy::too_many_arguments, reason = "each is a part of one round trip")]
     fn explain(
         &self,
         index: usize,
@@ -466,7 +466,7 @@ impl Judge<'_> {
         let moot = (step.needs || mismatch.lacking) && mismatch.well_formed && !mismatch.must;
         let why = if moot { " (a precondition of the case)" } else { "" };
         let instead =
-            if mismatch.refused.is_some() { Some(Verdict::NotRun) } else { moot.then_some(Verdict::Unsupported) };
+            if mismatch.blocked_by.is_some() { Some(Verdict::NotRun) } else { moot.then_some(Verdict::Unsupported) };
         Deviation {
             class: mismatch.class,
             path: mismatch.values.first().map(|wrong| wrong.path.to_string()),
@@ -476,7 +476,7 @@ impl Judge<'_> {
             got,
             again: mismatch.well_formed,
             instead,
-            refused: mismatch.refused,
+            blocked_by: mismatch.blocked_by,
             level: mismatch.must.then_some(Level::Must),
         }
     }
@@ -503,7 +503,7 @@ impl Judge<'_> {
     /// The versions at which a step requires a topic id that is missing.
     fn by_missing_id(&self, step: &Step) -> VersionRange {
         match (&step.send, self.protocol.api(&step.api, MessageKind::Request)) {
-            (Send::Value(json), Some(spec)) if !self.names.has_topic_id() => {
+            (Send::Value(json), Some(spec)) if !self.variables.has_topic_id() => {
                 versions_with(spec, &spec.fields, json, "$topic_id").unwrap_or(VersionRange::NONE)
             }
             _ => VersionRange::NONE,
@@ -518,7 +518,7 @@ impl Judge<'_> {
     /// Encodes a step's request, with `sent_token` if the step sends a token.
     pub fn request_with(&self, index: usize, step: &Step, sent_token: Option<&[u8]>) -> Result<Request, String> {
         let named;
-        let step = match self.names.value(&step.header.clone().into()) {
+        let step = match self.variables.value(&step.header.clone().into()) {
             Json::Object(header) if header != step.header => {
                 named = Step { header, ..step.clone() };
                 &named
@@ -526,7 +526,8 @@ impl Judge<'_> {
             _ => step,
         };
         let version = self.version_of(step)?;
-        let correlation = i32::try_from(index).map_or(self.names.correlation, |index| self.names.correlation ^ index);
+        let correlation =
+            i32::try_from(index).map_or(self.variables.correlation, |index| self.variables.correlation ^ index);
         let protocol = self.protocol;
         let mut request = match &step.send {
             Send::Frame(frame) => {
@@ -535,7 +536,7 @@ impl Judge<'_> {
                 request
             }
             Send::Value(json) => {
-                let body = packed(protocol, &step.api, self.names.value(json))?;
+                let body = packed(protocol, &step.api, self.variables.value(json))?;
                 Request::with(protocol, &step.api, version, correlation, step, Body::Value(&body))?
             }
             Send::Body(bodies) => {
@@ -751,7 +752,7 @@ pub struct Deviation {
     /// The verdict to use instead of failing, if a precondition was not met or the environment blocked the request.
     instead: Option<Verdict>,
     /// The error code that blocked the request.
-    refused: Option<i16>,
+    blocked_by: Option<i16>,
     /// Overrides the case's level.
     level: Option<Level>,
 }
@@ -773,7 +774,7 @@ mod tests {
         let protocol = definitions::bundled();
         let case = crate::brokers::load(&[("some.json", &text)], protocol).unwrap().remove(0);
         let transcript = json!({
-            "names": { "prefix": "p", "node": null, "other_node": null, "correlation": 9 },
+            "variables": { "prefix": "p", "node": null, "other_node": null, "correlation": 9 },
             "steps": [{ "sent": "", "received": received }],
         });
         let transcript: Transcript = serde_json::from_value(transcript).unwrap();
@@ -788,10 +789,10 @@ mod tests {
         let case = exchanges.find(|case| case.head.api == "Produce" && case.head.slug == "gzip-is-read-back").unwrap();
         let facts = Facts { advertised: [(0, (3, 13)), (1, (4, 13))].into(), ..Facts::default() };
         let asked = |id: Option<&str>, version: i16| {
-            let names = Names { topic_id: id.map(str::to_owned), ..Names::default() };
+            let variables = Variables { topic_id: id.map(str::to_owned), ..Variables::default() };
             let secrets = Secrets::default();
             let version = ApiVersion(version);
-            let judge = Judge { protocol, case, version, facts: &facts, names: &names, secrets: &secrets };
+            let judge = Judge { protocol, case, version, facts: &facts, variables: &variables, secrets: &secrets };
             (judge.version_of(&case.steps[1]), judge.lacks_id(&case.steps[0]))
         };
         // Fetch and Produce require topic ids from version 13.

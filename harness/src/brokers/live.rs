@@ -41,7 +41,7 @@ use self::given::Member;
 use self::leftovers::Journal;
 pub use self::login::MECHANISMS;
 use self::node::Nodes;
-use self::own_request::{API_VERSIONS, METADATA, SASL_HANDSHAKE};
+use self::own_request::{API_VERSIONS, METADATA, OwnConnection, SASL_HANDSHAKE};
 pub use self::pair::{Pair, persistent};
 use self::presence::LastSent;
 use self::propagation::Propagation;
@@ -177,6 +177,10 @@ pub struct LiveBroker<'p> {
     grows_anyway: Cell<u64>,
     /// The journal that lets the next run clean up if this one is killed. Only for an external broker.
     journal: OnceCell<Journal>,
+    /// The connection for the suite's own requests.
+    own_connection: RefCell<OwnConnection>,
+    /// Scratch topics that wait to be deleted together. `None` if each is deleted after its case.
+    used_topics: RefCell<Option<Vec<String>>>,
 }
 
 /// Runs every case at all its versions, in the order given, against one broker.
@@ -227,6 +231,8 @@ impl<'p> LiveBroker<'p> {
                 memory: Cell::new(None),
                 grows_anyway: Cell::new(0),
                 journal: OnceCell::new(),
+                own_connection: RefCell::default(),
+                used_topics: RefCell::default(),
             };
             match broker.read_api_versions() {
                 Ok(()) => return Ok(broker),
@@ -406,8 +412,8 @@ impl<'p> LiveBroker<'p> {
         let lost = self.gone.get().is_some() || self.given_up().is_some();
         if let Some(keep) = keep {
             let secrets = self.secrets.borrow();
-            let (protocol, facts, names) = (self.protocol, &self.facts, &transcript.names);
-            let judge = Judge { protocol, case, version, facts, names, secrets: &secrets };
+            let (protocol, facts, variables) = (self.protocol, &self.facts, &transcript.variables);
+            let judge = Judge { protocol, case, version, facts, variables, secrets: &secrets };
             let kept = judge.without_secrets(&transcript, &judgement);
             let (id, sends) = (case.head.id(version), case.head.sends.clone());
             keep(Done::new(&id, Op::Exchange, sends, elapsed, lost, &kept));
@@ -705,7 +711,7 @@ mod tests {
         let settings = Settings { seed: 1, consents: BTreeSet::new(), level: Level::Must };
         let broker = LiveBroker::connect(target(vec![broker(honest)]), definitions::bundled(), settings).unwrap();
         let case = broker_cases().iter().find(|case| case.topic.is_some()).unwrap();
-        let topic = || CaseRun::new(&broker, case, ApiVersion(1)).transcript.names.topic();
+        let topic = || CaseRun::new(&broker, case, ApiVersion(1)).transcript.variables.topic();
         assert_ne!(topic(), topic());
     }
 

@@ -20,14 +20,14 @@ pub(super) struct Mismatch {
     /// Whether the level is `must` regardless of the case, as for a leaked secret or a protocol violation.
     pub must: bool,
     /// The error code with which the broker's environment blocked the request. If set, the case is not judged.
-    pub refused: Option<i16>,
+    pub blocked_by: Option<i16>,
     /// Whether the only problem is a config that the broker does not have.
     pub lacking: bool,
 }
 
 impl Mismatch {
     pub fn at_case_level(class: Class, what: String) -> Mismatch {
-        Mismatch { class, what, values: Vec::new(), well_formed: false, must: false, refused: None, lacking: false }
+        Mismatch { class, what, values: Vec::new(), well_formed: false, must: false, blocked_by: None, lacking: false }
     }
 
     /// A mismatch for wrong values in a well-formed response. `values` must not be empty.

@@ -27,7 +27,7 @@ use crate::case::expect::{ADVERTISED, Expect, Path, map};
 use crate::case::file::{self, Head, Wrong, at};
 use crate::rows::Role;
 
-pub use environment::refused;
+pub use environment::blocked;
 pub(crate) use evidence::each_leaf;
 
 /// A permission that the broker's owner must give before a case runs.

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::{substitute, with_kept};
-use crate::api::Refusal;
+use crate::api::Blocker;
+use crate::api::NO_ID;
 use crate::case::expect::map;
 use crate::rows::{Class, Verdict};
 use crate::secrets::Secrets;
@@ -48,9 +49,9 @@ pub struct Transcript {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Stopped>,
     /// The values of the case's variables.
-    pub names: Names,
+    pub variables: Variables,
     /// The steps that ran, in order. For a retried step, only the last attempt is kept.
-    pub steps: Vec<Exchange>,
+    pub steps: Vec<RoundTrip>,
     /// The result of an extra read after the last response, if one was made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behind: Option<Received>,
@@ -86,7 +87,7 @@ pub enum Stopped {
 
 /// The values of the variables for one case at one version.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub struct Names {
+pub struct Variables {
     /// The prefix of all scratch names.
     pub prefix: String,
     /// The broker's node id, if the case needs it.
@@ -103,7 +104,7 @@ pub struct Names {
     pub kept: BTreeMap<String, Json>,
 }
 
-impl Names {
+impl Variables {
     /// The scratch topic.
     pub fn topic(&self) -> String {
         format!("{}-topic", self.prefix)
@@ -139,12 +140,9 @@ impl Names {
     }
 }
 
-/// The topic id that no topic has.
-pub const NO_ID: &str = "00000000-0000-0000-0000-000000000000";
-
 /// A request and its result.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub struct Exchange {
+pub struct RoundTrip {
     /// The whole request frame, including the size.
     #[serde(with = "crate::as_hex")]
     pub sent: Vec<u8>,
@@ -222,9 +220,9 @@ impl FailedRequest {
 
     /// The broker answered with an error.
     pub fn by_error(api: &str, error: i64) -> FailedRequest {
-        let refusal = Refusal::of(api, error);
-        let error = refusal.map_or_else(|| format!("error {error}"), Refusal::text);
-        let why = Why::Error(refusal.map(|refusal| refusal.code));
+        let blocker = Blocker::of(api, error);
+        let error = blocker.map_or_else(|| format!("error {error}"), Blocker::text);
+        let why = Why::Error(blocker.map(|blocker| blocker.code));
         FailedRequest { what: format!("{api} returned {error}"), why, seen: None }
     }
 }

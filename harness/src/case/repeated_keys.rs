@@ -8,14 +8,14 @@ use std::fmt;
 /// and column.
 pub fn given_once(text: &str) -> serde_json::Result<()> {
     let mut deserializer = serde_json::Deserializer::from_str(text);
-    Keys.deserialize(&mut deserializer)?;
+    UniqueKeys.deserialize(&mut deserializer)?;
     deserializer.end()
 }
 
 /// A visitor that ignores everything except object keys.
-struct Keys;
+struct UniqueKeys;
 
-impl<'de> DeserializeSeed<'de> for Keys {
+impl<'de> DeserializeSeed<'de> for UniqueKeys {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -23,7 +23,7 @@ impl<'de> DeserializeSeed<'de> for Keys {
     }
 }
 
-impl<'de> Visitor<'de> for Keys {
+impl<'de> Visitor<'de> for UniqueKeys {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -37,13 +37,13 @@ impl<'de> Visitor<'de> for Keys {
                 return Err(A::Error::custom(format_args!("the key {key:?} is given twice")));
             }
             seen.insert(key);
-            members.next_value_seed(Keys)?;
+            members.next_value_seed(UniqueKeys)?;
         }
         Ok(())
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<(), A::Error> {
-        while elements.next_element_seed(Keys)?.is_some() {}
+        while elements.next_element_seed(UniqueKeys)?.is_some() {}
         Ok(())
     }
 

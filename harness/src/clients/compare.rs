@@ -5,14 +5,12 @@ use std::collections::BTreeMap;
 use codec::{FrameLayout, decode_frame};
 use serde_json::{Map, Value as Json, json};
 
+use crate::api::NO_ID;
 use crate::rows::{At, Class};
 use show::error_name;
 
 /// The source of a value that is Kafka's own default (KIP-226).
 const DEFAULT_CONFIG: i64 = 5;
-
-/// The all-zero UUID, which means "no id".
-const NO_ID: &str = "00000000-0000-0000-0000-000000000000";
 
 /// A difference between a client's behaviour and the expected behaviour.
 pub(super) struct Deviation {

@@ -17,7 +17,7 @@ use super::tls::Certificate;
 use super::{ClientCase, Due, OPTIONS, bootstrap, has_any_version};
 use crate::api::Access;
 use crate::case::expect::{Found, Matcher, Path, map_text};
-use crate::clients::scripted_broker::{Exchange, Request};
+use crate::clients::scripted_broker::{Request, ServedRequest};
 use crate::judge::Judgement;
 use crate::peer::{self, Answer, Said};
 use crate::rows::{Class, Level, Verdict};
@@ -261,12 +261,12 @@ impl<'a> Judge<'a> {
 
     /// Returns the exchanges of the operation's API. If the operation lists all resources, requests for specific ones
     /// serve another purpose and are skipped.
-    fn called(&self) -> impl Iterator<Item = &'a Exchange> {
+    fn called(&self) -> impl Iterator<Item = &'a ServedRequest> {
         let (protocol, operation) = (self.protocol, &self.case.operation);
         let (api, facts, is_asked) = (operation.api, operation.api_facts, operation.is_asked());
         // Some results appear in every response, whatever the request names.
         let is_always = operation.facts.results.is_some();
-        let lists = move |exchange: &&Exchange| {
+        let lists = move |exchange: &&ServedRequest| {
             is_asked
                 || is_always
                 || exchange.decoded.as_ref().map_or(true, |request| facts.asked(&request.body).is_none())
@@ -274,7 +274,7 @@ impl<'a> Judge<'a> {
         self.driven.exchanges.iter().filter(move |exchange| exchange.is_of(protocol, api)).filter(lists)
     }
 
-    fn name(&self, exchange: &Exchange) -> Option<&str> {
+    fn name(&self, exchange: &ServedRequest) -> Option<&str> {
         let (key, _) = exchange.api?;
         self.protocol.api_by_key(key, MessageKind::Request).map(|spec| spec.api_name())
     }
@@ -306,7 +306,7 @@ impl<'a> Judge<'a> {
             requests.try_for_each(|request| holds(expected, &request.body, &format!("{api} was sent with")))?;
         }
         self.places()?;
-        let sent = |exchange: &'a Exchange| Some((exchange.api?.1, exchange.decoded.as_ref().ok()?));
+        let sent = |exchange: &'a ServedRequest| Some((exchange.api?.1, exchange.decoded.as_ref().ok()?));
         let requests: Vec<(ApiVersion, &Request)> = self.called().filter_map(sent).collect();
         let spec = self.protocol.api(self.case.operation.api, MessageKind::Request);
         for (_, request) in &requests {
@@ -327,7 +327,7 @@ impl<'a> Judge<'a> {
     fn places(&self) -> Result<(), Box<Deviation>> {
         let expect = &self.case.expect;
         // A request that names no resource is harmless on any node.
-        let asks = |exchange: &&Exchange| {
+        let asks = |exchange: &&ServedRequest| {
             let asked =
                 exchange.decoded.as_ref().ok().and_then(|request| self.case.operation.api_facts.asked(&request.body));
             asked.is_none_or(|asked| !asked.is_empty())
@@ -349,7 +349,7 @@ impl<'a> Judge<'a> {
         Ok(())
     }
 
-    fn request(&self, exchange: &Exchange) -> Result<(), Box<Deviation>> {
+    fn request(&self, exchange: &ServedRequest) -> Result<(), Box<Deviation>> {
         let wrong = |what: String| deviation(Class::WrongBytes, what).got(evidence(exchange));
         let Some((key, version)) = exchange.api else {
             let what = exchange.decoded.as_ref().err().map_or("", String::as_str);
@@ -458,11 +458,11 @@ impl<'a> Judge<'a> {
         for resource in self.case.operation.resources() {
             let operation = &self.case.operation;
             let is_it = |other: &Json| operation.identity(other) == operation.identity(resource);
-            let told = |exchange: &Exchange| {
+            let told = |exchange: &ServedRequest| {
                 let truths = self.truths(|other| std::ptr::eq(other, exchange));
                 truths.iter().any(|truth| is_it(&truth.value) && error_code(truth) == 0)
             };
-            let alters = |exchange: &&Exchange| {
+            let alters = |exchange: &&ServedRequest| {
                 let resources =
                     exchange.decoded.as_ref().ok().and_then(|request| operation.api_facts.asked(&request.body));
                 resources.iter().flatten().any(is_it)
@@ -691,7 +691,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Returns the broker's result for each resource in these exchanges, newest first.
-    fn truths(&self, of: impl Fn(&Exchange) -> bool) -> Vec<Truth<'a>> {
+    fn truths(&self, of: impl Fn(&ServedRequest) -> bool) -> Vec<Truth<'a>> {
         let mut truths = Vec::new();
         for exchange in self.called().filter(|exchange| of(exchange)) {
             let Some((frame, (key, version))) = exchange.answer.as_deref().zip(exchange.api) else { continue };
@@ -722,14 +722,14 @@ impl<'a> Judge<'a> {
     /// Returns the body of the last complete response. If several nodes answered, a response with an error is
     /// preferred.
     fn list(&self) -> Option<Json> {
-        let body = |exchange: &Exchange| {
+        let body = |exchange: &ServedRequest| {
             let (frame, (key, version)) = exchange.answer.as_deref().zip(exchange.api)?;
             let spec = self.protocol.api_by_key(key, MessageKind::Response)?;
             let layout = self.protocol.frame_layout(spec, version).ok()?;
             Some(decode_frame(&layout, frame).ok()?.body().value().to_json())
         };
         let delivered = self.called().filter(|exchange| exchange.delivered);
-        let last: BTreeMap<i32, &Exchange> = delivered.map(|exchange| (exchange.node, exchange)).collect();
+        let last: BTreeMap<i32, &ServedRequest> = delivered.map(|exchange| (exchange.node, exchange)).collect();
         let bodies: Vec<Json> = last.values().filter_map(|exchange| body(exchange)).collect();
         bodies.iter().find(|body| error_code_shown(body) != 0).or(bodies.last()).cloned()
     }
@@ -852,7 +852,7 @@ impl<'a> Judge<'a> {
 }
 
 /// Returns a request's bytes as evidence. The client chooses the correlation id, so it is zeroed.
-fn evidence(exchange: &Exchange) -> Json {
+fn evidence(exchange: &ServedRequest) -> Json {
     let mut request = exchange.request.clone();
     if let Some(correlation_id) = request.get_mut(8..12) {
         correlation_id.fill(0);

@@ -12,7 +12,7 @@ use super::compare::is_failure;
 use super::tls::AUTHORITY;
 use super::{ClientCase, Operation, bootstrap, names, operation_facts, operations as all_operations};
 use crate::api;
-use crate::clients::scripted_broker::{Exchange, Reply, Script, ScriptedBroker};
+use crate::clients::scripted_broker::{Reply, Script, ScriptedBroker, ServedRequest};
 use crate::peer::{self, Answer, CLOSE, OperationSupport, Said};
 use crate::rows::Verdict;
 
@@ -259,7 +259,7 @@ pub struct Driven {
     /// How long the operation took.
     pub elapsed: Duration,
     /// The exchanges that the scripted broker recorded.
-    pub exchanges: Vec<Exchange>,
+    pub exchanges: Vec<ServedRequest>,
     /// Whether the client exceeded the broker's recording limits.
     pub flooded: bool,
     /// The ports of the broker's nodes, which are masked in reports.

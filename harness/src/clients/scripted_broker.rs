@@ -192,7 +192,7 @@ fn range<'de, D: Deserializer<'de>>(from: D) -> Result<Option<VersionRange>, D::
 
 /// A request and its response.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
-pub struct Exchange {
+pub struct ServedRequest {
     /// The node that received the request.
     pub node: i32,
     /// The connection number. Connections are numbered from 0 as they are accepted.
@@ -216,7 +216,7 @@ pub struct Exchange {
     pub read: bool,
 }
 
-impl Exchange {
+impl ServedRequest {
     /// Whether the request belongs to `api`.
     pub fn is_of(&self, protocol: &Protocol, api: &str) -> bool {
         let key = protocol.api(api, MessageKind::Request).and_then(|spec| spec.api_key);
@@ -312,7 +312,7 @@ impl ScriptedBroker {
     }
 
     /// The exchanges so far, in order of arrival.
-    pub fn exchanges(&self) -> Vec<Exchange> {
+    pub fn exchanges(&self) -> Vec<ServedRequest> {
         self.shared.state().exchanges.clone()
     }
 
@@ -364,7 +364,7 @@ struct State {
     connections: usize,
     /// The open connections, kept so that they can be closed on shutdown.
     sockets: BTreeMap<usize, TcpStream>,
-    exchanges: Vec<Exchange>,
+    exchanges: Vec<ServedRequest>,
     recorded: usize,
     /// Whether a recording limit was exceeded. If so, the broker stops answering.
     full: bool,
@@ -418,7 +418,7 @@ impl Shared {
     }
 
     /// Records an exchange and returns its index, or `None` if the record is full.
-    fn record(&self, exchange: Exchange) -> Option<usize> {
+    fn record(&self, exchange: ServedRequest) -> Option<usize> {
         let mut state = self.state();
         let size = exchange.request.len() + exchange.answer.as_ref().map_or(0, Vec::len);
         // Leave room for a client to request a long response again.
@@ -594,7 +594,12 @@ impl Channel for &mut Recording<'_> {
 
 /// Simulates a client that writes `sent`, `piece` bytes at a time, and then disconnects. Returns the recorded exchanges
 /// and the bytes that the client receives. No socket is used, but the script's delays take real time.
-pub fn converse(protocol: &'static Protocol, script: Script, sent: &[u8], piece: usize) -> (Vec<Exchange>, Vec<u8>) {
+pub fn converse(
+    protocol: &'static Protocol,
+    script: Script,
+    sent: &[u8],
+    piece: usize,
+) -> (Vec<ServedRequest>, Vec<u8>) {
     let shared = Shared::new(protocol, script, stand_in());
     let mut client = Recording { sent, piece, answers: Vec::new() };
     // The record shows why the connection ended.
@@ -708,7 +713,7 @@ impl<'s, C: Channel> Connection<'s, C> {
     }
 
     fn note_broken(&self, request: Vec<u8>, what: String) {
-        self.shared.record(Exchange {
+        self.shared.record(ServedRequest {
             node: self.node,
             connection: self.number,
             at_ms: self.shared.since_start(),
@@ -769,7 +774,7 @@ impl<'s, C: Channel> Connection<'s, C> {
             let (request, body) = (decoded.as_ref().ok(), body.as_ref());
             Answering { shared: self.shared, spec, version, correlation_id, request, body }.frames(reply.as_ref())
         });
-        let exchange = Exchange {
+        let exchange = ServedRequest {
             node: self.node,
             connection: self.number,
             at_ms: self.shared.since_start(),

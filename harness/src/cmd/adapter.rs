@@ -1,6 +1,6 @@
 //! `adapter new`: creates a starter adapter.
 
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::output;
 use anyhow::Context as _;
 use std::fs::{self, File};
@@ -77,7 +77,7 @@ pub const STARTERS: [Starter; 5] = [
 ];
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let What::New { language, folder } = args.what;
     let Some(starter) = STARTERS.iter().find(|starter| starter.language == language) else {
         return Err(Failure::unknown("language", &language, STARTERS.iter().map(|starter| starter.language)));

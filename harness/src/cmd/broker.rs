@@ -1,6 +1,6 @@
 //! `broker`: a small Kafka broker for other projects' tests.
 
-use super::{Failure, Outcome};
+use super::{CommandResult, Failure};
 use crate::tester::fake_broker::{Script, play};
 use crate::{files, output};
 use std::path::{Path, PathBuf};
@@ -42,7 +42,7 @@ fn cap(text: &str) -> Result<(String, String), String> {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let mut script = args.script.as_deref().map_or(Ok(Script::default()), read)?;
     script.caps.extend(args.cap);
     script.topics.extend(args.topic);

@@ -3,7 +3,7 @@
 use super::access::{AccessArgs, resolved};
 use super::matrix::{Select, finish, judged, select_cases};
 use super::selection::cases_like;
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::all_cases::Cases;
 use crate::brokers::live::{Access, NO_GUEST, NO_LOGIN, Target, new_run_id};
 use crate::brokers::{Case, Consent};
@@ -186,7 +186,7 @@ fn check_known(known: &[Known], ids: &[String]) -> Result<(), String> {
 }
 
 /// Runs the command.
-pub fn run(mut args: Args) -> Outcome {
+pub fn run(mut args: Args) -> CommandResult {
     let (select, files) = match &mut args.what {
         What::Codec(args) | What::Client(args) => (&mut args.select, &args.files),
         What::Broker(args) => (&mut args.select, &args.files),
@@ -203,7 +203,7 @@ pub fn run(mut args: Args) -> Outcome {
     }
 }
 
-fn adapter(args: AdapterArgs, role: Role) -> Outcome {
+fn adapter(args: AdapterArgs, role: Role) -> CommandResult {
     if args.trace {
         output::trace();
     }
@@ -217,7 +217,7 @@ fn adapter(args: AdapterArgs, role: Role) -> Outcome {
     end(&folder, results, &cases, &args.select, &args.files, &excused, &Lacking::default())
 }
 
-fn broker(args: BrokerArgs) -> Outcome {
+fn broker(args: BrokerArgs) -> CommandResult {
     let named = [("--name", &args.name), ("--broker-version", &args.broker_version)];
     for (option, text) in named {
         check_name(text).map_err(|why| Failure::usage(format!("{option} {why}")))?;
@@ -304,7 +304,7 @@ fn end(
     files: &FileArgs,
     excused: &Excused,
     lacking: &Lacking,
-) -> Outcome {
+) -> CommandResult {
     let peer = results.peers.first().map(|peer| peer.peer.clone()).unwrap_or_default();
     let (name, version) = peer.split_once('@').unwrap_or((&peer, ""));
     mark_known(&mut results, name, &excused.known, select.has_all_cases());
@@ -351,7 +351,7 @@ fn end(
             output::tell(format_args!("{cases} cases were not run: {what}"));
         }
     }
-    for (why, cases) in crate::brokers::refused(&results.outcomes) {
+    for (why, cases) in crate::brokers::blocked(&results.outcomes) {
         let plural = if cases == 1 { "case was" } else { "cases were" };
         output::tell(format_args!("{cases} {plural} not run: {why}"));
     }
@@ -417,7 +417,7 @@ mod tests {
             want: None,
             got: None,
             detail: Some((*detail).to_owned()),
-            refused: None,
+            blocked_by: None,
             known: None,
             declared: None,
             always_must: false,

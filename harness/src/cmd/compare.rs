@@ -3,7 +3,7 @@
 use super::decode::input;
 use super::layout::{check_version, version};
 use super::peers::{build_one, selected};
-use super::{Adapters, Exit, Failure, Outcome, message};
+use super::{Adapters, CommandResult, Exit, Failure, message};
 use crate::codecs::case_of::{case_of, rules};
 use crate::codecs::judge::{Observation, declared, request, without_tags};
 use crate::codecs::{Expected, Vector, reference};
@@ -65,7 +65,7 @@ enum Reading {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let spec = message(protocol, &args.message)?;
     check_version(spec, args.version)?;

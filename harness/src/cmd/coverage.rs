@@ -1,7 +1,7 @@
 //! `coverage`: finds rules that the codec cases do not test.
 
 use super::selection::loaded;
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::all_cases::Cases;
 use crate::output;
 use crate::tester::coverage::{Coverage, measure};
@@ -22,7 +22,7 @@ pub struct Args {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let mut patterns = Vec::new();
     for name in &args.messages {

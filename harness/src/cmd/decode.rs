@@ -1,7 +1,7 @@
 //! `kafka-conform decode`: decodes bytes into fields and reports anomalies and errors.
 
 use super::layout::{check_version, messages, unknown_api, version};
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::capture::{self, Captured};
 use crate::{files, output};
 use codec::{ApiKey, ApiVersion, DecodeErrorKind, MessageKind, MessageSpec, Protocol, Value, View, hex};
@@ -90,7 +90,7 @@ enum Format {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let parts = Parts { size: !args.body && !args.no_size, header: !args.body };
     let mut bytes = input(&args.bytes.join(" "))?;
@@ -131,7 +131,7 @@ pub fn run(args: Args) -> Outcome {
 }
 
 /// Prints the messages in a capture, followed by counts of the skipped data.
-fn captured(args: &Args, protocol: &Protocol, file: &[u8]) -> Outcome {
+fn captured(args: &Args, protocol: &Protocol, file: &[u8]) -> CommandResult {
     if args.api.is_some() || args.version.is_some() {
         return Err(Failure::usage("a capture needs no --api or --version; choose messages with --filter"));
     }

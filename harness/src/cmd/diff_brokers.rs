@@ -4,7 +4,7 @@ use super::access::{AccessArgs, resolved};
 use super::matrix::{Select, select_cases};
 use super::peers::build_one;
 use super::selection::cases_like;
-use super::{Adapters, Exit, Failure, Outcome};
+use super::{Adapters, CommandResult, Exit, Failure};
 use crate::brokers::difference::{Difference, Found, advertised, in_case, of_versions};
 use crate::brokers::judge::Judge;
 use crate::brokers::live::{Access, LiveBroker, Options, Pair, Settings, Target, new_run_id, persistent};
@@ -96,7 +96,7 @@ pub(super) struct Side {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let select = Select { case: args.case.clone(), seed: args.seed, ..Select::default() };
     // The request generator takes strings from all cases, not only from the selected ones.
@@ -320,7 +320,7 @@ impl Kept {
 }
 
 /// Compares a record with another record or with a live broker, in the cases that both have.
-fn compare_with_record(args: &Args, cases: &[Case], selected: &BTreeSet<String>) -> Outcome {
+fn compare_with_record(args: &Args, cases: &[Case], selected: &BTreeSet<String>) -> CommandResult {
     let protocol = definitions::bundled();
     let given = [&*args.one, &*args.other];
     let [one, other] = given.map(Path::new).map(|folder| folder.is_dir().then(|| Kept::read(folder)).transpose());
@@ -360,7 +360,8 @@ fn compare_with_record(args: &Args, cases: &[Case], selected: &BTreeSet<String>)
                 return Vec::new();
             }
             compared.insert(id.clone());
-            let judge = Judge { protocol, case, version, facts: facts[0], names: &one.names, secrets: &secrets };
+            let judge =
+                Judge { protocol, case, version, facts: facts[0], variables: &one.variables, secrets: &secrets };
             let mut found = in_case(&judge, [&one, &other]);
             found.retain(|found| !known.has(&found.request, &found.difference));
             found

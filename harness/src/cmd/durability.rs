@@ -1,7 +1,7 @@
 //! `durability`: checks that acknowledged records survive when a broker is killed.
 
 use super::diff_brokers::side;
-use super::{Adapters, Exit, Failure, Outcome};
+use super::{Adapters, CommandResult, Exit, Failure};
 use crate::brokers::live::{Options, durability};
 use crate::interrupt;
 use crate::output;
@@ -35,7 +35,7 @@ pub struct Args {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     interrupt::catch_interrupts()?;
     if args.broker.contains(':') {
         return Err(Failure::usage(

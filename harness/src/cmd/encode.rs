@@ -2,7 +2,7 @@
 
 use super::decode::{hex_line, read_file, read_stdin};
 use super::layout::{check_version, messages, version};
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::output;
 use codec::{AbsentFields, ApiVersion, EncodeError, Layout, MessageKind, Value, encode, encode_frame};
 use serde_json::{Value as Json, json};
@@ -54,7 +54,7 @@ pub struct Args {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let kind = if args.request { MessageKind::Request } else { MessageKind::Response };
     let specs = messages(protocol, &args.api, Some(kind))?;
@@ -75,13 +75,13 @@ pub fn run(args: Args) -> Outcome {
     let layout = protocol.layout(&spec.name, args.version)?;
     let body = value(&layout, &parse(&text, "the value")?)?;
     let bytes = if args.body {
-        encode(&layout, &body).map_err(refused)?
+        encode(&layout, &body).map_err(rejected)?
     } else {
         let frame = protocol.frame_layout(spec, args.version)?;
         let mut json = args.header.as_deref().map_or(Ok(json!({})), |text| parse(text, "--header"))?;
         let in_header = |error: EncodeError| {
             let path = if error.path.is_empty() { "header".to_owned() } else { format!("header.{}", error.path) };
-            refused(EncodeError { path, ..error })
+            rejected(EncodeError { path, ..error })
         };
         if let (MessageKind::Request, Some(header)) = (spec.kind, json.as_object_mut()) {
             header.entry("RequestApiKey").or_insert(spec.api_key.map(|key| key.0).into());
@@ -90,7 +90,7 @@ pub fn run(args: Args) -> Outcome {
         let header = Value::from_json(&frame.header, &json, AbsentFields::Keep).map_err(in_header)?;
         // Encode the header separately first, so that its errors get a `header.` path.
         encode(&frame.header, &header).map_err(in_header)?;
-        let mut bytes = encode_frame(&frame, &header, &body).map_err(refused)?;
+        let mut bytes = encode_frame(&frame, &header, &body).map_err(rejected)?;
         if args.no_size {
             bytes.drain(..4);
         }
@@ -115,10 +115,10 @@ fn parse(text: &str, what: &str) -> Result<Json, Failure> {
 }
 
 fn value(layout: &Layout, json: &Json) -> Result<Value, Failure> {
-    Value::from_json(layout, json, AbsentFields::Keep).map_err(refused)
+    Value::from_json(layout, json, AbsentFields::Keep).map_err(rejected)
 }
 
 /// Reports a value that cannot be encoded. This is not a usage error.
-fn refused(error: EncodeError) -> Failure {
+fn rejected(error: EncodeError) -> Failure {
     Failure { exit: Exit::Failed, error: error.into() }
 }

@@ -1,7 +1,7 @@
 //! `explain`: shows one case in full.
 
 use super::selection::{cases_like, unknown_case};
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::codecs::Vector;
 use crate::output;
 use cases::{Part, PartLayout};
@@ -17,7 +17,7 @@ pub struct Args {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let cases = cases_like(std::slice::from_ref(&args.case), &[])?;
     let list = cases.list();
     let Some(case) = list.iter().find(|case| case.id == args.case) else {

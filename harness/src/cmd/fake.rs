@@ -1,7 +1,7 @@
 //! `fake`: peers with one deliberate fault, used to test the suite itself.
 
 use super::selection::{bundled_cases, cases_like};
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::output;
 use crate::peer::Answer;
 use crate::tester::fake_broker;
@@ -57,7 +57,7 @@ struct Which {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     match args.what {
         What::Codec(Which { list: true, .. }) => {
             list(FAULTS.iter().map(|fault| (fault.name(), fault.what, fault.reports)))
@@ -78,7 +78,7 @@ pub fn run(args: Args) -> Outcome {
 }
 
 /// Speaks the adapter protocol as a codec. The fault-free control can also be selected by name.
-fn serve_codec(fault: Option<&str>) -> Outcome {
+fn serve_codec(fault: Option<&str>) -> CommandResult {
     let name = fault.map_or_else(|| Fault::CONTROL.name(), str::to_owned);
     let Some(fault) = FAULTS.iter().chain([&Fault::CONTROL]).find(|fault| fault.name() == name) else {
         let names: Vec<String> = FAULTS.iter().map(Fault::name).collect();
@@ -91,7 +91,7 @@ fn serve_codec(fault: Option<&str>) -> Outcome {
 }
 
 /// Prints the name and description of each fault, with public reports of similar bugs.
-fn list(faults: impl Iterator<Item = (String, &'static str, &'static [&'static str])>) -> Outcome {
+fn list(faults: impl Iterator<Item = (String, &'static str, &'static [&'static str])>) -> CommandResult {
     let line = |(name, what, reports): (String, &str, &[&str])| {
         let line = format!("{name:30} {what} ({})", reports.join(", "));
         line.trim_end_matches(" ()").to_owned() + "\n"
@@ -101,7 +101,7 @@ fn list(faults: impl Iterator<Item = (String, &'static str, &'static [&'static s
 }
 
 /// Serves until the process is terminated.
-fn serve_broker(fault: Option<&str>, port: u16) -> Outcome {
+fn serve_broker(fault: Option<&str>, port: u16) -> CommandResult {
     let faults = fake_broker::FAULTS;
     let found = fault.map(|name| {
         let fault = faults.iter().find(|fault| fault.name == name);
@@ -115,7 +115,7 @@ fn serve_broker(fault: Option<&str>, port: u16) -> Outcome {
 }
 
 /// Judges each faulty broker and the fault-free control.
-fn check_broker() -> Outcome {
+fn check_broker() -> CommandResult {
     let cases = cases_like(&["broker/**".to_owned()], &[])?.brokers;
     let faults = fake_broker::FAULTS;
     let found = fake_broker::check(faults, &cases)?;
@@ -131,14 +131,14 @@ fn check_broker() -> Outcome {
 }
 
 /// Prints the results. Succeeds if every fault was caught and the control is clean.
-fn summary(text: String, caught: usize, faults: usize, is_clean: bool) -> Outcome {
+fn summary(text: String, caught: usize, faults: usize, is_clean: bool) -> CommandResult {
     let control = if is_clean { "clean" } else { "NOT CLEAN" };
     output::print(&format!("{text}{caught} of {faults}, control {control}\n"))?;
     Ok(if caught == faults && is_clean { Exit::Expected } else { Exit::Failed })
 }
 
 /// Judges each faulty client and the fault-free control.
-fn check_client() -> Outcome {
+fn check_client() -> CommandResult {
     let checked = fake_client::check(&cases_like(&["client/**".to_owned()], &[])?)?;
     let faults = fake_client::FAULTS;
     let line = |(fault, found): (&fake_client::Fault, &Result<String, String>)| match (found, fault.class) {
@@ -153,7 +153,7 @@ fn check_client() -> Outcome {
 }
 
 /// Speaks the adapter protocol as a client.
-fn serve_client(fault: Option<&str>) -> Outcome {
+fn serve_client(fault: Option<&str>) -> CommandResult {
     let faults = fake_client::FAULTS;
     let found = fault.map(|name| {
         let fault = faults.iter().find(|fault| fault.name == name);
@@ -171,7 +171,7 @@ fn serve_client(fault: Option<&str>) -> Outcome {
 }
 
 /// Speaks the adapter protocol until a `stop` request arrives. Calls `act` with each request and its number.
-fn serve(handshake: &Json, mut act: impl FnMut(Json, usize) -> Deed) -> Outcome {
+fn serve(handshake: &Json, mut act: impl FnMut(Json, usize) -> Deed) -> CommandResult {
     let mut out = std::io::stdout().lock();
     for (number, line) in std::io::stdin().lock().lines().enumerate() {
         let request: Json = match line.map_err(anyhow::Error::from).and_then(|line| Ok(serde_json::from_str(&line)?)) {
@@ -206,7 +206,7 @@ fn serve(handshake: &Json, mut act: impl FnMut(Json, usize) -> Deed) -> Outcome 
 }
 
 /// Judges each faulty codec and the fault-free control.
-fn check_codec() -> Outcome {
+fn check_codec() -> CommandResult {
     let cases = bundled_cases()?;
     let program = std::env::current_exe()?.to_string_lossy().into_owned();
     let found = fake_codec::check(FAULTS, &cases, &program)?;

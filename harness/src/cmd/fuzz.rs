@@ -2,7 +2,7 @@
 
 use super::access::AccessArgs;
 use super::diff_brokers::side;
-use super::{Adapters, Exit, Failure, Outcome, fuzz_peer};
+use super::{Adapters, CommandResult, Exit, Failure, fuzz_peer};
 use crate::brokers::Consent;
 use crate::brokers::live::{Fault, Fuzzer, LiveBroker, Settings};
 use crate::interrupt::{self, interrupted};
@@ -81,7 +81,7 @@ struct BrokerArgs {
 const SHOWN: usize = 4000;
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     match args.what {
         What::Broker(args) => run_broker(args),
         What::Codec(args) => fuzz_peer::run(&args, Role::Codec),
@@ -89,7 +89,7 @@ pub fn run(args: Args) -> Outcome {
     }
 }
 
-fn run_broker(args: BrokerArgs) -> Outcome {
+fn run_broker(args: BrokerArgs) -> CommandResult {
     interrupt::catch_interrupts()?;
     let options = args.access.options().map_err(Failure::usage)?;
     let mut side = side(&args.broker, &options, &args.adapters)?;

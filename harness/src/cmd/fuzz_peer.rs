@@ -3,7 +3,7 @@
 use super::decode::input;
 use super::layout::{check_version, version};
 use super::peers::{build_one, selected};
-use super::{Adapters, Exit, Failure, Outcome, message};
+use super::{Adapters, CommandResult, Exit, Failure, message};
 use crate::clients::{self, Client};
 use crate::codecs;
 use crate::interrupt::{self, interrupted};
@@ -84,7 +84,7 @@ struct Found {
 }
 
 /// Runs the command for a codec or a client.
-pub fn run(args: &Args, role: Role) -> Outcome {
+pub fn run(args: &Args, role: Role) -> CommandResult {
     interrupt::catch_interrupts()?;
     let protocol = definitions::bundled();
     let layout = match (&args.message, args.version) {

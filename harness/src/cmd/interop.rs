@@ -3,7 +3,7 @@
 use super::diff_brokers::{Side, side};
 use super::peers::build_one;
 use super::proxy::{about, lines};
-use super::{Adapters, Exit, Failure, Outcome};
+use super::{Adapters, CommandResult, Exit, Failure};
 use crate::brokers::Consent;
 use crate::brokers::live::{LiveBroker, Options, Settings, Target, scratch_prefix};
 use crate::clients::needs;
@@ -74,7 +74,7 @@ const EVENTS: usize = 2_000;
 const BYTES: usize = 32 << 20;
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let all = args.adapters.candidates()?;
     let clients = selected(&all, Role::Client, &args.clients)?;
     let (addresses, names): (Vec<String>, Vec<String>) =

@@ -1,6 +1,6 @@
 //! `known verify`: runs the proofs of known deviations.
 
-use super::{Adapters, Exit, Failure, Outcome};
+use super::{Adapters, CommandResult, Exit, Failure};
 use crate::output;
 use crate::pattern::Globs;
 use crate::peer::{PeerVersion, manifests};
@@ -34,7 +34,7 @@ enum What {
 const PROOF_DEADLINE: Duration = Duration::from_secs(300);
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let What::Verify { peer: named, all } = args.what;
     let globs = Globs::new(&named).map_err(|error| Failure::usage(format!("{error:#}")))?;
     let (mut entries, mut reproduced, mut not_run) = (0, 0, 0);

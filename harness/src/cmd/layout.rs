@@ -1,6 +1,6 @@
 //! `kafka-conform layout`: shows the wire format of a message.
 
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::explorer::{self, Form};
 use crate::output;
 use codec::{ApiVersion, MessageKind, MessageSpec, Protocol};
@@ -50,7 +50,7 @@ pub struct Args {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let (Some(api), Some(version)) = (&args.api, args.version) else { return site(&args) };
     let only = match (args.request, args.response) {
@@ -69,7 +69,7 @@ pub fn run(args: Args) -> Outcome {
 }
 
 /// Writes the protocol explorer.
-fn site(args: &Args) -> Outcome {
+fn site(args: &Args) -> CommandResult {
     let Some(out) = &args.out else { return Err(Failure::usage("--all needs --out DIR")) };
     let results = args.report.as_deref().map(super::report::load).transpose()?;
     let decoder = explorer::decoder();

@@ -1,7 +1,7 @@
 //! `list`: lists the cases.
 
 use super::selection::{cases_like, unknown_case};
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::output;
 use crate::pattern::{Globs, is_glob};
 use show::text::visible_line;
@@ -21,7 +21,7 @@ pub struct Args {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let patterns: Vec<String> = args.glob.into_iter().collect();
     let cases = cases_like(&patterns, &args.vectors)?;
     let globs = Globs::new(&patterns).map_err(|error| Failure::usage(format!("{error:#}")))?;

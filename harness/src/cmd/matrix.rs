@@ -1,7 +1,7 @@
 //! `matrix`: judge every peer and write the report.
 
 use super::selection::{cases_like, loaded, unknown_case};
-use super::{Adapters, Exit, Failure, Outcome};
+use super::{Adapters, CommandResult, Exit, Failure};
 use crate::all_cases::{Cases, Listed};
 use crate::interrupt;
 use crate::pattern::{Globs, is_glob};
@@ -243,7 +243,7 @@ fn select_peers(args: &Args) -> Result<Vec<Candidate>, Failure> {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let cases = args.select.cases(&args.role)?;
     let peers = select_peers(&args)?;
     let selected = select_cases(&cases, &args.role, &args.select)?;
@@ -274,7 +274,7 @@ pub fn run(args: Args) -> Outcome {
 
 /// Adjusts `exit` if a required peer has `adapter-gap` outcomes. A glob only requires its peers to run, because some
 /// peers, such as a dissector, always have gaps.
-fn required(results: &Results, required: &[String], exit: Exit) -> Outcome {
+fn required(results: &Results, required: &[String], exit: Exit) -> CommandResult {
     let named: Vec<String> = required.iter().filter(|name| !is_glob(name)).cloned().collect();
     let required = Globs::new(&named).map_err(|error| Failure::usage(format!("{error:#}")))?;
     let mut gaps: BTreeMap<(&str, &str), usize> = BTreeMap::new();
@@ -357,7 +357,7 @@ pub fn finish(
     folder: &Path,
     named: &[String],
     baseline: Option<&Results>,
-) -> Outcome {
+) -> CommandResult {
     report::write(folder, results, &cases.infos())?;
     let diff = baseline.map(|baseline| report::diff(baseline, results));
     let summary = report::terminal::summary(results, definitions::bundled(), &cases.infos(), diff.as_ref());
@@ -434,6 +434,7 @@ mod tests {
             why: why.map(str::to_owned),
             internal: false,
             certified: true,
+            apache: false,
             options: Vec::new(),
         };
         let folder = tempfile::tempdir().expect("there is a temporary folder");

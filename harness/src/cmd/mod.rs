@@ -137,7 +137,7 @@ impl Adapters {
 }
 
 /// The result of a command.
-pub type Outcome = Result<Exit, Failure>;
+pub type CommandResult = Result<Exit, Failure>;
 
 /// A conformance suite for the Kafka protocol. It judges codecs, brokers and clients, and shows the bytes as evidence.
 #[derive(Parser)]
@@ -177,7 +177,7 @@ enum Command {
 
 impl Cli {
     /// Runs the command.
-    pub fn run(self) -> Outcome {
+    pub fn run(self) -> CommandResult {
         match self.command {
             Command::Matrix(args) => matrix::run(args),
             Command::Certify(args) => certify::run(args),

@@ -1,6 +1,6 @@
 //! `peers`: lists and builds peers.
 
-use super::{Adapters, Exit, Failure, Outcome};
+use super::{Adapters, CommandResult, Exit, Failure};
 use crate::output;
 use crate::pattern::{Globs, is_glob};
 use crate::peer::PeerVersion;
@@ -29,7 +29,7 @@ enum What {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let all = args.adapters.candidates()?;
     match args.what.unwrap_or(What::List) {
         What::List => list(&all),
@@ -37,7 +37,7 @@ pub fn run(args: Args) -> Outcome {
     }
 }
 
-fn list(all: &[Candidate]) -> Outcome {
+fn list(all: &[Candidate]) -> CommandResult {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(["peer", "role", "language", "runs", "ready"]);
     for candidate in all {
@@ -78,7 +78,7 @@ pub fn selected(names: &[String], all: Vec<Candidate>) -> Result<Vec<Candidate>,
     }
 }
 
-fn build(names: &[String], all: Vec<Candidate>) -> Outcome {
+fn build(names: &[String], all: Vec<Candidate>) -> CommandResult {
     for candidate in selected(names, all)? {
         let Candidate::Manifest(peer, _) = &candidate else { continue };
         output::tell(format_args!("building {}", candidate.name()));

@@ -1,7 +1,7 @@
 //! `proxy`: inspects the traffic between clients and a broker, and reports deviations.
 
 use super::access::resolved;
-use super::{Exit, Outcome};
+use super::{CommandResult, Exit};
 use crate::interrupt::{self, interrupted};
 use crate::proxy::{Event, Proxy, Remark, What};
 use crate::rows::kept;
@@ -60,7 +60,7 @@ const SHOWN: usize = 4000;
 const QUEUE: usize = 8;
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let (host, addresses) = resolved(&args.upstream)?;
     let port = addresses.first().map_or(0, SocketAddr::port);
     let create = |path| capture::Writer::new(files::create(path)?);

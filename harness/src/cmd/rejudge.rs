@@ -2,7 +2,7 @@
 
 use super::matrix::finish;
 use super::selection::cases_like;
-use super::{Adapters, Failure, Outcome};
+use super::{Adapters, CommandResult, Failure};
 use crate::all_cases::Cases;
 use crate::brokers::transcript::Facts;
 use crate::case::ids;
@@ -44,7 +44,7 @@ pub struct Args {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let unreadable = |what: String| Failure::usage(format!("{}: {what}", args.record.display()));
     let entries = fs::read_dir(&args.record).map_err(|error| unreadable(error.to_string()))?;
     let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();

@@ -1,7 +1,7 @@
 //! `replay`: runs one case against one peer and shows the exchange.
 
 use super::matrix::{Select, select_cases};
-use super::{Adapters, Exit, Failure, Outcome};
+use super::{Adapters, CommandResult, Exit, Failure};
 use crate::interrupt;
 use crate::output;
 use crate::pattern::Globs;
@@ -41,7 +41,7 @@ pub struct Args {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     if args.trace {
         output::trace();
     }

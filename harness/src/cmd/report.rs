@@ -1,7 +1,7 @@
 //! `report`: compare, merge and render runs.
 
 use super::selection::cases_of;
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::pattern::Globs;
 use crate::peer::{Manifest, manifests};
 use crate::report::history::{self, Past};
@@ -77,7 +77,7 @@ pub(super) fn load(path: &Path) -> Result<Results, Failure> {
 }
 
 /// Writes the report. Rejects results that came from different cases, since the report would describe them wrongly.
-fn write(out: &Path, results: &Results) -> Outcome {
+fn write(out: &Path, results: &Results) -> CommandResult {
     let cases = cases_of(results)?;
     if results.run.cases_sha256 != *cases.sha256 {
         return Err(Failure::usage("another version of the suite made these results: render them with that version"));
@@ -112,7 +112,7 @@ fn past(page: &Path, folders: Vec<PathBuf>) -> Result<Vec<Past>, Failure> {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     match args.what {
         What::Diff { before, after } => {
             let diff = report::diff(&load(&before)?, &load(&after)?);

@@ -2,7 +2,7 @@
 
 use super::matrix::{Select, select_cases};
 use super::selection::cases_like;
-use super::{Exit, Failure, Outcome};
+use super::{CommandResult, Exit, Failure};
 use crate::all_cases::{Cases, Texts};
 use crate::case::ids::Ids;
 use crate::codecs::attest::{self, Attestation, Change};
@@ -113,7 +113,7 @@ struct Export {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     match args.what {
         What::Lint(args) => lint(args),
         What::Derive(args) => derive(args),
@@ -122,7 +122,7 @@ pub fn run(args: Args) -> Outcome {
     }
 }
 
-fn lint(args: Lint) -> Outcome {
+fn lint(args: Lint) -> CommandResult {
     let (cases, contents) = match Texts::bundled().lint(definitions::bundled()) {
         Ok(linted) => linted,
         Err(lints) => return said(&lints),
@@ -164,13 +164,13 @@ fn lint(args: Lint) -> Outcome {
 }
 
 /// Prints lint errors and their count.
-fn said(lints: &[String]) -> Outcome {
+fn said(lints: &[String]) -> CommandResult {
     let lines: String = lints.iter().map(|lint| format!("{lint}\n")).collect();
     output::print(&format!("{lines}{} errors\n", lints.len()))?;
     Ok(Exit::Failed)
 }
 
-fn derive(args: Derive) -> Outcome {
+fn derive(args: Derive) -> CommandResult {
     let protocol = definitions::bundled();
     for name in &args.messages {
         super::message(protocol, name)?;
@@ -280,7 +280,7 @@ fn unconfirmed(vectors: &Vectors) -> Vec<String> {
     counts.iter().map(|((message, why), count)| format!("{message}: {count} derived cases left out: {why}")).collect()
 }
 
-fn attest(args: Attest) -> Outcome {
+fn attest(args: Attest) -> CommandResult {
     let cases = cases_like(&args.case, &[])?;
     let select = Select { case: args.case, ..Select::default() };
     let mut selected = select_cases(&cases, &[Role::Codec], &select)?;
@@ -379,7 +379,7 @@ struct Exported<'c> {
     derived: bool,
 }
 
-fn export(args: Export) -> Outcome {
+fn export(args: Export) -> CommandResult {
     let Export { case, format: _, out } = args;
     let cases = cases_like(&case, &[])?;
     let selected = select_cases(&cases, &[Role::Codec], &Select { case, ..Select::default() })?;

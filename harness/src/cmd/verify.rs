@@ -1,6 +1,6 @@
 //! `verify`: checks a report bundle from someone else.
 
-use super::{Cli, Exit, Failure, Outcome};
+use super::{Cli, CommandResult, Exit, Failure};
 use crate::output;
 use crate::report::{self, bundle, words};
 use crate::rows::{PROGRAM, Results, Status};
@@ -35,7 +35,7 @@ fn sample(text: &str) -> Result<usize, String> {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Outcome {
+pub fn run(args: Args) -> CommandResult {
     let name = args.file.display();
     if !args.file.is_file() {
         return Err(Failure::usage(format!("there is no file {name}")));

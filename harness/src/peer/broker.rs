@@ -158,6 +158,8 @@ impl Broker {
             ("{tls_port}", tls_port.to_string()),
         ];
         values.extend(behind.as_ref().map(|behind| ("{behind}", behind.address.to_string())));
+        let behind_sasl = behind.as_ref().and_then(|behind| behind.listeners.sasl.as_ref());
+        values.extend(behind_sasl.map(|(address, _)| ("{behind_sasl}", address.to_string())));
         let fill = |text: &str| values.iter().fold(text.to_owned(), |text, (name, value)| text.replace(name, value));
 
         for (file, template) in peer.files()? {

@@ -218,7 +218,7 @@ mod tests {
             want: None,
             got: None,
             detail: Some("seen".to_owned()),
-            refused: None,
+            blocked_by: None,
             known: None,
             declared: None,
             always_must: false,

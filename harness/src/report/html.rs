@@ -38,7 +38,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
         ran,
         not_run,
         case_count: outcomes.map(|outcome| &outcome.case).collect::<BTreeSet<_>>().len(),
-        void: super::void::sentence(matrix.rows().flat_map(Row::outcomes)),
+        void: super::void::sentence(matrix),
         legend: legend(&matrix.counts()),
         peers: matrix.rows().map(summary).collect(),
         faults: faults(matrix),

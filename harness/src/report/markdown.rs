@@ -23,7 +23,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
         word(run.level),
         matrix.counts().sentence()
     );
-    page.extend(super::void::sentence(matrix.rows().flat_map(Row::outcomes)).map(|void| void + "\n\n"));
+    page.extend(super::void::sentence(matrix).map(|void| void + "\n\n"));
     if run.partial {
         page += "**The run was interrupted: the remaining cases were not judged.**\n\n";
     }

@@ -154,6 +154,7 @@ impl<'a> Row<'a> {
             why: None,
             internal: false,
             certified: false,
+            apache: false,
             options: Vec::new(),
         }
     }

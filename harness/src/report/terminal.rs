@@ -65,7 +65,7 @@ pub fn summary(
         let sign = sign(Verdict::Differs);
         text += &format!("\n{sign} is not a failure: it violates no `must`. Use --level to make it fail.\n");
     }
-    text.extend(super::void::sentence(results.outcomes.iter()).map(|void| format!("\n{void}\n")));
+    text.extend(super::void::sentence(&matrix).map(|void| format!("\n{void}\n")));
     if results.run.partial {
         text += "\nThe run was interrupted: the remaining cases were not judged.\n";
     }

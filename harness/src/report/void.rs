@@ -2,22 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use crate::rows::{Outcome, Results, Role, Verdict};
+use super::matrix::{Matrix, Row};
+use crate::rows::{Outcome, Peer, Results, Verdict};
 use show::text::counted;
 
-/// Older releases have their own manifests, whose names start in the same way.
-fn is_apache_kafka(outcome: &Outcome) -> bool {
-    outcome.role == Role::Broker && outcome.peer.starts_with("apache-kafka")
+fn is_apache_kafka(peers: &[Peer], outcome: &Outcome) -> bool {
+    peers.iter().any(|peer| peer.apache && peer.role == outcome.role && peer.peer == outcome.peer)
 }
 
 fn is_wrong(outcome: &Outcome) -> bool {
     matches!(outcome.verdict, Verdict::Fail | Verdict::Known | Verdict::Differs)
 }
 
-/// The ids of the checks that were judged on Apache Kafka, but pass on none of its releases.
+/// Takes Apache Kafka's outcomes. Returns the ids of the checks that were judged, but pass on none of its releases.
 fn checks<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> BTreeSet<String> {
     let (mut wrong, mut right) = (BTreeSet::new(), BTreeSet::new());
-    for outcome in outcomes.filter(|outcome| is_apache_kafka(outcome)) {
+    for outcome in outcomes {
         if is_wrong(outcome) {
             wrong.insert(&outcome.case);
         } else if matches!(outcome.verdict, Verdict::Pass | Verdict::Variant | Verdict::UnexpectedPass) {
@@ -29,9 +29,13 @@ fn checks<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> BTreeSet<String> {
 
 /// Turns the deviations of other brokers in void checks into `not-run`, unless they are always a `must`.
 pub fn mark(results: &mut Results) {
-    let void = checks(results.outcomes.iter());
+    let void = checks(results.outcomes.iter().filter(|outcome| is_apache_kafka(&results.peers, outcome)));
     for outcome in &mut results.outcomes {
-        if void.contains(&outcome.case) && is_wrong(outcome) && !is_apache_kafka(outcome) && !outcome.always_must {
+        if void.contains(&outcome.case)
+            && is_wrong(outcome)
+            && !is_apache_kafka(&results.peers, outcome)
+            && !outcome.always_must
+        {
             outcome.verdict = Verdict::NotRun;
             (outcome.class, outcome.severity, outcome.known, outcome.declared) = (None, None, None, None);
             outcome.detail = Some("the check is void: no Apache Kafka release in this run passes it".to_owned());
@@ -40,8 +44,8 @@ pub fn mark(results: &mut Results) {
 }
 
 /// A sentence with the number of void checks, if there are any.
-pub fn sentence<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> Option<String> {
-    let count = checks(outcomes).len();
+pub fn sentence(matrix: &Matrix) -> Option<String> {
+    let count = checks(matrix.rows().filter(|row| row.peer.apache).flat_map(Row::outcomes)).len();
     (count > 0).then(|| {
         format!("The run has {}, which none of its Apache Kafka releases passes.", counted(count, "void check"))
     })

@@ -194,22 +194,24 @@ impl<'s> Schedule<'s> {
             let mut retries = Vec::new();
             // Names depend on the seed, and a serial retry needs fresh ones.
             let Ok(broker) = self.connect(target, !self.session.plan.seed) else { return retries };
-            while !self.session.stopped()
-                && !gone.load(Ordering::Relaxed)
-                && broker.given_up().is_none()
-                && let Some(check) = pop(&checks)
-            {
-                let transcripts = RefCell::default();
-                let (outcome, _) = self.attempt(&broker, &check, &transcripts);
-                if outcome.verdict.is_expected() {
-                    show_case(self.bar, &self.peer, &outcome.case);
-                    self.record(&broker, outcome, transcripts.take());
-                } else {
-                    retries.push(Check { parallel_outcome: Some(outcome), ..check });
-                    gone.fetch_or(!broker.is_external() && broker.runs_away(), Ordering::Relaxed);
+            broker.deleting_in_batches(|| {
+                while !self.session.stopped()
+                    && !gone.load(Ordering::Relaxed)
+                    && broker.given_up().is_none()
+                    && let Some(check) = pop(&checks)
+                {
+                    let transcripts = RefCell::default();
+                    let (outcome, _) = self.attempt(&broker, &check, &transcripts);
+                    if outcome.verdict.is_expected() {
+                        show_case(self.bar, &self.peer, &outcome.case);
+                        self.record(&broker, outcome, transcripts.take());
+                    } else {
+                        retries.push(Check { parallel_outcome: Some(outcome), ..check });
+                        gone.fetch_or(!broker.is_external() && broker.runs_away(), Ordering::Relaxed);
+                    }
+                    gone.fetch_or(broker.is_gone(), Ordering::Relaxed);
                 }
-                gone.fetch_or(broker.is_gone(), Ordering::Relaxed);
-            }
+            });
             broker.leave_group();
             retries
         });

@@ -291,7 +291,7 @@ impl FakeClient {
             })
             .collect();
         // APIs that can return NOT_CONTROLLER must go to the controller.
-        let controls = api::named(api).is_some_and(|facts| facts.refusals.iter().any(|refusal| refusal.code == 41));
+        let controls = api::named(api).is_some_and(|facts| facts.blockers.iter().any(|blocker| blocker.code == 41));
         let controller = nodes.get(&metadata["ControllerId"].to_string()).map(String::as_str);
         let any = match controller.filter(|_| controls && !self.is("asks-no-controller")) {
             Some(controller) => controller,

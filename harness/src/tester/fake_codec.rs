@@ -133,17 +133,18 @@ fn answer(protocol: &Protocol, fault: Option<Switch>, request: &Json) -> Result<
     let (Some(spec), Some(version), Ok(part), "decode" | "encode" | "recode") = (spec, version, part, op) else {
         return Ok(json!({ "unsupported": "no such message, version, part or operation" }));
     };
-    let refused = |why: String| Stop::Rejected(why);
-    let mut layout = plain::layout(fault, protocol, spec, version, part).map_err(|error| refused(error.to_string()))?;
+    let rejected = |why: String| Stop::Rejected(why);
+    let mut layout =
+        plain::layout(fault, protocol, spec, version, part).map_err(|error| rejected(error.to_string()))?;
     if op == "encode" {
         let value = layout.from_json(&request["value"], AbsentFields::Keep);
-        let bytes = plain::encode(fault, &layout, &value.map_err(|error| refused(error.to_string()))?)?;
+        let bytes = plain::encode(fault, &layout, &value.map_err(|error| rejected(error.to_string()))?)?;
         return Ok(json!({ "bytes": codec::hex(&bytes) }));
     }
-    let bytes = codec::parse_hex(request["bytes"].as_str().unwrap_or_default()).map_err(refused)?;
+    let bytes = codec::parse_hex(request["bytes"].as_str().unwrap_or_default()).map_err(rejected)?;
     if fault == Some(Switch::RejectionInAskedVersion) && part == Part::Body && bytes.starts_with(&[0, 35]) {
         let asked = spec.valid_versions.iter().last().unwrap_or(version);
-        layout = plain::layout(fault, protocol, spec, asked, part).map_err(|error| refused(error.to_string()))?;
+        layout = plain::layout(fault, protocol, spec, asked, part).map_err(|error| rejected(error.to_string()))?;
     }
     let (values, left) = plain::decode(fault, &layout, &bytes)?;
     if op == "recode" {

@@ -20,6 +20,7 @@ fn peer(name: &str, role: Role, language: &str) -> Peer {
         why: None,
         internal: false,
         certified: false,
+        apache: false,
         options: Vec::new(),
     }
 }
@@ -48,7 +49,7 @@ fn pass(name: &str, version: i16, slug: &str) -> Outcome {
         want: None,
         got: None,
         detail: None,
-        refused: None,
+        blocked_by: None,
         known: None,
         declared: None,
         always_must: false,
@@ -629,9 +630,10 @@ fn a_check_that_no_apache_kafka_passes_is_void() {
         (Variant, Fail, false, Fail, false),
         (Unsupported, NotRun, false, Fail, false),
     ] {
-        let runs = [("apache-kafka-older@3", old), ("apache-kafka@4", new), ("mine@1", Fail)].map(|(peer, verdict)| {
-            let outcome = Outcome { peer: peer.into(), always_must, ..of_broker("Fetch", "some", verdict, "seen") };
-            Results { run: run(), peers: Vec::new(), outcomes: vec![outcome] }
+        let runs = [("old@3", old), ("new@4", new), ("apache-kafka-fork@1", Fail)].map(|(name, verdict)| {
+            let peer = Peer { apache: !name.contains("fork"), ..peer(name, Role::Broker, "java") };
+            let outcome = Outcome { peer: name.into(), always_must, ..of_broker("Fetch", "some", verdict, "seen") };
+            Results { run: run(), peers: vec![peer], outcomes: vec![outcome] }
         });
         let merged = report::merge(runs.into()).unwrap();
         assert_eq!(merged.outcomes.iter().map(|outcome| outcome.verdict).collect::<Vec<_>>(), [old, new, due]);

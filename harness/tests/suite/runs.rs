@@ -669,7 +669,7 @@ fn a_scratch_topic_that_is_refused_is_no_fault() {
     let refused = server.certify(&["--case", OF_A_TOPIC, "--allow-writes"]);
     let why = "the scratch topic could not be created: CreateTopics returned error 29";
     assert_eq!((refused.not_run(why), refused.code), (1, Some(3)), "{:?}", refused.outcomes());
-    assert_eq!(refused.outcomes()[0].refused, Some(29));
+    assert_eq!(refused.outcomes()[0].blocked_by, Some(29));
 }
 
 #[test]
@@ -689,7 +689,7 @@ fn what_is_denied_to_the_suite_is_not_judged() {
         let certified = Server::start(act).certify(&["--case", &case]);
         let why = "error 31 CLUSTER_AUTHORIZATION_FAILED: the broker denied access";
         assert_eq!((certified.not_run(why), certified.code), (1, Some(3)), "{:?}", certified.outcomes());
-        assert_eq!(certified.outcomes()[0].refused, Some(31));
+        assert_eq!(certified.outcomes()[0].blocked_by, Some(31));
     }
     let judged = ["--case", "broker/api-versions/v0/answered", "--case", "broker/describe-configs/v1/unknown-topic"];
     let certified = Server::start(act).certify(&judged);

@@ -18,6 +18,13 @@ pub struct Connection {
     urgency: Urgency,
 }
 
+impl std::fmt::Debug for Connection {
+    /// Omits the bytes, which may contain secrets.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Connection")
+    }
+}
+
 impl Connection {
     /// Wraps an established stream.
     pub(super) fn over(stream: Stream, urgency: Urgency) -> Connection {

@@ -17,7 +17,7 @@ use crate::brokers::evidence::{known_secrets, shows_secret, unreadable};
 use crate::brokers::judge::{Judge, codes, is_due, packed};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::mismatch::has_error;
-use crate::brokers::transcript::{Exchange, FailedRequest, Names, Presence, Received, Stopped, Transcript, Why};
+use crate::brokers::transcript::{FailedRequest, Presence, Received, RoundTrip, Stopped, Transcript, Variables, Why};
 use crate::brokers::{Case, Consent, Coordinated, Listener, Send, Step, StepVersion, Token, Wrongly};
 use crate::case::expect::Expect;
 use crate::interrupt::interrupted;
@@ -36,7 +36,7 @@ const NOT_READY: [i64; 5] = [5, 6, 14, 15, 16];
 const LAST_LOOK: Duration = Duration::from_millis(3);
 
 /// Returns the scratch names for a case, and the number of consecutive earlier attempts.
-fn names(broker: &LiveBroker, case: &Case, version: ApiVersion) -> (Names, u32) {
+fn variables(broker: &LiveBroker, case: &Case, version: ApiVersion) -> (Variables, u32) {
     let id = case.head.id(version);
     // A retry needs new names, because the previous attempt's topic may still exist.
     let (last, times) = broker.last_case.take();
@@ -44,7 +44,7 @@ fn names(broker: &LiveBroker, case: &Case, version: ApiVersion) -> (Names, u32) 
     let again = if times > 0 { format!("/{times}") } else { String::new() };
     let digest = Sha256::digest(format!("{}/{id}{again}", broker.settings.seed));
     broker.last_case.replace((id, times));
-    let names = Names {
+    let variables = Variables {
         prefix: scratch_prefix(broker.target.run_id.as_deref(), std::array::from_fn(|at| digest[at])),
         node: None,
         other_node: None,
@@ -52,7 +52,7 @@ fn names(broker: &LiveBroker, case: &Case, version: ApiVersion) -> (Names, u32) 
         topic_id: None,
         kept: case.examples.clone(),
     };
-    (names, times)
+    (variables, times)
 }
 
 /// One case at one version on one broker.
@@ -79,8 +79,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     /// Creates the run and chooses its scratch names.
     pub fn new(broker: &'r LiveBroker<'p>, case: &'r Case, version: ApiVersion) -> CaseRun<'r, 'p> {
         broker.secrets.borrow_mut().set_by(case);
-        let (names, times) = names(broker, case, version);
-        let transcript = Transcript { names, ..Transcript::default() };
+        let (variables, times) = variables(broker, case, version);
+        let transcript = Transcript { variables, ..Transcript::default() };
         CaseRun {
             broker,
             case,
@@ -98,7 +98,14 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     /// The judge of this case.
     fn judge<'j>(&'j self, secrets: &'j Secrets) -> Judge<'j> {
         let LiveBroker { protocol, facts, .. } = self.broker;
-        Judge { protocol, case: self.case, version: self.version, facts, names: &self.transcript.names, secrets }
+        Judge {
+            protocol,
+            case: self.case,
+            version: self.version,
+            facts,
+            variables: &self.transcript.variables,
+            secrets,
+        }
     }
 
     /// The request of a step, encoded.
@@ -176,7 +183,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
 
     /// Runs the setup and the conversation. Returns false if connecting failed.
     pub fn attempt(&mut self) -> bool {
-        match self.set_up() {
+        match self.broker.on_one_connection(|| self.set_up()) {
             Ok(()) => {}
             Err(Stopped::Unprepared(_, FailedRequest { why: Why::NoConnection(_), .. })) => return false,
             Err(stopped) => {
@@ -211,8 +218,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 if self.case.listener == Some(Listener::NoCertificate)
                     && error.kind() == ErrorKind::PermissionDenied =>
             {
-                let refused = Exchange { sent: Vec::new(), received: Received::Closed, shows_secret: false };
-                self.transcript.steps.push(refused);
+                let rejected = RoundTrip { sent: Vec::new(), received: Received::Closed, shows_secret: false };
+                self.transcript.steps.push(rejected);
                 return true;
             }
             Err(_) => return false,
@@ -228,28 +235,28 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     pub(super) fn set_up(&mut self) -> Result<(), Stopped> {
         let unasked = |why: String| Stopped::Unasked(Verdict::NotRun, why);
         let (own, other) = (self.wants("$node"), self.wants("$other_node"));
-        if (own || other) && self.transcript.names.other_node.is_none() {
+        if (own || other) && self.transcript.variables.other_node.is_none() {
             const LACK: &str = "the broker's node id is not known";
-            let nodes = self.broker.nodes().map_err(|refused| Stopped::Unprepared(LACK.to_owned(), refused))?;
+            let nodes = self.broker.nodes().map_err(|failed| Stopped::Unprepared(LACK.to_owned(), failed))?;
             if let (true, Err(why)) = (own, &nodes.own) {
                 return Err(unasked(format!("{LACK}: {why}")));
             }
-            self.transcript.names.node = nodes.own.as_ref().ok().copied();
-            self.transcript.names.other_node = Some(nodes.other);
+            self.transcript.variables.node = nodes.own.as_ref().ok().copied();
+            self.transcript.variables.other_node = Some(nodes.other);
         }
         if let Some(configs) = &self.case.topic {
             self.topic_asked = true;
             let lack = "the scratch topic could not be created";
-            self.create_topic(configs).map_err(|refused| Stopped::Unprepared(lack.to_owned(), refused))?;
+            self.create_topic(configs).map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
             if self.case.steps.iter().any(|step| self.judge(&self.broker.secrets.borrow()).lacks_id(step)) {
                 let why = "the case needs a topic id, but the broker does not assign topic ids";
                 return Err(Stopped::Unasked(Verdict::Unsupported, why.to_owned()));
             }
             let lack = "records could not be written";
-            self.produce().map_err(|refused| Stopped::Unprepared(lack.to_owned(), refused))?;
+            self.produce().map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
         }
         let lack = "no coordinator could be used";
-        self.coordinate().map_err(|refused| Stopped::Unprepared(lack.to_owned(), refused))?;
+        self.coordinate().map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
         self.prepare().map_err(unasked)
     }
 
@@ -304,7 +311,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                     return false;
                 }
             }
-            self.transcript.steps.push(Exchange { sent: Vec::new(), received: Received::Silent, shows_secret: false });
+            self.transcript.steps.push(RoundTrip { sent: Vec::new(), received: Received::Silent, shows_secret: false });
             return true;
         }
         let mut pieces = pieces(group, &requests);
@@ -338,10 +345,10 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             }
             self.transcript.steps.truncate(first);
             let unexpected = group.iter().zip(&requests).enumerate().find_map(|(offset, (step, request))| {
-                let exchange = self.exchange(&mut connections[step.connection], step, request);
-                let judged = self.judge(&self.broker.secrets.borrow()).step(first + offset, step, request, &exchange);
-                self.keep(step, request, &exchange);
-                self.transcript.steps.push(exchange);
+                let round_trip = self.round_trip(&mut connections[step.connection], step, request);
+                let judged = self.judge(&self.broker.secrets.borrow()).step(first + offset, step, request, &round_trip);
+                self.keep(step, request, &round_trip);
+                self.transcript.steps.push(round_trip);
                 judged.err()
             });
             match unexpected {
@@ -362,7 +369,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 Some(_) if within.is_zero() => return false,
                 Some(found) => {
                     let change =
-                        format!("{} {}", head.api, found.expectation()).replace(&self.transcript.names.prefix, "");
+                        format!("{} {}", head.api, found.expectation()).replace(&self.transcript.variables.prefix, "");
                     if began.elapsed() + between
                         >= propagation.borrow().timeout(&change, &head.slug, self.version, within)
                     {
@@ -381,7 +388,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     /// Whether the response says that the leader or coordinator is not ready. This can happen just after the broker
     /// starts or a topic is created.
     fn is_starting(&self, step: usize, requests: &[Request]) -> bool {
-        let Some(Exchange { received: Received::Frame(frame), .. }) = self.transcript.steps.get(step) else {
+        let Some(RoundTrip { received: Received::Frame(frame), .. }) = self.transcript.steps.get(step) else {
             return false;
         };
         let [request] = requests else { return false };
@@ -396,7 +403,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
         let mut login = self.broker.login_for(token).map_err(|(_, why)| why)?.clone();
         match token.wrong {
-            Some(Wrongly::User) => login.user = format!("{}-nobody", self.transcript.names.prefix),
+            Some(Wrongly::User) => login.user = format!("{}-nobody", self.transcript.variables.prefix),
             Some(Wrongly::Password) => login.secret.push_str("-wrong"),
             None => {}
         }
@@ -406,7 +413,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
 
     /// Extracts and verifies the broker's token, and redacts it in `frame`.
     fn read_token(&mut self, token: &Token, request: &Request, frame: &mut [u8]) -> Result<(), String> {
-        let (came, refused) = if request.is_bare {
+        let (came, rejected) = if request.is_bare {
             (frame[4..].to_vec(), false)
         } else {
             // The judge reports a response that cannot be decoded.
@@ -422,7 +429,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             frame[at..at + came.len()].fill(b'*');
         }
         match &mut self.login {
-            _ if refused => self.login = None,
+            _ if rejected => self.login = None,
             Some(login) if !login.is_over() => match login.hear(&came) {
                 // An error is expected if the credentials were deliberately wrong.
                 Err(what) if token.wrong.is_none() => return Err(what),
@@ -437,21 +444,21 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     }
 
     /// Saves the response values that later steps use.
-    fn keep(&mut self, step: &Step, request: &Request, exchange: &Exchange) {
-        if let Received::Frame(frame) = &exchange.received
+    fn keep(&mut self, step: &Step, request: &Request, round_trip: &RoundTrip) {
+        if let Received::Frame(frame) = &round_trip.received
             && !step.keep.is_empty()
             && let Ok(answer) = Answer::read(self.broker.protocol, request, frame)
         {
             let kept = self.judge(&self.broker.secrets.borrow()).kept(step, request, &answer);
-            self.transcript.names.kept.extend(kept.into_iter().flatten());
+            self.transcript.variables.kept.extend(kept.into_iter().flatten());
         }
     }
 
     /// Waits for one response.
-    fn exchange(&mut self, connection: &mut Connection, step: &Step, request: &Request) -> Exchange {
+    fn round_trip(&mut self, connection: &mut Connection, step: &Step, request: &Request) -> RoundTrip {
         let sent = request.frame.clone();
         let Some(expect) = step.expect.as_ref().filter(|expect| **expect != Expect::Nothing) else {
-            return Exchange { sent, received: Received::Silent, shows_secret: false };
+            return RoundTrip { sent, received: Received::Silent, shows_secret: false };
         };
         let timeout = match (expect, step.deadline_ms) {
             (Expect::Silent, _) => SILENCE,
@@ -486,7 +493,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 }
             }
         }
-        Exchange { sent, received, shows_secret: shows }
+        RoundTrip { sent, received, shows_secret: shows }
     }
 
     /// Undoes the case's changes. Uses new connections, because the case's may be closed or out of sync.
@@ -498,7 +505,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 StepVersion::Max => self.broker.highest(&step.api),
             };
             if let (Some(version), Send::Value(json)) = (version, &step.send) {
-                let body = packed(self.broker.protocol, &step.api, self.transcript.names.value(json));
+                let body = packed(self.broker.protocol, &step.api, self.transcript.variables.value(json));
                 let _ = body.map(|body| self.broker.ask_at(&step.api, version, &body));
             }
         }
@@ -506,7 +513,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             self.broker.set_back(&self.undo);
         }
         if self.topic_asked {
-            self.broker.delete_topic(&self.transcript.names.topic());
+            self.broker.discard_topic(self.transcript.variables.topic());
         }
     }
 }

@@ -177,7 +177,7 @@ fn create(target: &Target, name: &str) -> Result<Json, String> {
     let topic =
         json!({ "Name": name, "NumPartitions": PARTITIONS, "ReplicationFactor": 1, "Assignments": [], "Configs": [] });
     let body = json!({ "Topics": [topic], "timeoutMs": 10_000 });
-    let created = connect(target)?.ask_fitting(CREATE_TOPICS, &body).map_err(|refused| refused.what)?;
+    let created = connect(target)?.ask_fitting(CREATE_TOPICS, &body).map_err(|failed| failed.what)?;
     in_order(CREATE_TOPICS, &created.body["Topics"][0])?;
     Ok(created.body["Topics"][0]["TopicId"].clone())
 }
@@ -194,7 +194,7 @@ impl Topic<'_> {
         let broker = patiently(|| connect(self.target))?;
         let producer = patiently(|| {
             let body = json!({ "TransactionalId": null, "TransactionTimeoutMs": 60_000 });
-            let producer = broker.ask_fitting(INIT_PRODUCER_ID, &body).map_err(|refused| refused.what)?.body;
+            let producer = broker.ask_fitting(INIT_PRODUCER_ID, &body).map_err(|failed| failed.what)?.body;
             in_order(INIT_PRODUCER_ID, &producer).map(|()| producer)
         })?;
         let mut choose = choices(seed.wrapping_add(1 + number as u64));
@@ -215,7 +215,7 @@ impl Topic<'_> {
             let request = json!({ "Acks": -1, "TimeoutMs": 10_000, "TopicData": [topic] });
             // Retries are safe, because the restarted broker recognizes duplicate batches.
             patiently(|| {
-                let answer = broker.ask_fitting(PRODUCE, &request).map_err(|refused| refused.what)?.body;
+                let answer = broker.ask_fitting(PRODUCE, &request).map_err(|failed| failed.what)?.body;
                 let result = &answer["Responses"][0]["PartitionResponses"][0];
                 match result["ErrorCode"].as_i64() {
                     Some(DUPLICATE_SEQUENCE_NUMBER) => Ok(Ok(())),
@@ -241,7 +241,7 @@ impl Topic<'_> {
             let topic = json!({ "Topic": self.name, "TopicId": self.id, "Partitions": [of_partition] });
             let request = json!({ "MaxWaitMs": 200, "MinBytes": 1, "MaxBytes": READ, "Topics": [topic] });
             let fetched = patiently(|| {
-                let fetched = broker.ask_fitting(FETCH, &request).map_err(|refused| refused.what)?.body;
+                let fetched = broker.ask_fitting(FETCH, &request).map_err(|failed| failed.what)?.body;
                 in_order(FETCH, &fetched["Responses"][0]["Partitions"][0]).map(|()| fetched)
             })?;
             let fetched = records::unpacked(answer, fetched)?;

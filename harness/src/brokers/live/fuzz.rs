@@ -44,7 +44,7 @@ pub struct Fuzzer<'b, 'p> {
 }
 
 /// The result of sending a well-formed request.
-enum Outcome {
+enum Reaction {
     InForm,
     /// Apache Kafka closes the connection on an unknown enum value.
     Closed,
@@ -101,11 +101,11 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
         for wait in [Duration::ZERO].into_iter().chain(AGAIN) {
             pause(wait);
             what = match answered(self.broker, &mut self.connection, &request, timeout) {
-                Outcome::Wrong(what) if self.known.contains(&(request.api.clone(), what.clone())) => return None,
-                Outcome::Wrong(what) => what,
-                Outcome::Silent => format!("does not answer within {} s", timeout.as_secs()),
-                Outcome::InForm => return None,
-                Outcome::Closed => match self.away() {
+                Reaction::Wrong(what) if self.known.contains(&(request.api.clone(), what.clone())) => return None,
+                Reaction::Wrong(what) => what,
+                Reaction::Silent => format!("does not answer within {} s", timeout.as_secs()),
+                Reaction::InForm => return None,
+                Reaction::Closed => match self.away() {
                     None => {
                         *self.closed.entry(request.api).or_default() += 1;
                         return None;
@@ -124,9 +124,9 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
             self.generator.smallest(
                 request,
                 &mut |smaller| match answered(broker, &mut connection, smaller, timeout) {
-                    Outcome::Wrong(other) => other == what,
-                    Outcome::Silent => is_silent,
-                    Outcome::InForm | Outcome::Closed => false,
+                    Reaction::Wrong(other) => other == what,
+                    Reaction::Silent => is_silent,
+                    Reaction::InForm | Reaction::Closed => false,
                 },
             );
         if is_silent {
@@ -190,35 +190,35 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
 }
 
 /// Sends a well-formed request. The connection is kept if it can be used again.
-fn answered(broker: &LiveBroker, kept: &mut Option<Connection>, request: &Request, timeout: Duration) -> Outcome {
+fn answered(broker: &LiveBroker, kept: &mut Option<Connection>, request: &Request, timeout: Duration) -> Reaction {
     let was_open = kept.is_some();
-    let Some(mut connection) = kept.take().or_else(|| broker.open(Urgency::Case).ok()) else { return Outcome::Closed };
+    let Some(mut connection) = kept.take().or_else(|| broker.open(Urgency::Case).ok()) else { return Reaction::Closed };
     broker.remember(|| request.api.clone(), &[&request.frame]);
     connection.send(&request.frame);
     connection.forget_sent();
     if !is_answered(broker, request) {
-        return Outcome::InForm;
+        return Reaction::InForm;
     }
     // A group may wait for more members, which would slow down fuzzing.
     let may_wait = api::named(&request.api).is_some_and(|facts| facts.answer_ms.is_some());
     let frame = match connection.receive(if may_wait { TIMEOUT } else { timeout }) {
         Received::Frame(frame) => frame,
-        Received::Silent if may_wait => return Outcome::InForm,
+        Received::Silent if may_wait => return Reaction::InForm,
         // An earlier request on this connection may be the cause.
         Received::Closed if was_open => return answered(broker, kept, request, timeout),
-        Received::Closed => return Outcome::Closed,
-        Received::Silent => return Outcome::Silent,
-        other => return Outcome::Wrong(other.describe()),
+        Received::Closed => return Reaction::Closed,
+        Received::Silent => return Reaction::Silent,
+        other => return Reaction::Wrong(other.describe()),
     };
     match Answer::read(broker.protocol, request, &frame) {
-        Err(what) => Outcome::Wrong(what),
+        Err(what) => Reaction::Wrong(what),
         Ok(answer) if answer.correlation_id != request.correlation_id => {
-            Outcome::Wrong("the response has the wrong correlation id".to_owned())
+            Reaction::Wrong("the response has the wrong correlation id".to_owned())
         }
-        Ok(answer) if answer.left.is_some() => Outcome::Wrong("the response has trailing bytes".to_owned()),
+        Ok(answer) if answer.left.is_some() => Reaction::Wrong("the response has trailing bytes".to_owned()),
         Ok(_) => {
             *kept = Some(connection);
-            Outcome::InForm
+            Reaction::InForm
         }
     }
 }

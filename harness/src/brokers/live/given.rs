@@ -183,7 +183,7 @@ impl CaseRun<'_, '_> {
     /// Finds the group, the member and the transactional id that the case needs.
     pub(super) fn coordinate(&mut self) -> Result<(), FailedRequest> {
         let Coordinated { group, member, transaction } = self.case.coordinated;
-        let prefix = self.transcript.names.prefix.clone();
+        let prefix = self.transcript.variables.prefix.clone();
         let mut given = Vec::new();
         if self.case.guest.is_some() {
             given.extend(self.broker.target.access.guest().map(|guest| (GUEST, guest.user.clone().into())));
@@ -200,13 +200,13 @@ impl CaseRun<'_, '_> {
                 self.broker.coordinated(&format!("{prefix}-transaction"), TRANSACTION_KEY)?.into(),
             ));
         }
-        self.transcript.names.kept.extend(given.into_iter().map(|(name, value)| (name.to_owned(), value)));
+        self.transcript.variables.kept.extend(given.into_iter().map(|(name, value)| (name.to_owned(), value)));
         Ok(())
     }
 
     /// Creates the scratch topic with these configs.
     pub(super) fn create_topic(&mut self, configs: &BTreeMap<String, String>) -> Result<(), FailedRequest> {
-        let name = self.transcript.names.topic();
+        let name = self.transcript.variables.topic();
         let steps = &self.case.steps;
         let needs_log = !self.case.records.is_empty() || steps.iter().any(|step| self.is_about_records(step));
         let (own, mut configs) = (configs, configs.clone());
@@ -248,7 +248,7 @@ impl CaseRun<'_, '_> {
             let is_of_config = error == INVALID_CONFIG && !own.is_empty();
             return Err(if is_of_config { FailedRequest { why: Why::Config, ..failed } } else { failed });
         }
-        self.transcript.names.topic_id = id;
+        self.transcript.variables.topic_id = id;
         self.wait_for_topic();
         if needs_log {
             if self.broker.plain_log.get().is_none() {
@@ -265,8 +265,9 @@ impl CaseRun<'_, '_> {
 
     /// Waits for the new topic, which may be reported as unknown for a few milliseconds.
     fn wait_for_topic(&self) {
-        let resource =
-            json!({ "ResourceType": 2, "ResourceName": self.transcript.names.topic(), "ConfigurationKeys": [] });
+        // Apache Kafka answers an empty list of keys with all configs.
+        let (topic, keys) = (self.transcript.variables.topic(), ["cleanup.policy"]);
+        let resource = json!({ "ResourceType": 2, "ResourceName": topic, "ConfigurationKeys": keys });
         self.wait_until_ready(DESCRIBE_CONFIGS, &json!({ "Resources": [resource] }), "/Results/0/ErrorCode");
     }
 
@@ -280,7 +281,7 @@ impl CaseRun<'_, '_> {
             if waited >= timeout || interrupted() {
                 return propagation.miss(api, slug, self.version);
             }
-            // Each request opens a connection, which slows down a broker that is already busy.
+            // Frequent polling slows down a broker that is already busy.
             pause((waited / 2).clamp(Duration::from_millis(3), Duration::from_millis(50)));
         }
         propagation.see(api, waited);
@@ -296,7 +297,7 @@ impl CaseRun<'_, '_> {
     /// Waits for the new topic's leader, which may reject reads and writes for a few milliseconds.
     fn wait_for_log(&self) {
         let partition = json!({ "PartitionIndex": 0, "Timestamp": -1 });
-        let topic = json!({ "Name": self.transcript.names.topic(), "Partitions": [partition] });
+        let topic = json!({ "Name": self.transcript.variables.topic(), "Partitions": [partition] });
         self.wait_until_ready(
             LIST_OFFSETS,
             &json!({ "ReplicaId": -1, "Topics": [topic] }),
@@ -306,11 +307,10 @@ impl CaseRun<'_, '_> {
 
     /// Writes the case's records to its topic, one request per batch.
     pub(super) fn produce(&self) -> Result<(), FailedRequest> {
-        let names = &self.transcript.names;
+        let variables = &self.transcript.variables;
         for batch in &self.case.records {
-            let partition = json!({ "Index": 0, "Records": [names.value(batch)] });
-            let topic =
-                json!({ "Name": names.topic(), "TopicId": names.text("$topic_id"), "PartitionData": [partition] });
+            let partition = json!({ "Index": 0, "Records": [variables.value(batch)] });
+            let topic = json!({ "Name": variables.topic(), "TopicId": variables.text("$topic_id"), "PartitionData": [partition] });
             let request = json!({ "Acks": -1, "TimeoutMs": 5000, "TopicData": [topic] });
             let produced = self.broker.ask_fitting(PRODUCE, &request)?;
             match produced.body["Responses"][0]["PartitionResponses"][0]["ErrorCode"].as_i64() {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use codec::ApiVersion;
 use serde_json::{Value as Json, json};
 
+use super::connection::Connection;
 use super::{LiveBroker, timeout_for};
 use crate::brokers::evidence::{evidence, masked, unreadable};
 use crate::brokers::message::{Answer, Request};
@@ -50,6 +51,14 @@ const ATTEMPTS: usize = 3;
 /// The maximum number of values in a response. These responses describe one resource, list brokers, or list at most
 /// 65,536 APIs.
 const VALUES: usize = 300_000;
+
+/// Lets consecutive requests share a connection.
+#[derive(Debug, Default)]
+pub(super) struct OwnConnection {
+    is_shared: bool,
+    /// A connection whose last request got a valid response.
+    idle: Option<Connection>,
+}
 
 /// One of the suite's own requests, with its response.
 pub(super) struct Asked {
@@ -105,7 +114,16 @@ impl LiveBroker<'_> {
         self.ask_at(api, version, body).map(|asked| asked.body).map_err(|failed| failed.what)
     }
 
-    /// Sends a request on a new connection at the highest common version (version 0 for ApiVersions).
+    /// Sends the requests of `work` on one connection, as a client does. Otherwise each request opens its own, which may
+    /// cost a TLS handshake and a login.
+    pub(super) fn on_one_connection<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.own_connection.borrow_mut().is_shared = true;
+        let result = work();
+        self.own_connection.take();
+        result
+    }
+
+    /// Sends a request at the highest common version (version 0 for ApiVersions).
     pub(super) fn ask(&self, api: &str, body: &Json) -> Result<Asked, FailedRequest> {
         let version = if api == API_VERSIONS { Some(ApiVersion(0)) } else { self.highest(api) };
         let version = version.ok_or_else(|| FailedRequest::unsent(format!("{api} is not advertised")))?;
@@ -119,7 +137,7 @@ impl LiveBroker<'_> {
             let request = Request::new(self.protocol, api, version, CORRELATION_OF_OUR_OWN, body)
                 .map_err(FailedRequest::unsent)?;
             self.remember(|| format!("the suite's own request, {api} version {version}"), &[&request.frame]);
-            match self.exchange(request) {
+            match self.round_trip(request) {
                 Err(FailedRequest { why, .. })
                     if why.is_lost() && (why != Why::Silent || cleans_up) && attempt < ATTEMPTS && !interrupted() => {}
                 answered => return answered,
@@ -135,10 +153,11 @@ impl LiveBroker<'_> {
         }
     }
 
-    /// Sends a request on a new connection and reads the response.
-    pub(super) fn exchange(&self, request: Request) -> Result<Asked, FailedRequest> {
+    /// Sends a request and reads the response.
+    pub(super) fn round_trip(&self, request: Request) -> Result<Asked, FailedRequest> {
         self.permit(&request.frame).map_err(FailedRequest::unsent)?;
-        let mut connection = self.open(self.urgency.get()).map_err(|error| FailedRequest {
+        let idle = self.own_connection.borrow_mut().idle.take();
+        let mut connection = idle.map_or_else(|| self.open(self.urgency.get()), Ok).map_err(|error| FailedRequest {
             what: match error.kind() {
                 // These are the suite's own TLS and login errors.
                 ErrorKind::PermissionDenied => error.to_string(),
@@ -163,6 +182,8 @@ impl LiveBroker<'_> {
                     Ok(answer) => {
                         self.secrets.borrow_mut().shown_in(&answer);
                         let body = answer.body().json();
+                        let mut own = self.own_connection.borrow_mut();
+                        own.idle = own.is_shared.then_some(connection);
                         return Ok(Asked { request, frame, body });
                     }
                     Err(what) if frame.get(4..8) == Some(&request.correlation_id.to_be_bytes()) => (Why::Misread, what),

@@ -112,7 +112,7 @@ impl<'b, 'p> Pair<'b, 'p> {
         let broker = self.brokers[0];
         let [one, other] = self.brokers.map(|broker| broker.converse(case, version).0);
         let (protocol, facts, secrets) = (broker.protocol, &broker.facts, broker.secrets());
-        let judge = Judge { protocol, case, version, facts, names: &one.names, secrets: &secrets };
+        let judge = Judge { protocol, case, version, facts, variables: &one.variables, secrets: &secrets };
         let mut found = in_case(&judge, [&one, &other]);
         found.retain(|found| is_new(&found.request, &found.difference));
         found

@@ -47,7 +47,7 @@ impl LiveBroker<'_> {
         let deadline = Instant::now() + TIMEOUT;
         let (mut between, mut refused) = (Duration::from_millis(50), 0);
         for attempt in 1.. {
-            match self.exchange(request()) {
+            match self.round_trip(request()) {
                 // Do not blame the broker after an interrupt.
                 _ if interrupted() => return Presence::There,
                 // A load balancer may cause a single refused connection.
@@ -138,7 +138,5 @@ impl LiveBroker<'_> {
 
 /// The peak resident memory of a process in bytes, or `None` without `/proc`.
 fn peak_memory(pid: u32) -> Option<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-    Some(line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()? << 10)
+    crate::procfs::size(&format!("{pid}/status"), "VmHWM")
 }

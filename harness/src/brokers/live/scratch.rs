@@ -135,16 +135,46 @@ impl LiveBroker<'_> {
         }
     }
 
+    /// Deletes the scratch topics of the cases in `work` in batches. For Apache Kafka, each deletion is an update of
+    /// every group coordinator, however many topics it names.
+    pub fn deleting_in_batches(&self, work: impl FnOnce()) {
+        self.used_topics.replace(Some(Vec::new()));
+        work();
+        let rest = self.used_topics.take().unwrap_or_default();
+        if !rest.is_empty() && !self.is_gone() && self.given_up().is_none() {
+            self.delete_topics(&rest);
+        }
+    }
+
+    /// Deletes the scratch topic of a case, now or with the next batch.
+    pub(super) fn discard_topic(&self, name: String) {
+        const BATCH: usize = 10;
+        let Some(used) = &mut *self.used_topics.borrow_mut() else {
+            self.delete_topic(&name);
+            return;
+        };
+        used.push(name);
+        if used.len() == BATCH {
+            self.delete_topics(&std::mem::take(used));
+        }
+    }
+
     /// Deletes a topic, and returns whether it is gone.
     pub(super) fn delete_topic(&self, name: &str) -> bool {
+        let error = self.delete_topics(&[name.to_owned()])["Responses"][0]["ErrorCode"].as_i64();
+        matches!(error, Some(0 | UNKNOWN_TOPIC_OR_PARTITION))
+    }
+
+    /// Returns the body of the response, or null if there is none.
+    fn delete_topics(&self, names: &[String]) -> Json {
         // Topics are a list of strings up to version 5, and a list of structs from version 6 (KIP-516).
         let by_name = VersionRange::new(ApiVersion(0), ApiVersion(5));
+        let structs = || names.iter().map(|name| json!({ "Name": name })).collect::<Json>();
         let deleted = match self.advertised(DELETE_TOPICS).intersect(by_name).highest() {
-            Some(version) => self.ask_at(DELETE_TOPICS, version, &json!({ "TopicNames": [name], "TimeoutMs": 5000 })),
-            None => self.ask(DELETE_TOPICS, &json!({ "Topics": [{ "Name": name }], "TimeoutMs": 5000 })),
+            Some(version) => self.ask_at(DELETE_TOPICS, version, &json!({ "TopicNames": names, "TimeoutMs": 5000 })),
+            None => self.ask(DELETE_TOPICS, &json!({ "Topics": structs(), "TimeoutMs": 5000 })),
         };
-        let error = deleted.ok().and_then(|deleted| deleted.body["Responses"][0]["ErrorCode"].as_i64());
-        matches!(error, Some(0 | UNKNOWN_TOPIC_OR_PARTITION))
+        deleted.map(|deleted| deleted.body).unwrap_or_default()
     }
 
     /// Deletes a group, and returns whether it is gone. Members stay until their session expires, so it removes them.

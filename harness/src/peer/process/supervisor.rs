@@ -3,6 +3,7 @@
 //! It adopts the peer's orphans, so it can find and kill every descendant. It exits when the peer exits, and kills the
 //! peer when the suite exits. Its standard error is a socket, on which suite and supervisor detect each other's exit.
 
+use crate::procfs;
 use rustix::io::Errno;
 use rustix::process::{
     Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, setpriority_process, setsid, wait, waitpid,
@@ -83,7 +84,7 @@ pub fn run(mut arguments: impl Iterator<Item = OsString>) -> io::Result<()> {
     let watched = mode == WATCHED;
     let limit = match mode.to_str() {
         Some(WATCHED) => Some(MEMORY_LIMIT),
-        Some(BROKER) => size_in("/proc/meminfo", "MemTotal:").map(|all| all / 4),
+        Some(BROKER) => procfs::size("meminfo", "MemTotal").map(|all| all / 4),
         _ => None,
     };
     let mut command = Command::new(arguments.next().unwrap_or_default());
@@ -209,13 +210,14 @@ fn watch(mut suite: UnixStream, log: Option<&fs::File>, limit: Option<u64>) -> u
             }
         }
         let Some(limit) = limit else { continue };
+        // Brokers are the only capped processes that have a log. Cases judge a broker's memory use, so the supervisor
+        // kills it only if the machine runs short of memory, which several brokers may cause together.
+        if log.is_some() && procfs::size("meminfo", "MemAvailable").is_some_and(|left| left >= limit) {
+            continue;
+        }
         let started = Instant::now();
         let taken = memory_taken(limit);
-        // Cases judge a broker's memory use. The supervisor kills it only if the machine runs short of memory, which
-        // several brokers may cause together.
-        let is_short = || size_in("/proc/meminfo", "MemAvailable:").is_none_or(|left| left < limit);
-        // Brokers are the only capped processes that have a log.
-        if taken > limit && (log.is_none() || is_short()) {
+        if taken > limit {
             return taken;
         }
         // Measuring many processes is slow, so do it less often.
@@ -234,29 +236,19 @@ fn memory_taken(limit: u64) -> u64 {
     // A process may be listed twice if its parent thread exits during the scan.
     family.sort_unstable();
     family.dedup();
-    let sum = |of: fn(i32) -> Option<u64>| -> u64 {
-        family.iter().filter_map(|&member| of(member)).map(|bytes| bytes.max(MEMORY_OF_ANY)).sum()
-    };
+    let sum = |of: fn(i32) -> u64| -> u64 { family.iter().map(|&member| of(member).max(MEMORY_OF_ANY)).sum() };
     let taken = sum(resident);
-    if taken > limit && family.len() > 1 { sum(|member| proportional(member).or(resident(member))) } else { taken }
+    if taken > limit && family.len() > 1 { sum(proportional) } else { taken }
 }
 
 /// Resident memory of a process in bytes.
-fn resident(pid: i32) -> Option<u64> {
-    let pages: u64 = fs::read_to_string(format!("/proc/{pid}/statm")).ok()?.split(' ').nth(1)?.parse().ok()?;
-    Some(pages * rustix::param::page_size() as u64)
+fn resident(pid: i32) -> u64 {
+    procfs::size(&format!("{pid}/status"), "VmRSS").unwrap_or(0)
 }
 
 /// The proportional set size of a process in bytes: each shared page is divided among its users.
-fn proportional(pid: i32) -> Option<u64> {
-    size_in(&format!("/proc/{pid}/smaps_rollup"), "Pss:")
-}
-
-/// Reads the size called `name` from a file in `/proc`, in bytes.
-fn size_in(file: &str, name: &str) -> Option<u64> {
-    let text = fs::read_to_string(file).ok()?;
-    let kib = text.lines().find_map(|line| line.strip_prefix(name)?.trim().strip_suffix(" kB")?.parse::<u64>().ok())?;
-    Some(kib * 1024)
+fn proportional(pid: i32) -> u64 {
+    procfs::size(&format!("{pid}/smaps_rollup"), "Pss").unwrap_or_else(|| resident(pid))
 }
 
 /// Reads `stderr` to EOF in a thread, then sends its tail.

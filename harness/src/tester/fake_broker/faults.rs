@@ -5,6 +5,7 @@ use serde_json::{Value as Json, json};
 
 use super::Fault;
 use super::Wrong::{Answer, Asked, Bytes, Instead, Served, Token, Unreadable};
+use crate::api::NO_ID;
 use crate::model::{Model, elements, text};
 
 macro_rules! faults {
@@ -100,8 +101,6 @@ const TAGS: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 0x0f];
 const ATTRIBUTES_AT: usize = 21;
 const PRODUCER_AT: usize = 43;
 const RECORDS_AT: usize = 61;
-
-const NO_ID: &str = "00000000-0000-0000-0000-000000000000";
 
 const LOG: [&str; 2] = ["Responses", "Partitions"];
 const WRITTEN: [&str; 2] = ["Responses", "PartitionResponses"];

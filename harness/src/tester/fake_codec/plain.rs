@@ -24,7 +24,7 @@ pub(super) enum Stop {
 
 type Done<T> = Result<T, Stop>;
 
-fn refused<T>(why: &str) -> Done<T> {
+fn rejected<T>(why: &str) -> Done<T> {
     Err(Stop::Rejected(why.to_owned()))
 }
 
@@ -99,7 +99,7 @@ pub(super) fn decode(fault: Option<Switch>, layout: &PartLayout, bytes: &[u8]) -
             let own = if fault == Some(FrameSizeCountsItself) { 4 } else { 0 };
             let size = i64::from(i32::from_be_bytes(reader.array()?)) - own;
             if size != reader.left() as i64 && fault != Some(FrameSizeIgnored) {
-                return refused("the frame size does not match the remaining bytes");
+                return rejected("the frame size does not match the remaining bytes");
             }
             vec![message(fault, &frame.header, &mut reader)?, message(fault, &frame.body, &mut reader)?]
         }
@@ -221,7 +221,7 @@ impl<'a> Reader<'a> {
                 self.at += length;
                 Ok(taken)
             }
-            None => refused("more bytes are needed than are left"),
+            None => rejected("more bytes are needed than are left"),
         }
     }
 
@@ -309,7 +309,7 @@ impl Decoder<'_> {
             (SourceAsDefaultFlag, "ConfigSource", Value::Integer(source)) => Value::Integer((source != 0).into()),
             (ConfigTypeZero, "ConfigType", _) => Value::Integer(0),
             (ResourceTypesClosed, "ResourceType", Value::Integer(other)) if other != 2 && other != 4 => {
-                return refused("not a resource type");
+                return rejected("not a resource type");
             }
             (OperationsClosed, "ConfigOperation", Value::Integer(other)) if !(0..=3).contains(&other) => {
                 return Err(Stop::Panicked("not an operation"));
@@ -318,7 +318,7 @@ impl Decoder<'_> {
                 return Err(Stop::Panicked("not a source"));
             }
             (ErrorCodesClosed, "ErrorCode", Value::Integer(other)) if other > 150 => {
-                return refused("not an error code");
+                return rejected("not an error code");
             }
             (_, _, value) => value,
         })
@@ -364,7 +364,7 @@ impl Decoder<'_> {
         let signed = (unsigned << (64 - 8 * size.min(8))).cast_signed() >> (64 - 8 * size.min(8));
         let low = unsigned.cast_signed();
         Ok(match fixed {
-            Fixed::Bool if unsigned > 1 && self.is(OtherBoolsRefused) => return refused("neither 0 nor 1"),
+            Fixed::Bool if unsigned > 1 && self.is(OtherBoolsRefused) => return rejected("neither 0 nor 1"),
             Fixed::Bool if self.is(OtherBoolsFalse) => Value::Bool(unsigned == 1),
             Fixed::Bool => Value::Bool(unsigned != 0),
             Fixed::Int8 if self.is(Int8Unsigned) => Value::Integer(low),
@@ -399,7 +399,7 @@ impl Decoder<'_> {
                 return Ok(value);
             }
             if group == 5 && !self.is(VarintUnbounded) {
-                return refused("a varint of more than five bytes");
+                return rejected("a varint of more than five bytes");
             }
             let [byte] = self.reader.array()?;
             value |= u32::from(byte & 0x7f).checked_shl(7 * group).unwrap_or(0);
@@ -440,7 +440,7 @@ impl Decoder<'_> {
                 Some(NullArrayLoops) if array => Err(Stop::Hung),
                 Some(ForbiddenNullArrayEmpty) if array => Ok(Some(0)),
                 Some(ForbiddenNullTextEmpty) if !array => Ok(Some(0)),
-                _ => refused("null is not allowed"),
+                _ => rejected("null is not allowed"),
             },
             ..-1 if self.is(NegativeLengthEmpty) => Ok(Some(0)),
             ..-1 if self.is(NegativeClientIdPanics) && &*field.name == "ClientId" => {
@@ -449,7 +449,7 @@ impl Decoder<'_> {
             ..0 => match self.fault {
                 Some(NullTextEmpty) if !array => Ok(Some(0)),
                 Some(NullArrayEmpty) if array => Ok(Some(0)),
-                Some(NullArrayRefused) if array => refused("a null array"),
+                Some(NullArrayRefused) if array => rejected("a null array"),
                 _ => Ok(None),
             },
             0 if self.is(EmptyTextNull) && kind == Kind::Text && nullable => Ok(None),
@@ -469,7 +469,7 @@ impl Decoder<'_> {
                 (Some(LengthBelieved), Kind::Text | Kind::Bytes) => Err(Stop::Aborted),
                 (Some(TextPastEndCut), Kind::Text) => Ok(left),
                 (Some(CountPastEndCut), Kind::Array) => Ok(left),
-                _ => refused("a length or count past the end"),
+                _ => rejected("a length or count past the end"),
             },
         }
     }
@@ -547,7 +547,7 @@ impl Decoder<'_> {
             count = 0;
         }
         if count as usize > self.reader.left() / 2 {
-            return refused("more tags than bytes");
+            return rejected("more tags than bytes");
         }
         for _ in 0..count {
             let (tag, mut size) = (self.uvarint()?, self.uvarint()? as usize);
@@ -569,7 +569,7 @@ impl Decoder<'_> {
                     let mut inner = Decoder { reader: Reader { bytes: payload, at: 0 }, ..*self };
                     known.push((number, inner.value(layout.field(number), layout.field(number).wire)?));
                 }
-                _ if self.is(UnknownTagsRefused) => return refused("an unknown tag"),
+                _ if self.is(UnknownTagsRefused) => return rejected("an unknown tag"),
                 _ => unknown.push((tag, payload.to_vec())),
             }
             if self.is(UnknownTagEndsSection) && number.is_none() {
@@ -603,7 +603,7 @@ impl Encoder<'_> {
 
     fn structure(&mut self, structure: &StructLayout, value: &Value) -> Done<()> {
         let layout = self.layout;
-        let Value::Struct(value) = value else { return refused("not a struct") };
+        let Value::Struct(value) = value else { return rejected("not a struct") };
         let given = |field: &Field| value.get(&field.name).unwrap_or(&field.default).clone();
         for &number in &structure.fields {
             let field = layout.field(number);
@@ -739,7 +739,7 @@ impl Encoder<'_> {
                 self.depth -= 1;
                 Ok(())
             }
-            (WireType::Array { .. }, _) => refused("not an array"),
+            (WireType::Array { .. }, _) => rejected("not an array"),
         }
     }
 
@@ -753,7 +753,7 @@ impl Encoder<'_> {
             }
             Value::String(text) => Some(tidied(self.fault, text.clone()).into_bytes()),
             Value::Bytes(bytes) => Some(bytes.clone()),
-            _ => return refused("neither a string nor bytes"),
+            _ => return rejected("neither a string nor bytes"),
         };
         let length = match value {
             Value::String(text) if self.is(LengthInCharacters) => Some(text.chars().count()),
@@ -770,7 +770,7 @@ impl Encoder<'_> {
             Value::Integer(value) => value.to_be_bytes().into_iter().skip(8 - usize::from(fixed.size())).collect(),
             Value::Float(float) => float.0.to_be_bytes().to_vec(),
             Value::Uuid(uuid) => uuid.to_vec(),
-            _ => return refused("not a number"),
+            _ => return rejected("not a number"),
         };
         match fixed {
             Fixed::Int32 if self.is(LittleEndian) => bytes.reverse(),

@@ -194,6 +194,21 @@ def silent_member():
     print("Heartbeat of a member that was silent for 20 s: error", number(answer, 4))
 
 
+def silent_neighbour():
+    """Two members have different client ids. Their sessions last 10 s."""
+    connection, silent = connect("one"), connect("two")
+    leader = join(connection, "g")[2]
+    _, generation, follower = join(silent, "g")
+    head = f"{text('g')} {generation:08x} {text(leader)} ffff"
+    connection.ask(14, 3, f"{head} 00000002 {text(leader)} 00000002 abcd {text(follower)} 00000002 abcd")
+    silent.ask(14, 3, f"{text('g')} {generation:08x} {text(follower)} ffff 00000000")
+    errors = set()
+    for _ in range(10):
+        time.sleep(2)
+        errors.add(number(connection.ask(12, 3, head), 4))
+    print("Heartbeats while another member is silent for 20 s: errors", errors)
+
+
 def assignment():
     connection = connect()
     _, generation, member = join(connection, "g")

@@ -11,7 +11,7 @@ import time
 program, jars, fault = sys.argv[1:]
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
-from wire import Connection, wait_for
+from wire import Connection, text, wait_for
 
 
 def ask(port, key, version, body, tags=b""):
@@ -25,8 +25,20 @@ def both(name, key, version, body, tags=b""):
     print(f"{name}: Apache Kafka {answers[0]}, Shotover {answers[1]}")
 
 
-free = [socket.create_server(("127.0.0.1", 0)) for _ in range(6)]
-kafka, port2, sasl, tls, proxy, proxy2 = (each.getsockname()[1] for each in free)
+def handshake(name, version, mechanism, after_versions):
+    """Says how the SASL listeners of Apache Kafka and Shotover answer SaslHandshake."""
+    answers = []
+    for port in sasl, proxy_sasl:
+        connection = Connection(port)
+        if after_versions:
+            connection.ask(18, 0)
+        answer = connection.ask(17, version, text(mechanism))
+        answers.append("closes" if answer is None else f"returns error {answer[1]}")
+    print(f"{name}: Apache Kafka {answers[0]}, Shotover {answers[1]}")
+
+
+free = [socket.create_server(("127.0.0.1", 0)) for _ in range(8)]
+kafka, port2, sasl, tls, proxy, proxy2, proxy_sasl, proxy_tls = (each.getsockname()[1] for each in free)
 for each in free:
     each.close()
 data = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
@@ -45,12 +57,15 @@ def fill(file, **values):
 
 
 properties = fill("../apache-kafka/server.properties", port=kafka, port2=port2, sasl_port=sasl, tls_port=tls, data=data.name)
-topology = fill("topology.yaml", port=proxy, behind=f"127.0.0.1:{kafka}")
+topology = fill("topology.yaml", port=proxy, sasl_port=proxy_sasl, tls_port=proxy_tls,
+                behind=f"127.0.0.1:{kafka}", behind_sasl=f"127.0.0.1:{sasl}")
 config = fill("config.yaml", port2=proxy2)
 quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL, "cwd": data.name}
 java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", f"{jars}/*"]
 subprocess.run([*java, "kafka.tools.StorageTool", "format", "-t", "abcdefghijklmnopqrstuv", "-c", properties], check=True, **quiet)
 key = os.path.join(here, "../apache-kafka/broker.p12")
+subprocess.run(["openssl", "pkcs12", "-in", key, "-passin", "pass:static-secret-never-shown", "-nodes", "-out", "broker.pem"],
+               check=True, **quiet)
 running = [subprocess.Popen([*java, "kafka.Kafka", properties, "--override", f"ssl.keystore.location={key}",
                              "--override", f"listener.name.tls.ssl.truststore.location={key}"], **quiet)]
 try:
@@ -71,6 +86,10 @@ try:
         both("Fetch of an unknown topic id", 1, 13, request, b"\0")
     elif fault == "login":
         both("SaslHandshake without a need", 17, 1, "0005 504c41494e")
+    elif fault == "handshake-first":
+        handshake("SaslHandshake as the first request", 1, "PLAIN", after_versions=False)
+    elif fault == "unknown-mechanism":
+        handshake("SaslHandshake version 0, unknown mechanism", 0, "X", after_versions=True)
     elif fault == "changed-bytes":
         # DescribeConfigs for the topic "t", with one byte changed at random.
         honest = bytes.fromhex("00000001 02 000174 ffffffff 00")

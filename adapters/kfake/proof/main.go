@@ -56,6 +56,22 @@ func main() {
 		}
 		check(logIn("right"))
 		fmt.Printf("A login with a wrong password ends with EOF: %t\n", errors.Is(logIn("wrong"), io.EOF))
+	case "group-acl":
+		secured, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.EnableACLs(), kfake.User("PLAIN", "u", "p"))
+		check(err)
+		defer secured.Close()
+		guest, err := kgo.NewClient(kgo.SeedBrokers(secured.ListenAddrs()...), kgo.SASL(plain.Auth{User: "u", Pass: "p"}.AsMechanism()))
+		check(err)
+		defer guest.Close()
+		code := func(kind kmsg.ConfigResourceType) int16 {
+			request := kmsg.NewPtrDescribeConfigsRequest()
+			request.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: "x"}}
+			answer, err := request.RequestWith(context.Background(), guest)
+			check(err)
+			return answer.Resources[0].ErrorCode
+		}
+		fmt.Printf("DescribeConfigs without rights: error %d for a topic, %d for a group\n",
+			code(kmsg.ConfigResourceTypeTopic), code(kmsg.ConfigResourceTypeGroupConfig))
 	case "bad-value":
 		fmt.Printf("retention.ms=abc: error %d\n", set(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "abc"))
 	case "create-bad-value":

@@ -201,7 +201,7 @@ impl Model {
             "DeleteRecords" => self.delete_records(asked),
             "InitProducerId" => self.init_producer_id(asked),
             "OffsetForLeaderEpoch" => self.end_of_epoch(asked),
-            "AddPartitionsToTxn" => self.add_partitions(asked),
+            "AddPartitionsToTxn" => self.add_partitions(version, asked),
             "AddOffsetsToTxn" => self.add_offsets(asked),
             "EndTxn" => self.end_transaction(asked),
             "TxnOffsetCommit" => self.commit_in_transaction(asked),

@@ -111,16 +111,6 @@ func main() {
 		initProducer(-1, -1)
 		again := initProducer(first.ProducerID, first.ProducerEpoch)
 		fmt.Printf("InitProducerID by a producer that was replaced: error %d\n", again.ErrorCode)
-	case "idempotent":
-		// kgo is idempotent by default.
-		written, err := client.ProduceSync(context.Background(), &kgo.Record{Topic: "t"}).First()
-		check(err)
-		request := kmsg.NewPtrDescribeProducersRequest()
-		request.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
-		answer, err := request.RequestWith(context.Background(), client)
-		check(err)
-		partition := answer.Topics[0].Partitions[0]
-		fmt.Printf("Idempotent write: %t, error %d, %d producers\n", written.ProducerID >= 0, partition.ErrorCode, len(partition.ActiveProducers))
 	case "quota":
 		name := "kgo" // the client id of this client
 		request := kmsg.NewPtrAlterClientQuotasRequest()

@@ -12,6 +12,7 @@ use super::environment::blocker;
 use super::evidence::{evidence, frames, masked};
 use super::message::{Answer, Body, Request};
 use super::mismatch::{ERROR_CODE, Mismatch, WrongValue, has_error};
+use super::releases::later_change;
 use super::transcript::{
     After, Facts, FailedRequest, MEMORY_BOUND, Presence, Received, RoundTrip, Seen, Stopped, Transcript, Variables, Why,
 };
@@ -465,12 +466,17 @@ impl Judge<'_> {
         };
         let moot = (step.needs || mismatch.lacking) && mismatch.well_formed && !mismatch.must;
         let why = if moot { " (a precondition of the case)" } else { "" };
+        let code = mismatch.values.iter().find(|wrong| moot && wrong.path.to_string().ends_with("ErrorCode"));
+        let change = code.zip(self.facts.release.as_deref()).and_then(|(wrong, release)| {
+            later_change(release, &format!("{}: {}", request.api, wrong.path), wrong.found.to_json().as_i64()?)
+        });
+        let change = change.map(|change| format!(". {change}")).unwrap_or_default();
         let instead =
             if mismatch.blocked_by.is_some() { Some(Verdict::NotRun) } else { moot.then_some(Verdict::Unsupported) };
         Deviation {
             class: mismatch.class,
             path: mismatch.values.first().map(|wrong| wrong.path.to_string()),
-            detail: format!("{place}{}{why}", mismatch.what),
+            detail: format!("{place}{}{why}{change}", mismatch.what),
             sent: self.evidence(&request.frame),
             want: if want.is_empty() { expect.to_json() } else { Json::Object(want) },
             got,

@@ -61,6 +61,15 @@ pub fn between(older: &str, newer: &str) -> impl Iterator<Item = &'static Change
     })
 }
 
+/// Names the later release that stops returning an error code at a place, such as `Fetch: ErrorCode`.
+pub fn later_change(release: &str, place: &str, code: i64) -> Option<String> {
+    let place = format!("{place} {code} | 0");
+    all().iter().filter(|change| change.shows_at(&place)).find_map(|change| {
+        let since = change.release.as_deref().filter(|since| is_older(release, since))?;
+        Some(format!("Apache Kafka {since} changes this ({}): {}", change.cite.join(", "), change.what))
+    })
+}
+
 /// Whether one release is older than another.
 pub fn is_older(one: &str, other: &str) -> bool {
     numbers(one) < numbers(other)
@@ -81,6 +90,13 @@ mod tests {
                 cite::check(definitions::bundled(), source, &|_| About::Nothing).unwrap();
             }
         }
+    }
+
+    #[test]
+    fn only_a_later_release_explains_an_error_code() {
+        let change = |release, code| later_change(release, "ConsumerGroupHeartbeat: ErrorCode", code);
+        assert!(change("3.9.2", 35).unwrap().contains("KIP-848"));
+        assert_eq!([change("4.0.0", 35), change("3.9.2", 25)], [None, None]);
     }
 
     #[test]

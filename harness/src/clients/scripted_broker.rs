@@ -515,7 +515,7 @@ fn accept(node: i32, listener: &TcpListener, shared: &Arc<Shared>) {
             let _ = ready.and_then(|()| match shared.script.tls {
                 None => Connection::new(&shared, &socket, node, number).serve(),
                 Some(certificate) => {
-                    let listener = certificate.listener().map_err(io::Error::other)?;
+                    let listener = certificate.listener(None).map_err(io::Error::other)?;
                     let session = ServerConnection::new(listener).map_err(io::Error::other)?;
                     Connection::new(&shared, StreamOwned::new(session, &socket), node, number).serve()
                 }

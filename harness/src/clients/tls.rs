@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use rustls::ServerConfig;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::WebPkiClientVerifier;
+use rustls::{RootCertStore, ServerConfig};
 use serde::Deserialize;
 
 /// The CA certificate that clients trust.
@@ -32,9 +33,10 @@ pub enum Certificate {
 }
 
 impl Certificate {
-    /// The settings of a listener with this certificate.
+    /// The settings of a listener with this certificate. If `clients` holds PEM certificates, a client must present a
+    /// certificate that one of them signed.
     #[allow(deprecated, reason = "ring builds without CMake, and nothing here has to stay secret")]
-    pub(super) fn listener(self) -> Result<Arc<ServerConfig>, String> {
+    pub(crate) fn listener(self, clients: Option<&str>) -> Result<Arc<ServerConfig>, String> {
         let pem = match self {
             Certificate::Right => include_str!("tls/right.pem"),
             Certificate::OtherName => include_str!("tls/other-name.pem"),
@@ -45,9 +47,19 @@ impl Certificate {
         };
         let chain = vec![CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|error| error.to_string())?];
         let key = PrivateKeyDer::from_pem_slice(include_bytes!("tls/key.pem")).map_err(|error| error.to_string())?;
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+        let provider = Arc::new(ring::default_provider());
+        let verifier = match clients {
+            None => WebPkiClientVerifier::no_client_auth(),
+            Some(pem) => {
+                let mut roots = RootCertStore::empty();
+                roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
+                let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone());
+                verifier.build().map_err(|error| error.to_string())?
+            }
+        };
+        let config = ServerConfig::builder_with_provider(provider);
         let config = config.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-        let config = config.with_no_client_auth().with_single_cert(chain, key);
+        let config = config.with_client_cert_verifier(verifier).with_single_cert(chain, key);
         Ok(Arc::new(config.map_err(|error| error.to_string())?))
     }
 }

@@ -1,4 +1,4 @@
-//! Listener security: a listener may require a SASL login (PLAIN or SCRAM) or TLS.
+//! Listener security: a listener may require a SASL login (PLAIN, SCRAM or OAUTHBEARER) or TLS.
 
 use std::time::{Duration, Instant};
 
@@ -10,12 +10,12 @@ use serde_json::{Value as Json, json};
 use sha2::{Digest, Sha256, Sha512};
 
 /// The supported SASL mechanisms.
-pub const MECHANISMS: [&str; 3] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
+pub const MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 /// The user name for all mechanisms.
 pub const USER: &str = "conform";
 /// A second user, for PLAIN only. It has only the permissions that ACLs grant.
 pub const GUEST: &str = "guest";
-/// The password of both users.
+/// The password of both users, which is also the OAUTHBEARER token.
 pub const PASSWORD: &str = "a-password";
 /// The SCRAM iteration count. RFC 7677 recommends at least 4,096.
 const TIMES: u32 = 4096;
@@ -105,7 +105,8 @@ pub enum Heard {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Conversation {
     mechanism: String,
-    /// The SCRAM messages so far, without the GS2 header of the client's first message.
+    /// The SCRAM messages so far, without the GS2 header of the client's first message. For OAUTHBEARER, the
+    /// error that the server sent.
     said: Option<String>,
     is_guest: bool,
 }
@@ -141,6 +142,15 @@ impl Conversation {
                 } else {
                     Turn::Wrong
                 }
+            }
+            // The server sends an error, and fails the login after the client's next message (RFC 7628, 3.2.2).
+            "OAUTHBEARER" if self.said.is_some() => Turn::Wrong,
+            "OAUTHBEARER" => {
+                let right = format!("auth=Bearer {PASSWORD}");
+                if token.split(|byte| *byte == 1).any(|pair| pair == right.as_bytes()) {
+                    return Turn::Right(Vec::new());
+                }
+                Turn::More(self.said.insert(json!({ "status": "invalid_token" }).to_string()).clone().into_bytes())
             }
             "SCRAM-SHA-256" => {
                 self.scram::<Sha256>(salted.salt, salted.sha_256, token, sasl.wrong).unwrap_or(Turn::Wrong)

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use codec::ApiVersion;
 use serde_json::{Value as Json, json};
 
 use super::groups::{Committed, Place};
@@ -12,6 +13,7 @@ use super::{Done, Model, access, code, elements, text};
 /// The longest that a transaction may stay open, in milliseconds.
 const LONGEST_MS: i64 = 900_000;
 /// Error codes for a producer that another has replaced, and for a producer id that does not own the transaction.
+const INVALID_PRODUCER_EPOCH: i16 = 47;
 const PRODUCER_FENCED: i16 = 90;
 const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
 
@@ -92,7 +94,7 @@ impl Model {
         self.transactions.values().any(|known| known.id == producer && known.partitions.contains(partition))
     }
 
-    pub(super) fn add_partitions(&mut self, asked: &Json) -> Json {
+    pub(super) fn add_partitions(&mut self, version: ApiVersion, asked: &Json) -> Json {
         let name = text(asked, "V3AndBelowTransactionalId");
         let mut topics = Vec::new();
         for topic in elements(asked, "V3AndBelowTopics") {
@@ -100,6 +102,8 @@ impl Model {
             let known = self.transaction(name, &asked["V3AndBelowProducerId"], &asked["V3AndBelowProducerEpoch"]);
             let known = exists.and(known);
             let error = known.as_ref().err().copied().unwrap_or(0);
+            // Clients know PRODUCER_FENCED only from version 2.
+            let error = if error == PRODUCER_FENCED && version.0 < 2 { INVALID_PRODUCER_EPOCH } else { error };
             let partitions = elements(topic, "Partitions");
             if let Ok(known) = known {
                 let named =

@@ -5,7 +5,7 @@ mod faults;
 mod script;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -13,7 +13,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use codec::{AbsentFields, ApiKey, ApiVersion, MessageKind, Value, decode_frame, encode_frame};
+use rustls::{ServerConnection, StreamOwned};
 use serde_json::{Value as Json, json};
+use tempfile::NamedTempFile;
 
 pub use faults::FAULTS;
 pub use script::Script;
@@ -25,6 +27,7 @@ use crate::api;
 use crate::brokers::live::{Access, LiveBroker, Settings, Target};
 use crate::brokers::{Case, Consent};
 use crate::clients::scripted_broker::{Reply, replied};
+use crate::clients::tls::{AUTHORITY, Certificate};
 use crate::model::{self, Model};
 use crate::peer::{Listeners, Login};
 use crate::rows::{Level, Outcome, Verdict};
@@ -34,6 +37,12 @@ const FRAME_LIMIT: i32 = 100 << 20;
 
 /// A TLS listener's response to plaintext: a fatal `internal_error` alert (RFC 8446, 6).
 const ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 80];
+
+/// The first byte of a TLS handshake (RFC 8446, 5.1).
+const HANDSHAKE: u8 = 22;
+
+/// The client's certificate, its key and its CA.
+const CLIENT: &str = include_str!("../../../adapters/apache-kafka/client.pem");
 
 /// Number of brokers tested concurrently. Most of the time is spent waiting to confirm that nothing arrives.
 const PARTS: usize = 32;
@@ -67,6 +76,8 @@ enum Wrong {
     Bytes(fn(&mut Vec<u8>)),
     /// Serve the request without the login or TLS that the listener requires.
     Served,
+    /// Verify client certificates with this CA, or not at all.
+    Trusts(Option<&'static str>),
     /// Run this function on a malformed request.
     Unreadable(fn(&mut Model, &[u8])),
     /// Modify the response to a raw SASL token.
@@ -100,7 +111,7 @@ pub fn play(port: u16, fault: Option<&'static Fault>, script: Script) -> io::Res
                     return;
                 }
                 thread::spawn(move || {
-                    serve(&stream, stage, &model, fault, &script);
+                    accept(&stream, stage, &model, fault, &script);
                     // Simulate a process exit: the listener must be gone before this connection closes.
                     while has_ended(&model) && TcpStream::connect(address).is_ok() {}
                 });
@@ -132,15 +143,35 @@ fn has_ended(model: &Mutex<Model>) -> bool {
     locked(model).has_ended
 }
 
-/// Answers requests in order until the client disconnects or a request closes the connection.
-fn serve(
-    mut stream: &TcpStream,
-    mut stage: Stage,
+/// Serves a connection, over TLS if the client starts a handshake on the TLS listener.
+fn accept(
+    stream: &TcpStream,
+    stage: Stage,
     model: &Mutex<Model>,
     fault: Option<&Fault>,
     script: &Script,
 ) -> Option<()> {
     stream.set_nodelay(true).ok()?;
+    let mut first = [0];
+    if stage != Stage::Tls || stream.peek(&mut first).is_err() || first != [HANDSHAKE] {
+        return serve(stream, stage, model, fault, script);
+    }
+    let clients = match fault.map(|fault| fault.wrong) {
+        Some(Wrong::Trusts(other)) => other,
+        _ => Some(CLIENT),
+    };
+    let connection = ServerConnection::new(Certificate::Right.listener(clients).ok()?).ok()?;
+    serve(StreamOwned::new(connection, stream), Stage::Open, model, fault, script)
+}
+
+/// Answers requests in order until the client disconnects or a request closes the connection.
+fn serve(
+    mut stream: impl Read + Write,
+    mut stage: Stage,
+    model: &Mutex<Model>,
+    fault: Option<&Fault>,
+    script: &Script,
+) -> Option<()> {
     loop {
         let mut size = [0; 4];
         stream.read_exact(&mut size).ok()?;
@@ -148,7 +179,7 @@ fn serve(
         let length = u64::try_from(length).ok()?;
         // Grow the buffer as bytes arrive, instead of trusting the size prefix.
         let mut frame = size.to_vec();
-        let read = stream.take(length).read_to_end(&mut frame).ok()?;
+        let read = (&mut stream).take(length).read_to_end(&mut frame).ok()?;
         let whole = u64::try_from(read).ok()? == length;
         if !whole {
             return None;
@@ -166,7 +197,7 @@ fn serve(
             thread::sleep(Duration::from_millis(2));
         };
         match (answer, reply) {
-            (answer, Some(reply)) => script::send(stream, &answer.unwrap_or_default(), &reply)?,
+            (answer, Some(reply)) => script::send(&mut stream, &answer.unwrap_or_default(), &reply)?,
             (Some(answer), None) => stream.write_all(&answer).ok().filter(|()| !answer.is_empty())?,
             (None, None) => {}
         }
@@ -298,7 +329,7 @@ fn joined<T>(thread: thread::ScopedJoinHandle<'_, T>) -> T {
 
 /// Runs the case that targets a fault, newest version first.
 fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String>> {
-    let broker = meet(Some(fault))?;
+    let (broker, _identity) = meet(Some(fault))?;
     let (api, slug) = fault.case.split_once('/').unwrap_or_default();
     let about = cases.iter().filter(|case| case.head.slug == slug);
     let versions = about.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
@@ -319,7 +350,7 @@ pub fn control(cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
 
 fn held_against(cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
     let run = |part: usize| -> anyhow::Result<Vec<Outcome>> {
-        let broker = meet(None)?;
+        let (broker, _identity) = meet(None)?;
         let of_part = cases.iter().skip(part).step_by(PARTS);
         let all = of_part.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
         let outcomes = all.map(|(case, version)| broker.run_case(case, version));
@@ -334,14 +365,17 @@ fn held_against(cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
     })
 }
 
-/// Starts a new broker and connects to it.
-fn meet(fault: Option<&'static Fault>) -> anyhow::Result<LiveBroker<'static>> {
+/// Starts a new broker and connects to it. Also returns the client's PEM file, which must outlive the cases.
+fn meet(fault: Option<&'static Fault>) -> anyhow::Result<(LiveBroker<'static>, NamedTempFile)> {
     let (address, listeners) = start(0, fault)?;
+    let mut identity = NamedTempFile::new()?;
+    write!(identity, "{CLIENT}{AUTHORITY}")?;
     let target = Target {
-        access: Access::from(listeners),
+        access: Access::from(Listeners { identity: Some(identity.path().to_owned()), ..listeners }),
         pid: fault.filter(|fault| matches!(fault.wrong, Wrong::Unreadable(_))).map(|_| std::process::id()),
         ..Target::new(vec![address], "fake")
     };
     let consents = BTreeSet::from([Consent::Describe, Consent::Writes, Consent::BrokerWrites, Consent::Hostile]);
-    Ok(LiveBroker::connect(target, definitions::bundled(), Settings { seed: 1, consents, level: Level::Observed })?)
+    let settings = Settings { seed: 1, consents, level: Level::Observed };
+    Ok((LiveBroker::connect(target, definitions::bundled(), settings)?, identity))
 }

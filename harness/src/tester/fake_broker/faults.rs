@@ -4,8 +4,9 @@ use codec::ApiVersion;
 use serde_json::{Value as Json, json};
 
 use super::Fault;
-use super::Wrong::{Answer, Asked, Bytes, Instead, Served, Token, Unreadable};
 use crate::api::NO_ID;
+use super::Wrong::{Answer, Asked, Bytes, Instead, Served, Token, Trusts, Unreadable};
+use crate::clients::tls::AUTHORITY;
 use crate::model::{Model, elements, text};
 
 macro_rules! faults {
@@ -28,10 +29,22 @@ fn set(json: &mut Json, list: &str, field: &str, value: impl Into<Json>) {
     json[list].as_array_mut().into_iter().flatten().for_each(|one| one[field] = value.clone());
 }
 
-/// Replaces one error code with another.
-fn instead_of(json: &mut Json, list: &str, code: i16, other: i16) {
-    let elements = json[list].as_array_mut().into_iter().flatten();
-    elements.filter(|one| one["ErrorCode"] == code).for_each(|one| one["ErrorCode"] = other.into());
+/// Replaces some error codes with another, at any depth.
+fn recode(json: &mut Json, codes: &[i16], other: i16) {
+    json.as_array_mut().into_iter().flatten().for_each(|one| recode(one, codes, other));
+    for (name, value) in json.as_object_mut().into_iter().flatten() {
+        if name.ends_with("ErrorCode") && codes.iter().any(|code| *value == *code) {
+            *value = other.into();
+        }
+        recode(value, codes, other);
+    }
+}
+
+/// Removes the last record of a batch that has this codec.
+fn lose_last(batch: &mut Json, codec: &str) {
+    if batch["Codec"] == codec {
+        batch["Records"].as_array_mut().and_then(Vec::pop);
+    }
 }
 
 /// Copies the highest error code to every result.
@@ -115,7 +128,7 @@ faults! {
         "throttle-time-hidden": "a throttled client gets a throttle time of 0", []
             => "produce/rate-above-the-quota", Answer(|answer| answer["ThrottleTimeMs"] = 0.into());
         "throttled-in-name-only": "a client that is throttled is served at once", []
-            => "produce/throttled-client-waits", Instead(|model, version, asked| {
+            => "produce/throttled-client-is-muted", Instead(|model, version, asked| {
                 let answer = model.answer("Produce", version, asked);
                 model.quotas.muted.clear();
                 answer
@@ -148,6 +161,16 @@ faults! {
             => "produce/record-without-key-in-a-compacted-topic", Instead(|model, version, asked| without_configs("Produce", model, version, asked));
         "unknown-partition-taken": "records for a partition that does not exist are reported as written", []
             => "produce/unknown-partition", Answer(|answer| partitions(answer, WRITTEN, |one| one["ErrorCode"] = 0.into()));
+        "zstd-at-any-version": "a Zstandard batch is accepted before version 7", []
+            => "produce/zstd-before-version-7", Instead(|model, version, asked| model.answer("Produce", ApiVersion(version.0.max(7)), asked));
+        "records-from-the-future": "message.timestamp.after.max.ms is ignored", []
+            => "produce/timestamp-too-far-ahead", Answer(|answer| recode(answer, &[32], 0));
+        "missing-record-hidden": "a batch with fewer records than it claims gets no error", []
+            => "produce/count-too-high", Answer(|answer| recode(answer, &[2, 87], 0));
+        "extra-record-hidden": "a batch with more records than it claims gets no error", []
+            => "produce/count-too-low", Answer(|answer| recode(answer, &[2, 87], 0));
+        "append-time-hidden": "the response omits the log append time", []
+            => "produce/log-append-time", Answer(|answer| partitions(answer, WRITTEN, |one| one["LogAppendTimeMs"] = (-1).into()));
     }
     "Fetch" {
         "session-loses-partitions": "an incremental fetch returns no records unless it names a topic", []
@@ -165,7 +188,7 @@ faults! {
         "fetch-by-name-only": "a fetch does not find a topic by its id", []
             => "fetch/records-in-order", Asked(|asked| each(asked, "Topics", |topic| topic["Topic"] = text(topic, "Topic").into()));
         "unknown-id-is-empty": "a fetch for an unknown topic id gets no error", []
-            => "fetch/unknown-topic-id", Answer(|answer| each(answer, "Responses", |topic| instead_of(topic, "Partitions", 100, 0)));
+            => "fetch/unknown-topic-id", Answer(|answer| recode(answer, &[100], 0));
         "minimum-ignored": "MinBytes is ignored once any record is available", []
             => "fetch/fewer-bytes-than-the-minimum", Asked(|asked| asked["MinBytes"] = 1.into());
         "anybody-reads": "an unauthorized user gets records", []
@@ -227,6 +250,24 @@ faults! {
             => "end-txn/committed-records-are-read", Asked(|asked| asked["IsolationLevel"] = 0.into());
         "waits-to-the-end": "a waiting fetch is answered only when it times out", []
             => "fetch/answer-comes-with-the-data", Asked(|asked| asked["MinBytes"] = 1_000_000.into());
+        "last-snappy-record-lost": "the last record of each snappy batch is missing", []
+            => "produce/snappy-is-read-back", Answer(|answer| batches(answer, |batch| lose_last(batch, "snappy")));
+        "last-lz4-record-lost": "the last record of each lz4 batch is missing", []
+            => "produce/lz4-is-read-back", Answer(|answer| batches(answer, |batch| lose_last(batch, "lz4")));
+        "last-zstd-record-lost": "the last record of each zstd batch is missing", []
+            => "produce/zstd-is-read-back", Answer(|answer| batches(answer, |batch| lose_last(batch, "zstd")));
+        "headers-sorted": "a record's headers are sorted by key", []
+            => "produce/headers-are-kept", Answer(|answer| batches(answer, |batch| each(batch, "Records", |record| {
+                record["Headers"].as_array_mut().into_iter().for_each(|all| all.sort_by_key(|header| header["Key"].to_string()));
+            })));
+        "before-the-start-hidden": "an offset before the start of the log gets no error", []
+            => "fetch/deleted-records", Answer(|answer| recode(answer, &[1], 0));
+        "never-waits": "MaxWaitMs is ignored", []
+            => "fetch/waits-for-data", Asked(|asked| asked["MaxWaitMs"] = 0.into());
+        "open-transaction-is-stable": "the last stable offset is always the high watermark", []
+            => "end-txn/committed-records-are-read", Answer(|answer| partitions(answer, LOG, |one| one["LastStableOffset"] = one["HighWatermark"].clone()));
+        "always-read-committed": "a read-uncommitted fetch omits the records of an open transaction", []
+            => "end-txn/read-uncommitted", Asked(|asked| asked["IsolationLevel"] = 1.into());
     }
     "AddPartitionsToTxn" {
         "old-producer-in-a-transaction": "a fenced producer can add partitions to a transaction", []
@@ -239,12 +280,16 @@ faults! {
             => "add-partitions-to-txn/wrong-producer-id", Answer(|answer| {
                 partitions(answer, ["ResultsByTopicV3AndBelow", "ResultsByPartition"], |one| one["PartitionErrorCode"] = 0.into());
             });
+        "new-error-for-old-clients": "a fenced producer gets error 90 at every version", []
+            => "add-partitions-to-txn/fenced-producer-before-version-2", Answer(|answer| recode(answer, &[47], 90));
     }
     "EndTxn" {
         "late-commit-taken": "a commit reports success although the transaction timed out and was aborted", []
             => "end-txn/commit-after-the-timeout", Answer(|answer| answer["ErrorCode"] = 0.into());
         "aborts-nothing": "an abort commits the transaction", []
             => "end-txn/aborted-records-are-marked", Asked(|asked| asked["Committed"] = true.into());
+        "fenced-producer-commits": "a fenced producer's commit gets no error", []
+            => "end-txn/fenced-producer", Answer(|answer| recode(answer, &[47, 90], 0));
     }
     "TxnOffsetCommit" {
         "generation-ignored": "a member of an old generation commits in a transaction", []
@@ -287,6 +332,8 @@ faults! {
                 partitions(&mut asked, OFFSETS, |one| if one["Timestamp"] == -3 { one["Timestamp"] = (-1).into(); });
                 model.answer("ListOffsets", version, &asked)
             });
+        "empty-topic-without-end": "an empty topic has -1 as its start and end", []
+            => "list-offsets/empty-topic", Answer(|answer| partitions(answer, OFFSETS, |one| if one["Offset"] == 0 { one["Offset"] = (-1).into(); }));
     }
     "DeleteRecords" {
         "nothing-is-deleted": "records are reported as deleted but remain", []
@@ -318,6 +365,10 @@ faults! {
             => "init-producer-id/ids-differ", Answer(|answer| answer["ProducerId"] = 7.into());
         "epoch-stays": "a restarted producer keeps its old epoch", []
             => "init-producer-id/same-id-and-a-new-epoch", Answer(|answer| answer["ProducerEpoch"] = 0.into());
+        "any-transaction-timeout": "a transaction timeout above the maximum is accepted", []
+            => "init-producer-id/timeout-above-the-maximum", Asked(|asked| asked["TransactionTimeoutMs"] = 60_000.into());
+        "transaction-stays-open": "an abandoned transaction stays open after its timeout", []
+            => "init-producer-id/transaction-times-out", Asked(|asked| asked["TransactionTimeoutMs"] = 900_000.into());
     }
     "JoinGroup" {
         "session-without-limit": "the session timeout has no upper limit", []
@@ -340,6 +391,10 @@ faults! {
             => "join-group/member-id-is-required", Answer(|answer| if answer["ErrorCode"] != 79 { answer["MemberId"] = "other".into(); });
         "any-session-timeout": "any session timeout is accepted", []
             => "join-group/session-timeout-out-of-bounds", Asked(|asked| asked["SessionTimeoutMs"] = 10_000.into());
+        "empty-group-id-taken": "an empty group id gets no error", []
+            => "join-group/empty-group-id", Answer(|answer| recode(answer, &[24], 0));
+        "any-protocol-taken": "a member that shares no protocol with its group gets no error", []
+            => "join-group/no-protocol-in-common", Answer(|answer| recode(answer, &[23], 0));
     }
     "ConsumerGroupHeartbeat" {
         "nothing-changes-hands": "a released partition is never reassigned", []
@@ -371,6 +426,8 @@ faults! {
             => "heartbeat/old-generation", Answer(|answer| if answer["ErrorCode"] == 22 { answer["ErrorCode"] = 0.into(); });
         "rebalance-hidden": "members are not asked to rejoin when another joins", []
             => "heartbeat/second-member-joins", Answer(|answer| if answer["ErrorCode"] == 27 { answer["ErrorCode"] = 0.into(); });
+        "replaced-member-lives": "a replaced static member is not fenced", []
+            => "join-group/static-member-comes-back", Answer(|answer| recode(answer, &[82], 0));
     }
     "LeaveGroup" {
         "no-static-member-leaves": "a static member cannot be removed by its instance id", []
@@ -388,6 +445,10 @@ faults! {
             => "offset-commit/old-generation", Answer(|answer| partitions(answer, OFFSETS, |one| if one["ErrorCode"] == 22 { one["ErrorCode"] = 0.into(); }));
         "metadata-forgotten": "the metadata of an offset is not kept", []
             => "offset-commit/offset-and-metadata-are-kept", Asked(|asked| partitions(asked, OFFSETS, |one| one["CommittedMetadata"] = "".into()));
+        "unknown-member-commits": "a commit from an unknown member gets no error", []
+            => "offset-commit/unknown-member", Answer(|answer| recode(answer, &[25], 0));
+        "metadata-of-any-size": "a commit with too much metadata gets no error", []
+            => "offset-commit/too-much-metadata", Answer(|answer| recode(answer, &[12], 0));
     }
     "OffsetFetch" {
         "unstable-offsets-of-groups": "a multi-group request gets offsets that an open transaction may change", []
@@ -413,6 +474,10 @@ faults! {
             => "create-partitions/validate-only-changes-nothing", Asked(|asked| asked["ValidateOnly"] = false.into());
         "same-count-taken": "a request for the current partition count gets no error", []
             => "create-partitions/not-more-partitions", Answer(|answer| set(answer, "Results", "ErrorCode", 0));
+        "no-partitions-added": "partitions are reported as added but do not exist", []
+            => "create-partitions/more-partitions", Asked(|asked| asked["ValidateOnly"] = true.into());
+        "lower-count-taken": "a request for fewer partitions gets no error", []
+            => "create-partitions/fewer-partitions", Answer(|answer| recode(answer, &[37], 0));
     }
     "ApiVersions" {
         "any-node": "the node id that a client expects is ignored", []
@@ -432,6 +497,10 @@ faults! {
                 asked["ClusterId"] = Json::Null;
                 asked["NodeId"] = (-1).into();
             });
+        "no-certificate-needed": "a client without the required certificate is served", []
+            => "api-versions/without-certificate", Trusts(None);
+        "certificate-rejected": "client certificates are verified with the wrong CA", []
+            => "api-versions/with-certificate", Trusts(Some(AUTHORITY));
     }
     "SaslHandshake" {
         "no-mechanisms-listed": "error 33 does not list the supported mechanisms", []
@@ -451,6 +520,24 @@ faults! {
             => "sasl-authenticate/plain-with-wrong-password", Asked(|asked| asked["AuthBytes"] = json!({ "hex": codec::hex(b"\0conform\0a-password") }));
         "wrong-password-hangs-up": "a wrong password closes the connection without an error", []
             => "sasl-authenticate/plain-with-wrong-password", Bytes(|bytes| if bytes.windows(2).any(|code| code == [0, 58]) { bytes.clear() });
+        "plain-rejected": "a correct PLAIN login is rejected", []
+            => "sasl-authenticate/plain", Answer(|answer| answer["ErrorCode"] = 58.into());
+        "plain-user-not-found": "an unknown PLAIN user gets error 91", []
+            => "sasl-authenticate/plain-with-unknown-user", Answer(|answer| recode(answer, &[58], 91));
+        "scram-sha-256-rejected": "a correct SCRAM-SHA-256 login is rejected", []
+            => "sasl-authenticate/scram-sha-256", Answer(|answer| answer["ErrorCode"] = 58.into());
+        "scram-sha-256-failure-as-server-error": "a wrong SCRAM-SHA-256 password gets error -1", []
+            => "sasl-authenticate/scram-sha-256-with-wrong-password", Answer(|answer| recode(answer, &[58], -1));
+        "scram-sha-512-rejected": "a correct SCRAM-SHA-512 login is rejected", []
+            => "sasl-authenticate/scram-sha-512", Answer(|answer| answer["ErrorCode"] = 58.into());
+        "scram-sha-512-failure-as-server-error": "a wrong SCRAM-SHA-512 password gets error -1", []
+            => "sasl-authenticate/scram-sha-512-with-wrong-password", Answer(|answer| recode(answer, &[58], -1));
+        "scram-sha-512-user-not-found": "an unknown SCRAM-SHA-512 user gets error 91", []
+            => "sasl-authenticate/scram-sha-512-with-unknown-user", Answer(|answer| recode(answer, &[58], 91));
+        "oauthbearer-rejected": "a correct OAUTHBEARER login is rejected", []
+            => "sasl-authenticate/oauthbearer", Answer(|answer| answer["ErrorCode"] = 58.into());
+        "wrong-token-hidden": "an invalid OAUTHBEARER token gets no error", []
+            => "sasl-authenticate/oauthbearer-with-wrong-token", Answer(|answer| recode(answer, &[58], 0));
     }
     "Metadata" {
         "served-after-refusal": "requests are served though the login was rejected", []
@@ -476,13 +563,13 @@ faults! {
         "asking-never-creates": "no topic is created although auto-creation is enabled", []
             => "metadata/asking-may-create-a-topic", Asked(|asked| asked["AllowAutoTopicCreation"] = false.into());
         "missing-topic-without-error": "a topic that does not exist is answered without an error", []
-            => "metadata/missing-topic", Answer(|answer| instead_of(answer, "Topics", 3, 0));
+            => "metadata/missing-topic", Answer(|answer| recode(answer, &[3], 0));
         "one-topic-spoils-all": "one missing topic gives all topics an error", []
             => "metadata/good-topic-beside-missing-topic", Answer(|answer| spoilt(answer, "Topics"));
         "no-topic-id": "topic ids are zeros", []
             => "metadata/created-topic-has-an-id", Answer(|answer| set(answer, "Topics", "TopicId", NO_ID));
         "unknown-id-as-unknown-name": "an unknown topic id gets the error for an unknown name", []
-            => "metadata/unknown-topic-id", Answer(|answer| instead_of(answer, "Topics", 100, 3));
+            => "metadata/unknown-topic-id", Answer(|answer| recode(answer, &[100], 3));
         "no-topic-by-id": "a topic cannot be asked for by its id", []
             => "metadata/topic-by-its-id", Answer(|answer| set(answer, "Topics", "ErrorCode", 100));
         "id-of-the-name": "a recreated topic keeps its old id", []
@@ -542,7 +629,7 @@ faults! {
     }
     "CreateTopics" {
         "names-of-any-length": "the name of a topic may be of any length", []
-            => "create-topics/name-that-is-too-long", Answer(|answer| instead_of(answer, "Topics", 17, 0));
+            => "create-topics/name-that-is-too-long", Answer(|answer| recode(answer, &[17], 0));
         "counts-not-told": "the response has -1 for partition and replica counts", ["redpanda-data/redpanda#15722"]
             => "create-topics/answer-has-the-real-counts", Answer(|answer| {
                 set(answer, "Topics", "NumPartitions", -1);
@@ -582,11 +669,17 @@ faults! {
                 if topic["NumPartitions"] == 0 { topic["NumPartitions"] = 1.into(); }
             }));
         "existing-topic-taken": "a topic that exists is answered as if it were new", []
-            => "create-topics/create-existing", Answer(|answer| instead_of(answer, "Topics", 36, 0));
+            => "create-topics/create-existing", Answer(|answer| recode(answer, &[36], 0));
         "another-topic-id": "the response has the wrong topic id", []
             => "create-topics/topic-id-is-that-of-metadata", Answer(|answer| set(answer, "Topics", "TopicId", "00000000-0000-4000-8000-00000000ffff"));
         "existing-topic-spoils-all": "one topic that exists gives all topics an error", []
             => "create-topics/new-topic-beside-existing-topic", Answer(|answer| spoilt(answer, "Topics"));
+        "any-replica-count": "a topic with more replicas than brokers gets no error", []
+            => "create-topics/more-replicas-than-brokers", Answer(|answer| recode(answer, &[38], 0));
+        "longest-name-rejected": "a topic name of 249 characters is rejected", []
+            => "create-topics/longest-name", Answer(|answer| each(answer, "Topics", |topic| {
+                if text(topic, "Name").len() == 249 { topic["ErrorCode"] = 17.into(); }
+            }));
     }
     "DeleteTopics" {
         "anybody-deletes": "an unauthorized user deletes a topic", []
@@ -601,7 +694,7 @@ faults! {
                 json!({ "Responses": elements(asked, "TopicNames").iter().map(deleted).collect::<Vec<_>>() })
             });
         "unknown-topic-deleted": "a topic that does not exist is reported as deleted", []
-            => "delete-topics/unknown-topic", Answer(|answer| instead_of(answer, "Responses", 3, 0));
+            => "delete-topics/unknown-topic", Answer(|answer| recode(answer, &[3], 0));
         "one-deletion-spoils-all": "one missing topic gives all topics an error", []
             => "delete-topics/good-topic-beside-unknown-topic", Answer(|answer| spoilt(answer, "Responses"));
         "deleted-without-name": "the response does not say which topic was deleted", []
@@ -625,7 +718,7 @@ faults! {
         "negative-source": "the source of a broker's configs is -1", []
             => "describe-configs/broker-all-keys", Answer(|answer| each(answer, "Results", |result| set(result, "Configs", "ConfigSource", -1)));
         "unknown-topic-described": "a topic that does not exist is described without an error", ["apache/kafka#4866"]
-            => "describe-configs/unknown-topic-is-an-error", Answer(|answer| instead_of(answer, "Results", 3, 0));
+            => "describe-configs/unknown-topic-is-an-error", Answer(|answer| recode(answer, &[3], 0));
         "secrets-shown": "the value of a sensitive config is shown", ["apache/kafka#4747"]
             => "describe-configs/sensitive-values-are-null", Answer(|answer| each(answer, "Results", |result| {
                 each(result, "Configs", |config| if config["IsSensitive"] == true { config["Value"] = "shown".into() });
@@ -643,7 +736,7 @@ faults! {
         "alter-despite-validate-only": "AlterConfigs makes the change although ValidateOnly is set", []
             => "alter-configs/validate-only-changes-nothing", Asked(|asked| asked["ValidateOnly"] = false.into());
         "bad-value-as-success": "AlterConfigs answers a bad value without an error", []
-            => "alter-configs/bad-value-is-an-error", Answer(|answer| instead_of(answer, "Responses", 40, 0));
+            => "alter-configs/bad-value-is-an-error", Answer(|answer| recode(answer, &[40], 0));
     }
     "IncrementalAlterConfigs" {
         "anybody-alters-configs": "an unauthorized user alters the configs of a topic", []

@@ -1,8 +1,7 @@
 //! User scripts that override the model broker's behavior.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write as _};
-use std::net::TcpStream;
+use std::io::{self, Write};
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -100,7 +99,7 @@ impl Script {
 }
 
 /// Sends a response as `reply` specifies. Returns `None` if the connection must close.
-pub(super) fn send(mut stream: &TcpStream, answer: &[u8], reply: &Reply) -> Option<()> {
+pub(super) fn send(stream: &mut impl Write, answer: &[u8], reply: &Reply) -> Option<()> {
     std::thread::sleep(Duration::from_millis(reply.delay_ms));
     if reply.close {
         return None;
@@ -126,7 +125,7 @@ mod tests {
     use super::*;
     use crate::brokers::message::{Answer, Request};
     use std::io::Read as _;
-    use std::net::SocketAddr;
+    use std::net::{SocketAddr, TcpStream};
 
     /// Returns the response body, or `None` if the broker closes the connection.
     fn ask(address: SocketAddr, api: &str, version: i16, body: &Json) -> Option<Json> {

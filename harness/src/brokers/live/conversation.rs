@@ -216,7 +216,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             // Up to TLS 1.2, a client without a certificate is rejected during the handshake.
             Err(error)
                 if self.case.listener == Some(Listener::NoCertificate)
-                    && error.kind() == ErrorKind::PermissionDenied =>
+                    && error.kind() == ErrorKind::PermissionDenied
+                    && self.connects_with_certificate() =>
             {
                 let rejected = RoundTrip { sent: Vec::new(), received: Received::Closed, shows_secret: false };
                 self.transcript.steps.push(rejected);
@@ -229,6 +230,12 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let sent: Vec<&Vec<u8>> = connections.iter().flat_map(Connection::sent).collect();
         self.broker.remember(|| self.case.head.id(self.version), &sent);
         true
+    }
+
+    /// Whether the TLS handshake works with a client certificate. If not, a failure without one proves nothing.
+    fn connects_with_certificate(&self) -> bool {
+        let way = self.broker.target.access.to(Listener::Certificate, self.broker.address);
+        way.is_some_and(|(address, access)| access.connect(self.broker.protocol, address, Urgency::Case).is_ok())
     }
 
     /// Looks up node ids and creates the topic, records and group that the case needs.

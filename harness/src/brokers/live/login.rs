@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 
 use super::ANSWER;
 use super::connection::Connection;
-use super::own_request::{CORRELATION_OF_OUR_OWN, SASL_AUTHENTICATE, SASL_HANDSHAKE};
+use super::own_request::{API_VERSIONS, CORRELATION_OF_OUR_OWN, SASL_AUTHENTICATE, SASL_HANDSHAKE};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::Received;
 use crate::peer::{Login, cut};
@@ -92,6 +92,9 @@ fn check_iterations(message: &[u8]) -> Result<(), String> {
 
 /// Logs in on a new connection: SaslHandshake version 1, and a SaslAuthenticate for each token (KIP-152).
 pub(super) fn run(login: &Login, protocol: &Protocol, connection: &mut Connection) -> Result<(), String> {
+    // Clients start with ApiVersions, and some proxies rely on that. Cases judge the response.
+    let versions = Request::new(protocol, API_VERSIONS, ApiVersion(0), CORRELATION_OF_OUR_OWN, &json!({}))?;
+    send(connection, &versions)?;
     let handshake = ask(protocol, connection, SASL_HANDSHAKE, 1, &json!({ "Mechanism": login.mechanism }))?;
     if handshake["ErrorCode"] != 0 {
         let has: Vec<&str> =
@@ -122,9 +125,15 @@ pub(super) fn run(login: &Login, protocol: &Protocol, connection: &mut Connectio
 /// Sends one request and returns the response body.
 fn ask(protocol: &Protocol, connection: &mut Connection, api: &str, version: i16, body: &Json) -> Result<Json, String> {
     let request = Request::new(protocol, api, ApiVersion(version), CORRELATION_OF_OUR_OWN, body)?;
+    Ok(Answer::read(protocol, &request, &send(connection, &request)?)?.body().json())
+}
+
+/// Sends one request and returns the response frame.
+fn send(connection: &mut Connection, request: &Request) -> Result<Vec<u8>, String> {
+    let api = &request.api;
     connection.send(&request.frame);
     match connection.receive(ANSWER) {
-        Received::Frame(frame) => Ok(Answer::read(protocol, &request, &frame)?.body().json()),
+        Received::Frame(frame) => Ok(frame),
         Received::Closed => Err(format!("the broker closed the connection on {api}: does this listener use SASL?")),
         other => Err(format!("{api}: {}", other.describe())),
     }

@@ -99,7 +99,7 @@ def empty_list():
 
 def transaction_coordinator():
     answer = ask(10, 1, f"{text('x')} 01")
-    print("FindCoordinator of a transaction: the answer ends with", answer[-6:].hex(), "where an empty host and the port are due")
+    print("FindCoordinator of a transaction: the answer ends with", answer[-6:].hex(), "instead of an empty host and the port")
 
 
 def unknown_member():
@@ -208,12 +208,12 @@ def noise():
 
 
 def producer_id():
-    print("InitProducerId version 2:", len(ask(22, 2, "00 00 0000ea60 00")), "bytes, 18 are due")
+    print("InitProducerId version 2:", len(ask(22, 2, "00 00 0000ea60 00")), "bytes, expected 18")
 
 
 def topic_id():
     answer = ask(19, 7, "00 02 0275 00000001 0001 01 01 00 00001388 00 00")
-    print("CreateTopics version 7:", len(answer), "bytes, 34 are due")
+    print("CreateTopics version 7:", len(answer), "bytes, expected 34")
 
 
 with socket.create_server(("127.0.0.1", 0)) as free:

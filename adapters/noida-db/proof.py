@@ -144,7 +144,7 @@ try:
         answer = ask(1, 11, "ffffffff 00000064 00000000 00100000 01 00000000 ffffffff 00000001 000174 00000001"
                             "00000000 ffffffff 0000000000000002 ffffffffffffffff 00100000 00000000 0000")
         # The count is after the offsets of the partition.
-        print("Fetch behind an aborted transaction:", int.from_bytes(answer[51:55], "big"), "aborted transactions, 0 are due")
+        print("Fetch behind an aborted transaction:", int.from_bytes(answer[51:55], "big"), "aborted transactions, expected 0")
     elif fault == "producers":
         producer = start_transaction()
         ask(24, 0, f"0001 78 {producer} 0000 00000001 000174 00000001 00000000")

@@ -39,7 +39,13 @@ def connect(asked, package, **limits):
     if asked["op"] != "produce":
         return package.KafkaConsumer(**limits)
     # Linger until `flush`, so that all records go in one batch.
-    producer = package.KafkaProducer(**limits, max_block_ms=limit, linger_ms=limit, delivery_timeout_ms=2 * limit)
+    try:
+        producer = package.KafkaProducer(**limits, max_block_ms=limit, linger_ms=limit, delivery_timeout_ms=2 * limit)
+    except (AssertionError, ValueError) as error:
+        # The client infers the broker's release from its API versions, and refuses a codec that is too new for it.
+        if "Requires >= Kafka" in str(error):
+            raise Refused(str(error)) from error
+        raise
     if "transactional_id" in asked:
         try:
             producer.init_transactions()

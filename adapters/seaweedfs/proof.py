@@ -134,7 +134,7 @@ def deleted_topic():
 
 def create_message():
     answer = ask(19, 1, f"00000001 {text('t')} 00000001 0001 00000000 00000000 00001388 00")
-    print("CreateTopics version 1:", len(answer) - 9, "bytes behind the error code, 2 are due")
+    print("CreateTopics version 1:", len(answer) - 9, "bytes behind the error code, expected 2")
 
 
 def cluster():
@@ -150,8 +150,8 @@ def producer_id():
 
 
 def producer_versions():
-    print("InitProducerId version 0:", len(ask(22, 0, "ffff 0000ea60")), "bytes, 16 are due")
-    print("InitProducerId version 2:", len(ask(22, 2, "00 00 0000ea60 00")), "bytes, 18 are due")
+    print("InitProducerId version 0:", len(ask(22, 0, "ffff 0000ea60")), "bytes, expected 16")
+    print("InitProducerId version 2:", len(ask(22, 2, "00 00 0000ea60 00")), "bytes, expected 18")
 
 
 def fetch_unknown():
@@ -160,7 +160,7 @@ def fetch_unknown():
 
 
 def fetch_version_4():
-    print("Fetch version 4 of nothing:", len(fetch(4, "t", 0)), "bytes of a topic, 34 are due")
+    print("Fetch version 4 of nothing:", len(fetch(4, "t", 0)), "bytes of a topic, expected 34")
 
 
 def same_client_id():
@@ -337,7 +337,7 @@ def old_fetch():
 
 
 def old_produce():
-    print("Produce version 0:", len(produce_old(0)), "bytes, 25 are due")
+    print("Produce version 0:", len(produce_old(0)), "bytes, expected 25")
 
 
 def cut_offset_fetch():
@@ -347,7 +347,7 @@ def cut_offset_fetch():
 def leave_versions():
     connection = connect()
     _, _, member = join(connection, "g")
-    print("LeaveGroup version 1:", len(connection.ask(13, 1, text("g") + text(member))), "bytes, 6 are due")
+    print("LeaveGroup version 1:", len(connection.ask(13, 1, text("g") + text(member))), "bytes, expected 6")
     # After the tags of the header, the throttle time and the error code.
     answer = ask(13, 4, "00 0267 02 026d 00 00 00")
     print("LeaveGroup version 4: the count of members is", answer[7] - 1)
@@ -360,7 +360,7 @@ def empty_list():
 def old_offsets():
     # After the topic are its partitions: the number, an error code, and a list of one offset.
     answer = ask(2, 0, f"ffffffff 00000001 {text('t')} 00000001 00000000 ffffffffffffffff 00000001")
-    print("ListOffsets version 0:", len(answer), "bytes, 29 are due")
+    print("ListOffsets version 0:", len(answer), "bytes, expected 29")
 
 
 def by_time():

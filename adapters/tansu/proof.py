@@ -116,7 +116,7 @@ try:
         print("DescribeConfigs of the broker:", int.from_bytes(describe(1, 4, "111")[-4:], "big"), "configs")
     elif fault == "version-0":
         # After the value: ReadOnly, IsDefault and IsSensitive, a byte each.
-        print("DescribeConfigs version 0:", len(describe(0, 2, "t").split(b"60000")[1]), "bytes after the value, 3 are due")
+        print("DescribeConfigs version 0:", len(describe(0, 2, "t").split(b"60000")[1]), "bytes after the value, expected 3")
     elif fault == "source":
         # After the value: ReadOnly and ConfigSource.
         print("ConfigSource of a topic's own setting:", describe(1, 2, "t").split(b"60000")[1][1])
@@ -141,7 +141,7 @@ try:
         print("EndTxn without a transaction:", "the connection is closed" if answer is None else answer.hex())
     elif fault == "no-results":
         # The throttle time, and a list of results.
-        print("CreateAcls of nothing:", len(ask(30, 0, "00000000")), "bytes, 8 are due")
+        print("CreateAcls of nothing:", len(ask(30, 0, "00000000")), "bytes, expected 8")
     elif fault == "acks-0":
         answer = produce(8, 0)
         print("Produce with Acks 0:", "silence" if answer is None else "answered")
@@ -183,7 +183,7 @@ try:
         print("Metadata of a committed offset: length", int.from_bytes(answer[-4:-2], "big"))
     elif fault == "all-offsets":
         # A count of topics and an error code.
-        print("OffsetFetch of all topics:", len(ask(9, 2, "0001 67 ffffffff")), "bytes, 6 are due")
+        print("OffsetFetch of all topics:", len(ask(9, 2, "0001 67 ffffffff")), "bytes, expected 6")
     elif fault == "aborted-records":
         ask(26, 0, f"{write_in_transaction()} 00")
         answer = ask(1, 4, f"{FETCH} 000174 00000001 00000000 0000000000000000 00100000")

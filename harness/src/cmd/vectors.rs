@@ -399,8 +399,10 @@ fn export(args: Export) -> CommandResult {
 /// Writes one line for each case. The output is streamed, because it adds up to tens of megabytes.
 fn write_export(vectors: &Vectors, selected: &BTreeSet<String>, out: &mut dyn Write) -> std::io::Result<()> {
     let ids: BTreeMap<&str, &Vector> = vectors.cases.iter().map(|case| (case.id.as_str(), case)).collect();
-    // If a case has several versions, the id that sorts last wins.
-    let places: BTreeMap<(&str, &str), &str> = ids.iter().map(|(id, case)| (case.place(), *id)).collect();
+    // If a case has several versions, the highest wins.
+    let mut by_version: Vec<&Vector> = vectors.cases.iter().collect();
+    by_version.sort_by_key(|case| case.version.0);
+    let places: BTreeMap<(&str, &str), &str> = by_version.iter().map(|case| (case.place(), &*case.id)).collect();
     for case in vectors.cases.iter().filter(|case| selected.contains(&case.id)) {
         let line = Exported {
             id: &case.id,

@@ -636,7 +636,7 @@ fn a_check_that_no_apache_kafka_passes_is_void() {
             Results { run: run(), peers: vec![peer], outcomes: vec![outcome] }
         });
         let merged = report::merge(runs.into()).unwrap();
-        assert_eq!(merged.outcomes.iter().map(|outcome| outcome.verdict).collect::<Vec<_>>(), [old, new, due]);
+        assert_eq!(merged.outcomes.iter().map(|outcome| outcome.verdict).collect::<Vec<_>>(), [due, new, old]);
         assert_eq!([summary(&merged), broker_page(&merged)].map(|text| text.contains("1 void check")), [is_void; 2]);
     }
 }

@@ -885,7 +885,7 @@ fn why_nothing_was_judged_is_told_as_it_is() {
     let shell = |rest: &str| certify(&case, &["sh", "-c", &adapter(rest)]);
     let nothing = "the peer supports none of the selected cases";
     check(shell("{}|cat > /dev/null"), nothing, &["fault", "consent"]);
-    let garbage = r#"{"AlterConfigsResponse":{"decode":"0-2","encode":"0-2"}}|echo hello; cat > /dev/null"#;
+    let garbage = r#"{"AlterConfigsResponse":{"decode":"0-2"}}|echo hello; cat > /dev/null"#;
     check(shell(garbage), "the adapter broke the protocol", &[nothing, "consent"]);
 
     let server = Server::start(|_, _| Act::Answer);

@@ -4,8 +4,8 @@ use codec::ApiVersion;
 use serde_json::{Value as Json, json};
 
 use super::Fault;
-use crate::api::NO_ID;
 use super::Wrong::{Answer, Asked, Bytes, Instead, Served, Token, Trusts, Unreadable};
+use crate::api::NO_ID;
 use crate::clients::tls::AUTHORITY;
 use crate::model::{Model, elements, text};
 

@@ -211,7 +211,12 @@ impl Session<'_> {
             Candidate::Manifest(peer, role) => (!peer.is_built(), *role == Role::Codec, *role == Role::Client),
         });
         let jobs = self.plan.jobs.clamp(1, candidates.len().max(1));
-        let share = (cores() / jobs).max(1);
+        // No peer follows the last one, so it may use the cores that the others leave.
+        let last = order.last().copied();
+        let share = |candidate: &Candidate| match last.is_some_and(|last| std::ptr::eq(last, candidate)) {
+            true => cores(),
+            false => (cores() / jobs).max(1),
+        };
         let not_run =
             |candidate: &Candidate, why| self.recorder.peer(candidate.row(Status::NotRun, Some(why)), self.stopped());
         let (built, ready) = std::sync::mpsc::channel();
@@ -223,7 +228,7 @@ impl Session<'_> {
                     while let Some(candidate) = next() {
                         match self.stopped() {
                             true => not_run(candidate, INTERRUPTED.to_owned()),
-                            false => self.judge(candidate, share),
+                            false => self.judge(candidate, share(candidate)),
                         }
                     }
                 });

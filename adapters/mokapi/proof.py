@@ -165,6 +165,56 @@ def static_member():
     print("A member with an instance id starts again: the generation", "stays" if again == generation else "is another")
 
 
+def stable_group():
+    """Creates the group "g" with one member. Returns its connection, and the group, generation and member id as hex."""
+    connection = Connection(port)
+    generation, member = join(connection.ask, 3)
+    identity = f"{text('g')} {generation} {member}"
+    connection.ask(14, 0, f"{identity} 00000001 {member} 0000000a 0000 00000000 ffffffff")
+    return connection, identity
+
+
+def other_connection():
+    connection, identity = stable_group()
+    partition = f"00000001 {text('configured')} 00000001 00000000"
+    requests = (12, 0, identity), (8, 5, f"{identity} {partition} {0:016x} 0000"), (9, 1, f"{text('g')} {partition}")
+    # Each response ends with its error code.
+    same, other = ([number(send(*request)[-2:], 0) for request in requests] for send in (connection.ask, ask))
+    print("Heartbeat, OffsetCommit and OffsetFetch: errors", same, "on the connection that joined,", other, "on another")
+
+
+def join_as(member, protocol):
+    body = f"{text('g')} 00002710 {text(member)} {text('consumer')} 00000001 {text(protocol)} 00000000"
+    return Connection(port, patience=30).ask(11, 0, body)
+
+
+def join_unknown():
+    _keep_open = stable_group()
+    print("JoinGroup with an unknown member id: error", number(join_as("nobody", "range"), 0))
+
+
+def other_protocol():
+    _keep_open = stable_group()
+    print("JoinGroup with another protocol: error", number(join_as("", "other"), 0))
+
+
+def join_error():
+    join(ask, 3)
+    answer = join_as("", "range")
+    print("JoinGroup during a rebalance: error", number(answer, 0), "and a leader of length", int.from_bytes(answer[8:10], "big", signed=True))
+
+
+def protocol_type():
+    _keep_open = stable_group()
+    print("ListGroups with a group of consumers: the protocol type is", ask(16, 0)[11:].decode())
+
+
+def null_protocol_type():
+    # This request creates the group, although it fails.
+    ask(14, 0, f"{text('g')} 00000000 {text('nobody')} 00000000")
+    print("ListGroups with an empty group: a protocol type of length", int.from_bytes(ask(16, 0)[9:11], "big", signed=True))
+
+
 def memory():
     """The program's peak memory in MiB, or 0 if it has just exited."""
     with open(f"/proc/{broker.pid}/status", encoding="utf-8") as status:
@@ -221,6 +271,9 @@ with socket.create_server(("127.0.0.1", 0)) as free:
 data = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
 with open(os.path.join(here, "cluster.yaml"), encoding="utf-8") as template:
     configuration = template.read().replace("{port}", str(port))
+if fault == "other-connection":
+    # Mokapi cannot commit offsets for a topic from CreateTopics.
+    configuration += "channels: { configured: {} }\n"
 with open(os.path.join(data.name, "cluster.yaml"), "w", encoding="utf-8") as file:
     file.write(configuration)
 command = [sys.executable, os.path.join(here, "../python/private_network.py"), str(port), program, file.name]

@@ -1,5 +1,6 @@
 """Shows faults of Shotover without the suite: starts Apache Kafka and the program given, and prints the results."""
 
+import contextlib
 import os
 import random
 import socket
@@ -70,7 +71,8 @@ running = [subprocess.Popen([*java, "kafka.Kafka", properties, "--override", f"s
                              "--override", f"listener.name.tls.ssl.truststore.location={key}"], **quiet)]
 try:
     wait_for(kafka)
-    shotover = subprocess.Popen([program, "--topology-file", topology, "--config-file", config], **quiet)
+    with open(os.path.join(data.name, "shotover.log"), "wb") as log:
+        shotover = subprocess.Popen([program, "--topology-file", topology, "--config-file", config], **{**quiet, "stdout": log})
     running.append(shotover)
     wait_for(proxy)
     if fault == "newer-version":
@@ -90,6 +92,21 @@ try:
         handshake("SaslHandshake as the first request", 1, "PLAIN", after_versions=False)
     elif fault == "unknown-mechanism":
         handshake("SaslHandshake version 0, unknown mechanism", 0, "X", after_versions=True)
+    elif fault == "busy-loop":
+        user = Connection(proxy_sasl)
+        token = "0000" + text("\0conform\0login-never-shown")
+        for request in (18, 0), (17, 1, text("PLAIN")), (36, 0, token), (3, 1, "00000000"):
+            user.ask(*request)
+        # Sweep the APIs, because the maintainers do not have the exact request yet (SECURITY.md).
+        for key in range(50):
+            other = Connection(proxy_sasl, patience=0.2)
+            with other.socket, other.stream, contextlib.suppress(OSError):
+                other.ask(key, 0, "00" * 32)
+        time.sleep(1)
+        with open(log.name, "rb") as lines:
+            lines.seek(0, os.SEEK_END)
+            time.sleep(2)
+            print("After the client has left, Shotover still retries:", lines.read().count(b"Failed to recreate") > 20)
     elif fault == "changed-bytes":
         # DescribeConfigs for the topic "t", with one byte changed at random.
         honest = bytes.fromhex("00000001 02 000174 ffffffff 00")

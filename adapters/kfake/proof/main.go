@@ -56,6 +56,22 @@ func main() {
 		}
 		check(logIn("right"))
 		fmt.Printf("A login with a wrong password ends with EOF: %t\n", errors.Is(logIn("wrong"), io.EOF))
+	case "session":
+		secured, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "u", "p"),
+			kfake.BrokerConfigs(map[string]string{"connections.max.reauth.ms": "3000"}))
+		check(err)
+		defer secured.Close()
+		// kgo would log in again, so this proof uses its own connection.
+		connection, err := net.Dial("tcp", secured.ListenAddrs()[0])
+		check(err)
+		send := func(request kmsg.Request) []byte {
+			return exchangeOn(connection, kmsg.NewRequestFormatter().AppendRequest(nil, request, 7))
+		}
+		send(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+		login := kmsg.SASLAuthenticateResponse{Version: 1}
+		check(login.ReadFrom(send(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("\x00u\x00p")})))
+		time.Sleep(4 * time.Second)
+		fmt.Printf("A session of %d ms is still served after 4 s: %t\n", login.SessionLifetimeMillis, send(&kmsg.MetadataRequest{Version: 1}) != nil)
 	case "group-acl":
 		secured, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.EnableACLs(), kfake.User("PLAIN", "u", "p"))
 		check(err)
@@ -196,7 +212,11 @@ func exchange(frame []byte) []byte {
 	connection, err := net.Dial("tcp", address)
 	check(err)
 	defer connection.Close()
-	_, err = connection.Write(frame)
+	return exchangeOn(connection, frame)
+}
+
+func exchangeOn(connection net.Conn, frame []byte) []byte {
+	_, err := connection.Write(frame)
 	check(err)
 	head := make([]byte, 8)
 	if _, err := io.ReadFull(connection, head); err != nil {

@@ -911,6 +911,50 @@ mod tests {
     }
 
     #[test]
+    fn requests_share_a_connection_only_during_setup() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let address = listener.local_addr().unwrap();
+        let (sender, connections) = std::sync::mpsc::channel();
+        std::thread::spawn(move || {
+            for (number, stream) in listener.incoming().flatten().enumerate() {
+                let mut connection = Connection::over(Stream::Plain(stream), Urgency::Case);
+                while let Received::Frame(frame) = connection.receive(ANSWER * 2) {
+                    sender.send(number).unwrap();
+                    connection.send(&honest(&frame).unwrap());
+                }
+            }
+        });
+        let settings = Settings { seed: 1, consents: BTreeSet::new(), level: Level::Must };
+        let broker = LiveBroker::connect(target(vec![address]), definitions::bundled(), settings).unwrap();
+        let ask_twice = || [(); 2].map(|()| broker.answer_to(API_VERSIONS, &json!({})).unwrap());
+        broker.on_one_connection(ask_twice);
+        ask_twice();
+        assert_eq!(connections.try_iter().collect::<Vec<_>>(), [0, 1, 1, 2, 3]);
+    }
+
+    #[test]
+    fn a_setup_request_gets_no_blame_for_the_response_before_it() {
+        // After each response comes a stray frame with another correlation id.
+        let stray = |frame: &[u8]| Some([honest(frame)?, honest(&[0; 12])?].concat());
+        let settings = Settings { seed: 1, consents: BTreeSet::new(), level: Level::Must };
+        let broker = LiveBroker::connect(target(vec![broker(stray)]), definitions::bundled(), settings).unwrap();
+        let errors = broker.on_one_connection(|| [(); 2].map(|()| broker.answer_to(API_VERSIONS, &json!({})).err()));
+        assert_eq!(errors, [None, None]);
+    }
+
+    #[test]
+    fn a_login_starts_with_api_versions() {
+        let login = Login { mechanism: "PLAIN".into(), user: "user".into(), secret: "a-password".into() };
+        let access = Access::new(Options { login: Some(login), ..Options::default() }, "localhost").unwrap();
+        let error =
+            |reply| access.connect(definitions::bundled(), broker(reply), Urgency::Case).unwrap_err().to_string();
+        assert!(error(|_| None).contains("closed the connection on ApiVersions"));
+        assert!(
+            error(|frame| honest(frame).filter(|_| frame[5] == 18)).contains("closed the connection on SaslHandshake")
+        );
+    }
+
+    #[test]
     fn honest_broker_passes() {
         let outcome = judge("answered", honest);
         assert_eq!((outcome.verdict, outcome.sent), (Verdict::Pass, None));

@@ -130,14 +130,21 @@ impl LiveBroker<'_> {
         self.ask_at(api, version, body)
     }
 
-    /// Sends a request at `version`. Retries if the connection is lost. Retries after a timeout only during cleanup.
+    /// Sends a request at `version`. Retries if the connection is lost. Retries after a timeout only during cleanup, or
+    /// on a used connection.
     pub(super) fn ask_at(&self, api: &str, version: ApiVersion, body: &Json) -> Result<Asked, FailedRequest> {
         let cleans_up = self.urgency.get() == Urgency::CleaningUp;
         for attempt in 1.. {
             let request = Request::new(self.protocol, api, version, CORRELATION_OF_OUR_OWN, body)
                 .map_err(FailedRequest::unsent)?;
             self.remember(|| format!("the suite's own request, {api} version {version}"), &[&request.frame]);
+            // A repeated Produce would duplicate records, so it never takes the risk of a used connection.
+            self.own_connection.borrow_mut().idle.take_if(|_| api == PRODUCE);
+            let was_used = self.own_connection.borrow().idle.is_some();
             match self.round_trip(request) {
+                // An earlier request may have broken the connection. The report must blame a request that fails alone.
+                Err(FailedRequest { why: Why::Silent | Why::OtherId | Why::Unreadable(_), .. })
+                    if was_used && !interrupted() => {}
                 Err(FailedRequest { why, .. })
                     if why.is_lost() && (why != Why::Silent || cleans_up) && attempt < ATTEMPTS && !interrupted() => {}
                 answered => return answered,

@@ -283,7 +283,10 @@ impl Lacking {
     }
 
     fn options(&self) -> String {
-        let needed = self.options.iter().map(|(option, cases)| format!("{cases} need {option}"));
+        let needed = self
+            .options
+            .iter()
+            .map(|(option, cases)| format!("{cases} {} {option}", if *cases == 1 { "needs" } else { "need" }));
         needed.collect::<Vec<_>>().join(", ")
     }
 }

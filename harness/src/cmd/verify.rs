@@ -3,9 +3,9 @@
 use super::{Cli, CommandResult, Exit, Failure};
 use crate::output;
 use crate::report::{self, bundle, words};
-use crate::rows::{PROGRAM, Results, Status};
+use crate::rows::{Outcome, PROGRAM, Results, Status, Verdict};
 use clap::Parser as _;
-use show::text::visible;
+use show::text::{counted, visible};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -56,16 +56,24 @@ pub fn run(args: Args) -> CommandResult {
         output::print(&format!("judged by: {}\n", visible(&command)))?;
         return Ok(Exit::Expected);
     };
-    let judged: BTreeSet<&str> = before.outcomes.iter().map(|outcome| &*outcome.case).collect();
+    // A sample of skipped cases would prove nothing.
+    let ran = |outcome: &&Outcome| !matches!(outcome.verdict, Verdict::NotRun | Verdict::Unsupported);
+    let judged: BTreeSet<&str> = before
+        .outcomes
+        .iter()
+        .filter(|outcome| wanted == usize::MAX || ran(outcome))
+        .map(|outcome| &*outcome.case)
+        .collect();
     let chosen = choose(judged.into_iter().collect(), wanted, args.seed);
-    let out = tempfile::tempdir()?;
+    // The run prints the path of its report, so the folder has to stay.
+    let out = tempfile::Builder::new().prefix("kafka-conform-verify-").tempdir()?.keep();
     // Quote the ids, because a crafted bundle could use them to inject options.
     let chosen_only: Vec<String> = chosen.iter().map(|case| format!("--case={}", shell_words::quote(case))).collect();
-    let select = format!("{} --out {}", chosen_only.join(" "), out.path().display());
+    let select = format!("{} --out {}", chosen_only.join(" "), shell_words::quote(&out.to_string_lossy()));
     let words = shell_words::split(&words::certify(PROGRAM, peer, &select))?;
-    output::tell(format_args!("judging {} cases again: {}", chosen.len(), visible(&command)));
+    output::tell(format_args!("judging {} again: {}", counted(chosen.len(), "case"), visible(&command)));
     Cli::try_parse_from(words)?.run()?;
-    let after = super::report::load(out.path())?;
+    let after = super::report::load(&out)?;
     let outcomes = before.outcomes.iter().filter(|outcome| chosen.contains(&&*outcome.case)).cloned().collect();
     let diff = report::diff(&Results { outcomes, ..before }, &after);
     output::print(&format!("{diff}\n"))?;

@@ -3,7 +3,12 @@
 use std::fmt::Write;
 use std::ops::Range;
 
+use codec::{ApiVersion, MessageKind};
 use show::text::counted;
+use show::{Message, Parts};
+
+use crate::clients::scripted_broker::start_of_header;
+use crate::rows::{Outcome, Role};
 
 /// How many hex digits of one string are shown.
 pub const SHOWN_DIGITS: usize = 4096;
@@ -20,6 +25,49 @@ pub struct Marks {
     pub differ: Vec<Range<usize>>,
     /// Leave out long runs of rows without a mark.
     pub fold: bool,
+    /// The names to print beside the bytes.
+    pub fields: Fields,
+}
+
+/// The offset and name of each field in a dump.
+#[derive(Default)]
+pub struct Fields(Vec<(usize, String)>);
+
+impl Fields {
+    /// Finds the fields in bytes of this outcome. Bytes that do not decode get no names, which could be wrong.
+    pub fn of(outcome: &Outcome, bytes: &[u8]) -> Fields {
+        let (protocol, version) = (definitions::bundled(), ApiVersion(outcome.version));
+        let own = protocol.message(&outcome.message);
+        let readings = if outcome.role == Role::Codec {
+            [true, false].map(|framed| Some((own?, version, framed)))
+        } else {
+            // A step of a conversation may use another API than its case.
+            let request = |(key, version, _)| Some((protocol.api_by_key(key, MessageKind::Request)?, version, true));
+            let response = own.and_then(|own| protocol.api_by_key(own.api_key?, MessageKind::Response));
+            [start_of_header(bytes).and_then(request), response.map(|spec| (spec, version, true))]
+        };
+        let mut messages = readings.into_iter().flatten().filter_map(|(spec, version, framed)| {
+            Message::read(protocol, spec, version, Parts { size: framed, header: framed }, bytes).ok()
+        });
+        let mut fields = Vec::new();
+        if let Some(message) = messages.find(|message| message.errors().is_empty()) {
+            message.each_line(None, &mut |line| {
+                // This omits headings, lengths, elements and tag sections, and keeps the names safe for HTML.
+                let is_field =
+                    line.name.starts_with(char::is_uppercase) && line.name.chars().all(char::is_alphanumeric);
+                if is_field && !line.span.is_empty() && line.path.is_some_and(|path| path.ends_with(&line.name)) {
+                    fields.push((line.span.start, line.name));
+                }
+            });
+        }
+        Fields(fields)
+    }
+
+    /// The names of the fields that start in the row of 16 bytes at `offset`.
+    pub fn in_row(&self, offset: usize) -> String {
+        let here = self.0.iter().filter(|(start, _)| (offset..offset + 16).contains(start));
+        here.map(|(_, name)| &**name).collect::<Vec<_>>().join(" ")
+    }
 }
 
 /// Parses a hex string, ignoring spaces. Returns `None` if it is empty or invalid.
@@ -122,6 +170,10 @@ fn row_html(html: &mut String, (offset, bytes): (usize, &[u8]), marks: &Marks) {
         b' '..=b'~' => html.push(char::from(byte)),
         _ => html.push('·'),
     });
+    let names = marks.fields.in_row(offset);
+    if !names.is_empty() {
+        let _ = write!(html, "{:1$}  <i>{names}</i>", "", 16 - bytes.len());
+    }
     html.push('\n');
 }
 

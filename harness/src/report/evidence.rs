@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::bytes::{self, Marks};
+use super::bytes::{self, Fields, Marks};
 use crate::rows::Outcome;
 
 /// How many differing values are listed for one outcome.
@@ -85,15 +85,15 @@ pub fn evidence(outcome: &Outcome) -> Evidence {
         values.truncate(LISTED_VALUES);
         evidence.values = values;
     }
+    want_marks.fields = want_bytes.as_ref().map(|want| Fields::of(outcome, want)).unwrap_or_default();
     // Do not show the same bytes twice.
     let as_sent = want_bytes.is_some() && sent.as_ref().and_then(|sent| sent.as_ref().ok()) == want_bytes.as_ref();
     evidence.at = at.is_some() && (matches!(sent, Some(Ok(_))) || want_bytes.is_some());
     if as_sent || sent.is_none() {
         want_marks.at = at;
     } else {
-        let marks = Marks { at, ..Marks::default() };
         evidence.sent = sent.map(|sent| match sent {
-            Ok(bytes) => dump("sent", &bytes, &marks),
+            Ok(bytes) => dump("sent", &bytes, &Marks { at, fields: Fields::of(outcome, &bytes), ..Marks::default() }),
             Err(text) => plain("sent", text),
         });
     }

@@ -42,7 +42,7 @@ pub fn text(protocol: &Protocol, outcome: &Outcome, case: Option<&CaseInfo>, aga
         compare(protocol, outcome, want, got).iter().for_each(|row| line(row));
     } else {
         if let Some(sent) = outcome.sent.as_deref().and_then(bytes::parse) {
-            dump("sent", &sent).iter().for_each(|row| line(row));
+            dump("sent", &sent, &bytes::Fields::of(outcome, &sent)).iter().for_each(|row| line(row));
         } else if let Some(given) = &outcome.given {
             line(&format!("given   {}", brief(Some(given))));
         }
@@ -82,12 +82,15 @@ fn more(bytes: &[u8], start: usize) -> String {
 }
 
 /// Dumps the beginning of a message, without a comparison.
-fn dump(name: &str, bytes: &[u8]) -> Vec<String> {
+fn dump(name: &str, bytes: &[u8], fields: &bytes::Fields) -> Vec<String> {
     let starts = (0..bytes.len().clamp(1, SHOWN)).step_by(ROW);
     let mut rows: Vec<String> =
         starts.clone().map(|start| row(if start == 0 { name } else { "" }, bytes, start)).collect();
     if let (Some(last), Some(start)) = (rows.last_mut(), starts.clone().next_back()) {
         *last += &more(bytes, start);
+    }
+    for (row, start) in rows.iter_mut().zip(starts) {
+        *row = format!("{row:61}  {}", fields.in_row(start)).trim_end().to_owned();
     }
     if bytes.windows(BLANKED.len()).any(|window| window == BLANKED) {
         rows.push(format!("{:14}2a 2a 2a: a redacted string (a possible secret or a host name)", ""));
@@ -109,7 +112,7 @@ fn values(want: Option<&Json>, got: Option<&Json>) -> Vec<String> {
     }
     let frame = got.get("frame").and_then(Json::as_str).and_then(bytes::parse);
     if let Some(frame) = frame.filter(|_| told(got).is_null()) {
-        return dump("got", &frame);
+        return dump("got", &frame, &bytes::Fields::default());
     }
     let mut found = Vec::new();
     value_differences(String::new(), want, told(got), &mut found);

@@ -103,6 +103,8 @@ impl<'a> Finding<'a> {
             (Role::Broker, None, _) => format!(", such as {}", visible_line(&one.case)),
             _ => String::new(),
         };
-        format!("{class}: {} ({}{listed}{case})", what.trim_end_matches('.'), counted(self.outcomes.len(), "check"))
+        // An ellipsis marks a cut, and stays.
+        let what = what.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&what);
+        format!("{class}: {what} ({}{listed}{case})", counted(self.outcomes.len(), "check"))
     }
 }

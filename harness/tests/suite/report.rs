@@ -432,7 +432,8 @@ fn a_failing_cell_opens_to_its_evidence() {
         "first difference at 0x09; 2 bytes fewer than wanted",
         "kafka-conform replay codec/describe-configs-response/v4/well-formed --peer kmsg@1.15.1",
         // Row 0 of the expected bytes: the name's length differs, and the deviation points at it.
-        "<i>0000</i>  00 00 00 00 02 00 00 01 02 <b><u>07 6f 72 64 65 72 73</u></b>  ·········<b><u>·orders</u></b>\n",
+        "<i>0000</i>  00 00 00 00 02 00 00 01 02 <b><u>07 6f 72 64 65 72 73</u></b>  ·········<b><u>·orders</u></b>  ",
+        "<i>ThrottleTimeMs Results ErrorCode ErrorMessage ResourceType ResourceName</i>\n",
         "<b>DescribeConfigsResponse</b>: null-documentation ×3, truncated ×2",
     ] {
         assert!(cell.contains(part), "{part}\n{cell}");
@@ -991,4 +992,18 @@ fn a_definition_links_to_a_release_that_has_it() {
     }
     assert!(definitions::bundled().messages().all(|spec| link(&spec.name).is_some()));
     assert_eq!(link("NoSuchRequest.Name"), None);
+}
+
+#[test]
+fn a_dump_names_the_fields_of_a_request_that_decodes() {
+    // FindCoordinator version 1 for the group "g", as a step of a case about Fetch.
+    let frame = "0000000f000a00010000000700017400016700";
+    for (sent, is_named) in [(frame, true), (&frame[..34], false)] {
+        let failed = of_broker("Fetch", "some", Verdict::Fail, "got 00 01 ...");
+        let results = certified_broker(vec![Outcome { sent: Some(sent.into()), ..failed }]);
+        for text in [summary(&results), broker_page(&results)] {
+            assert_eq!(text.contains("CorrelationId ClientId Key"), is_named, "{text}");
+            assert!(text.contains("got 00 01 ... (1 check"), "{text}");
+        }
+    }
 }

@@ -32,7 +32,7 @@ use std::time::{Duration, Instant};
 use codec::{ApiVersion, Protocol, VersionRange};
 use serde_json::{Value as Json, json};
 
-pub use self::access::{Access, Options};
+pub use self::access::{Access, Options, Pem};
 use self::connection::Connection;
 use self::conversation::CaseRun;
 pub use self::durability::durability;
@@ -310,7 +310,12 @@ impl<'p> LiveBroker<'p> {
 
     /// Returns the address and access settings for a case, or the verdict and reason for skipping it.
     fn way_for(&self, case: &Case) -> Result<(SocketAddr, Access), (Verdict, String)> {
-        let Some(listener) = case.listener else { return Ok((self.address, self.target.access.clone())) };
+        let Some(listener) = case.listener else {
+            // After a login, a handshake starts a reauthentication (KIP-368), which has other rules.
+            let starts_login = api::named(&case.head.api).is_some_and(|facts| facts.login && facts.before_login);
+            let access = &self.target.access;
+            return Ok((self.address, if starts_login { access.before_login() } else { access.clone() }));
+        };
         self.target.access.to(listener, self.address).ok_or_else(|| match listener {
             Listener::Sasl if self.is_external() => (Verdict::NotRun, NO_LOGIN.to_owned()),
             Listener::Sasl => (Verdict::Unsupported, "the broker was started without a SASL listener".to_owned()),

@@ -70,7 +70,7 @@ mod tests {
     use std::io::Write as _;
 
     use super::*;
-    use crate::brokers::live::{Access, LiveBroker, Options, Settings, Target};
+    use crate::brokers::live::{Access, LiveBroker, Options, Pem, Settings, Target};
     use crate::clients::scripted_broker::{Script, ScriptedBroker};
     use crate::model::login::{MECHANISMS, PASSWORD, Sasl, USER, Wrong};
     use crate::peer::Login;
@@ -94,7 +94,7 @@ mod tests {
         let mut ca = tempfile::NamedTempFile::new().unwrap();
         ca.write_all(authority.as_bytes()).unwrap();
         let login = Some(Login { mechanism, user: USER.to_owned(), secret: password.to_owned() });
-        let options = Options { tls: true, ca: Some(ca.path().to_owned()), login, ..Options::default() };
+        let options = Options { tls: true, ca: Some(Pem::read(ca.path()).unwrap()), login, ..Options::default() };
         let target =
             Target { access: Access::new(options, host).unwrap(), ..Target::new(vec![broker.address()], "scripted") };
         let settings = Settings { seed: 1, consents: BTreeSet::new(), level: Level::Must };

@@ -1,7 +1,8 @@
 //! Connection options for a broker, from the command line or from a Kafka client properties file.
 
+use super::keystore::Stores;
 use super::{Exit, Failure};
-use crate::brokers::live::{MECHANISMS, Options};
+use crate::brokers::live::{MECHANISMS, Options, Pem};
 use crate::files;
 use crate::peer::Login;
 use std::collections::HashMap;
@@ -65,8 +66,9 @@ impl AccessArgs {
         if !options.tls && (self.ca.is_some() || self.cert.is_some()) {
             return Err("--ca and --cert need a TLS connection: add --tls".to_owned());
         }
-        options.ca = self.ca.clone().or(options.ca);
-        options.identity = self.cert.clone().zip(self.key.clone()).or(options.identity);
+        let read = |path: &Option<PathBuf>| path.as_deref().map(Pem::read).transpose();
+        options.ca = read(&self.ca)?.or(options.ca);
+        options.identity = read(&self.cert)?.zip(read(&self.key)?).or(options.identity);
         if let Some(mechanism) = &self.sasl {
             let mechanism = mechanism.to_uppercase();
             let user = self.user.clone().unwrap_or_default();
@@ -159,24 +161,9 @@ fn of_properties(path: &Path, stores: [bool; 2]) -> Result<Options, String> {
             "the suite always verifies the broker's name: remove ssl.endpoint.identification.algorithm".to_owned()
         );
     }
-    let is_pem = |store: &str| get(&format!("{store}.type")).is_some_and(|kind| kind.eq_ignore_ascii_case("PEM"));
-    let location = |store: &str| match get(&format!("{store}.location")) {
-        Some(path) if is_pem(store) => Ok(Some(PathBuf::from(path))),
-        Some(path) if path.ends_with(".pem") => Err(format!("{path} is a PEM file: set {store}.type=PEM")),
-        Some(path) if store == "ssl.truststore" => Err(format!(
-            "{path} is a Java keystore: write its certificate to a file with `keytool -exportcert -rfc -keystore {path} \
-             -alias ALIAS -file ca.pem`, and add --ca ca.pem"
-        )),
-        Some(path) => Err(format!(
-            "{path} is a Java keystore: convert it with `openssl pkcs12 -in {path} -nodes -out client.pem`, and add \
-             --cert client.pem --key client.pem"
-        )),
-        None => Ok(None),
-    };
-    let [ca, keys] = [("ssl.truststore", stores[0]), ("ssl.keystore", stores[1])]
-        .map(|(store, wanted)| if wanted { location(store) } else { Ok(None) });
-    let keys = keys?;
-    Ok(Options { tls, ca: ca?, identity: keys.clone().zip(keys), login, guest: None })
+    let ca = if stores[0] { Stores(&properties).authorities()? } else { None };
+    let identity = if stores[1] { Stores(&properties).identity()? } else { None };
+    Ok(Options { tls, ca, identity, login, guest: None })
 }
 
 fn login_of(properties: &HashMap<String, String>) -> Result<Login, String> {
@@ -228,11 +215,15 @@ mod tests {
     #[test]
     fn a_properties_file_says_how_to_log_in() {
         let text = "security.protocol=SASL_SSL\nsasl.mechanism = SCRAM-SHA-512\nssl.truststore.type=PEM\n\
-                    ssl.truststore.location=ca.pem\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule \\\n\
+                    ssl.truststore.certificates=-----BEGIN A----- YQ== -----END A-----\n\
+                    sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule \\\n\
                     \x20 required username=\"al ice\" password=\"p\\\\\"w=;\";\n";
         let options = read(text).unwrap();
         let login = options.login.unwrap();
-        assert_eq!((options.tls, options.ca), (true, Some("ca.pem".into())));
+        assert_eq!(
+            (options.tls, &*options.ca.unwrap().text),
+            (true, &b"-----BEGIN A-----\nYQ==\n-----END A-----\n"[..])
+        );
         assert_eq!((&*login.mechanism, &*login.user, &*login.secret), ("SCRAM-SHA-512", "al ice", "p\"w=;"));
         assert!(!read("group.id=a").unwrap().tls);
     }
@@ -244,9 +235,8 @@ mod tests {
             ("security.protocol=SASL_PLAINTEXT", "sasl.mechanism is GSSAPI"),
             ("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN", "sasl.jaas.config is missing"),
             ("security.protocol=SSL\nssl.endpoint.identification.algorithm=", "always verifies"),
-            ("security.protocol=SSL\nssl.truststore.location=a.jks", "add --ca ca.pem"),
             ("security.protocol=SSL\nssl.truststore.location=a.pem", "ssl.truststore.type=PEM"),
-            ("security.protocol=SSL\nssl.keystore.location=a.p12", "--cert client.pem --key client.pem"),
+            ("security.protocol=SSL\nssl.keystore.location=a.p12", "ssl.keystore.password is missing"),
         ] {
             let what = read(text).err().unwrap();
             assert!(what.contains(says), "{text}: {what}");

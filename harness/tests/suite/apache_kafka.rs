@@ -107,6 +107,7 @@ fn a_broker_behind_tls_is_judged_after_each_kind_of_login() {
     let tls = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/tls");
     let file = |name: &str| tls.join(name).display().to_string();
     let properties = SECURE.replace("[login]", &login.to_string()).replace("[certificate]", &certificate.to_string());
+    let properties = properties + "\nconnections.max.reauth.ms=600000\n";
     let broker = start("4.4.0", &properties.replace("[tls]", &tls.display().to_string()));
     for user in SCRAM_USERS {
         // Correlation id, no tags, throttle time; one result, for alice with error 0.
@@ -158,11 +159,30 @@ fn a_broker_behind_tls_is_judged_after_each_kind_of_login() {
     check_login(&["--sasl", "oauthbearer"], &token, 0, "the only check passes");
     check_login(&["--sasl", "oauthbearer"], &bad, 3, "rejected the token");
     check(login, &["--config", &properties], 0, "the only check passes");
+    check(login, &["--config", &properties, "--case", "broker/sasl-*/v*/harmless-request"], 0, "all 6 checks pass");
     check(login, &secure, 3, "this listener requires a login: add --sasl");
     check(login, &[], 3, "add --tls");
     check(login, &["--tls"], 3, "pass the CA certificate with --ca FILE");
     let own = file("client.pem");
     check(certificate, &["--tls", "--ca", &ca, "--cert", &own, "--key", &own], 0, "the only check passes");
+    let stores = r#"keytool -importcert -noprompt -file "$0" -keystore trust.p12 -storepass trust-secret &&
+        openssl pkcs12 -export -in "$1" -name me -passout pass:store-secret -out key.p12 &&
+        keytool -importkeystore -srckeystore key.p12 -srcstorepass store-secret -srcalias me -destkeystore key.jks \
+            -deststoretype JKS -deststorepass store-secret -destkeypass key-secret"#;
+    let made = std::process::Command::new("sh").args(["-c", stores, &ca, &own]).current_dir(&folder).output().unwrap();
+    assert!(made.status.success(), "{made:?}");
+    for (store, key, code, says) in [
+        ("key.p12", "", 0, "the only check passes"),
+        ("key.jks", "key-secret", 0, "the only check passes"),
+        ("key.jks", "wrong-secret", 2, "keytool failed"),
+    ] {
+        let text = format!(
+            "security.protocol=SSL\nssl.truststore.location={0}/trust.p12\nssl.truststore.password=trust-secret\n\
+             ssl.keystore.location={0}/{store}\nssl.keystore.password=store-secret\nssl.key.password={key}\n",
+            folder.path().display()
+        );
+        check(certificate, &["--config", &written("stores.properties", &text)], code, says);
+    }
     check(certificate, &secure, 3, "add --cert FILE and --key FILE");
     check(broker.address().port(), &secure, 3, "Try without --tls");
     check(broker.address().port(), &["--sasl", "plain", "--user", "a", "--password-file", &good], 3, "remove --sasl");

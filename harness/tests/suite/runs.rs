@@ -360,7 +360,9 @@ fn a_password_that_is_known_late_is_in_no_row_of_a_killed_run() {
 fn no_broker_keeps_us_busy_with_a_login() {
     let server = Server::start(|_, request| {
         const SASL_HANDSHAKE: u8 = 17;
-        if request[5] == SASL_HANDSHAKE {
+        const API_VERSIONS: u8 = 18;
+        // Both responses are an error code and an empty list.
+        if [SASL_HANDSHAKE, API_VERSIONS].contains(&request[5]) {
             return frame(request, &[0; 6]);
         }
         // Skip the header (with a 13-byte client id) and a length to get `n,,n=me,r=NONCE`.

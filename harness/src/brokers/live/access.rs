@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -29,15 +29,33 @@ use crate::secrets::Secrets;
 /// The timeout of one connection attempt, which cannot be interrupted.
 const ATTEMPT: Duration = Duration::from_secs(2);
 
+/// Certificates or a key in PEM form.
+#[derive(Clone)]
+pub struct Pem {
+    /// The file or setting that the text is from, for error messages.
+    pub source: String,
+    /// The text, which may contain a private key.
+    pub text: Vec<u8>,
+}
+
+impl Pem {
+    /// Reads a file. The error names it.
+    pub fn read(path: &Path) -> Result<Pem, String> {
+        let source = path.display().to_string();
+        let text = files::read(path, files::TEXT_LIMIT).map_err(|error| format!("{source}: {error}"))?;
+        Ok(Pem { source, text })
+    }
+}
+
 /// The user's options for connecting to a broker.
 #[derive(Clone, Default)]
 pub struct Options {
     /// Whether the listener uses TLS.
     pub tls: bool,
-    /// PEM file of trusted certificate authorities. Defaults to the system's.
-    pub ca: Option<PathBuf>,
-    /// PEM files of the client's own certificate chain and key.
-    pub identity: Option<(PathBuf, PathBuf)>,
+    /// The trusted certificate authorities. Defaults to the system's.
+    pub ca: Option<Pem>,
+    /// The client's own certificate chain and key.
+    pub identity: Option<(Pem, Pem)>,
     /// The SASL credentials.
     pub login: Option<Login>,
     /// The credentials of a second user, who has only the permissions that ACLs grant.
@@ -70,7 +88,7 @@ impl std::fmt::Debug for Access {
 }
 
 impl Access {
-    /// Reads certificates and keys. The broker's certificate must be valid for `host`.
+    /// Parses certificates and keys. The broker's certificate must be valid for `host`.
     pub fn new(options: Options, host: &str) -> Result<Access, String> {
         let Options { tls, ca, identity, login, guest } = options;
         if !tls {
@@ -79,7 +97,7 @@ impl Access {
         let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
         let name =
             ServerName::try_from(host.clone()).map_err(|_| format!("{host:?} is not a valid TLS server name"))?;
-        let tls = Some((Arc::new(tls_config(ca.as_deref(), identity)?), name));
+        let tls = Some((Arc::new(tls_config(ca.as_ref(), identity)?), name));
         Ok(Access { tls, login, guest, ..Access::default() })
     }
 
@@ -92,6 +110,11 @@ impl Access {
     pub(super) fn of_guest(&self, own: SocketAddr) -> Option<(SocketAddr, Access)> {
         let (address, access) = self.to(Listener::Sasl, own)?;
         Some((address, Access { login: Some(self.guest()?.clone()), ..access }))
+    }
+
+    /// The same settings without the automatic login.
+    pub(super) fn before_login(&self) -> Access {
+        Access { login: None, ..self.clone() }
     }
 
     /// All known credentials except the guest's.
@@ -125,10 +148,12 @@ impl Access {
     /// Configures TLS from an adapter's PEM file, which holds the CA and the client's certificate and key. The client
     /// presents its certificate if `shows` is true.
     fn of_file(file: &Path, shows: bool) -> Access {
-        let file = file.to_owned();
-        let identity = shows.then(|| (file.clone(), file.clone()));
-        let options = Options { tls: true, ca: Some(file), identity, ..Options::default() };
-        Access::new(options, "localhost").unwrap_or_else(|error| panic!("invalid TLS file in the manifest: {error}"))
+        let access = Pem::read(file).and_then(|file| {
+            let identity = shows.then(|| (file.clone(), file.clone()));
+            let options = Options { tls: true, ca: Some(file), identity, ..Options::default() };
+            Access::new(options, "localhost")
+        });
+        access.unwrap_or_else(|error| panic!("invalid TLS file in the manifest: {error}"))
     }
 
     /// Whether TLS is used without a client certificate. A broker that requires one reports that only after the
@@ -217,14 +242,14 @@ fn tls_error(error: &io::Error) -> String {
 }
 
 #[allow(deprecated, reason = "ring builds without CMake, and nothing here has to stay secret for decades")]
-fn tls_config(ca: Option<&Path>, identity: Option<(PathBuf, PathBuf)>) -> Result<ClientConfig, String> {
+fn tls_config(ca: Option<&Pem>, identity: Option<(Pem, Pem)>) -> Result<ClientConfig, String> {
     let (mut roots, mut given) = (RootCertStore::empty(), Vec::new());
     match ca {
-        Some(path) => {
-            given = certificates(path)?;
+        Some(ca) => {
+            given = certificates(ca)?;
             for certificate in &given {
                 let added = roots.add(certificate.clone());
-                added.map_err(|error| format!("{}: {error}", path.display()))?;
+                added.map_err(|error| format!("{}: {error}", ca.source))?;
             }
         }
         None => {
@@ -238,9 +263,8 @@ fn tls_config(ca: Option<&Path>, identity: Option<(PathBuf, PathBuf)>) -> Result
     let builder = builder.map_err(|error| error.to_string())?;
     let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
     let Some((chain, key)) = identity else { return Ok(builder.with_no_client_auth()) };
-    let read = files::read(&key, files::TEXT_LIMIT).map_err(|error| format!("{}: {error}", key.display()))?;
-    let secret = PrivateKeyDer::from_pem_slice(&read).map_err(|_| {
-        format!("{} has no private key in PEM form; decrypt an encrypted key with `openssl pkey`", key.display())
+    let secret = PrivateKeyDer::from_pem_slice(&key.text).map_err(|_| {
+        format!("{} has no private key in PEM form; decrypt an encrypted key with `openssl pkey`", key.source)
     })?;
     builder.with_client_auth_cert(certificates(&chain)?, secret).map_err(|error| error.to_string())
 }
@@ -296,10 +320,9 @@ impl ServerCertVerifier for Verifier {
 }
 
 /// Reads the certificates of a PEM file, which must contain at least one.
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let wrong = |what: String| format!("{}: {what}", path.display());
-    let text = files::read(path, files::TEXT_LIMIT).map_err(|error| wrong(error.to_string()))?;
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+fn certificates(Pem { source, text }: &Pem) -> Result<Vec<CertificateDer<'static>>, String> {
+    let wrong = |what: String| format!("{source}: {what}");
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match certificates {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         Ok(_) => Err(wrong(

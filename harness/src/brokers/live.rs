@@ -48,7 +48,7 @@ use self::propagation::Propagation;
 pub use self::scratch::{new_run_id, scratch_prefix};
 use crate::api;
 use crate::brokers::judge::Judge;
-use crate::brokers::transcript::{Facts, FailedRequest, Presence, Transcript, Why};
+use crate::brokers::transcript::{Facts, FailedRequest, Presence, Received, Transcript, Why};
 use crate::brokers::{Case, Consent, Listener, Token, consent};
 use crate::interrupt::interrupted;
 use crate::judge::{Judgement, outcome_of};
@@ -457,7 +457,9 @@ impl<'p> LiveBroker<'p> {
         }
         let mut judgement = run.judged();
         // No input may crash or hang a broker, at any level. Hostile input can do so even if the case passed.
-        if case.consent == Consent::Hostile || !judgement.verdict.is_expected() {
+        // A crash also closes connections, which must not pass for the close that a case expects.
+        let was_closed = run.transcript.steps.iter().any(|step| matches!(step.received, Received::Closed));
+        if case.consent == Consent::Hostile || was_closed || !judgement.verdict.is_expected() {
             let presence = presence.or(run.presence).unwrap_or_else(|| self.presence());
             if judgement.class == Some(Class::NoAnswer) {
                 // An unanswered request may start to consume memory only after the connection is closed.
@@ -507,7 +509,6 @@ mod tests {
     use crate::brokers::judge::unlisted;
     use crate::brokers::message::{Answer, Request, encode_json, set_size};
     use crate::brokers::mismatch::has_error;
-    use crate::brokers::transcript::Received;
     use crate::case::expect::{Found, Path};
     use codec::{MessageKind, header_version};
     use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -945,6 +946,20 @@ mod tests {
         let broker = LiveBroker::connect(target(vec![broker(stray)]), definitions::bundled(), settings).unwrap();
         let errors = broker.on_one_connection(|| [(); 2].map(|()| broker.answer_to(API_VERSIONS, &json!({})).err()));
         assert_eq!(errors, [None, None]);
+    }
+
+    #[test]
+    fn a_crash_is_not_the_close_that_a_case_expects() {
+        use std::sync::atomic::{AtomicBool, Ordering};
+        static DEAD: AtomicBool = AtomicBool::new(false);
+        let case = case_of(&json!({
+            "id": "some-case", "versions": "0", "level": "must", "cite": ["KIP-35"],
+            "requires": "A broker closes the connection.", "steps": [{ "send": {}, "expect": "closed" }],
+        }));
+        assert_eq!(judge_case(&case, |frame| honest(frame).filter(|_| own(frame))).verdict, Verdict::Pass);
+        let dies =
+            |frame: &[u8]| honest(frame).filter(|_| !DEAD.fetch_or(!own(frame), Ordering::Relaxed) && own(frame));
+        assert_eq!(judge_case(&case, dies).verdict, Verdict::Fail);
     }
 
     #[test]

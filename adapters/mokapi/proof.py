@@ -198,6 +198,11 @@ def other_protocol():
     print("JoinGroup with another protocol: error", number(join_as("", "other"), 0))
 
 
+def empty_group_id():
+    answer = ask(11, 0, f"0000 00002710 0000 {text('consumer')} 00000001 {text('range')} 00000000")
+    print("JoinGroup with an empty group id: error", number(answer, 0))
+
+
 def join_error():
     join(ask, 3)
     answer = join_as("", "range")

@@ -86,6 +86,14 @@ try:
         request = "ffffffff 00000014 00000001 00100000 00 00000000 ffffffff 02 0000000000000000000000000000abcd"
         request += "02 00000000 ffffffff 0000000000000000 ffffffff ffffffffffffffff 00100000 00 00 01 01 00"
         both("Fetch of an unknown topic id", 1, 13, request, b"\0")
+    elif fault == "creates-topic":
+        errors = []
+        for port, topic in (kafka, "a"), (proxy, "b"):
+            request = f"ffffffff 00000014 00000001 00100000 00 00000001 {text(topic)} 00000001 00000000 0000000000000000 000003e8"
+            ask(port, 1, 4, request)
+            time.sleep(3)
+            errors.append(ask(port, 1, 4, request)[20])
+        print("Second Fetch of an unknown topic: Apache Kafka returns error {}, Shotover {}".format(*errors))
     elif fault == "login":
         both("SaslHandshake without a need", 17, 1, "0005 504c41494e")
     elif fault == "handshake-first":

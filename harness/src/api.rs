@@ -329,8 +329,6 @@ pub struct Area {
     pub essential: Vec<String>,
     /// The users who rely on it.
     pub who: String,
-    /// Advice for these users if a broker deviates.
-    pub remedy: String,
 }
 
 #[derive(Deserialize)]

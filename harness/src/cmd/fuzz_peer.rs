@@ -212,7 +212,7 @@ fn described(fault: &Fault, role: Role, again: &str) -> String {
     let ((name, version), bytes) = (message_of(&fault.input), hex(&fault.input.bytes));
     let role = role.name();
     let again = format!("kafka-conform fuzz {role} --message {name} --version {version} --bytes '{bytes}' {again}");
-    failure::text(definitions::bundled(), &fault.outcome, Some(&fault.info), &again) + "\n"
+    failure::text(&fault.outcome, Some(&fault.info), &again) + "\n"
 }
 
 /// Formats one line for each cause, most frequent first, followed by the totals.

@@ -360,7 +360,7 @@ pub fn finish(
 ) -> CommandResult {
     report::write(folder, results, &cases.infos())?;
     let diff = baseline.map(|baseline| report::diff(baseline, results));
-    let summary = report::terminal::summary(results, definitions::bundled(), &cases.infos(), diff.as_ref());
+    let summary = report::terminal::summary(results, &cases.infos(), diff.as_ref());
     output::print(&format!("{summary}report: {}\n", folder.join("index.html").display()))?;
     let globs = Globs::new(named).map_err(|error| Failure::usage(format!("{error:#}")))?;
     let missing = results.peers.iter().any(|peer| peer.status == Status::NotRun && globs.matches(&peer.peer));

@@ -78,7 +78,7 @@ pub fn run(args: Args) -> CommandResult {
         let text = match results.peers.iter().find(|peer| peer.peer == outcome.peer && peer.role == outcome.role) {
             Some(peer) if !args.json => {
                 let again = words::replay(&program, outcome, peer);
-                let shown = failure::text(definitions::bundled(), outcome, infos.get(&outcome.case), &again);
+                let shown = failure::text(outcome, infos.get(&outcome.case), &again);
                 format!("{} {}", words::sign(outcome.verdict), shown)
             }
             _ => visible_json(&serde_json::to_string_pretty(outcome)?) + "\n",

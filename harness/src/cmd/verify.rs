@@ -45,7 +45,7 @@ pub fn run(args: Args) -> CommandResult {
         Err(error) => return Err(Failure { exit: Exit::Failed, error: error.context(name.to_string()) }),
     };
     let cases = super::selection::cases_of(&before)?;
-    let summary = report::terminal::summary(&before, definitions::bundled(), &cases.infos(), None);
+    let summary = report::terminal::summary(&before, &cases.infos(), None);
     output::print(&format!("{name} is unchanged.\n{summary}"))?;
     if before.run.cases_sha256 != *cases.sha256 {
         output::tell(format_args!("the bundle was made with different cases, by kafka-conform {}", before.run.suite));

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use super::advice::advice;
 use super::findings::{self, Finding};
 use super::matrix::{Counts, Row};
-use super::words::{deviates, sign};
+use super::words::sign;
 use crate::api::{Area, areas};
 use crate::pattern::matches;
-use crate::rows::{Outcome, Role, Verdict};
+use crate::rows::{Outcome, Verdict};
 use show::text::visible_line;
 
 /// A broker's results in one area.
@@ -56,7 +57,7 @@ impl Judged<'_> {
         findings::listed(&self.findings, 1).into_iter().map(Finding::sentence).collect()
     }
 
-    /// The [`advice`] for the worst finding.
+    /// The advice for the worst finding.
     pub fn advice(&self) -> Option<String> {
         advice(self.findings.first()?.one())
     }
@@ -66,22 +67,6 @@ impl Judged<'_> {
 fn area_of(outcome: &Outcome) -> Option<&'static Area> {
     let claims = |area: &&Area| area.cases.iter().any(|glob| matches(glob, &outcome.case));
     areas().iter().find(claims).or_else(|| areas().iter().find(|area| area.apis.contains(&outcome.api)))
-}
-
-/// Says who is affected by a broker's deviation, and what they can do. Returns `None` for other outcomes.
-pub fn advice(outcome: &Outcome) -> Option<String> {
-    let class = outcome.class.filter(|_| outcome.role == Role::Broker && deviates(outcome.verdict))?;
-    let (api, version) = (visible_line(&outcome.api), outcome.version);
-    Some(match area_of(outcome) {
-        _ if class.severity() == 1 => {
-            "This affects every user of the broker. Let only trusted clients connect, and tell the vendor privately."
-                .to_owned()
-        }
-        Some(Area { who, remedy, .. }) => format!("This affects {who}. {remedy}"),
-        None => format!(
-            "This affects programs that call {api}. Avoid version {version}, or use the broker vendor's own tool."
-        ),
-    })
 }
 
 /// The areas in which the broker has at least one outcome.

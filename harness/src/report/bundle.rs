@@ -5,7 +5,6 @@ use crate::files;
 use crate::rows::{CaseInfo, PROGRAM, Results};
 use anyhow::{Context as _, ensure};
 use codec::hex;
-use definitions::bundled;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read as _, Write as _};
@@ -86,7 +85,7 @@ fn hash(bytes: &[u8]) -> String {
 
 /// The text of the bundle's `README.txt`.
 fn about(results: &Results, cases: &BTreeMap<String, CaseInfo>, selection: &str) -> String {
-    let summary = terminal::summary(results, bundled(), cases, None);
+    let summary = terminal::summary(results, cases, None);
     let again = |peer| format!("  {}\n", words::certify(PROGRAM, peer, selection));
     let again: Vec<String> = results.peers.iter().map(again).collect();
     format!(

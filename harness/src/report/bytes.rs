@@ -29,12 +29,18 @@ pub struct Marks {
     pub fields: Fields,
 }
 
-/// The offset and name of each field in a dump.
+/// The fields in a dump, each before the fields that it contains.
 #[derive(Default)]
-pub struct Fields(Vec<(usize, String)>);
+pub struct Fields(Vec<Field>);
+
+struct Field {
+    name: String,
+    path: String,
+    span: Range<usize>,
+}
 
 impl Fields {
-    /// Finds the fields in bytes of this outcome. Bytes that do not decode get no names, which could be wrong.
+    /// Finds the fields in bytes of this outcome. Bytes that do not decode get none, because the names could be wrong.
     pub fn of(outcome: &Outcome, bytes: &[u8]) -> Fields {
         let (protocol, version) = (definitions::bundled(), ApiVersion(outcome.version));
         let own = protocol.message(&outcome.message);
@@ -52,12 +58,7 @@ impl Fields {
         let mut fields = Vec::new();
         if let Some(message) = messages.find(|message| message.errors().is_empty()) {
             message.each_line(None, &mut |line| {
-                // This omits headings, lengths, elements and tag sections, and keeps the names safe for HTML.
-                let is_field =
-                    line.name.starts_with(char::is_uppercase) && line.name.chars().all(char::is_alphanumeric);
-                if is_field && !line.span.is_empty() && line.path.is_some_and(|path| path.ends_with(&line.name)) {
-                    fields.push((line.span.start, line.name));
-                }
+                fields.extend(line.path.map(|path| Field { name: line.name, path, span: line.span }));
             });
         }
         Fields(fields)
@@ -65,8 +66,17 @@ impl Fields {
 
     /// The names of the fields that start in the row of 16 bytes at `offset`.
     pub fn in_row(&self, offset: usize) -> String {
-        let here = self.0.iter().filter(|(start, _)| (offset..offset + 16).contains(start));
-        here.map(|(_, name)| &**name).collect::<Vec<_>>().join(" ")
+        // This omits headings, lengths, elements and tag sections, and keeps the names safe for HTML.
+        let is_named = |Field { name, path, .. }: &&Field| {
+            name.starts_with(char::is_uppercase) && name.chars().all(char::is_alphanumeric) && path.ends_with(name)
+        };
+        let starts_here = |Field { span, .. }: &&Field| !span.is_empty() && (offset..offset + 16).contains(&span.start);
+        self.0.iter().filter(starts_here).filter(is_named).map(|field| &*field.name).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The path and start of the innermost field that contains the byte at `offset`.
+    pub fn at(&self, offset: usize) -> Option<(&str, usize)> {
+        self.0.iter().rfind(|field| field.span.contains(&offset)).map(|field| (&*field.path, field.span.start))
     }
 }
 

@@ -5,8 +5,9 @@ use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::{fs, path::Path};
 
+use super::advice::advice;
 use super::matrix::{Matrix, Row};
-use super::{areas, failure, words};
+use super::{failure, words};
 use crate::rows::{CaseInfo, Frame, Outcome};
 use crate::{capture, files};
 use show::text::{visible, visible_line};
@@ -71,8 +72,8 @@ fn pcap(frames: &[Frame]) -> io::Result<Vec<u8>> {
 fn transcript(row: &Row, outcome: &Outcome, case: Option<&CaseInfo>, pcap: &[u8]) -> io::Result<String> {
     let protocol = definitions::bundled();
     let capture = capture::read(pcap, &[], protocol).unwrap_or_default();
-    let mut text = failure::text(protocol, outcome, case, &row.replay(outcome)).into_bytes();
-    writeln!(text, "\n{}", areas::advice(outcome).unwrap_or_default())?;
+    let mut text = failure::text(outcome, case, &row.replay(outcome)).into_bytes();
+    writeln!(text, "\n{}", advice(outcome).unwrap_or_default())?;
     writeln!(
         text,
         "Asterisks and zeros replace secrets. In responses, they also replace addresses, paths, ids and throttle times."

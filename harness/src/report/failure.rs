@@ -1,9 +1,7 @@
 //! Formats one deviation for a terminal: the expected result, the actual result and their differences.
 
 use std::fmt::Write as _;
-use std::ops::Range;
 
-use codec::{ApiVersion, Protocol};
 use serde_json::Value as Json;
 
 use super::bytes;
@@ -11,7 +9,6 @@ use super::evidence::{brief, bytes_in, told, value_differences};
 use super::words::{place, word};
 use crate::rows::{CaseInfo, Outcome, kept};
 use show::text::{counted, visible_line};
-use show::{Message, Parts};
 
 /// Bytes per line.
 const ROW: usize = 16;
@@ -23,7 +20,7 @@ const BLANKED: &[u8] = b"****";
 const VALUES: usize = 6;
 
 /// Formats an outcome in about ten lines. The last line shows `again`, the command that reproduces it.
-pub fn text(protocol: &Protocol, outcome: &Outcome, case: Option<&CaseInfo>, again: &str) -> String {
+pub fn text(outcome: &Outcome, case: Option<&CaseInfo>, again: &str) -> String {
     let mut text = format!("{} ({})\n", visible_line(&outcome.case), word(outcome.op));
     let mut line = |what: &str| _ = writeln!(text, "  {}", visible_line(what));
     if let Some(case) = case {
@@ -39,7 +36,7 @@ pub fn text(protocol: &Protocol, outcome: &Outcome, case: Option<&CaseInfo>, aga
     let (want, got) = (outcome.want.as_ref(), outcome.got.as_ref());
     let compared = want.and_then(bytes_in).zip(got.and_then(bytes_in));
     if let Some((want, got)) = &compared {
-        compare(protocol, outcome, want, got).iter().for_each(|row| line(row));
+        compare(outcome, want, got).iter().for_each(|row| line(row));
     } else {
         if let Some(sent) = outcome.sent.as_deref().and_then(bytes::parse) {
             dump("sent", &sent, &bytes::Fields::of(outcome, &sent)).iter().for_each(|row| line(row));
@@ -53,13 +50,14 @@ pub fn text(protocol: &Protocol, outcome: &Outcome, case: Option<&CaseInfo>, aga
 }
 
 /// Shows the bytes around the first difference and names the field that contains it.
-fn compare(protocol: &Protocol, outcome: &Outcome, want: &[u8], got: &[u8]) -> Vec<String> {
+fn compare(outcome: &Outcome, want: &[u8], got: &[u8]) -> Vec<String> {
     let first = want.iter().zip(got).take_while(|(a, b)| a == b).count();
-    let (field, span) = field_at(protocol, outcome, want, first).unwrap_or((String::new(), first..first));
+    let fields = bytes::Fields::of(outcome, want);
+    let (field, start) = fields.at(first).unwrap_or(("", first));
     // Start at the field's first byte, unless the difference is too far from it.
-    let start = if first - span.start < ROW / 2 { span.start } else { first - ROW / 2 };
+    let start = if first - start < ROW / 2 { start } else { first - ROW / 2 };
     let note = bytes::difference_sentence(want, got).unwrap_or_default();
-    let field = if field.is_empty() { field } else { format!(", in {field}") };
+    let field = if field.is_empty() { String::new() } else { format!(", in {field}") };
     let mut rows = vec![format!("{note}{field}:")];
     rows.extend([("wanted", want), ("got", got)].map(|(name, bytes)| row(name, bytes, start) + &more(bytes, start)));
     let marks = (start..start + ROW).map(|at| if want.get(at) == got.get(at) { "   " } else { "^^ " });
@@ -129,19 +127,4 @@ fn values(want: Option<&Json>, got: Option<&Json>) -> Vec<String> {
         lines.push(format!("and {more} more values differ"));
     }
     lines
-}
-
-/// The path and span of the innermost field of the expected message that contains the byte `at`.
-fn field_at(protocol: &Protocol, outcome: &Outcome, want: &[u8], at: usize) -> Option<(String, Range<usize>)> {
-    let spec = protocol.message(&outcome.message)?;
-    let read = |parts| Message::read(protocol, spec, ApiVersion(outcome.version), parts, want).ok();
-    let whole = read(Parts { size: true, header: true }).filter(|message| message.errors().is_empty());
-    let message = whole.or_else(|| read(Parts { size: false, header: false }))?;
-    let mut found = None;
-    message.each_line(None, &mut |line| {
-        if let Some(path) = line.path.filter(|_| line.span.contains(&at)) {
-            found = Some((path, line.span));
-        }
-    });
-    found
 }

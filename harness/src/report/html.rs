@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use askama::Template;
 
 use super::NON_AFFILIATION;
+use super::advice::advice;
 use super::areas;
 use super::evidence::{Evidence, cost, evidence};
 use super::findings::{self, Finding};
@@ -389,7 +390,7 @@ fn cell_part<'a>(
         detail: class.map_or(String::new(), |class| word(class) + ": ") + detail,
         count: outcomes.len(),
         cases: names(&outcomes),
-        advice: outcomes.iter().copied().filter_map(areas::advice).collect(),
+        advice: outcomes.iter().copied().filter_map(advice).collect(),
         short: deviates(words::WORST_FIRST[rank]),
     };
     let here = PeerLink { id: id.clone(), peer: &row.peer.peer };
@@ -456,7 +457,7 @@ fn case_part<'a>(
         info: cases.get(case),
         outcomes: outcomes.iter().map(part).collect(),
         declared: outcomes[0].declared.as_deref().zip(outcomes[0].known.as_deref()),
-        advice: areas::advice(outcomes[0]),
+        advice: advice(outcomes[0]),
         files: super::captures::stem(outcomes[0]),
         replay: row.replay(outcomes[0]),
     }

@@ -2,6 +2,7 @@
 //!
 //! Nothing here names a peer or an API: rows, columns and texts all come from [`Results`] and [`CaseInfo`].
 
+mod advice;
 pub mod areas;
 pub mod bundle;
 mod bytes;

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use codec::Protocol;
-
 use super::areas::{self, Judged};
 use super::diff::Diff;
 use super::failure;
@@ -22,12 +20,7 @@ const SHOWN: usize = 3;
 /// a known deviation and, given a baseline, if `since` lists it as new. One harness error is shown in the same way.
 ///
 /// Colours are ANSI escapes. Print through `anstream`, which strips them when the output does not support them.
-pub fn summary(
-    results: &Results,
-    protocol: &Protocol,
-    cases: &BTreeMap<String, CaseInfo>,
-    since: Option<&Diff>,
-) -> String {
+pub fn summary(results: &Results, cases: &BTreeMap<String, CaseInfo>, since: Option<&Diff>) -> String {
     let is_old =
         |finding: &Finding| since.is_some_and(|diff| !finding.outcomes.iter().any(|outcome| diff.is_new(outcome)));
     let matrix = Matrix::of(results);
@@ -49,7 +42,7 @@ pub fn summary(
     }
     let mut text = String::new();
     for (row, one) in fresh.iter().take(SHOWN).map(|(row, finding)| (*row, finding.one())).chain(broken) {
-        let shown = failure::text(protocol, one, cases.get(&one.case), &row.replay(one));
+        let shown = failure::text(one, cases.get(&one.case), &row.replay(one));
         text += &format!("{} {}: {shown}\n", paint(one.verdict), name(row));
     }
     if fresh.len() > SHOWN {

@@ -217,7 +217,7 @@ fn written(results: &Results, file: &str) -> String {
 }
 
 fn summary(results: &Results) -> String {
-    terminal::summary(results, definitions::bundled(), &cases(results), None)
+    terminal::summary(results, &cases(results), None)
 }
 
 fn without_ansi(text: &str) -> String {
@@ -583,6 +583,8 @@ fn an_area_works_only_if_its_essential_cases_pass() {
             of_broker("CreateDelegationToken", "request-cut-short", Verdict::NotRun, "requires --allow-hostile"),
             of_broker("SaslAuthenticate", "plain", verdict, why),
             of_broker("SaslHandshake", "metadata-before-login", verdict, why),
+            of_broker("Metadata", "refused-before-login", verdict, why),
+            of_broker("SaslAuthenticate", "plain-by-unknown-user", verdict, why),
         ]));
         assert!(text.contains(&format!("Log in: {due}")), "{text}");
     }

@@ -88,9 +88,9 @@ struct BrokerArgs {
     /// The broker's process id on this machine, to check that hostile requests do not increase its memory use
     #[arg(long, value_name = "PID", requires = "allow_hostile")]
     pid: Option<u32>,
-    /// Run up to N cases at once. This is several times faster, but cannot tell which case crashed a broker
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=64))]
-    jobs: u8,
+    /// Run up to N cases at once [default: 16 with --allow-writes on a loopback address, otherwise 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=64))]
+    jobs: Option<u8>,
 }
 
 #[derive(clap::Args)]
@@ -238,7 +238,9 @@ fn broker(args: BrokerArgs) -> CommandResult {
     ];
     let consents: BTreeSet<Consent> =
         allowed.iter().filter(|(allowed, _)| *allowed).map(|&(_, consent)| consent).collect();
-    let plan = args.select.plan(args.jobs.into(), false);
+    // A remote broker may have other users and a limit on topics. A run without writes is fast anyway.
+    let is_local_test = args.allow_writes && addresses.iter().all(|address| address.ip().is_loopback());
+    let plan = args.select.plan(args.jobs.unwrap_or(if is_local_test { 16 } else { 1 }).into(), false);
     // Variants for specific Apache Kafka releases apply only to a broker named apache-kafka.
     let release = (args.name == "apache-kafka").then(|| args.broker_version.clone());
     let peer = format!("{}@{}", args.name, args.broker_version);

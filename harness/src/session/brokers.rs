@@ -106,7 +106,8 @@ impl<'s> Schedule<'s> {
             let later = parallel.split_off(most.min(parallel.len()));
             let together = std::mem::replace(&mut parallel, later);
             started.cases = together.len();
-            let (survived, unasked) = self.run_parallel(&started.target, together, JOBS);
+            let (suspects, unasked) = self.run_parallel(&started.target, together, JOBS);
+            let survived = suspects.is_empty();
             if survived || !may_start() {
                 locked(&self.serial).extend(unasked);
             } else {
@@ -146,13 +147,16 @@ impl<'s> Schedule<'s> {
         broker.clean_up_after_killed_runs().into_iter().for_each(print);
         let mut crashed = None;
         if jobs > 1 {
-            let (survived, unasked) = self.run_parallel(target, self.take_parallel(), jobs);
+            let (suspects, unasked) = self.run_parallel(target, self.take_parallel(), jobs);
             locked(&self.serial).extend(unasked);
-            if !survived {
+            if !suspects.is_empty() {
                 // Any of the running cases may be the cause, so none of them gets the blame.
-                let why = "it stopped serving while cases ran in parallel; restart it and omit --jobs to find the case";
+                let why = "it stopped serving while cases ran in parallel";
                 broker.abandon(why);
-                crashed = Some(why.to_owned());
+                let cases = Vec::from_iter(suspects).join(",");
+                crashed = Some(format!(
+                    "{why}. To find the case, restart it and run again with --jobs 1 --case '{{{cases}}}'"
+                ));
             }
         }
         let turn = Turn { cases: 0, most: usize::MAX, may_start: &|| false, at_work: &AtomicUsize::new(1) };
@@ -186,10 +190,11 @@ impl<'s> Schedule<'s> {
         parallel
     }
 
-    /// Runs checks in parallel, and queues those that do not pass for a serial run. Returns whether the broker survived,
-    /// and the checks that did not start.
-    fn run_parallel(&self, target: &Target, checks: Queue<'s>, jobs: usize) -> (bool, Queue<'s>) {
+    /// Runs checks in parallel, and queues those that do not pass for a serial run. Returns the cases that were
+    /// running if the broker was lost, as globs, and the checks that did not start.
+    fn run_parallel(&self, target: &Target, checks: Queue<'s>, jobs: usize) -> (BTreeSet<String>, Queue<'s>) {
         let (checks, gone) = (Mutex::new(checks), AtomicBool::new(false));
+        let suspects = Mutex::new(BTreeSet::new());
         let parts = in_parts(jobs, |_| {
             let mut retries = Vec::new();
             // Names depend on the seed, and a serial retry needs fresh ones.
@@ -202,6 +207,7 @@ impl<'s> Schedule<'s> {
                 {
                     let transcripts = RefCell::default();
                     let (outcome, _) = self.attempt(&broker, &check, &transcripts);
+                    let glob = outcome.case.replacen(&format!("/v{}/", check.version), "/*/", 1);
                     if outcome.verdict.is_expected() {
                         show_case(self.bar, &self.peer, &outcome.case);
                         self.record(&broker, outcome, transcripts.take());
@@ -210,6 +216,9 @@ impl<'s> Schedule<'s> {
                         gone.fetch_or(!broker.is_external() && broker.runs_away(), Ordering::Relaxed);
                     }
                     gone.fetch_or(broker.is_gone(), Ordering::Relaxed);
+                    if gone.load(Ordering::Relaxed) {
+                        locked(&suspects).insert(glob);
+                    }
                 }
             });
             broker.leave_group();
@@ -217,7 +226,7 @@ impl<'s> Schedule<'s> {
         });
         let mut serial = locked(&self.serial);
         *serial = parts.into_iter().flatten().chain(std::mem::take(&mut *serial)).collect();
-        (!gone.into_inner(), std::mem::take(&mut *locked(&checks)))
+        (std::mem::take(&mut *locked(&suspects)), std::mem::take(&mut *locked(&checks)))
     }
 
     /// Runs queued checks one by one until the turn ends. `next` carries a check over to the next broker process.

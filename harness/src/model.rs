@@ -277,6 +277,9 @@ impl Model {
             return error(29);
         }
         if !self.topics.contains_key(name) && may_create {
+            if !self.allows(access::CREATE, access::TOPIC, name) {
+                return error(29);
+            }
             self.add_topic(name, 1);
         }
         let Some(topic) = self.topics.get(name) else { return error(3) };
@@ -320,6 +323,9 @@ impl Model {
 
     fn create_topic(&mut self, topic: &Json, all: &[Json], validate_only: bool) -> Json {
         let name = text(topic, "Name");
+        if !self.allows(access::CREATE, access::TOPIC, name) {
+            return json!({ "Name": name, "ErrorCode": 29 });
+        }
         let partitions = match self.check_topic(topic, all) {
             Ok(partitions) => partitions,
             Err(code) => return json!({ "Name": name, "ErrorCode": code, "ErrorMessage": "no" }),

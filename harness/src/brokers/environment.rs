@@ -14,10 +14,10 @@ use show::error_name;
 const DENIED: &str = "the broker denied access: grant ACLs to the suite's user (without SASL it is User:ANONYMOUS)";
 
 /// The codes that any API may return.
-static OF_ANY_API: LazyLock<[Blocker; 5]> = LazyLock::new(|| {
+static OF_ANY_API: LazyLock<[Blocker; 6]> = LazyLock::new(|| {
     let forbidden = "a broker policy forbids the request: test a broker without that policy";
     let used_up = "a broker quota is exceeded: test a broker without that quota";
-    [(29, DENIED), (30, DENIED), (31, DENIED), (44, forbidden), (89, used_up)]
+    [(29, DENIED), (30, DENIED), (31, DENIED), (44, forbidden), (53, DENIED), (89, used_up)]
         .map(|(code, why)| Blocker { code, why: why.to_owned() })
 });
 
@@ -94,6 +94,9 @@ mod tests {
         assert!(blocker_of("DescribeConfigs", denied("Results"), json!({ "Results[0].ErrorCode": 0 })));
         assert!(blocker_of("AlterConfigs", denied("Responses"), json!({ "Responses[0].ErrorCode": { "not": 0 } })));
         assert!(blocker_of("Metadata", json!({ "ErrorCode": 31 }), json!(0)));
+        for code in [15, 53] {
+            assert!(blocker_of("FindCoordinator", json!({ "ErrorCode": code }), json!(0)));
+        }
         assert!(!blocker_of("Metadata", json!({ "ErrorCode": 31 }), json!(31)));
         assert!(!blocker_of("DescribeConfigs", denied("Results"), json!({ "Results[].ErrorCode": [0, 29] })));
         assert!(!blocker_of("AlterConfigs", json!({ "Responses": [{ "ErrorCode": 42 }] }), json!(0)));

@@ -86,10 +86,10 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
             "level": "must",
             "consent": answered["consent"],
             "cite": ["guide:sasl-authentication-sequence"],
-            "requires": format!("On a SASL listener, a broker closes the connection \
-                if {name} arrives before the login."),
+            "requires": format!("On a SASL listener, a broker rejects {name} before the login."),
             "given": { "listener": "sasl" },
             "steps": [{ "send": body, "expect": "closed" }],
+            "variants": [{ "expect": 34, "note": "rejected with ILLEGAL_SASL_STATE" }],
         });
         let wants_login = versions.contains(common) && !facts.before_login;
         [answered, cut].into_iter().chain(has_tags.then_some(claim)).chain(wants_login.then_some(stranger))

@@ -608,6 +608,9 @@ impl After {
             Presence::CameBack => {
                 (Some(Class::Crash), "the broker was restarted: it refused connections for a while".to_owned())
             }
+            Presence::Wedged => {
+                (Some(Class::Hang), "the broker no longer answers Metadata on any connection".to_owned())
+            }
             Presence::Gone(Why::NoConnection(kind)) => match kind {
                 ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted => {
                     (Some(Class::Crash), format!("the broker no longer accepts connections ({kind})"))

@@ -161,6 +161,8 @@ pub struct LiveBroker<'p> {
     member: RefCell<Option<Member>>,
     /// The cached failure to create that member.
     no_member: OnceCell<FailedRequest>,
+    /// The key types whose coordinator stayed unavailable. Later cases do not wait for it again.
+    no_coordinator: RefCell<BTreeSet<i64>>,
     /// Topic configs that make this broker store records unchanged, where it does not by default.
     plain_log: OnceCell<BTreeMap<String, String>>,
     /// The fallback version of CreateTopics, if responses at the highest version cannot be decoded.
@@ -169,8 +171,8 @@ pub struct LiveBroker<'p> {
     contradicts: Cell<bool>,
     /// How long its changes take to become visible.
     propagation: RefCell<Propagation>,
-    /// Whether to retry if the broker reports that a leader or coordinator is not available yet.
-    may_start: Cell<bool>,
+    /// The APIs whose leader or coordinator stayed unavailable. Their requests get no more retries.
+    never_ready: RefCell<BTreeSet<String>>,
     /// The memory of the broker's process at the start of the case, in bytes.
     memory: Cell<Option<u64>>,
     /// The baseline memory growth under well-formed requests, in bytes.
@@ -223,11 +225,12 @@ impl<'p> LiveBroker<'p> {
                 urgency: Cell::new(Urgency::Case),
                 member: RefCell::default(),
                 no_member: OnceCell::new(),
+                no_coordinator: RefCell::default(),
                 plain_log: OnceCell::new(),
                 creates_at: Cell::new(None),
                 contradicts: Cell::new(false),
                 propagation: RefCell::default(),
-                may_start: Cell::new(true),
+                never_ready: RefCell::default(),
                 memory: Cell::new(None),
                 grows_anyway: Cell::new(0),
                 journal: OnceCell::new(),
@@ -316,7 +319,8 @@ impl<'p> LiveBroker<'p> {
             let access = &self.target.access;
             return Ok((self.address, if starts_login { access.before_login() } else { access.clone() }));
         };
-        self.target.access.to(listener, self.address).ok_or_else(|| match listener {
+        let mechanism = case.tokens().next().map(|token| &*token.mechanism);
+        self.target.access.to(listener, mechanism, self.address).ok_or_else(|| match listener {
             Listener::Sasl if self.is_external() => (Verdict::NotRun, NO_LOGIN.to_owned()),
             Listener::Sasl => (Verdict::Unsupported, "the broker was started without a SASL listener".to_owned()),
             Listener::Tls => (Verdict::Unsupported, "no known listener uses TLS".to_owned()),
@@ -460,7 +464,10 @@ impl<'p> LiveBroker<'p> {
         // A crash also closes connections, which must not pass for the close that a case expects.
         let was_closed = run.transcript.steps.iter().any(|step| matches!(step.received, Received::Closed));
         if case.consent == Consent::Hostile || was_closed || !judgement.verdict.is_expected() {
-            let presence = presence.or(run.presence).unwrap_or_else(|| self.presence());
+            let mut presence = presence.or(run.presence).unwrap_or_else(|| self.presence());
+            if was_closed && matches!(presence, Presence::There) && self.has_stopped_serving() {
+                presence = Presence::Wedged;
+            }
             if judgement.class == Some(Class::NoAnswer) {
                 // An unanswered request may start to consume memory only after the connection is closed.
                 self.grows_alone();

@@ -112,6 +112,11 @@ impl Case {
         self.steps.iter().any(|step| matches!(step.send, Send::Malformed))
     }
 
+    /// The SASL tokens that the case sends.
+    fn tokens(&self) -> impl Iterator<Item = &Token> {
+        self.steps.iter().filter_map(|step| if let Send::Token(token) = &step.send { Some(token) } else { None })
+    }
+
     /// The versions that a step's request can have according to the definitions.
     fn versions_of(&self, step: &Step, request: &MessageSpec) -> impl Iterator<Item = ApiVersion> + use<> {
         let only = |version| VersionRange::new(version, version);

@@ -337,6 +337,8 @@ pub enum Presence {
     There,
     /// Connections were refused and then accepted again, so the broker exited and was restarted.
     CameBack,
+    /// The broker answers ApiVersions, but closes every connection at Metadata.
+    Wedged,
     /// The broker does not answer despite retries. Holds the last failure.
     Gone(Why),
 }

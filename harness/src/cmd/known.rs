@@ -45,9 +45,13 @@ pub fn run(args: Args) -> CommandResult {
             if !all && !is_default && !globs.matches(&peer.name()) {
                 continue;
             }
-            entries += 1;
             let class = serde_json::to_value(entry.class).unwrap_or_default();
             let line = format!("{} {}: {}", peer.name(), class.as_str().unwrap_or_default(), entry.why);
+            if entry.withholds_proof() {
+                output::print(&format!("withheld until it is reported: {line}\n"))?;
+                continue;
+            }
+            entries += 1;
             if let Some(missing) = peer.missing_tool() {
                 not_run += 1;
                 output::print(&format!("not-run: {missing}: {line}\n"))?;

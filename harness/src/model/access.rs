@@ -17,6 +17,7 @@ pub(super) const TRANSACTION: i64 = 5;
 const ALL: i64 = 2;
 const READ: i64 = 3;
 const WRITE: i64 = 4;
+pub(super) const CREATE: i64 = 5;
 const DELETE: i64 = 6;
 const ALTER: i64 = 7;
 const DESCRIBE: i64 = 8;
@@ -52,9 +53,6 @@ fn fits(filter: &Json, acl: &Json) -> bool {
 impl Model {
     /// Whether the user is authorized to perform the current request on this resource.
     pub(super) fn may(&self, kind: i64, name: &str) -> bool {
-        if !self.is_guest {
-            return true;
-        }
         let needed = match &*self.api {
             "Produce" | "InitProducerId" => WRITE,
             "Fetch" | "JoinGroup" => READ,
@@ -63,6 +61,14 @@ impl Model {
             "AlterConfigs" | "IncrementalAlterConfigs" => ALTER_CONFIGS,
             _ => DESCRIBE,
         };
+        self.allows(needed, kind, name)
+    }
+
+    /// Whether the user is authorized to perform an operation on this resource.
+    pub(super) fn allows(&self, needed: i64, kind: i64, name: &str) -> bool {
+        if !self.is_guest {
+            return true;
+        }
         // Permission to use a resource implies permission to describe it.
         let implied_by: &[i64] = match needed {
             DESCRIBE => &[READ, WRITE, DELETE, ALTER],

@@ -50,6 +50,8 @@ impl fmt::Debug for Login {
 pub struct Listeners {
     /// The SASL listener and its credentials.
     pub sasl: Option<(SocketAddr, Vec<Login>)>,
+    /// The listener for SCRAM, if it is not the SASL listener.
+    pub scram: Option<SocketAddr>,
     /// Another SASL user, who has only the permissions that ACLs grant.
     pub guest: Option<Login>,
     /// The TLS listener.
@@ -149,17 +151,20 @@ impl Broker {
         let name = peer.name();
         let data = tempfile::Builder::new().prefix("kafka-conform-broker-").tempdir();
         let data = data.context("creating a temporary folder for the broker's data")?;
-        let [port, port2, sasl_port, tls_port] = free_ports().context("finding free ports on 127.0.0.1")?;
+        let [port, port2, sasl_port, scram_port, tls_port] = free_ports().context("finding free ports on 127.0.0.1")?;
         let mut values = vec![
             ("{data}", data.path().display().to_string()),
             ("{port}", port.to_string()),
             ("{port2}", port2.to_string()),
             ("{sasl_port}", sasl_port.to_string()),
+            ("{scram_port}", scram_port.to_string()),
             ("{tls_port}", tls_port.to_string()),
         ];
-        values.extend(behind.as_ref().map(|behind| ("{behind}", behind.address.to_string())));
-        let behind_sasl = behind.as_ref().and_then(|behind| behind.listeners.sasl.as_ref());
-        values.extend(behind_sasl.map(|(address, _)| ("{behind_sasl}", address.to_string())));
+        if let Some(Broker { address, listeners, .. }) = behind.as_deref() {
+            values.push(("{behind}", address.to_string()));
+            values.extend(listeners.sasl.as_ref().map(|(address, _)| ("{behind_sasl}", address.to_string())));
+            values.extend(listeners.tls.map(|address| ("{behind_tls}", address.to_string())));
+        }
         let fill = |text: &str| values.iter().fold(text.to_owned(), |text, (name, value)| text.replace(name, value));
 
         for (file, template) in peer.files()? {
@@ -180,9 +185,10 @@ impl Broker {
         let at = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let address = at(port);
         let Some(process) = start.run(&name, address)? else { return Ok(None) };
-        let Manifest { logins, guest, tls, identity, home, .. } = &*peer.manifest;
+        let Manifest { logins, scram_listener, guest, tls, identity, home, .. } = &*peer.manifest;
         let listeners = Listeners {
             sasl: (!logins.is_empty()).then(|| (at(sasl_port), logins.clone())),
+            scram: scram_listener.then(|| at(scram_port)),
             guest: guest.clone(),
             tls: tls.then(|| at(tls_port)),
             identity: identity.as_ref().zip(home.as_ref()).map(|(file, home)| home.folder.join(file)),
@@ -237,10 +243,15 @@ impl Broker {
 }
 
 /// Finds ports that are currently free.
-fn free_ports() -> io::Result<[u16; 4]> {
-    let listener = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    let [a, b, c, d] = [listener()?, listener()?, listener()?, listener()?];
-    Ok([a.local_addr()?.port(), b.local_addr()?.port(), c.local_addr()?.port(), d.local_addr()?.port()])
+fn free_ports<const N: usize>() -> io::Result<[u16; N]> {
+    // The listeners stay open until the end, so that the ports differ.
+    let (mut ports, mut listeners) = ([0; N], Vec::new());
+    for port in &mut ports {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        *port = listener.local_addr()?.port();
+        listeners.push(listener);
+    }
+    Ok(ports)
 }
 
 /// Whether something at `address` answers an ApiVersions v0 request with the same correlation id and error 0.

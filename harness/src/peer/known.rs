@@ -36,15 +36,20 @@ pub struct Known {
     /// Whether the number depends on timing: then `count` is the highest. Only the proof can show that the fault is gone.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub varies: bool,
-    /// Whether the peer serves nobody afterwards, although its process lives.
+    /// Whether the fault is a vulnerability, whatever its class.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub severe: bool,
-    /// A reproduction without this suite. It is required in a manifest, and optional for `certify --known`.
+    /// A reproduction without this suite. A manifest may omit it only for a severe fault that was not reported yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof: Option<Proof>,
 }
 
 impl Known {
+    /// Whether the proof stays private, because it would be an exploit that the maintainers do not know.
+    pub fn withholds_proof(&self) -> bool {
+        self.proof.is_none() && self.severe && self.reported == "never"
+    }
+
     /// Whether it covers this class. Bytes that exhaust a peer cost it time or memory, depending on the machine. So
     /// the same fault may show as either, as a late answer, or as a broker that the system ended.
     fn is_of(&self, class: Option<Class>) -> bool {

@@ -68,6 +68,9 @@ pub struct Manifest {
     pub logins: Vec<Login>,
     /// Another SASL user, who has only the permissions that ACLs grant. All other users have full access.
     pub guest: Option<Login>,
+    /// Whether SCRAM logins use `{scram_port}`, because a broker cannot offer them beside other mechanisms.
+    #[serde(default)]
+    pub scram_listener: bool,
     /// Whether a broker speaks TLS at `{tls_port}`.
     #[serde(default)]
     pub tls: bool,
@@ -150,6 +153,7 @@ impl Manifest {
             behind: None,
             logins: Vec::new(),
             guest: None,
+            scram_listener: false,
             tls: false,
             identity: None,
             cases_per_start: None,
@@ -346,7 +350,12 @@ mod tests {
                 let wrong = entry.lint(list.iter().map(|case| case.id.as_str()));
                 assert!(wrong.is_empty(), "{}: {}: {wrong:?}", manifest.name, entry.why);
                 assert!(manifest.versions.contains(&entry.version), "{}: {}", manifest.name, entry.version);
-                assert!(entry.proof.is_some(), "{}: {}: there is no proof", manifest.name, entry.why);
+                assert!(
+                    entry.proof.is_some() || entry.withholds_proof(),
+                    "{}: {}: there is no proof",
+                    manifest.name,
+                    entry.why
+                );
             }
         }
     }

@@ -124,8 +124,12 @@ pub fn play(port: u16, fault: Option<&'static Fault>, script: Script) -> io::Res
         secret: PASSWORD.to_owned(),
     };
     let logins = MECHANISMS.map(|mechanism| login(mechanism, USER)).to_vec();
-    let listeners =
-        Listeners { sasl: Some((sasl, logins)), guest: Some(login("PLAIN", GUEST)), tls: Some(tls), identity: None };
+    let listeners = Listeners {
+        sasl: Some((sasl, logins)),
+        guest: Some(login("PLAIN", GUEST)),
+        tls: Some(tls),
+        ..Listeners::default()
+    };
     Ok((address, listeners))
 }
 
@@ -378,4 +382,37 @@ fn meet(fault: Option<&'static Fault>) -> anyhow::Result<(LiveBroker<'static>, N
     let consents = BTreeSet::from([Consent::Describe, Consent::Writes, Consent::BrokerWrites, Consent::Hostile]);
     let settings = Settings { seed: 1, consents, level: Level::Observed };
     Ok((LiveBroker::connect(target, definitions::bundled(), settings)?, identity))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::all_cases::Cases;
+
+    /// Runs a case at version 1 on a broker whose responses to `api` are changed.
+    fn verdict(slug: &str, api: &'static str, change: fn(&mut Json)) -> Verdict {
+        let fault = Fault { name: "", what: "", reports: &[], case: "", api, wrong: Wrong::Answer(change) };
+        let (broker, _identity) = meet(Some(Box::leak(Box::new(fault)))).unwrap();
+        let case = Cases::shared().brokers.iter().find(|case| case.head.slug == slug).unwrap();
+        broker.run_case(case, ApiVersion(1)).verdict
+    }
+
+    #[test]
+    fn a_broker_may_report_a_wrong_password_in_its_scram_token() {
+        let in_token = |answer: &mut Json| {
+            if answer["ErrorCode"] == 58 {
+                *answer = json!({ "AuthBytes": { "hex": codec::hex(b"e=invalid-proof") } });
+            }
+        };
+        assert_eq!(verdict("scram-sha-256-with-wrong-proof", "SaslAuthenticate", in_token), Verdict::Variant);
+    }
+
+    #[test]
+    fn the_version_of_a_cleanup_step_does_not_skip_a_case() {
+        let old_delete_topics = |answer: &mut Json| {
+            let apis = answer["ApiKeys"].as_array_mut().unwrap();
+            apis.iter_mut().find(|api| api["ApiKey"] == 20).unwrap()["MaxVersion"] = 3.into();
+        };
+        assert_eq!(verdict("old-versions-create-a-topic", "ApiVersions", old_delete_topics), Verdict::Pass);
+    }
 }

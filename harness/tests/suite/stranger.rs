@@ -17,7 +17,7 @@ use kafka_conform::all_cases::Cases;
 use kafka_conform::brokers::live::{self, Settings, Target};
 use kafka_conform::brokers::{Case, Consent};
 use kafka_conform::case::expect::Expect;
-use kafka_conform::rows::{Level, Outcome, Results, Verdict};
+use kafka_conform::rows::{Class, Level, Outcome, Results, Verdict};
 use serde_json::{Value as Json, json};
 
 /// The broker's state.
@@ -33,6 +33,8 @@ struct State {
     /// After a request with this API key, the broker closes every connection.
     dies_at: Option<ApiKey>,
     dead: bool,
+    /// The API that the broker still answers when it is dead.
+    still_answers: Option<ApiKey>,
 }
 
 struct Stranger {
@@ -113,7 +115,7 @@ fn answer(state: &mut State, frame: &[u8]) -> Option<Vec<u8>> {
     }
     let (key, mut version) = (ApiKey(number(4)), ApiVersion(number(6)));
     state.dead |= state.dies_at == Some(key);
-    if state.dead {
+    if state.dead && state.still_answers != Some(key) {
         return None;
     }
     const HIGHEST_API_VERSIONS: i16 = 4;
@@ -438,9 +440,9 @@ fn a_restore_that_times_out_is_repeated_by_the_next_run() {
 #[test]
 fn parallel_cases_give_the_same_verdicts_and_get_no_blame_for_a_crash() {
     let folder = tempfile::tempdir().unwrap();
-    let run = |state: State, jobs: &str| {
+    let cases = "broker/{api-versions,describe-groups,list-groups,list-offsets}/**";
+    let run = |state: State, cases: &str, jobs: &str| {
         let stranger = Stranger::start(state);
-        let cases = "broker/{api-versions,describe-groups,list-groups,list-offsets}/**";
         let status = certify(&stranger, folder.path(), cases, &["--jobs", jobs]).output().unwrap().status;
         assert_eq!(State { dies_at: None, dead: false, ..stranger.state().clone() }, owned());
         let rows = std::fs::read(folder.path().join("report/results.jsonl")).unwrap();
@@ -448,11 +450,55 @@ fn parallel_cases_give_the_same_verdicts_and_get_no_blame_for_a_crash() {
         let verdicts: Vec<Verdict> = results.outcomes.iter().map(|outcome| outcome.verdict).collect();
         (status.code(), verdicts, results.peers[0].why.clone())
     };
-    assert_eq!(run(owned(), "4"), run(owned(), "1"));
-    let (code, verdicts, why) = run(State { dies_at: Some(ApiKey(16)), ..owned() }, "4");
-    assert!(why.is_some_and(|why| why.contains("omit --jobs")));
+    assert_eq!(run(owned(), cases, "4"), run(owned(), cases, "1"));
+    let mortal = || State { dies_at: Some(ApiKey(16)), ..owned() };
+    let (code, verdicts, why) = run(mortal(), cases, "4");
     assert!(verdicts.contains(&Verdict::Pass) && !verdicts.contains(&Verdict::Fail));
     assert_eq!(code, Some(3));
+    // The suggested options find the case.
+    let why = why.unwrap();
+    let suspects = why.split_once("--jobs 1 --case ").unwrap().1.trim_matches('\'');
+    assert!(run(mortal(), suspects, "1").1.contains(&Verdict::Fail), "{why}");
+}
+
+#[test]
+fn only_the_case_that_wedges_a_broker_fails() {
+    let stranger = Stranger::start(State { dies_at: Some(ApiKey(16)), still_answers: Some(ApiKey(18)), ..owned() });
+    let mut cases = broker_cases();
+    cases.retain(|case| case.head.api == "ListGroups" && case.head.slug == "harmless-request");
+    let outcomes = judge(&stranger, &cases, &[Consent::Describe]);
+    assert_eq!((outcomes[0].verdict, outcomes[0].class), (Verdict::Fail, Some(Class::Hang)));
+    assert_eq!(outcomes[1].verdict, Verdict::NotRun);
+}
+
+#[test]
+fn batched_deletion_keeps_fewer_than_ten_topics_and_leaves_none() {
+    let stranger = Stranger::start(owned());
+    let settings = Settings { seed: 1, consents: [Consent::Describe, Consent::Writes].into(), level: Level::Must };
+    let target = Target::new(vec![stranger.address], "stranger@1");
+    let broker = live::LiveBroker::connect(target, bundled(), settings).unwrap();
+    let case = broker_cases().into_iter().find(|case| case.head.slug == "topic-all-keys").unwrap();
+    broker.deleting_in_batches(|| {
+        for cases in 1..=13 {
+            assert_eq!(broker.run_case(&case, ApiVersion(4)).verdict, Verdict::Pass);
+            assert_eq!(stranger.state().topics.len() - owned().topics.len(), cases % 10);
+        }
+    });
+    assert_eq!(*stranger.state(), owned());
+}
+
+#[test]
+fn verify_samples_only_cases_that_ran() {
+    let folder = tempfile::tempdir().unwrap();
+    let stranger = Stranger::start(owned());
+    let bundle = folder.path().join("broker.zip");
+    // The cases of Produce lack consent.
+    let options = ["--case", "broker/produce/**", "--bundle", bundle.to_str().unwrap()];
+    certify(&stranger, folder.path(), ANY, &options).output().unwrap();
+    let mut verify = Command::new(crate::binary());
+    verify.arg("verify").arg(&bundle).args(["--run", "5"]);
+    let output = verify.envs([("TMPDIR", folder.path()), ("XDG_STATE_HOME", folder.path())]).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("judging 1 case again"), "{output:?}");
 }
 
 #[test]

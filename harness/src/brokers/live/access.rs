@@ -108,8 +108,9 @@ impl Access {
 
     /// Returns the address and access settings for the guest. `own` is the broker's main address.
     pub(super) fn of_guest(&self, own: SocketAddr) -> Option<(SocketAddr, Access)> {
-        let (address, access) = self.to(Listener::Sasl, own)?;
-        Some((address, Access { login: Some(self.guest()?.clone()), ..access }))
+        let guest = self.guest()?;
+        let (address, access) = self.to(Listener::Sasl, Some(&guest.mechanism), own)?;
+        Some((address, Access { login: Some(guest.clone()), ..access }))
     }
 
     /// The same settings without the automatic login.
@@ -123,10 +124,17 @@ impl Access {
     }
 
     /// Returns the address and access settings for a case that tests `listener`. They never include a login, and for
-    /// `Listener::Tls` they omit TLS. `own` is the broker's main address.
-    pub(super) fn to(&self, listener: Listener, own: SocketAddr) -> Option<(SocketAddr, Access)> {
+    /// `Listener::Tls` they omit TLS. `mechanism` is that of the case's first login. `own` is the broker's main address.
+    pub(super) fn to(
+        &self,
+        listener: Listener,
+        mechanism: Option<&str>,
+        own: SocketAddr,
+    ) -> Option<(SocketAddr, Access)> {
         let secure = || Access { tls: self.tls.clone(), ..Access::default() };
+        let is_scram = mechanism.is_some_and(|mechanism| mechanism.starts_with("SCRAM-"));
         match (listener, &self.listeners) {
+            (Listener::Sasl, Listeners { scram: Some(address), .. }) if is_scram => Some((*address, Access::default())),
             (Listener::Sasl, Listeners { sasl: Some((address, _)), .. }) => Some((*address, Access::default())),
             (Listener::Sasl, _) => self.login.as_ref().map(|_| (own, secure())),
             (Listener::Tls, Listeners { tls: Some(address), .. }) => Some((*address, Access::default())),

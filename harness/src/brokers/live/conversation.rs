@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::connection::Connection;
 use super::login::Tokens;
-use super::own_request::{API_VERSIONS, CREATE_TOPICS, FIND_COORDINATOR, JOIN_GROUP, METADATA, PRODUCE};
+use super::own_request::{API_VERSIONS, CREATE_TOPICS, DELETE_TOPICS, FIND_COORDINATOR, JOIN_GROUP, METADATA, PRODUCE};
 use super::propagation::VISIBLE;
 use super::{ANSWER, LiveBroker, scratch_prefix, timeout_for};
 use crate::brokers::checks::TOPIC;
@@ -151,7 +151,11 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             StepVersion::Max => broker.highest(&step.api).is_some(),
             StepVersion::Exact(version) => case.unadvertised || broker.advertised(&step.api).contains(version),
         };
-        let steps = case.steps.iter().chain(&case.finally).find(|step| !has(step)).map(|step| &*step.api);
+        // Topics with the case's prefix may stay, like its scratch topic. Other names could disturb later cases.
+        let may_stay = |name: &String| name.starts_with(&self.transcript.variables.prefix);
+        let is_handled = |names: Vec<String>| broker.highest(DELETE_TOPICS).is_some() || names.iter().all(may_stay);
+        let cleanup = case.finally.iter().filter(|step| !self.topics_deleted_by(step).is_some_and(is_handled));
+        let steps = case.steps.iter().chain(cleanup).find(|step| !has(step)).map(|step| &*step.api);
         let wants_node = self.wants("$node") || self.wants("$other_node");
         let own = [
             (METADATA, wants_node),
@@ -168,12 +172,16 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         if let Some(option) = case.lacking(&broker.settings.consents).first() {
             return Some((Verdict::NotRun, format!("requires {option}")));
         }
-        let no_login = |step: &Step| match &step.send {
-            Send::Token(token) => broker.login_for(token).err(),
-            _ => None,
-        };
+        let no_login = || case.tokens().find_map(|token| broker.login_for(token).err());
         let no_guest = || case.guest.and_then(|_| broker.way_for_guest().err());
-        broker.way_for(case).err().or_else(|| case.steps.iter().find_map(no_login)).or_else(no_guest)
+        broker.way_for(case).err().or_else(no_login).or_else(no_guest)
+    }
+
+    /// The topics that a cleanup step names. Any version of DeleteTopics can delete them, so the step's own version must
+    /// not make the case `unsupported`.
+    fn topics_deleted_by(&self, step: &Step) -> Option<Vec<String>> {
+        let (DELETE_TOPICS, Send::Value(body)) = (&*step.api, &step.send) else { return None };
+        serde_json::from_value(self.transcript.variables.value(&body["TopicNames"])).ok()
     }
 
     /// Whether the case uses a variable.
@@ -234,7 +242,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
 
     /// Whether the TLS handshake works with a client certificate. If not, a failure without one proves nothing.
     fn connects_with_certificate(&self) -> bool {
-        let way = self.broker.target.access.to(Listener::Certificate, self.broker.address);
+        let way = self.broker.target.access.to(Listener::Certificate, None, self.broker.address);
         way.is_some_and(|(address, access)| access.connect(self.broker.protocol, address, Urgency::Case).is_ok())
     }
 
@@ -358,6 +366,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 self.transcript.steps.push(round_trip);
                 judged.err()
             });
+            let may_start = !self.broker.never_ready.borrow().contains(&group[0].api);
             match unexpected {
                 None => {
                     if let Some((change, delay)) = awaited.filter(|_| within <= VISIBLE) {
@@ -365,9 +374,11 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                     }
                     return true;
                 }
-                Some(_) if !interrupted() && self.broker.may_start.get() && self.is_starting(first, &requests) => {
+                Some(_) if !interrupted() && may_start && self.is_starting(first, &requests) => {
                     // If the broker does not become ready in time, later cases do not wait again.
-                    self.broker.may_start.set(Instant::now() < ready_by);
+                    if Instant::now() >= ready_by {
+                        self.broker.never_ready.borrow_mut().insert(group[0].api.clone());
+                    }
                     pause(between);
                 }
                 Some(found) if !found.again || interrupted() => return false,
@@ -440,6 +451,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             Some(login) if !login.is_over() => match login.hear(&came) {
                 // An error is expected if the credentials were deliberately wrong.
                 Err(what) if token.wrong.is_none() => return Err(what),
+                Err(_) if token.mechanism.starts_with("SCRAM-") && !came.starts_with(b"e=") => {
+                    return Err("the SCRAM token is invalid, and does not report an error (RFC 5802, 7)".to_owned());
+                }
                 _ => {}
             },
             _ if token.bare && !came.is_empty() => {
@@ -506,6 +520,10 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     /// Undoes the case's changes. Uses new connections, because the case's may be closed or out of sync.
     pub fn clean_up(&self) {
         for step in self.case.finally.iter().filter(|_| self.conversed) {
+            if let Some(names) = self.topics_deleted_by(step) {
+                self.broker.delete_topics(&names);
+                continue;
+            }
             let version = match step.version {
                 StepVersion::Exact(version) => Some(version),
                 StepVersion::Case => Some(self.version),

@@ -96,7 +96,8 @@ impl LiveBroker<'_> {
     fn coordinated(&self, prefix: &str, key_type: i64) -> Result<String, FailedRequest> {
         const TRIES: usize = 32;
         let own = self.nodes()?.own.clone().ok();
-        let deadline = Instant::now() + COORDINATOR;
+        let has_waited = self.no_coordinator.borrow().contains(&key_type);
+        let deadline = Instant::now() + if has_waited { Duration::ZERO } else { COORDINATOR };
         for name in (0..TRIES).map(|number| format!("{prefix}-{number}")) {
             let coordinator = loop {
                 let key = json!({ "Key": name, "CoordinatorKeys": [name], "KeyType": key_type });
@@ -106,7 +107,10 @@ impl LiveBroker<'_> {
                     0 => break found["NodeId"].as_i64(),
                     // The broker is still creating the coordinator's internal topic.
                     15 if Instant::now() < deadline && !interrupted() => pause(Duration::from_millis(50)),
-                    error => return Err(FailedRequest::by_error(FIND_COORDINATOR, error)),
+                    error => {
+                        self.no_coordinator.borrow_mut().extend((error == 15).then_some(key_type));
+                        return Err(FailedRequest::by_error(FIND_COORDINATOR, error));
+                    }
                 }
             };
             if own.is_none() || coordinator == own {
@@ -119,7 +123,7 @@ impl LiveBroker<'_> {
     fn join(&self, prefix: &str) -> Result<Member, FailedRequest> {
         let group = &self.coordinated(prefix, GROUP_KEY)?;
         let deadline = Instant::now() + COORDINATOR;
-        // Tansu makes a group wait for 80 % of the session timeout.
+        // Some brokers make a group wait for most of the session timeout.
         let mut join = json!({
             "GroupId": group, "SessionTimeoutMs": 15_000, "RebalanceTimeoutMs": 10_000, "MemberId": "",
             "ProtocolType": "consumer", "Protocols": [{ "Name": "range", "Metadata": { "hex": "000000000000ffffffff" } }],

@@ -73,6 +73,10 @@ impl Tokens {
             return Err(format!("the broker rejected the token: {}", String::from_utf8_lossy(came)));
         }
         if self.mechanism.starts_with("SCRAM") {
+            // rsasl panics at a shorter attribute.
+            if came.split(|byte| *byte == b',').any(|attribute| attribute.len() < 2) {
+                return Err("the broker's SCRAM token is empty or has an attribute without a value".to_owned());
+            }
             check_iterations(came)?;
         }
         self.step(Some(came))
@@ -136,5 +140,24 @@ fn send(connection: &mut Connection, request: &Request) -> Result<Vec<u8>, Strin
         Received::Frame(frame) => Ok(frame),
         Received::Closed => Err(format!("the broker closed the connection on {api}: does this listener use SASL?")),
         other => Err(format!("{api}: {}", other.describe())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_malformed_scram_token_is_an_error() {
+        let login = Login { mechanism: "SCRAM-SHA-256".into(), user: "user".into(), secret: "secret".into() };
+        let long = format!("v={}", "A".repeat(400));
+        for token in ["", "v", "v=", "r=a,", "r=a,s=AAAA,i", "r=,s=,i=1", "m=,,", &long] {
+            let mut tokens = Tokens::of(&login).unwrap();
+            let first = String::from_utf8(tokens.next().unwrap()).unwrap();
+            let nonce = first.split_once(",r=").unwrap().1;
+            tokens.hear(format!("r={nonce}x,s=AAAA,i=1").as_bytes()).unwrap();
+            assert!(tokens.hear(token.as_bytes()).is_err(), "as the second token: {token}");
+            assert!(Tokens::of(&login).unwrap().hear(token.as_bytes()).is_err(), "as the first token: {token}");
+        }
     }
 }

@@ -8,7 +8,7 @@ use codec::ApiVersion;
 use serde_json::json;
 
 use super::LiveBroker;
-use super::own_request::{API_VERSIONS, CORRELATION_OF_OUR_OWN};
+use super::own_request::{API_VERSIONS, CORRELATION_OF_OUR_OWN, METADATA};
 use crate::brokers::message::Request;
 use crate::brokers::transcript::{After, FailedRequest, MEMORY_BOUND, Presence, Why};
 use crate::interrupt::interrupted;
@@ -70,6 +70,23 @@ impl LiveBroker<'_> {
         unreachable!("the loop ends only by returning")
     }
 
+    /// Whether the broker now closes every connection at a Metadata request that it answered before. A panic that poisons
+    /// a lock has this effect, and ApiVersions does not show it.
+    pub(super) fn has_stopped_serving(&self) -> bool {
+        if self.nodes.get().is_none() {
+            return false;
+        }
+        // The case's request is the evidence, not the probe.
+        let last_sent = self.last_sent.take();
+        let closes = |seconds| {
+            pause(Duration::from_secs(seconds));
+            matches!(self.ask(METADATA, &json!({ "Topics": [] })), Err(FailedRequest { why: Why::Closed, .. }))
+        };
+        let has_stopped = [0, 1, 2].into_iter().all(closes);
+        self.last_sent.replace(last_sent);
+        has_stopped && !interrupted()
+    }
+
     /// Starts measuring the broker's memory growth from its current level.
     pub(super) fn watch_memory(&self) {
         let pid = self.target.pid;
@@ -129,7 +146,7 @@ impl LiveBroker<'_> {
         let is_local = self.address.ip().is_loopback();
         let (last, sent, wrong) = (by.clone(), bytes.clone(), wrong.clone());
         let after = After { presence, is_local, last, sent, wrong, grown: self.has_grown() };
-        if let (Presence::Gone(_), Some((_, what))) = (presence, after.fault()) {
+        if let (Presence::Gone(_) | Presence::Wedged, Some((_, what))) = (presence, after.fault()) {
             let _ = self.gone.set(format!("{what} after {case}"));
         }
         after

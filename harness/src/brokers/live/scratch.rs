@@ -165,8 +165,8 @@ impl LiveBroker<'_> {
         matches!(error, Some(0 | UNKNOWN_TOPIC_OR_PARTITION))
     }
 
-    /// Returns the body of the response, or null if there is none.
-    fn delete_topics(&self, names: &[String]) -> Json {
+    /// Deletes topics. Returns the body of the response, or null if there is none.
+    pub(super) fn delete_topics(&self, names: &[String]) -> Json {
         // Topics are a list of strings up to version 5, and a list of structs from version 6 (KIP-516).
         let by_name = VersionRange::new(ApiVersion(0), ApiVersion(5));
         let structs = || names.iter().map(|name| json!({ "Name": name })).collect::<Json>();

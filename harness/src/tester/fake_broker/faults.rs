@@ -306,6 +306,12 @@ faults! {
             }));
     }
     "ListOffsets" {
+        "lookup-creates-a-topic": "an unknown topic gets error 3, but is created", []
+            => "list-offsets/creates-no-topic", Instead(|model, version, asked| {
+                let answer = model.answer("ListOffsets", version, asked);
+                model.answer("Metadata", version, asked);
+                answer
+            });
         "deleted-record-by-time": "a timestamp lookup returns the deleted first record of a batch", []
             => "list-offsets/by-time-after-deletion", Answer(|answer| partitions(answer, OFFSETS, |one| {
                 if one["Timestamp"].as_i64() > Some(0) { one["Offset"] = 0.into(); }
@@ -523,27 +529,33 @@ faults! {
         "plain-rejected": "a correct PLAIN login is rejected", []
             => "sasl-authenticate/plain", Answer(|answer| answer["ErrorCode"] = 58.into());
         "plain-user-not-found": "an unknown PLAIN user gets error 91", []
-            => "sasl-authenticate/plain-with-unknown-user", Answer(|answer| recode(answer, &[58], 91));
+            => "sasl-authenticate/plain-by-unknown-user", Answer(|answer| recode(answer, &[58], 91));
         "scram-sha-256-rejected": "a correct SCRAM-SHA-256 login is rejected", []
             => "sasl-authenticate/scram-sha-256", Answer(|answer| answer["ErrorCode"] = 58.into());
         "scram-sha-256-failure-as-server-error": "a wrong SCRAM-SHA-256 password gets error -1", []
-            => "sasl-authenticate/scram-sha-256-with-wrong-password", Answer(|answer| recode(answer, &[58], -1));
+            => "sasl-authenticate/scram-sha-256-with-wrong-proof", Answer(|answer| recode(answer, &[58], -1));
+        "scram-failure-not-reported": "a wrong SCRAM password gets error 0 and an empty token", []
+            => "sasl-authenticate/scram-sha-256-with-wrong-proof", Answer(|answer| recode(answer, &[58], 0));
         "scram-sha-512-rejected": "a correct SCRAM-SHA-512 login is rejected", []
             => "sasl-authenticate/scram-sha-512", Answer(|answer| answer["ErrorCode"] = 58.into());
         "scram-sha-512-failure-as-server-error": "a wrong SCRAM-SHA-512 password gets error -1", []
-            => "sasl-authenticate/scram-sha-512-with-wrong-password", Answer(|answer| recode(answer, &[58], -1));
+            => "sasl-authenticate/scram-sha-512-with-wrong-proof", Answer(|answer| recode(answer, &[58], -1));
         "scram-sha-512-user-not-found": "an unknown SCRAM-SHA-512 user gets error 91", []
-            => "sasl-authenticate/scram-sha-512-with-unknown-user", Answer(|answer| recode(answer, &[58], 91));
+            => "sasl-authenticate/scram-sha-512-started-by-unknown-user", Answer(|answer| recode(answer, &[58], 91));
         "oauthbearer-rejected": "a correct OAUTHBEARER login is rejected", []
             => "sasl-authenticate/oauthbearer", Answer(|answer| answer["ErrorCode"] = 58.into());
         "wrong-token-hidden": "an invalid OAUTHBEARER token gets no error", []
-            => "sasl-authenticate/oauthbearer-with-wrong-token", Answer(|answer| recode(answer, &[58], 0));
+            => "sasl-authenticate/oauthbearer-with-invalid-token", Answer(|answer| recode(answer, &[58], 0));
     }
     "Metadata" {
         "served-after-refusal": "requests are served though the login was rejected", []
-            => "sasl-authenticate/scram-sha-256-with-unknown-user", Served;
+            => "sasl-authenticate/scram-sha-256-started-by-unknown-user", Served;
         "all-topics-seen": "topics that a user may not see are listed", []
             => "metadata/topics-that-a-user-may-not-see", Instead(|model, version, asked| to_anybody("Metadata", model, version, asked));
+        "served-after-wrong-proof": "requests are served after a wrong password with SCRAM", []
+            => "sasl-authenticate/scram-sha-256-with-wrong-proof", Served;
+        "served-without-proof": "requests are served after the first SCRAM token", []
+            => "sasl-authenticate/scram-sha-256-without-proof", Served;
         "served-during-login": "requests are served between SaslHandshake and the end of the login", []
             => "sasl-handshake/metadata-before-login", Served;
         "session-without-end": "a session does not end when it should", []
@@ -559,7 +571,7 @@ faults! {
         "unasked-topics": "all topics are listed, whichever the request names", []
             => "metadata/only-asked-topics-are-listed", Asked(|asked| asked["Topics"] = Json::Null);
         "asking-creates": "a topic is created although AllowAutoTopicCreation is false", ["streamnative/kop#274"]
-            => "metadata/asking-creates-no-topic", Asked(|asked| asked["AllowAutoTopicCreation"] = true.into());
+            => "metadata/auto-creation-is-declined", Asked(|asked| asked["AllowAutoTopicCreation"] = true.into());
         "asking-never-creates": "no topic is created although auto-creation is enabled", []
             => "metadata/asking-may-create-a-topic", Asked(|asked| asked["AllowAutoTopicCreation"] = false.into());
         "missing-topic-without-error": "a topic that does not exist is answered without an error", []
@@ -610,6 +622,8 @@ faults! {
             => "metadata/brokers-are-listed", Bytes(Vec::clear);
     }
     "FindCoordinator" {
+        "coordinator-at-another-port": "the coordinator's port is not the one in Metadata", []
+            => "find-coordinator/addresses-match-metadata", Answer(|answer| set(answer, "Coordinators", "Port", 9092));
         "ended-by-a-tag-count": "a tag count of 2^32-1 crashes the broker", []
             => "find-coordinator/malformed-requests", Unreadable(|model, frame| model.has_ended = frame.ends_with(&TAGS));
         "deaf-after-a-tag-count": "a tag count of 2^32-1 hangs the broker for all clients", []
@@ -628,6 +642,13 @@ faults! {
             => "find-coordinator/coordinator-of-a-transaction", Asked(|asked| if asked["KeyType"] == 1 { asked["KeyType"] = 99.into() });
     }
     "CreateTopics" {
+        "anybody-creates": "an unauthorized user creates a topic", []
+            => "create-topics/user-without-rights", Instead(|model, version, asked| to_anybody("CreateTopics", model, version, asked));
+        "one-count-for-all": "every topic gets the partition count of the first", []
+            => "create-topics/each-topic-has-its-own-settings", Asked(|asked| {
+                let first = asked["Topics"][0]["NumPartitions"].clone();
+                set(asked, "Topics", "NumPartitions", first);
+            });
         "names-of-any-length": "the name of a topic may be of any length", []
             => "create-topics/name-that-is-too-long", Answer(|answer| recode(answer, &[17], 0));
         "counts-not-told": "the response has -1 for partition and replica counts", ["redpanda-data/redpanda#15722"]
@@ -638,7 +659,7 @@ faults! {
         "invented-configs": "the response reports unset configs as topic overrides", ["redpanda-data/redpanda#15722"]
             => "create-topics/configs-that-nobody-set", Answer(|answer| each(answer, "Topics", |topic| set(topic, "Configs", "ConfigSource", 1)));
         "default-counts-refused": "-1 for the number of partitions is rejected", ["redpanda-data/redpanda#293"]
-            => "create-topics/counts-left-to-the-broker", Asked(|asked| each(asked, "Topics", |topic| {
+            => "create-topics/default-counts", Asked(|asked| each(asked, "Topics", |topic| {
                 if topic["NumPartitions"] == -1 { topic["NumPartitions"] = 0.into(); }
             }));
         "null-config-taken": "a config with a null value is ignored", ["KAFKA-13863", "KAFKA-9695"]
@@ -652,13 +673,13 @@ faults! {
         "configs-dropped": "a new topic has none of the configs that were given", []
             => "create-topics/create-with-configs-then-describe", Asked(|asked| set(asked, "Topics", "Configs", json!([])));
         "validate-only-creates": "the topic is created although validateOnly is set", []
-            => "create-topics/validate-only-creates-no-topic", Asked(|asked| asked["validateOnly"] = false.into());
+            => "create-topics/validate-only-adds-no-topic", Asked(|asked| asked["validateOnly"] = false.into());
         "validate-only-checks-nothing": "validateOnly accepts any config", []
             => "create-topics/validate-only-finds-a-bad-config", Asked(|asked| {
                 if asked["validateOnly"] == true { set(asked, "Topics", "Configs", json!([])) }
             });
         "assignment-dropped": "replicas that the request assigns are ignored", []
-            => "create-topics/assigned-replicas-are-used", Asked(|asked| set(asked, "Topics", "Assignments", json!([])));
+            => "create-topics/assignment-is-used", Asked(|asked| set(asked, "Topics", "Assignments", json!([])));
         "gap-taken": "an assignment with a gap in its partition indexes is accepted", ["KAFKA-14129"]
             => "create-topics/assignment-with-a-gap", Asked(|asked| each(asked, "Topics", |topic| {
                 let partitions = topic["Assignments"].as_array_mut().into_iter().flatten();
@@ -673,7 +694,7 @@ faults! {
         "another-topic-id": "the response has the wrong topic id", []
             => "create-topics/topic-id-is-that-of-metadata", Answer(|answer| set(answer, "Topics", "TopicId", "00000000-0000-4000-8000-00000000ffff"));
         "existing-topic-spoils-all": "one topic that exists gives all topics an error", []
-            => "create-topics/new-topic-beside-existing-topic", Answer(|answer| spoilt(answer, "Topics"));
+            => "create-topics/new-topic-beside-old-topic", Answer(|answer| spoilt(answer, "Topics"));
         "any-replica-count": "a topic with more replicas than brokers gets no error", []
             => "create-topics/more-replicas-than-brokers", Answer(|answer| recode(answer, &[38], 0));
         "longest-name-rejected": "a topic name of 249 characters is rejected", []
@@ -682,6 +703,14 @@ faults! {
             }));
     }
     "DeleteTopics" {
+        "deleted-by-prefix": "topics whose names start with a deleted name are deleted too", []
+            => "delete-topics/only-named-topics-are-deleted", Instead(|model, version, asked| {
+                let answer = model.answer("DeleteTopics", version, asked);
+                for name in elements(asked, "TopicNames").iter().filter_map(Json::as_str) {
+                    model.topics.retain(|topic, _| !topic.starts_with(name));
+                }
+                answer
+            });
         "anybody-deletes": "an unauthorized user deletes a topic", []
             => "delete-topics/user-without-rights", Instead(|model, version, asked| to_anybody("DeleteTopics", model, version, asked));
         "no-deletion-by-id": "a topic cannot be deleted by its id", []
@@ -698,7 +727,7 @@ faults! {
         "one-deletion-spoils-all": "one missing topic gives all topics an error", []
             => "delete-topics/good-topic-beside-unknown-topic", Answer(|answer| spoilt(answer, "Responses"));
         "deleted-without-name": "the response does not say which topic was deleted", []
-            => "delete-topics/deleted-by-name-in-its-structure", Answer(|answer| set(answer, "Responses", "Name", ""));
+            => "delete-topics/deleted-by-name-in-version-6", Answer(|answer| set(answer, "Responses", "Name", ""));
     }
     "DescribeConfigs" {
         "anybody-sees-configs": "an unauthorized user can read configs", []
@@ -731,6 +760,8 @@ faults! {
             => "describe-configs/topic-documentation-off", Asked(|asked| asked["IncludeDocumentation"] = true.into());
     }
     "AlterConfigs" {
+        "anybody-replaces-configs": "an unauthorized user replaces a topic's configs", []
+            => "alter-configs/user-without-rights", Instead(|model, version, asked| to_anybody("AlterConfigs", model, version, asked));
         "alter-keeps-the-rest": "AlterConfigs keeps settings that it does not list", []
             => "alter-configs/leaves-only-listed-settings", Instead(incremental);
         "alter-despite-validate-only": "AlterConfigs makes the change although ValidateOnly is set", []

@@ -1,5 +1,8 @@
-"""Helpers for the proofs about brokers: sending requests, record checksums, and waiting for startup."""
+"""Helpers for the proofs about brokers: sending requests, logins, record checksums, and waiting for startup."""
 
+import base64
+import hashlib
+import hmac
 import socket
 import time
 
@@ -35,13 +38,29 @@ class Connection:
         self.send(bytes.fromhex(f"{key:04x} {version:04x} 00000007 {self.client} {body}"))
         return self.read()
 
+    def scram(self, bits, user, password):
+        """Logs in with SCRAM-SHA-256 or -512 (RFC 5802). Returns the error code; None if the connection is closed."""
+        digest, first = f"sha{bits}", f"n={user},r=0123456789abcdef"
+        self.ask(17, 1, text(f"SCRAM-SHA-{bits}"))
+        answer = self.ask(36, 1, "0000" + text(f"n,,{first}"))
+        if answer and answer[:2] == bytes(2):
+            challenge = answer[answer.index(b"r=") : -8].decode()
+            nonce, salt, rounds = (part[2:] for part in challenge.split(","))
+            key = hmac.digest(hashlib.pbkdf2_hmac(digest, password.encode(), base64.b64decode(salt), int(rounds)), b"Client Key", digest)
+            last = f"c=biws,r={nonce}"
+            signature = hmac.digest(hashlib.new(digest, key).digest(), f"{first},{challenge},{last}".encode(), digest)
+            proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature))).decode()
+            answer = self.ask(36, 1, "0000" + text(f"{last},p={proof}"))
+        return answer and int.from_bytes(answer[:2], "big", signed=True)
+
 
 def wait_for(port):
-    """Waits until a broker answers."""
-    while True:
+    """Waits until a broker answers, for about two minutes."""
+    for _ in range(1200):
         try:
             if Connection(port).ask(18, 0):
                 return
         except OSError:
             pass
         time.sleep(0.1)
+    raise TimeoutError("the broker did not start")

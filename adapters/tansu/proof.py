@@ -1,15 +1,19 @@
 """Shows faults of Tansu without the suite: starts the given program, sends requests and prints the results."""
 
 import os
+import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import zlib
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../proof"))
-from wire import Connection, crc32c
+here = os.path.dirname(os.path.abspath(__file__))
+sys.path.append(os.path.join(here, "../proof"))
+import topics
+from wire import Connection, crc32c, text, wait_for
 
 program, fault = sys.argv[1:]
 
@@ -22,7 +26,6 @@ def ask(key, version, body, tags=b""):
 def join(version, member):
     """Joins the group "g" with this member id. Returns the response after the throttle time."""
     member = f"{len(member):04x} {member.encode().hex()}"
-    # The session is short, since a group waits for 80 % of its timeout.
     return ask(11, version, f"0001 67 00001770 00001770 {member} 0001 63 00000001 0001 72 00000001 00")[4:]
 
 
@@ -76,12 +79,11 @@ def start_transaction(name="78", timeout=60000):
 
 
 def write_in_transaction(name="78", **options):
-    """Begins a transaction and writes the record "v". Returns the ids that EndTxn needs, in hex."""
+    """Begins a transaction and writes the record "v"."""
     producer = start_transaction(name, **options)
     ask(24, 0, f"0001 {name} {producer} 00000001 000174 00000001 00000000")
     content = f"0010 00000000 0000018bcfe56800 0000018bcfe56800 {producer} 00000000 00000001 0e00000001027600"
     produce(8, -1, f"0000000000000000 00000039 ffffffff 02 {crc32c(bytes.fromhex(content)):08x} {content}", f"0001 {name}")
-    return f"0001 {name} {producer}"
 
 
 def last_stable_offset():
@@ -90,18 +92,16 @@ def last_stable_offset():
     return int.from_bytes(answer[29:37], "big")
 
 
-with socket.create_server(("127.0.0.1", 0)) as free:
-    port = free.getsockname()[1]
-address = f"tcp://127.0.0.1:{port}"
-options = ["--storage-engine", "memory://tansu/", "--listener-url", address, "--advertised-listener-url", address]
-broker = subprocess.Popen([program, "broker", *options], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+free = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
+port, spare, sasl = (each.getsockname()[1] for each in free)
+for each in free:
+    each.close()
+data = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
+command = ["sh", os.path.join(here, "start.sh"), os.path.abspath(program), str(port), str(spare), str(sasl)]
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+broker = subprocess.Popen(command, cwd=data.name, start_new_session=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 try:
-    while True:
-        try:
-            socket.create_connection(("127.0.0.1", port)).close()
-            break
-        except ConnectionRefusedError:
-            time.sleep(0.05)
+    wait_for(port)
     # The topic "t" with retention.ms=60000.
     ask(19, 4, "00000001 000174 00000001 0001 00000000 00000001 000c726574656e74696f6e2e6d73 00053630303030 00001388 00")
     if fault == "newer-version":
@@ -137,8 +137,8 @@ try:
         answer = ask(44, 0, "00000001 02 000174 00000001 000c726574656e74696f6e2e6d73 04 000131 00")
         print("operation 4:", "the connection is closed" if answer is None else answer.hex())
     elif fault == "nothing-named":
-        answer = ask(26, 0, "0000 0000000000000000 0000 00")
-        print("EndTxn without a transaction:", "the connection is closed" if answer is None else answer.hex())
+        answer = ask(24, 4, f"02 02 78 {start_transaction()} 01 02 02 74 02 00000000 00 00 00", b"\0")
+        print("AddPartitionsToTxn version 4:", "the connection is closed" if answer is None else answer.hex())
     elif fault == "no-results":
         # The throttle time, and a list of results.
         print("CreateAcls of nothing:", len(ask(30, 0, "00000000")), "bytes, expected 8")
@@ -152,9 +152,6 @@ try:
         answer = ask(1, 4, f"{FETCH} 000174 00000001 00000000 0000000000000063 00100000")
         # After the throttle time, the count of topics, the topic, the count of partitions and the partition's number.
         print("Fetch at offset 99 of an empty log: error", int.from_bytes(answer[19:21], "big"))
-    elif fault == "fetch-unknown-topic":
-        answer = ask(1, 4, f"{FETCH} 000175 00000001 00000000 0000000000000000 00100000")
-        print("Fetch of an unknown topic: error", int.from_bytes(answer[19:21], "big"))
     elif fault == "no-producer-id":
         answer = ask(22, 1, "ffff 0000ea60")
         print("InitProducerId version 1: error", int.from_bytes(answer[4:6], "big", signed=True))
@@ -185,15 +182,13 @@ try:
         # A count of topics and an error code.
         print("OffsetFetch of all topics:", len(ask(9, 2, "0001 67 ffffffff")), "bytes, expected 6")
     elif fault == "aborted-records":
-        ask(26, 0, f"{write_in_transaction()} 00")
+        # A new producer with the same transactional id aborts the open transaction.
+        write_in_transaction()
+        start_transaction()
         answer = ask(1, 4, f"{FETCH} 000174 00000001 00000000 0000000000000000 00100000")
         # After the error code, and two offsets.
         aborted = int.from_bytes(answer[37:41], "big")
         print("Fetch after an abort:", "the record" if b"\2v\0" in answer else "nothing", "and", aborted, "aborted transactions")
-    elif fault == "later-transaction":
-        first, _ = write_in_transaction("78"), write_in_transaction("79")
-        ask(26, 0, f"{first} 01")
-        print("Of two transactions the first is committed: the last stable offset is", last_stable_offset())
     elif fault == "no-timeout":
         write_in_transaction(timeout=1000)
         time.sleep(30)
@@ -203,18 +198,6 @@ try:
         produce(8, -1, PLAIN.replace("ffffffff 02", "0000004d 02"))
         answer = ask(1, 4, f"{FETCH} 000174 00000001 00000000 0000000000000000 00100000")
         print("A batch that comes with leader epoch 77 is read with", int.from_bytes(answer[-57:-53], "big"))
-    elif fault == "fenced-producer":
-        producer = start_transaction()
-        start_transaction()
-        answer = ask(26, 0, f"0001 78 {producer} 01")
-        print("EndTxn by a fenced producer:", "the connection is closed" if answer is None else answer.hex())
-    elif fault == "unstable-offset":
-        producer = start_transaction()
-        ask(25, 0, f"0001 78 {producer} 0001 67")
-        ask(28, 0, f"0001 78 0001 67 {producer} 00000001 000174 00000001 00000000 0000000000000007 0000")
-        # Version 7 has compact lengths, and tags after the header. RequireStable is true.
-        answer = ask(9, 7, "02 67 02 02 74 02 00000000 00 01 00", b"\0")
-        print("OffsetFetch of an offset in an open transaction: error", int.from_bytes(answer[-6:-4], "big"))
     elif fault == "old-generation":
         # The id is after the generation and its length.
         member, producer = member_of_group()[13:], start_transaction()
@@ -276,11 +259,6 @@ try:
         # After the throttle time, the error, the generation, the protocol "r" and the leader's id, which is the same.
         ids = [ask(11, 5, request)[15:53] for _ in range(2)]
         print("A static member that starts again gets", "the same" if ids[0] == ids[1] else "another", "member id")
-    elif fault == "slow-group":
-        # The session timeout is 6,000 ms.
-        began = time.monotonic()
-        member_of_group()
-        print("The first member of a group may read after", "more" if time.monotonic() - began > 4 else "less", "than 4 s")
     elif fault == "other-protocol":
         # A member with the protocol "r" leaves, and another one comes with the protocol "s".
         ask(13, 0, f"0001 67 {member_of_group()[9:]}")
@@ -306,6 +284,24 @@ try:
         print("Metadata of no topic:", "answered with a topic" if b"\0\1t" in ask(3, 1, "00000000") else "no topic")
     elif fault == "negative-version":
         print("ApiVersions version -1:", len(ask(18, 65535, "")), "bytes behind the correlation id")
+    elif fault == "unknown-mechanism":
+        print("SaslHandshake with an unknown mechanism:", "answered" if Connection(sasl).ask(17, 1, text("X")) else "closed")
+    elif fault == "login-again":
+        connection = Connection(sasl)
+        first = connection.scram(256, "conform", "login-never-shown")
+        time.sleep(2)
+        print(f"Login: error {first}. Second SaslHandshake: error", connection.ask(17, 1, text("SCRAM-SHA-256"))[1])
+    elif fault == "topic-options":
+        topics.show(port)
+    elif fault == "commit-by-a-stranger":
+        generation = member_of_group()[:8]
+        answer = ask(8, 5, f"0001 67 {generation} {text('nobody')} 00000001 000174 00000001 00000000 0000000000000007 0000")
+        print("OffsetCommit by an unknown member: error", answer[-1])
+    elif fault == "within-a-batch":
+        produce(8, -1, TWO)
+        produce(8, -1)
+        answer = ask(1, 4, f"{FETCH} 000174 00000001 00000000 0000000000000001 00100000")
+        print("Fetch at offset 1: the first batch starts at offset", int.from_bytes(answer[45:53], "big"))
 finally:
-    broker.terminate()
+    os.killpg(broker.pid, signal.SIGKILL)
     broker.wait()

@@ -15,6 +15,7 @@ import zlib
 program, fault = sys.argv[1:]
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
+import topics
 from wire import Connection, crc32c, text, wait_for
 
 
@@ -269,6 +270,10 @@ def producer_id():
 def topic_id():
     answer = ask(19, 7, "00 02 0275 00000001 0001 01 01 00 00001388 00 00")
     print("CreateTopics version 7:", len(answer), "bytes, expected 34")
+
+
+def topic_options():
+    topics.show(port)
 
 
 with socket.create_server(("127.0.0.1", 0)) as free:

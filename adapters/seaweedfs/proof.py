@@ -15,6 +15,7 @@ import zlib
 program, fault = sys.argv[1:]
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
+import topics
 from wire import Connection, crc32c, text, wait_for
 
 # A record with a null key and the value "v".
@@ -374,6 +375,10 @@ def by_time():
 def create(topic, configs=()):
     configs = f"{len(configs):08x}" + "".join(text(name) + text(value) for name, value in configs)
     ask(19, 0, f"00000001 {text(topic)} 00000001 0001 00000000 {configs} 00001388")
+
+
+def topic_options():
+    topics.show(port)
 
 
 with socket.create_server(("127.0.0.1", 0)) as free:

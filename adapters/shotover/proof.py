@@ -38,8 +38,19 @@ def handshake(name, version, mechanism, after_versions):
     print(f"{name}: Apache Kafka {answers[0]}, Shotover {answers[1]}")
 
 
-free = [socket.create_server(("127.0.0.1", 0)) for _ in range(8)]
-kafka, port2, sasl, tls, proxy, proxy2, proxy_sasl, proxy_tls = (each.getsockname()[1] for each in free)
+def scram(bits, logins):
+    """Says whether Apache Kafka and Shotover answer Metadata after this many SCRAM logins on one connection."""
+    answers = []
+    for port in sasl, proxy_scram:
+        connection = Connection(port)
+        connection.ask(18, 0)
+        served = all(connection.scram(bits, "conform", "secret") == 0 and connection.ask(3, 1, "00000000") for _ in range(logins))
+        answers.append("answers" if served else "closes")
+    print(f"SCRAM-SHA-{bits}, login {logins}: Apache Kafka {answers[0]}, Shotover {answers[1]}")
+
+
+free = [socket.create_server(("127.0.0.1", 0)) for _ in range(9)]
+kafka, port2, sasl, tls, proxy, proxy2, proxy_sasl, proxy_scram, proxy_tls = (each.getsockname()[1] for each in free)
 for each in free:
     each.close()
 data = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
@@ -58,12 +69,14 @@ def fill(file, **values):
 
 
 properties = fill("../apache-kafka/server.properties", port=kafka, port2=port2, sasl_port=sasl, tls_port=tls, data=data.name)
-topology = fill("topology.yaml", port=proxy, sasl_port=proxy_sasl, tls_port=proxy_tls,
-                behind=f"127.0.0.1:{kafka}", behind_sasl=f"127.0.0.1:{sasl}")
+topology = fill("topology.yaml", port=proxy, sasl_port=proxy_sasl, scram_port=proxy_scram, tls_port=proxy_tls,
+                behind=f"127.0.0.1:{kafka}", behind_sasl=f"127.0.0.1:{sasl}", behind_tls=f"127.0.0.1:{tls}")
+fill("../apache-kafka/client.pem")
 config = fill("config.yaml", port2=proxy2)
 quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL, "cwd": data.name}
 java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", f"{jars}/*"]
-subprocess.run([*java, "kafka.tools.StorageTool", "format", "-t", "abcdefghijklmnopqrstuv", "-c", properties], check=True, **quiet)
+users = [f"--add-scram=SCRAM-SHA-{bits}=[name=conform,password=secret]" for bits in (256, 512)]
+subprocess.run([*java, "kafka.tools.StorageTool", "format", "-t", "abcdefghijklmnopqrstuv", "-c", properties, *users], check=True, **quiet)
 key = os.path.join(here, "../apache-kafka/broker.p12")
 subprocess.run(["openssl", "pkcs12", "-in", key, "-passin", "pass:static-secret-never-shown", "-nodes", "-out", "broker.pem"],
                check=True, **quiet)
@@ -87,19 +100,28 @@ try:
         request += "02 00000000 ffffffff 0000000000000000 ffffffff ffffffffffffffff 00100000 00 00 01 01 00"
         both("Fetch of an unknown topic id", 1, 13, request, b"\0")
     elif fault == "creates-topic":
-        errors = []
-        for port, topic in (kafka, "a"), (proxy, "b"):
-            request = f"ffffffff 00000014 00000001 00100000 00 00000001 {text(topic)} 00000001 00000000 0000000000000000 000003e8"
-            ask(port, 1, 4, request)
-            time.sleep(3)
-            errors.append(ask(port, 1, 4, request)[20])
-        print("Second Fetch of an unknown topic: Apache Kafka returns error {}, Shotover {}".format(*errors))
+        # Each request has its key and version, the fields around the topic, and the offset of the response's error code.
+        for name, api, before, after, at in [
+            ("Fetch", (1, 4), "00000014 00000001 00100000 00", "0000000000000000 000003e8", 21),
+            ("ListOffsets", (2, 1), "", "ffffffffffffffff", 17),
+        ]:
+            errors = []
+            for port, topic in (kafka, "a"), (proxy, "b"):
+                request = f"ffffffff {before} 00000001 {text(name[0] + topic)} 00000001 00000000 {after}"
+                ask(port, *api, request)
+                time.sleep(3)
+                errors.append(ask(port, *api, request)[at])
+            print(f"Second {name} of an unknown topic: Apache Kafka returns error {errors[0]}, Shotover {errors[1]}")
     elif fault == "login":
         both("SaslHandshake without a need", 17, 1, "0005 504c41494e")
     elif fault == "handshake-first":
         handshake("SaslHandshake as the first request", 1, "PLAIN", after_versions=False)
     elif fault == "unknown-mechanism":
         handshake("SaslHandshake version 0, unknown mechanism", 0, "X", after_versions=True)
+    elif fault == "scram":
+        scram(256, logins=1)
+        scram(256, logins=2)
+        scram(512, logins=1)
     elif fault == "busy-loop":
         user = Connection(proxy_sasl)
         token = "0000" + text("\0conform\0login-never-shown")

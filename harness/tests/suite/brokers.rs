@@ -82,7 +82,7 @@ fn a_failing_case_leaves_a_capture_and_a_transcript() {
     let ([pcap, text], always_must) = certify("missing-topic-without-error", "broker/metadata/v9/missing-topic");
     let decoded = Command::new(binary()).arg("decode").arg(format!("@{}", pcap.display())).output().unwrap();
     let text = std::fs::read_to_string(text).unwrap();
-    assert!(text.contains("This affects every client.") && !always_must, "{text}");
+    assert!(text.contains("This affects clients that use a topic before it exists.") && !always_must, "{text}");
     for text in [text, String::from_utf8(decoded.stdout).unwrap()] {
         assert!(text.contains("AllowAutoTopicCreation") && text.contains("ControllerId"), "{text}");
     }

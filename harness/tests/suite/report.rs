@@ -594,11 +594,14 @@ fn an_area_works_only_if_its_essential_cases_pass() {
 fn an_area_claims_cases_of_other_apis_and_each_deviation_has_advice() {
     let results = certified_broker(vec![
         of_broker("Produce", "rate-above-the-quota", Verdict::Fail, "not throttled"),
-        of_broker("ElectLeaders", "harmless-request", Verdict::Fail, "closed"),
+        of_broker("ElectLeaders", "case-of-the-user", Verdict::Fail, "closed"),
     ]);
     let (text, page) = (summary(&results), broker_page(&results));
     assert!(text.contains("Limit clients: differs") && !text.contains("Write records"), "{text}");
-    assert!(page.contains("<p>This affects operators") && page.contains("programs that call ElectLeaders"));
+    assert!(
+        page.contains("<p>This affects operators who share bandwidth")
+            && page.contains("programs that call ElectLeaders")
+    );
 }
 
 #[test]

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The timeout for a build command. librdkafka needs a minute, and jars on a slow connection need longer.
-const BUILD_DEADLINE: Duration = Duration::from_secs(1800);
+const BUILD_DEADLINE: Duration = Duration::from_secs(60 * 60);
 
 impl PeerVersion {
     /// `name@version`.

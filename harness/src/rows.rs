@@ -367,10 +367,8 @@ impl Outcome {
     /// Whether this is a lost connection or a timeout, which a bad network or a busy machine could cause. Crashes,
     /// hangs and excessive memory use of codecs and clients do not count.
     fn is_cut_off(&self) -> bool {
-        // A client that times out reports a failed call.
-        let gave_up = self.role == Role::Client && self.class == Some(Class::TooStrict);
         let hangs = self.role == Role::Broker && self.class == Some(Class::Hang);
-        gave_up || hangs || matches!(self.class, Some(Class::NoAnswer | Class::Closed))
+        self.gave_up() || hangs || matches!(self.class, Some(Class::NoAnswer | Class::Closed))
     }
 
     /// Whether the fault may be transient, so that the case is retried. This applies to every fault of a broker:
@@ -379,6 +377,16 @@ impl Outcome {
     pub fn may_be_chance(&self) -> bool {
         let by_stranger = self.role == Role::Client && self.class == Some(Class::WrongBytes);
         self.blames() && (self.role == Role::Broker || by_stranger || self.is_cut_off())
+    }
+
+    /// Whether the connection was lost, or a client gave up soon. A busy machine can cause that twice in a row.
+    fn is_quick_to_retry(&self) -> bool {
+        self.class == Some(Class::Closed) || self.gave_up() && self.elapsed_ms < 2000
+    }
+
+    /// Whether a client reported a failed call, as it does after a timeout.
+    fn gave_up(&self) -> bool {
+        self.role == Role::Client && self.class == Some(Class::TooStrict)
     }
 
     fn blames(&self) -> bool {
@@ -462,7 +470,7 @@ impl Outcome {
     }
 }
 
-/// The maximum number of attempts after lost connections, which are quick to retry. A timeout gets two attempts.
+/// The maximum number of attempts after faults that are quick to retry. A long timeout gets two attempts.
 const RUNS: usize = 4;
 
 /// Judges a case, and retries it if the fault may be transient. A fault that does not recur is `flaky`. `judge` also
@@ -474,7 +482,7 @@ pub fn with_retries(judge: &mut dyn FnMut() -> (Outcome, bool)) -> Outcome {
     }
     let (mut second, mut lost) = judge();
     for _ in 2..RUNS {
-        if lost || !second.may_be_chance() || second.class != Some(Class::Closed) {
+        if lost || !second.may_be_chance() || !second.is_quick_to_retry() {
             break;
         }
         (second, lost) = judge();
@@ -731,6 +739,9 @@ mod tests {
         check(vec![fail(NoAnswer), fail(NoAnswer)], false, (Verdict::Fail, Some(NoAnswer), 2));
         check(vec![fail(Closed), fail(Closed), fail(Closed), pass()], false, (Verdict::Flaky, None, 4));
         check(vec![fail(Closed); 4], false, (Verdict::Fail, Some(Closed), 4));
+        let gave_up = |elapsed_ms| Outcome { role: Role::Client, elapsed_ms, ..fail(Class::TooStrict) };
+        check(vec![gave_up(1000), gave_up(1000), pass()], false, (Verdict::Flaky, None, 3));
+        check(vec![gave_up(5000); 2], false, (Verdict::Fail, Some(Class::TooStrict), 2));
         // Not transient: a different fault on the retry, or a peer that is lost for good.
         check(vec![fail(Closed), fail(Crash)], false, (Verdict::Fail, Some(Crash), 2));
         check(vec![fail(Hang)], true, (Verdict::Fail, Some(Hang), 1));

@@ -12,7 +12,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The timeout for a build command. librdkafka needs a minute, and jars on a slow connection need longer.
+/// The timeout for a build command. Tansu can need half an hour while other peers use the cores.
 const BUILD_DEADLINE: Duration = Duration::from_secs(60 * 60);
 
 impl PeerVersion {

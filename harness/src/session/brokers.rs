@@ -15,7 +15,7 @@ use indicatif::ProgressBar;
 use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 /// The maximum number of starts for a broker that keeps crashing.
@@ -193,30 +193,29 @@ impl<'s> Schedule<'s> {
     /// Runs checks in parallel, and queues those that do not pass for a serial run. Returns the cases that were
     /// running if the broker was lost, as globs, and the checks that did not start.
     fn run_parallel(&self, target: &Target, checks: Queue<'s>, jobs: usize) -> (BTreeSet<String>, Queue<'s>) {
-        let (checks, gone) = (Mutex::new(checks), AtomicBool::new(false));
-        let suspects = Mutex::new(BTreeSet::new());
+        let (checks, suspects) = (Mutex::new(checks), Mutex::new(BTreeSet::new()));
+        let is_lost = || !locked(&suspects).is_empty();
         let parts = in_parts(jobs, |_| {
             let mut retries = Vec::new();
             // Names depend on the seed, and a serial retry needs fresh ones.
             let Ok(broker) = self.connect(target, !self.session.plan.seed) else { return retries };
             broker.deleting_in_batches(|| {
                 while !self.session.stopped()
-                    && !gone.load(Ordering::Relaxed)
+                    && !is_lost()
                     && broker.given_up().is_none()
                     && let Some(check) = pop(&checks)
                 {
                     let transcripts = RefCell::default();
                     let (outcome, _) = self.attempt(&broker, &check, &transcripts);
                     let glob = outcome.case.replacen(&format!("/v{}/", check.version), "/*/", 1);
+                    let runs_away = !outcome.verdict.is_expected() && !broker.is_external() && broker.runs_away();
                     if outcome.verdict.is_expected() {
                         show_case(self.bar, &self.peer, &outcome.case);
                         self.record(&broker, outcome, transcripts.take());
                     } else {
                         retries.push(Check { parallel_outcome: Some(outcome), ..check });
-                        gone.fetch_or(!broker.is_external() && broker.runs_away(), Ordering::Relaxed);
                     }
-                    gone.fetch_or(broker.is_gone(), Ordering::Relaxed);
-                    if gone.load(Ordering::Relaxed) {
+                    if runs_away || broker.is_gone() || is_lost() {
                         locked(&suspects).insert(glob);
                     }
                 }

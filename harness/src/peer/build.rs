@@ -12,7 +12,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The timeout for a build command. Tansu can need half an hour while other peers use the cores.
+/// The timeout for a build command. A large peer can need half an hour while other peers use the cores.
 const BUILD_DEADLINE: Duration = Duration::from_secs(60 * 60);
 
 impl PeerVersion {

@@ -73,7 +73,7 @@ impl Tokens {
             return Err(format!("the broker rejected the token: {}", String::from_utf8_lossy(came)));
         }
         if self.mechanism.starts_with("SCRAM") {
-            // rsasl panics at a shorter attribute.
+            // Each attribute starts with a letter and "=" (RFC 5802, 7).
             if came.split(|byte| *byte == b',').any(|attribute| attribute.len() < 2) {
                 return Err("the broker's SCRAM token is empty or has an attribute without a value".to_owned());
             }

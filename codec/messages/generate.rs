@@ -23,14 +23,17 @@ const USUAL: [&str; 15] = [
     "SaslHandshake",
 ];
 
+const TEST_DEFINITIONS: &str = "tests/definitions";
+
 fn main() {
     println!("cargo::rerun-if-changed=generate.rs");
     let out = std::env::var_os("OUT_DIR").expect("cargo sets it");
+    println!("cargo::rerun-if-changed={TEST_DEFINITIONS}");
+    let all = std::env::var_os("CARGO_FEATURE_ALL").is_some();
+    let bundled = definitions::bundled_texts().map(|(_, text)| text.to_owned()).collect();
     // Test definitions go to a separate file that only the tests include.
-    for (folder, file) in [("../../schemas", "messages.rs"), ("tests/definitions", "tests.rs")] {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
-        println!("cargo::rerun-if-changed={}", folder.display());
-        let (mut code, names) = code(&folder);
+    for (texts, all, file) in [(bundled, all, "messages.rs"), (test_definitions(), true, "tests.rs")] {
+        let (mut code, names) = code(&texts, all);
         if file == "messages.rs" {
             let _ = writeln!(
                 code,
@@ -43,25 +46,25 @@ fn main() {
     }
 }
 
-/// Returns the generated code for the selected definitions in a folder, and their names.
-fn code(folder: &Path) -> (String, String) {
-    let mut paths: Vec<_> = std::fs::read_dir(folder)
-        .unwrap_or_else(|error| panic!("{}: {error}", folder.display()))
-        .map(|entry| entry.unwrap_or_else(|error| panic!("{}: {error}", folder.display())).path())
-        .filter(|path| path.extension().is_some_and(|extension| extension == "json"))
-        .collect();
+/// Reads the definitions that only the tests use.
+fn test_definitions() -> Vec<String> {
+    let entries = std::fs::read_dir(TEST_DEFINITIONS).expect("the package has its tests");
+    let mut paths: Vec<_> = entries.map(|entry| entry.expect("the folder is readable").path()).collect();
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
     paths.sort();
-    let all = std::env::var_os("CARGO_FEATURE_ALL").is_some() || folder.ends_with("tests/definitions");
+    paths.iter().map(|path| std::fs::read_to_string(path).expect("definitions are text")).collect()
+}
+
+/// Returns the generated code for the usual definitions, or for all, and their names.
+fn code(texts: &[String], all: bool) -> (String, String) {
     let mut code = String::new();
     let mut names = Vec::new();
-    for path in paths {
-        let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-        let spec = MessageSpec::parse(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    for text in texts {
+        let spec = MessageSpec::parse(text).unwrap_or_else(|error| panic!("{error}"));
         if !all && !USUAL.contains(&spec.api_name()) {
             continue;
         }
-        let path = path.canonicalize().unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-        code += &Generator { spec: &spec }.module(&path);
+        code += &Generator { spec: &spec }.module(text);
         names.push(spec.name.to_string());
     }
     (code, names.join(", "))
@@ -82,7 +85,7 @@ struct Field<'s> {
 }
 
 impl Generator<'_> {
-    fn module(&self, path: &Path) -> String {
+    fn module(&self, text: &str) -> String {
         let spec = self.spec;
         let (own_name, name) = (&spec.name, type_name(&spec.name));
         let lifetime = if self.borrows(&spec.fields) { "<'_>" } else { "" };
@@ -108,7 +111,7 @@ impl Generator<'_> {
             pub mod {module} {{
                 impl super::Message for {name}{lifetime} {{
                     const NAME: &'static str = {own_name:?};
-                    const DEFINITION: &'static str = include_str!({path:?});
+                    const DEFINITION: &'static str = {text:?};
                     const API_KEY: ::std::option::Option<::codec::ApiKey> = {key};
                     const VERSIONS: ::std::ops::RangeInclusive<i16> = {lowest}..={highest};
 

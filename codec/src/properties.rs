@@ -9,8 +9,8 @@ use crate::spec::Head;
 use crate::tree::{Anomalies, Tree};
 use crate::value::{Float64, StructValue, Value};
 use crate::{
-    ApiKey, ApiVersion, FrameLayout, MessageKind, MessageSpec, decode_frame, decode_into, encode, encode_frame,
-    encode_view, header_version, hex, split_frame, validate,
+    ApiKey, ApiVersion, FrameLayout, MessageKind, MessageSpec, Protocol, decode_frame, decode_into, encode,
+    encode_frame, encode_view, header_version, hex, split_frame, validate,
 };
 use std::sync::{Arc, OnceLock};
 
@@ -138,17 +138,24 @@ struct Message<'t> {
 impl<'t> Messages<'t> {
     /// Indexes the definitions, reading only the head of each.
     pub fn new(texts: impl IntoIterator<Item = &'t str>) -> Messages<'t> {
-        let message = |text: &'t str| {
-            let name = match Head::read(text) {
-                Some(Head { kind: MessageKind::Request, api_key: Some(key), .. }) => (0, key.0),
-                Some(Head { kind: MessageKind::Response, api_key: Some(key), .. }) => (1, key.0),
-                Some(Head { name: "RequestHeader", .. }) => (2, 0),
-                Some(Head { name: "ResponseHeader", .. }) => (3, 0),
-                _ => (4, 0),
-            };
-            Message { name, text, layouts: OnceLock::new() }
-        };
-        let mut all: Vec<_> = texts.into_iter().map(message).collect();
+        Messages::sorted(texts.into_iter().map(|text| Message {
+            name: name_of(Head::read(text)),
+            text,
+            layouts: OnceLock::new(),
+        }))
+    }
+
+    /// Indexes definitions that are parsed already.
+    pub(crate) fn of_specs<'s>(specs: impl Iterator<Item = &'s Arc<MessageSpec>>) -> Messages<'t> {
+        Messages::sorted(specs.map(|spec| Message {
+            name: name_of(Some(Head::of(spec))),
+            text: "",
+            layouts: layouts_of(spec).into(),
+        }))
+    }
+
+    fn sorted(all: impl Iterator<Item = Message<'t>>) -> Messages<'t> {
+        let mut all: Vec<_> = all.collect();
         all.sort_by_key(|message| message.name);
         Messages { all }
     }
@@ -187,11 +194,31 @@ impl Message<'_> {
             let spec = MessageSpec::parse(self.text).unwrap_or_else(|error| panic!("{error}: {}", self.text));
             let key = if self.name.0 < 2 { Some(ApiKey(self.name.1)) } else { None };
             assert_eq!(spec.api_key, key, "{}: the definition's head has a different API key", spec.name);
-            let spec = Arc::new(spec);
-            let layout = |version| Layout::new(&spec, version).unwrap_or_else(|error| panic!("{error}"));
-            spec.valid_versions.iter().map(|version| Arc::new(layout(version))).collect()
+            layouts_of(&Arc::new(spec))
         })
     }
+}
+
+/// See [`Message::name`].
+fn name_of(head: Option<Head>) -> (u8, i16) {
+    match head {
+        Some(Head { kind: MessageKind::Request, api_key: Some(key), .. }) => (0, key.0),
+        Some(Head { kind: MessageKind::Response, api_key: Some(key), .. }) => (1, key.0),
+        Some(Head { name: "RequestHeader", .. }) => (2, 0),
+        Some(Head { name: "ResponseHeader", .. }) => (3, 0),
+        _ => (4, 0),
+    }
+}
+
+fn layouts_of(spec: &Arc<MessageSpec>) -> Vec<Arc<Layout>> {
+    let layout = |version| Layout::new(spec, version).unwrap_or_else(|error| panic!("{error}"));
+    spec.valid_versions.iter().map(|version| Arc::new(layout(version))).collect()
+}
+
+/// Like [`Messages::named`], with a layout that the caller can keep.
+pub fn named_message<'i>(protocol: &Protocol, input: &'i [u8]) -> Option<(Arc<Layout>, &'i [u8])> {
+    let (layout, rest) = protocol.named(input)?;
+    Some((protocol.layout(&layout.spec().name, layout.version()).ok()?, rest))
 }
 
 /// The fuzz target `decode`: checks the cheap laws on the selected message. Reuses `tree`.

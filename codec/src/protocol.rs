@@ -3,6 +3,7 @@
 use crate::error::{SpecError, SpecErrorKind};
 use crate::layout::Layout;
 use crate::message::{FrameLayout, header_version};
+use crate::properties::Messages;
 use crate::spec::{Head, MessageKind, MessageSpec, api_name};
 use crate::version::{ApiKey, ApiVersion};
 use std::collections::BTreeMap;
@@ -16,6 +17,16 @@ type Layouts = BTreeMap<(Arc<str>, i16), Arc<Layout>>;
 pub struct Protocol {
     messages: BTreeMap<Arc<str>, Definition>,
     layouts: Mutex<Layouts>,
+    for_laws: OnceLock<Messages<'static>>,
+}
+
+/// Lets the laws of [`crate::properties`] take a `&Protocol` as well as a `&Messages`. This lowers every definition.
+impl std::ops::Deref for Protocol {
+    type Target = Messages<'static>;
+
+    fn deref(&self) -> &Messages<'static> {
+        self.for_laws.get_or_init(|| Messages::of_specs(self.messages()))
+    }
 }
 
 /// A definition that is parsed when it is first used.
@@ -65,7 +76,7 @@ impl Protocol {
             let Some(Head { name, kind, api_key }) = Head::read(text) else { panic!("not a definition: {text}") };
             (name.into(), Definition { kind, api_key, text, spec: OnceLock::new() })
         };
-        Protocol { messages: texts.into_iter().map(definition).collect(), layouts: Mutex::default() }
+        Protocol { messages: texts.into_iter().map(definition).collect(), ..Protocol::default() }
     }
 
     /// Returns all definitions, sorted by name. This parses all of them.

@@ -18,7 +18,7 @@ pub use nesting::{List, Nesting};
 pub const NO_ID: &str = "00000000-0000-0000-0000-000000000000";
 
 /// The contents of `apis.toml`.
-pub const TEXT: &str = include_str!("../../apis.toml");
+pub const TEXT: &str = include_str!("../bundled/apis.toml");
 
 /// The worst that a successful request can do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]

@@ -113,7 +113,7 @@ struct Step {
 static INTEROP: LazyLock<Interop> = LazyLock::new(read);
 
 fn read() -> Interop {
-    let file = serde_json::from_str(include_str!("../../vectors/interop.json"));
+    let file = serde_json::from_str(crate::case::bundled::text("interop.json"));
     file.unwrap_or_else(|error| unreachable!("interop.json is tested: {error}"))
 }
 

@@ -12,6 +12,7 @@ pub mod cmd;
 pub mod codecs;
 pub mod explorer;
 pub mod files;
+pub mod format;
 pub mod interop;
 pub mod interrupt;
 pub mod judge;

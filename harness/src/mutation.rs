@@ -179,14 +179,19 @@ pub fn smaller(value: &Json) -> Vec<Json> {
 
 /// Returns copies of `bytes` with one chunk removed, largest chunks first, then copies with one byte set to zero.
 pub fn shorter(bytes: &[u8]) -> Vec<Vec<u8>> {
+    each_shorter(bytes).collect()
+}
+
+/// Like [`shorter`], one copy at a time.
+pub(crate) fn each_shorter(bytes: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     let sizes = std::iter::successors(Some(bytes.len() / 2), |size| Some(size / 2)).take_while(|size| *size > 0);
-    let parts =
-        sizes.flat_map(|size| (0..bytes.len()).step_by(size).map(move |start| start..(start + size).min(bytes.len())));
+    let parts = sizes
+        .flat_map(move |size| (0..bytes.len()).step_by(size).map(move |start| start..(start + size).min(bytes.len())));
     let without = parts.map(|part| [&bytes[..part.start], &bytes[part.end..]].concat());
     let zeros = (0..bytes.len()).filter(|&at| bytes[at] != 0).map(|at| {
         let mut bytes = bytes.to_vec();
         bytes[at] = 0;
         bytes
     });
-    without.chain(zeros).collect()
+    without.chain(zeros)
 }

@@ -1,8 +1,10 @@
 //! `results.jsonl`: a run's results, one JSON object per line. Every report is a function of these rows and the cases.
 
 mod basis;
+mod blocked_by;
 
 pub use self::basis::Basis;
+use crate::format::{self, Format};
 use crate::interrupt::interrupted;
 use crate::secrets::Secrets;
 use serde::{Deserialize, Serialize};
@@ -60,6 +62,9 @@ impl Row {
 /// The metadata of a run. It shows whether two files are comparable.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
+    /// The format of the file.
+    #[serde(default)]
+    pub format: Format,
     /// Version of this suite.
     pub suite: String,
     /// SHA-256 of all cases and definitions, in hex. Results with different hashes are not comparable.
@@ -340,7 +345,7 @@ pub struct Outcome {
     pub first: Option<Box<First>>,
     /// For `not-run`: the error code with which the broker's environment blocked the request, such as 29 for a missing
     /// ACL.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(flatten, with = "blocked_by")]
     pub blocked_by: Option<i16>,
     /// How long the peer took, in milliseconds: the only field in which two runs of one commit differ.
     pub elapsed_ms: u64,
@@ -649,7 +654,7 @@ impl Results {
                 }
                 // A truncated row never parses, so a row that lacks only its newline was accepted above.
                 Err(_) if !line.ends_with(b"\n") => cut = true,
-                Err(error) => return Err(here(error.to_string())),
+                Err(error) => return Err(format::newer_json(&line).unwrap_or_else(|| here(error.to_string()))),
             }
         }
         let mut run: Run = run.ok_or("no line of type \"run\": is this a results.jsonl?")?;

@@ -70,6 +70,7 @@ impl Plan {
         let words = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());
         let command = paths::command(words, &std::env::current_dir().unwrap_or_default());
         Run {
+            format: crate::format::Format,
             suite: env!("CARGO_PKG_VERSION").to_owned(),
             cases_sha256: cases.sha256.clone(),
             seed: self.seed,
@@ -663,6 +664,9 @@ fn why_not_run(error: &anyhow::Error) -> String {
 fn one_line(text: &str) -> String {
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     let mut text = lines.join(" | ");
+    if let Some(cache) = peer::cache() {
+        text = text.replace(&*cache.to_string_lossy(), "CACHE");
+    }
     for folder in std::env::current_dir().ok().into_iter().chain(peer::checkout()) {
         text = text.replace(&*folder.to_string_lossy(), ".");
     }

@@ -21,7 +21,7 @@ const PASSWORD: i64 = 9;
 const MACHINE_FIELDS: &[&str] = &["Host", "Port", "ClusterId", "TopicId", "FinalizedFeaturesEpoch", "ThrottleTimeMs"];
 
 /// The configuration of the suite's own broker, which contains its passwords.
-const SERVER_PROPERTIES: &str = include_str!("../../../adapters/apache-kafka/server.properties");
+const SERVER_PROPERTIES: &str = include_str!("../../bundled/adapters/apache-kafka/server.properties");
 
 /// The values that no response may contain: the passwords of the suite's own broker, and those that a case sets.
 pub fn known_secrets(steps: &[Step]) -> Vec<String> {

@@ -43,7 +43,7 @@ struct File {
 }
 
 static FILE: LazyLock<File> = LazyLock::new(|| {
-    let file: Result<File, toml::de::Error> = toml::from_str(include_str!("../../../releases.toml"));
+    let file: Result<File, toml::de::Error> = toml::from_str(include_str!("../../bundled/releases.toml"));
     file.unwrap_or_else(|error| unreachable!("releases.toml is tested: {error}"))
 });
 

@@ -2,7 +2,10 @@
 
 use include_dir::{Dir, include_dir};
 
-static VECTORS: Dir = include_dir!("$CARGO_MANIFEST_DIR/../vectors");
+static VECTORS: Dir = include_dir!("$CARGO_MANIFEST_DIR/bundled/vectors");
+
+/// The file with the output of `coverage`. Measuring takes seconds, so `vectors lint` records and checks it for all reports.
+pub const COVERAGE: &str = "coverage.json";
 
 /// Returns the contents of a file in `vectors/`, such as `rules.json`, or an empty string if it does not exist.
 pub fn text(path: &str) -> &'static str {

@@ -20,6 +20,8 @@ pub const LONGEST_MS: u64 = 60_000;
 struct RawFile {
     #[serde(rename = "$schema")]
     _schema: Option<String>,
+    #[serde(default, rename = "format")]
+    _format: crate::format::Format,
     api: String,
     cases: Vec<Json>,
 }
@@ -228,9 +230,9 @@ fn load_file<C>(
 ) {
     let file_error =
         |place: &str, what: String| Lint { file: file.to_owned(), case: String::new(), place: place.into(), what };
-    let raw: RawFile = match serde_json::from_str(text) {
+    let raw: RawFile = match crate::format::from_json(text) {
         Ok(raw) => raw,
-        Err(error) => return errors.push(file_error("", error.to_string())),
+        Err(error) => return errors.push(file_error("", error)),
     };
     let (Some(request), Some(_)) =
         (protocol.api(&raw.api, MessageKind::Request), protocol.api(&raw.api, MessageKind::Response))

@@ -78,6 +78,11 @@ impl Ids {
         self.successors.get(id).map(String::as_str)
     }
 
+    /// Returns each retired id that has a successor, with the last part of the successor's id.
+    pub fn successors(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.successors.iter().map(|(id, slug)| (id.as_str(), slug.as_str()))
+    }
+
     /// Whether this id is recorded, even as retired.
     pub fn has(&self, id: &str) -> bool {
         self.hashes.contains_key(id)

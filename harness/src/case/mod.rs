@@ -4,6 +4,7 @@ pub mod bundled;
 pub mod cite;
 pub mod expect;
 pub mod file;
+pub mod history;
 pub mod ids;
 pub mod repeated_keys;
 

@@ -43,7 +43,14 @@ pub struct Starter {
 
 macro_rules! files {
     ($folder:literal: $($file:literal),+) => {
-        &[$(($file, include_str!(concat!("../../../docs/adapters/", $folder, "/", $file)))),+]
+        &[$(($file, include_str!(concat!("../../bundled/docs/adapters/", $folder, "/", $file)))),+]
+    };
+    // See tools/link-bundled.
+    (crate $folder:literal: $($file:literal),+) => {
+        &[
+            ("Cargo.toml", include_str!(concat!("../../bundled/crates/docs/adapters/", $folder, "/Cargo.toml.in"))),
+            $(($file, include_str!(concat!("../../bundled/crates/docs/adapters/", $folder, "/", $file)))),+
+        ]
     };
 }
 
@@ -70,7 +77,7 @@ pub const STARTERS: [Starter; 5] = [
     },
     Starter {
         language: "rust",
-        files: files!("rust": "Cargo.toml", "src/main.rs", "src/codec.rs"),
+        files: files!(crate "rust": "src/main.rs", "src/codec.rs"),
         build: "cargo build",
         run: "target/debug/my_codec",
     },

@@ -57,5 +57,5 @@ pub fn run(args: Args) -> CommandResult {
 fn read(path: &Path) -> Result<Script, Failure> {
     let wrong = |what: String| Failure::usage(format!("--script {}: {what}", path.display()));
     let text = files::read_text(path).map_err(|error| wrong(error.to_string()))?;
-    serde_json::from_str(&text).map_err(|error| wrong(error.to_string()))
+    crate::format::from_json(&text).map_err(wrong)
 }

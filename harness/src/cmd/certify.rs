@@ -8,6 +8,7 @@ use crate::all_cases::Cases;
 use crate::brokers::live::{Access, NO_GUEST, NO_LOGIN, Target, new_run_id};
 use crate::brokers::{Case, Consent};
 use crate::codecs::Vector;
+use crate::format::{self, Format};
 use crate::peer::{Handshake, Known, Launch, check_name, longest_line, mark_known};
 use crate::report::matrix::Matrix;
 use crate::report::success::{self, is_judged};
@@ -117,6 +118,8 @@ struct FileArgs {
 #[serde(deny_unknown_fields)]
 struct KnownFile {
     #[serde(default)]
+    format: Format,
+    #[serde(default)]
     known: Vec<Known>,
 }
 
@@ -137,7 +140,7 @@ impl FileArgs {
         let Some(path) = &self.known else { return Ok(Vec::new()) };
         let wrong = |what: String| Failure::usage(format!("--known {}: {what}", path.display()));
         let mut known = parse_known(path).map_err(wrong)?;
-        known.iter_mut().flat_map(|entry| &mut entry.cases).for_each(|id| *id = super::retired::current(id));
+        known.iter_mut().flat_map(|entry| &mut entry.cases).for_each(|id| *id = crate::case::history::current(id));
         let named: Vec<String> = known.iter().flat_map(|entry| entry.cases.clone()).collect();
         if !named.is_empty() {
             let ids: Vec<String> =
@@ -168,7 +171,7 @@ impl FileArgs {
             })
         };
         let fails = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::Fail);
-        let entries = toml::to_string(&KnownFile { known: fails.filter_map(entry).collect() })?;
+        let entries = toml::to_string(&KnownFile { format: Format, known: fails.filter_map(entry).collect() })?;
         let text = format!("# Merge entries that have the same cause, and describe the cause in `why`.\n\n{entries}");
         std::fs::write(path, text).with_context(|| format!("--write-known {}", path.display()))?;
         Ok(())
@@ -178,7 +181,8 @@ impl FileArgs {
 /// Parses a file of known deviations.
 fn parse_known(path: &Path) -> Result<Vec<Known>, String> {
     let text = files::read_text(path).map_err(|error| error.to_string())?;
-    let file: KnownFile = toml::from_str(&text).map_err(|error| error.to_string())?;
+    let file: KnownFile =
+        toml::from_str(&text).map_err(|error| format::newer_toml(&text).unwrap_or_else(|| error.to_string()))?;
     Ok(file.known)
 }
 

@@ -60,7 +60,7 @@ pub struct Args {
     #[arg(long, value_name = "N", default_value_t = 1000)]
     generated: u64,
     /// Send the requests of these cases, by id or glob; repeatable. Defaults to all cases
-    #[arg(long, value_name = "ID|GLOB", value_parser = super::retired::case_id)]
+    #[arg(long, value_name = "ID|GLOB", value_parser = super::selection::case_id)]
     case: Vec<String>,
     /// Allow the suite to create, use and delete scratch topics and groups on brokers that it did not start
     #[arg(long)]

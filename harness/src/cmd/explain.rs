@@ -14,7 +14,7 @@ use show::{Message, Parts};
   kafka-conform explain codec/alter-configs-request/v2/smallest")]
 pub struct Args {
     /// The case's id; `kafka-conform list` shows them
-    #[arg(value_parser = super::retired::case_id)]
+    #[arg(value_parser = super::selection::case_id)]
     case: String,
 }
 

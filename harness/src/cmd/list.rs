@@ -14,7 +14,7 @@ use std::path::PathBuf;
   kafka-conform list 'codec/describe-configs-response/v4/*'")]
 pub struct Args {
     /// List only ids that match this glob
-    #[arg(value_parser = super::retired::case_id)]
+    #[arg(value_parser = super::selection::case_id)]
     glob: Option<String>,
     /// Also load cases from this folder, which is laid out like vectors/; repeatable
     #[arg(long, value_name = "DIR")]

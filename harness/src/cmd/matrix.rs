@@ -68,10 +68,10 @@ pub struct Select {
     #[arg(long, value_name = "DIR")]
     pub baseline: Option<PathBuf>,
     /// Run these cases only, by id or glob; repeatable
-    #[arg(long, value_name = "ID|GLOB", value_parser = super::retired::case_id)]
+    #[arg(long, value_name = "ID|GLOB", value_parser = super::selection::case_id)]
     pub case: Vec<String>,
     /// Skip these cases, by id or glob; repeatable
-    #[arg(long, value_name = "ID|GLOB", value_parser = super::retired::case_id)]
+    #[arg(long, value_name = "ID|GLOB", value_parser = super::selection::case_id)]
     pub skip: Vec<String>,
     /// The lowest level at which a deviation counts as a failure: must, should or observed
     #[arg(long, value_name = "LEVEL", default_value = "must", value_parser = level)]

@@ -1,8 +1,6 @@
 //! The subcommands of `kafka-conform`, one file each.
 
-use crate::output;
 use crate::pattern::nearest;
-use crate::peer::checkout;
 use crate::report::success::{State, Success};
 use crate::session::{Candidate, candidates};
 use clap::{Parser, Subcommand};
@@ -32,11 +30,11 @@ pub mod layout;
 pub mod list;
 pub mod matrix;
 pub mod peers;
+mod promote;
 pub mod proxy;
 pub mod rejudge;
 pub mod replay;
 pub mod report;
-mod retired;
 mod selection;
 pub mod vectors;
 pub mod verify;
@@ -145,11 +143,6 @@ pub struct Adapters {
 impl Adapters {
     /// Returns every peer in each of its roles. An invalid manifest is a usage error.
     fn candidates(&self) -> Result<Vec<Candidate>, Failure> {
-        if checkout().is_none() {
-            output::tell(
-                "the bundled peers are built from a checkout of this project: run this command there to judge them",
-            );
-        }
         candidates(&self.outside).map_err(|error| Failure { exit: Exit::Usage, error })
     }
 }
@@ -159,7 +152,7 @@ pub type CommandResult = Result<Exit, Failure>;
 
 /// A conformance suite for the Kafka protocol. It judges codecs, brokers and clients, and shows the bytes as evidence.
 #[derive(Parser)]
-#[command(name = "kafka-conform", version, max_term_width = 110)]
+#[command(name = "kafka-conform", version = env!("KAFKA_CONFORM_VERSION"), max_term_width = 110)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,

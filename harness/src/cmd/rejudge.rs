@@ -121,7 +121,7 @@ impl<'c> Judge<'c> {
     fn file(&self, path: &Path, recorder: &Recorder) -> anyhow::Result<(Run, bool, bool)> {
         let mut lines = record::lines(path)?;
         let first = lines.next().context("the file is empty")??;
-        let Line::Run { run, whole, role, peer } = serde_json::from_str(&first)? else {
+        let Line::Run { run, whole, role, peer } = crate::format::from_json(&first).map_err(anyhow::Error::msg)? else {
             anyhow::bail!("the first line is not of type \"run\"");
         };
         let (mut facts, mut secrets) = (Facts::default(), Secrets::of_broker());

@@ -21,7 +21,7 @@ use std::sync::Mutex;
   kafka-conform replay codec/alter-configs-request/v2/smallest --peer kafka-protocol")]
 pub struct Args {
     /// The case's id, or a glob
-    #[arg(value_parser = super::retired::case_id)]
+    #[arg(value_parser = super::selection::case_id)]
     case: String,
     /// The peer, by name or name@version
     #[arg(long, value_name = "NAME")]

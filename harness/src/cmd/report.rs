@@ -1,6 +1,6 @@
 //! `report`: compare, merge and render runs.
 
-use super::selection::cases_of;
+use super::selection::{cases_of, infos_of, tell_changes};
 use super::{CommandResult, Exit, Failure};
 use crate::pattern::Globs;
 use crate::peer::{Manifest, manifests};
@@ -78,13 +78,10 @@ pub(super) fn load(path: &Path) -> Result<Results, Failure> {
         .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
 }
 
-/// Writes the report. Rejects results that came from different cases, since the report would describe them wrongly.
+/// Writes the report. It marks the cases that changed since the run.
 fn write(out: &Path, results: &Results) -> CommandResult {
-    let cases = cases_of(results)?;
-    if results.run.cases_sha256 != *cases.sha256 {
-        return Err(Failure::usage("another version of the suite made these results: render them with that version"));
-    }
-    report::write(out, results, &cases.infos())?;
+    report::write(out, results, &infos_of(results, &cases_of(results)?))?;
+    tell_changes(results);
     let success = success_of(results);
     output::print(&format!("result: {success}\nreport: {}\n", out.join("index.html").display()))?;
     // Scripts publish the reports of failed runs too, so the exit code only says that the report was written.
@@ -111,7 +108,7 @@ fn past(page: &Path, folders: Vec<PathBuf>) -> Result<Vec<Past>, Failure> {
     let one = |folder: PathBuf| {
         let path = folder.join("matrix.json");
         let text = files::read_text(&path).map_err(|error| cannot(&path, &error))?;
-        let mut past: Past = serde_json::from_str(&text).map_err(|error| cannot(&path, &error))?;
+        let mut past: Past = crate::format::from_json(&text).map_err(|error| cannot(&path, &error))?;
         let folder = folder.canonicalize().map_err(|error| cannot(&folder, &error))?;
         past.page = folder.strip_prefix(&beside).unwrap_or(&folder).join("index.html").display().to_string();
         Ok(past)
@@ -161,7 +158,7 @@ pub fn run(args: Args) -> CommandResult {
             }
             let manifests = manifests(&[])?;
             let manifests: Vec<&Manifest> = manifests.iter().map(|manifest| &**manifest).collect();
-            let cases = cases_of(&results)?.infos();
+            let cases = infos_of(&results, &cases_of(&results)?);
             output::print(&report::issues::render_with_cases(&results, &cases, &manifests, private))?;
             Ok(Exit::of_reading(&success_of(&results)))
         }

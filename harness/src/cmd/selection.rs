@@ -2,11 +2,14 @@
 
 use super::{Exit, Failure};
 use crate::all_cases::Cases;
-use crate::api;
+use crate::case::history::{self, Release};
 use crate::pattern::nearest;
-use crate::rows::Results;
+use crate::rows::{CaseInfo, Results};
+use crate::{api, output};
 use cases::kebab;
-use std::collections::BTreeSet;
+use show::text::counted;
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::path::PathBuf;
 
 /// Loads the bundled cases that a run uses by default. Errors include the file and the location.
@@ -28,6 +31,47 @@ pub fn cases_like(patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Fai
 pub fn cases_of(results: &Results) -> Result<Cases, Failure> {
     let patterns: BTreeSet<String> = results.outcomes.iter().map(|outcome| folder_of(&outcome.case)).collect();
     if patterns.is_empty() { bundled_cases() } else { cases_like(&Vec::from_iter(patterns), &[]) }
+}
+
+/// Returns the description of each case. If the case has changed since the run, the description says so.
+pub fn infos_of(results: &Results, cases: &Cases) -> BTreeMap<String, CaseInfo> {
+    let mut infos = cases.infos();
+    if results.run.cases_sha256 == *cases.sha256 {
+        return infos;
+    }
+    let (then, now) = (Release::of(&results.run), Release::current());
+    let rules: BTreeMap<&str, &str> = cases.vectors.cases.iter().map(|case| (&*case.id, &*case.rule.id)).collect();
+    for id in results.outcomes.iter().map(|outcome| &outcome.case).collect::<BTreeSet<_>>() {
+        let of_rule = rules.get(&**id).is_some_and(|rule| then.differs_in(&now, &format!("rule/{rule}")));
+        let requires = match (infos.get(id), history::successor(id)) {
+            (None, Some(successor)) => {
+                format!("This case has been retired since the run. Its successor is {successor}.")
+            }
+            (None, None) => "This release of the suite does not have this case.".to_owned(),
+            (Some(info), _) if of_rule || then.differs_in(&now, id) => {
+                format!("This case has changed since the run. Today it says: {}", info.requires)
+            }
+            (Some(_), _) => continue,
+        };
+        infos.entry(id.clone()).or_default().requires = requires;
+    }
+    infos
+}
+
+/// Tells the user how many cases of a run from an earlier release were corrected or retired since.
+pub fn tell_changes(results: &Results) {
+    let (then, now) = (Release::of(&results.run), Release::current());
+    let ids: BTreeSet<&str> = results.outcomes.iter().map(|outcome| &*outcome.case).collect();
+    let mut changed = ids.into_iter().filter(|id| then.differs_in(&now, id) || history::successor(id).is_some());
+    if let Some(first) = changed.next() {
+        let count = counted(1 + changed.count(), "case");
+        output::tell(format_args!("note: {count} changed since this run, such as {}", show::text::visible_line(first)));
+    }
+}
+
+/// Parses a case id or glob on the command line. A retired id stands for its successor.
+pub fn case_id(text: &str) -> Result<String, Infallible> {
+    Ok(history::current(text))
 }
 
 /// Returns the glob of all cases that have the same role and the same message or API as `case`.

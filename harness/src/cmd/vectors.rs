@@ -1,14 +1,16 @@
 //! `vectors`: lints, derives, attests and exports cases.
 
 use super::matrix::{Select, select_cases};
-use super::selection::cases_like;
+use super::selection::{bundled_cases, cases_like};
 use super::{CommandResult, Exit, Failure};
 use crate::all_cases::{Cases, Texts};
+use crate::case::bundled;
 use crate::case::ids::Ids;
 use crate::codecs::attest::{self, Attestation, Change};
 use crate::codecs::{Allowed, Expected, Files, LeftOut, Vector, Vectors, Why};
 use crate::interrupt;
 use crate::rows::{Level, Role};
+use crate::tester::coverage::{Coverage, measure};
 use crate::{case, output, peer};
 use anyhow::Context as _;
 use cases::{
@@ -38,6 +40,8 @@ enum What {
     Derive(Derive),
     Attest(Attest),
     Export(Export),
+    #[command(hide = true)]
+    Promote(super::promote::Args),
 }
 
 /// Load every case and report errors with their file, case and location
@@ -47,7 +51,7 @@ enum What {
 #[derive(clap::Args)]
 #[command(after_help = "Exit codes: 0 no errors; 1 at least one error.")]
 struct Lint {
-    /// Add new ids to vectors/ids.txt in the checkout. Existing entries are not changed
+    /// Add new ids to vectors/ids.txt in the checkout, and update vectors/coverage.json. Existing ids are not changed
     #[arg(long)]
     record: bool,
 }
@@ -119,6 +123,7 @@ pub fn run(args: Args) -> CommandResult {
         What::Derive(args) => derive(args),
         What::Attest(args) => attest(args),
         What::Export(args) => export(args),
+        What::Promote(args) => super::promote::run(args),
     }
 }
 
@@ -128,8 +133,12 @@ fn lint(args: Lint) -> CommandResult {
         Err(lints) => return said(&lints),
     };
     let mut text = Cases::bundled_ids().to_owned();
+    let measured = Coverage::of(&measure(definitions::bundled(), &bundled_cases()?.vectors)?);
+    let measured = serde_json::to_string_pretty(&measured)? + "\n";
+    let is_covered = args.record || measured == bundled::text(bundled::COVERAGE);
     if args.record {
         let checkout = peer::checkout().context("ids are recorded in a checkout of this repository: run it there")?;
+        std::fs::write(checkout.join("vectors").join(bundled::COVERAGE), measured)?;
         let path = checkout.join("vectors/ids.txt");
         text = std::fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
         if let Ok(mut ids) = Ids::parse(&text) {
@@ -143,7 +152,9 @@ fn lint(args: Lint) -> CommandResult {
         Ok(ids) => ids.lints(&contents).iter().map(|(id, what)| format!("ids.txt: {id}: {what}")).collect(),
         Err(what) => vec![format!("ids.txt: {what}")],
     };
-    let lints: Vec<String> = lints.into_iter().chain(stale(&cases.vectors)).collect();
+    let coverage =
+        (!is_covered).then(|| format!("{}: out of date: run `kafka-conform vectors lint --record`", bundled::COVERAGE));
+    let lints: Vec<String> = lints.into_iter().chain(stale(&cases.vectors)).chain(coverage).collect();
     if !lints.is_empty() {
         return said(&lints);
     }

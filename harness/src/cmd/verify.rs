@@ -1,6 +1,6 @@
 //! `verify`: checks a report bundle from someone else.
 
-use super::selection::cases_like;
+use super::selection::{cases_like, infos_of, tell_changes};
 use super::{Cli, CommandResult, Exit, Failure};
 use crate::output;
 use crate::pattern::is_glob;
@@ -55,16 +55,19 @@ pub fn run(args: Args) -> CommandResult {
     }
     let before = match bundle::read(&args.file) {
         Ok(results) => results,
+        Err(error) if error.is::<bundle::Newer>() => return Err(Failure::usage(format!("{name}: {error}"))),
         Err(error) => return Err(Failure { exit: Exit::Failed, error: error.context(name.to_string()) }),
     };
     // The summary describes only a few cases. A glob, or no pattern at all, would load every case.
     let is_id = |case: &&str| case.matches('/').count() == 3 && !is_glob(case);
     let shown = terminal::shown_cases(&before).into_iter().filter(is_id).chain(["none/"]).map(str::to_owned);
     let cases = cases_like(&shown.collect::<Vec<_>>(), &[])?;
-    output::print(&format!("{name} is unchanged.\n{}", terminal::summary(&before, &cases.infos(), None)))?;
+    let summary = terminal::summary(&before, &infos_of(&before, &cases), None);
+    output::print(&format!("{name} is unchanged.\n{summary}"))?;
     if before.run.cases_sha256 != *cases.sha256 {
         let suite = visible_line(&before.run.suite);
         output::tell(format_args!("the bundle was made with different cases, by kafka-conform {suite}"));
+        tell_changes(&before);
     }
     // A bundle may truly report failures, but an incomplete one vouches for nothing.
     let exit = Exit::of_reading(&success::of(&Matrix::of(&before)));

@@ -384,7 +384,7 @@ fn examine<'c>(
 }
 
 /// Sends one request to a codec and judges the reply.
-fn judged(protocol: &Protocol, peer: &str, adapter: &mut Adapter, case: &Vector, op: Op) -> Outcome {
+pub(super) fn judged(protocol: &Protocol, peer: &str, adapter: &mut Adapter, case: &Vector, op: Op) -> Outcome {
     let started = Instant::now();
     let mut seen = if judge::declared(case, op, adapter.handshake()) {
         Observation::from(adapter.ask(judge::request(case, op), DEADLINE))
@@ -467,7 +467,7 @@ impl Way {
 
 /// Combines the results of both directions. An author must normally write the exact bytes. Unknown tags and tagged
 /// fields with their default may be omitted, so for those cases decoding is enough.
-fn standing(case: &Vector, decode: &Outcome, encode: &Outcome) -> Standing {
+pub(super) fn standing(case: &Vector, decode: &Outcome, encode: &Outcome) -> Standing {
     let leaves_out = [Allowed::DefaultKeptOrDropped, Allowed::TagsDroppedOrKept];
     let may_leave_out = leaves_out.iter().any(|allowed| case.rule.outcomes.contains(allowed));
     match (Way::of(decode), Way::of(encode)) {

@@ -4,6 +4,7 @@ pub mod attest;
 pub mod case_of;
 pub mod fuzz;
 pub mod judge;
+pub mod promote;
 pub mod reference;
 
 use crate::api;
@@ -135,6 +136,8 @@ pub enum Definitions {
 struct RawFile {
     #[serde(rename = "$schema")]
     _schema: Option<String>,
+    #[serde(default, rename = "format")]
+    _format: crate::format::Format,
     message: String,
     cases: Vec<RawCase>,
 }
@@ -320,6 +323,7 @@ impl<'t> Files<'t> {
                     let again =
                         serde_path_to_error::deserialize::<_, RawFile>(&mut serde_json::Deserializer::from_str(text));
                     let what = again.err().map_or(error.to_string(), |error| error.to_string());
+                    let what = crate::format::newer_json(text).unwrap_or(what);
                     read.unread.push(Lint {
                         file: (*file).to_owned(),
                         case: String::new(),

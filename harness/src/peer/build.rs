@@ -2,7 +2,7 @@
 
 use super::manifest::{self, Home, PeerVersion};
 use super::process::{run, run_to_end};
-use super::{Launch, longest_line};
+use super::{Launch, embedded, longest_line};
 use crate::interrupt::interrupted;
 use anyhow::{Context as _, bail};
 use sha2::{Digest, Sha256};
@@ -40,7 +40,12 @@ impl PeerVersion {
 
     /// The location of the peer's files.
     fn home(&self) -> anyhow::Result<&Home> {
-        self.manifest.home.as_ref().context("this peer has no folder, so the suite cannot build or start it")
+        let home =
+            self.manifest.home.as_ref().context("this peer has no folder, so the suite cannot build or start it")?;
+        if home.is_embedded {
+            embedded::unpack()?;
+        }
+        Ok(home)
     }
 
     /// Name and path of each file that goes to a broker's data folder.
@@ -71,8 +76,9 @@ impl PeerVersion {
         if let Some(what) = &self.manifest.breaks_at_spaces
             && build.to_string_lossy().contains(char::is_whitespace)
         {
+            let remedy = if self.home()?.is_embedded { "set KAFKA_CONFORM_CACHE" } else { "move this checkout" };
             bail!(
-                "{} cannot be built in a path that has spaces ({what}): move this checkout to a path without spaces",
+                "{} cannot be built in a path that has spaces ({what}): {remedy} to a path without spaces",
                 self.name()
             );
         }
@@ -86,7 +92,8 @@ impl PeerVersion {
 
     /// Whether the peer was built here before, possibly from older sources.
     pub fn is_built(&self) -> bool {
-        self.build_folder().is_ok_and(|build| build.join(format!("{}.stamp", self.name())).is_file())
+        let build = self.manifest.home.as_ref().map(|home| home.build_folder(&self.manifest, &self.version));
+        build.is_some_and(|build| build.join(format!("{}.stamp", self.name())).is_file())
     }
 
     /// Builds the peer and the broker behind it, unless their sources are unchanged since the last build.
@@ -96,11 +103,28 @@ impl PeerVersion {
         }
         let stamp = self.build_folder()?.join(format!("{}.stamp", self.name()));
         let source = self.source_hash()?;
-        if std::fs::read_to_string(&stamp).is_ok_and(|built| built == source) {
+        let is_current = || std::fs::read_to_string(&stamp).is_ok_and(|built| built == source);
+        if is_current() {
+            return Ok(());
+        }
+        let _lock = self.lock_build_folder()?;
+        if is_current() {
             return Ok(());
         }
         self.build()?;
         std::fs::write(&stamp, source).with_context(|| format!("writing {}", stamp.display()))
+    }
+
+    /// Waits until no other run builds in this folder. Returns `None` if the folder does not exist yet and cannot be made.
+    fn lock_build_folder(&self) -> anyhow::Result<Option<File>> {
+        let build = self.build_folder()?;
+        let Ok(folder) = std::fs::create_dir_all(&build).and_then(|()| File::open(&build)) else { return Ok(None) };
+        // Not every file system has locks, so other errors are ignored.
+        while matches!(folder.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
+            anyhow::ensure!(!interrupted(), "the build was interrupted");
+            std::thread::sleep(Duration::from_millis(200));
+        }
+        Ok(Some(folder))
     }
 
     /// SHA-256 of the build inputs: the commands, the files in the peer's folder, and the files in sibling folders that

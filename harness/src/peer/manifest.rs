@@ -1,10 +1,13 @@
 //! Manifests: what a peer is, how it is built and run, and which of its faults are known. A peer is a folder with an
 //! `adapter.toml`; no other place lists peers.
 
+use super::embedded;
 use super::known::Known;
 use super::process::run;
 use super::{Handshake, Login};
+use crate::case::history;
 use crate::files;
+use crate::format::{self, Format};
 use crate::parallel::locked;
 use crate::rows::Role;
 use anyhow::{Context as _, bail};
@@ -23,6 +26,9 @@ const TOOL_DEADLINE: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
+    /// The format of the file.
+    #[serde(default)]
+    pub format: Format,
     /// Its name; rows are `name@version`.
     pub name: String,
     /// The roles in which it is judged.
@@ -135,6 +141,7 @@ impl Manifest {
     /// Derives a manifest from the handshake of an adapter that has no `adapter.toml`.
     pub fn of_stranger(handshake: &Handshake, role: Role) -> Manifest {
         Manifest {
+            format: Format,
             name: handshake.peer.clone(),
             role: vec![role],
             language: handshake.language.clone(),
@@ -173,6 +180,8 @@ pub struct Home {
     pub folder: PathBuf,
     /// Whether `--adapters` named it.
     pub is_outside: bool,
+    /// Whether the folder is unpacked from this binary.
+    pub(super) is_embedded: bool,
     /// The folder of all builds.
     builds: PathBuf,
     /// Its own folder, and those of the peers that it shares a build folder with.
@@ -198,18 +207,21 @@ pub struct PeerVersion {
     pub version: String,
 }
 
-/// Loads all manifests, sorted by name, from the checkout (if any) and from `outside`, the folders of `--adapters`. A
-/// parse error names the file and line.
+/// Loads all manifests, sorted by name, from the checkout or else this binary, and from `outside`, the folders of
+/// `--adapters`. A parse error names the file and line.
 pub fn manifests(outside: &[PathBuf]) -> anyhow::Result<Vec<Arc<Manifest>>> {
     let mut all = match checkout() {
         Some(checkout) => read(&checkout.join("adapters"), &checkout.join("target/peers"), false)?,
-        None => Vec::new(),
+        None => at_home(embedded::manifests(), &embedded::cache().unwrap_or_default().join("peers"), false, true)?,
     };
     for folder in outside {
         let named = || format!("--adapters {}", folder.display());
         let path = std::fs::canonicalize(folder).with_context(named)?;
         let found = read(&path, &path.join("target/peers"), true)?;
         anyhow::ensure!(!found.is_empty(), "{}: found no {FILE} here or in a folder below", named());
+        // The user cannot remove a peer from the binary, so one of theirs may take its name.
+        let is_embedded = |manifest: &Manifest| manifest.home.as_ref().is_some_and(|home| home.is_embedded);
+        all.retain(|manifest| !is_embedded(manifest) || found.iter().all(|other| other.name != manifest.name));
         all.extend(found);
     }
     all.sort_by(|a, b| a.name.cmp(&b.name));
@@ -246,12 +258,23 @@ fn read(folder: &Path, builds: &Path, is_outside: bool) -> anyhow::Result<Vec<Ma
         let entries = entries.with_context(|| format!("reading {}", folder.display()))?;
         folders = entries.iter().map(|entry| entry.path()).filter(|folder| folder.join(FILE).is_file()).collect();
     }
-    let mut manifests = Vec::new();
+    let mut texts = Vec::new();
     for folder in folders {
         let path = folder.join(FILE);
-        let text = files::read_text(&path).with_context(|| format!("reading {}", path.display()))?;
-        manifests.push((parse(&path, &text)?, folder));
+        texts.push((folder, files::read_text(&path).with_context(|| format!("reading {}", path.display()))?));
     }
+    at_home(texts, builds, is_outside, false)
+}
+
+/// Parses manifests, each given with its folder, and tells them where they are built.
+fn at_home(
+    texts: Vec<(PathBuf, String)>,
+    builds: &Path,
+    is_outside: bool,
+    is_embedded: bool,
+) -> anyhow::Result<Vec<Manifest>> {
+    let parsed = texts.into_iter().map(|(folder, text)| Ok((parse(&folder.join(FILE), &text)?, folder)));
+    let manifests = parsed.collect::<anyhow::Result<Vec<_>>>()?;
     let shared: Vec<_> =
         manifests.iter().map(|(manifest, folder)| (manifest.build_folder.clone(), folder.clone())).collect();
     let at_home = |(mut manifest, folder): (Manifest, PathBuf)| {
@@ -259,7 +282,7 @@ fn read(folder: &Path, builds: &Path, is_outside: bool) -> anyhow::Result<Vec<Ma
             other.1 == folder || other.0.is_some() && other.0 == manifest.build_folder
         };
         let sources = shared.iter().filter(shares).map(|(_, folder)| folder.clone()).collect();
-        manifest.home = Some(Home { folder, is_outside, builds: builds.to_owned(), sources });
+        manifest.home = Some(Home { folder, is_outside, is_embedded, builds: builds.to_owned(), sources });
         manifest
     };
     Ok(manifests.into_iter().map(at_home).collect())
@@ -279,11 +302,12 @@ fn of_first_format(text: &str) -> Option<toml::Table> {
 /// Reads a manifest; an error begins with the file and line.
 fn parse(path: &Path, text: &str) -> anyhow::Result<Manifest> {
     let at = |offset: usize| format!("{}:{}", path.display(), 1 + text[..offset].matches('\n').count());
-    let manifest: Manifest =
+    let mut manifest: Manifest =
         of_first_format(text).map_or_else(|| toml::from_str(text), toml::Table::try_into).map_err(|error| {
             let offset = error.span().map_or(0, |span| span.start.min(text.len()));
-            anyhow::anyhow!("{}: {}", at(offset), error.message())
+            anyhow::anyhow!("{}: {}", at(offset), format::newer_toml(text).as_deref().unwrap_or(error.message()))
         })?;
+    manifest.known.iter_mut().flat_map(|entry| &mut entry.cases).for_each(|id| *id = history::current(id));
     let wrong = |key: &str, what: &str| {
         let offset = text.match_indices(key).find(|(at, _)| *at == 0 || text[..*at].ends_with('\n'));
         anyhow::anyhow!("{}: {what}", at(offset.map_or(0, |(at, _)| at)))
@@ -321,7 +345,7 @@ fn parse(path: &Path, text: &str) -> anyhow::Result<Manifest> {
 }
 
 /// Finds the checkout of this repository that contains the working directory. Falls back to the checkout in which this
-/// binary was built.
+/// binary was built, unless the binary was installed elsewhere.
 pub fn checkout() -> Option<PathBuf> {
     let is_one = |folder: &Path| folder.join("adapters").is_dir() && folder.join("vectors/rules.json").is_file();
     let here = std::env::current_dir().ok()?;
@@ -329,7 +353,10 @@ pub fn checkout() -> Option<PathBuf> {
         return Some(found.to_path_buf());
     }
     let built_in = Path::new(env!("CARGO_MANIFEST_DIR")).parent()?;
-    is_one(built_in).then(|| built_in.to_path_buf())
+    let is_inside = std::env::current_exe().is_ok_and(|program| program.starts_with(built_in));
+    // Cargo sets this variable for `run` and `test`, wherever the target folder is.
+    let is_by_cargo = std::env::var_os("CARGO_MANIFEST_DIR").is_some_and(|folder| folder == env!("CARGO_MANIFEST_DIR"));
+    (is_one(built_in) && (is_inside || is_by_cargo)).then(|| built_in.to_path_buf())
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 mod adapter_check;
 mod broker;
 mod build;
+mod embedded;
 mod known;
 mod line;
 mod manifest;
@@ -12,6 +13,7 @@ pub mod time_limit;
 
 pub use adapter_check::{check_adapter, without_definition};
 pub use broker::{Broker, Listeners, Login};
+pub use embedded::cache;
 pub use known::{Known, cause_of, known_failure, known_of, mark_known, withhold};
 pub use line::{LINE_LIMIT, Said, VALUES_LIMIT, cut, longest_line};
 pub use manifest::{Manifest, PeerVersion, Requirement, checkout, manifests};

@@ -22,6 +22,18 @@ const ROWS_LIMIT: u64 = 64 << 20;
 /// The placeholder in the archive comment while the hash is computed.
 const NO_HASH: [u8; 64] = [b'0'; 64];
 
+/// The error for a bundle that is intact, but comes from a newer release.
+#[derive(Debug)]
+pub struct Newer(String);
+
+impl std::fmt::Display for Newer {
+    fn fmt(&self, f: &mut std::fmt::Formatter) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Newer {}
+
 /// Packs the report in `folder` and the files of `record` into the file `to`. `selection` holds the run's `--case` and
 /// `--skip` options, quoted for a shell.
 pub fn write(
@@ -92,7 +104,11 @@ pub fn read(path: &Path) -> anyhow::Result<Results> {
         if entry.name() == ROWS {
             ensure!(entry.size() <= ROWS_LIMIT, "{ROWS} unpacks to more than {} MiB", ROWS_LIMIT >> 20);
             // The size that the archive declares may be false.
-            let lines = BufReader::new(entry.take(ROWS_LIMIT));
+            let mut lines = BufReader::new(entry.take(ROWS_LIMIT));
+            if let Some(why) = lines.fill_buf()?.split(|byte| *byte == b'\n').next().and_then(crate::format::newer_json)
+            {
+                return Err(Newer(why).into());
+            }
             return rows::read(lines).map_err(|error| anyhow::anyhow!("{ROWS}: {error}"));
         }
     }

@@ -1,9 +1,10 @@
 //! Compares two runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::words::{rank, word};
+use crate::case::history::{self, Release};
 use crate::rows::{Class, Op, Outcome, Results, Role, Status, Verdict};
 use show::text::visible_line;
 
@@ -23,10 +24,11 @@ pub struct Key {
 }
 
 impl Key {
-    /// The key of `outcome`, with `peer` as the peer's name.
+    /// The key of `outcome`, with `peer` as the peer's name. A retired case goes by the id of its successor.
     fn of(outcome: &Outcome, peer: &str) -> Key {
         let Outcome { role, case, version, op, .. } = outcome;
-        Key { role: *role, peer: peer.to_owned(), case: case.clone(), version: *version, op: *op }
+        let case = history::successor(case).unwrap_or_else(|| case.clone());
+        Key { role: *role, peer: peer.to_owned(), case, version: *version, op: *op }
     }
 }
 
@@ -80,6 +82,8 @@ pub struct Diff {
     pub vanished: Vec<Change>,
     /// The number of new outcomes that do not fail.
     pub added: usize,
+    /// The cases that were corrected or replaced between the releases that made the runs.
+    pub changed_cases: BTreeSet<String>,
 }
 
 /// Compares run `b` with the earlier run `a`.
@@ -108,7 +112,27 @@ pub fn diff(a: &Results, b: &Results) -> Diff {
     let vanished = before.iter().filter(|(key, _)| !after.contains_key(key) && !lost(key));
     let vanished = vanished.map(|(key, &then)| Change { key: key.clone(), before: Some(then), after: None }).collect();
     diff.vanished = vanished;
+    diff.changed_cases = changed_cases(a, b);
     diff
+}
+
+fn changed_cases(a: &Results, b: &Results) -> BTreeSet<String> {
+    let (then, now) = (Release::of(&a.run), Release::of(&b.run));
+    if then == now {
+        return BTreeSet::new();
+    }
+    // A fault can raise the level of an outcome, so only the level of a check without one is that of its case.
+    let levels = |results: &Results| -> BTreeMap<String, _> {
+        let plain = results.outcomes.iter().filter(|outcome| outcome.class.is_none());
+        plain.map(|outcome| (outcome.case.clone(), outcome.level)).collect()
+    };
+    let (before, after) = (levels(a), levels(b));
+    let ids: BTreeSet<&String> = a.outcomes.iter().chain(&b.outcomes).map(|outcome| &outcome.case).collect();
+    let changed = |id: &String| {
+        let has_other_level = before.get(id).zip(after.get(id)).is_some_and(|(before, after)| before != after);
+        history::successor(id).or_else(|| (has_other_level || then.differs_in(&now, id)).then(|| id.clone()))
+    };
+    ids.into_iter().filter_map(changed).collect()
 }
 
 /// Marks the failures of `results` that `baseline` has too. A check that fails in another way is a new failure.
@@ -158,7 +182,10 @@ fn judgements(results: &Results, upgraded: &Upgraded) -> BTreeMap<Key, Judgement
         let key = Key::of(outcome, upgraded.get(&(outcome.role, peer)).copied().unwrap_or(peer));
         (key, Judgement { verdict: outcome.verdict, class: outcome.class })
     };
-    results.outcomes.iter().map(judged).collect()
+    // Several retired cases may have one successor. The worst judgement stands for them.
+    let mut all: Vec<(Key, Judgement)> = results.outcomes.iter().map(judged).collect();
+    all.sort_by_key(|(_, judgement)| std::cmp::Reverse(rank(judgement.verdict)));
+    all.into_iter().collect()
 }
 
 fn cautions(a: &Results, b: &Results) -> Vec<String> {
@@ -199,7 +226,7 @@ impl Diff {
 
     /// Whether both runs have the same checks with the same judgements.
     pub fn is_empty(&self) -> bool {
-        *self == Diff { cautions: self.cautions.clone(), ..Diff::default() }
+        *self == Diff { cautions: self.cautions.clone(), changed_cases: self.changed_cases.clone(), ..Diff::default() }
     }
 }
 
@@ -220,7 +247,8 @@ impl fmt::Display for Diff {
         for (title, changes) in parts.into_iter().filter(|(_, changes)| !changes.is_empty()) {
             writeln!(f, "{title} ({}):", changes.len())?;
             for change in changes {
-                writeln!(f, "  {change}")?;
+                let note = if self.changed_cases.contains(&change.key.case) { " (the case changed)" } else { "" };
+                writeln!(f, "  {change}{note}")?;
             }
         }
         if self.added > 0 {

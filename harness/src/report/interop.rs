@@ -30,6 +30,9 @@ const LINES: usize = 12;
 /// The results of one client with one broker.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub struct Pair {
+    /// The format of the file.
+    #[serde(default)]
+    pub format: crate::format::Format,
     /// `name@version`, or [`SUITE`].
     pub client: String,
     /// `name@version` or an address.
@@ -131,7 +134,7 @@ pub fn merge(out: &Path, files: &[PathBuf]) -> io::Result<()> {
     let mut pairs: Vec<Pair> = Vec::new();
     for path in files {
         for line in BufReader::new(std::fs::File::open(path)?).lines() {
-            let pair: Pair = serde_json::from_str(&line?)?;
+            let pair: Pair = crate::format::from_json(&line?).map_err(io::Error::other)?;
             for name in pair.scenarios.iter().filter_map(|tried| Path::new(tried.capture.as_ref()?).file_name()) {
                 std::fs::copy(path.with_file_name(name), out.join(name))?;
             }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::success::{self, Success};
 use super::words;
+use crate::case::bundled;
 use crate::rows::{Outcome, Peer, Results, Role, Run, Status, Verdict};
 use show::text;
 
@@ -98,6 +99,7 @@ impl<'a> Matrix<'a> {
     pub fn to_json(&self) -> String {
         #[derive(Serialize)]
         struct Document<'a> {
+            format: crate::format::Format,
             suite: &'a str,
             started: Option<&'a str>,
             cases_sha256: &'a str,
@@ -105,6 +107,8 @@ impl<'a> Matrix<'a> {
             partial: bool,
             result: Success,
             peers: Vec<Entry<'a>>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            coverage: Option<serde_json::Value>,
         }
         #[derive(Serialize)]
         struct Entry<'a> {
@@ -123,7 +127,9 @@ impl<'a> Matrix<'a> {
             }
             Entry { peer: &row.peer, result: success::of_peer(row), apis }
         }
+        let has_codecs = self.roles.iter().any(|table| table.role == Role::Codec);
         let document = Document {
+            format: self.run.format,
             suite: &self.run.suite,
             started: self.run.started.as_deref(),
             cases_sha256: &self.run.cases_sha256,
@@ -131,6 +137,7 @@ impl<'a> Matrix<'a> {
             partial: self.run.partial,
             result: success::of(self),
             peers: self.rows().map(entry).collect(),
+            coverage: serde_json::from_str(bundled::text(bundled::COVERAGE)).ok().filter(|_| has_codecs),
         };
         text::visible_json(&serde_json::to_string_pretty(&document).expect("counts are plain data")) + "\n"
     }

@@ -1,30 +1,26 @@
-//! Merges `results.jsonl` files from the same suite, for runs spread over several machines.
+//! Merges `results.jsonl` files for runs spread over several machines.
 
 use std::collections::BTreeSet;
 
 use super::words::word;
+use crate::case::history::Release;
 use crate::rows::{Results, Role};
 
 /// Returns the sorted union of several runs. The result has the seed of the first run, and is partial if any run is.
 ///
-/// Fails if there are no runs, or if they are not comparable because their cases, suite versions or levels differ. Also
-/// fails if two runs have the same peer in the same role, even if only in outcomes: a merge cannot choose between two
+/// Fails if there are no runs, or if they are not comparable because their levels differ or one release ran different
+/// cases. Runs of several releases count as runs of the earliest, so that reports mark the cases that changed. Also fails if two runs have the same peer in the same role, even if only in outcomes: a merge cannot choose between two
 /// judgements.
 pub fn merge(runs: Vec<Results>) -> Result<Results, String> {
     let mut runs = runs.into_iter();
     let mut merged = runs.next().ok_or("nothing to merge: give at least one results.jsonl")?;
     for next in runs {
         let (ours, theirs) = (&merged.run, &next.run);
-        if ours.cases_sha256 != theirs.cases_sha256 {
+        let order = Release::of(theirs).cmp(&Release::of(ours));
+        if ours.cases_sha256 != theirs.cases_sha256 && order.is_eq() {
             return Err(format!(
                 "the runs used different cases ({} and {}): run both with the same build of the suite",
                 ours.cases_sha256, theirs.cases_sha256
-            ));
-        }
-        if ours.suite != theirs.suite {
-            return Err(format!(
-                "the runs used different suite versions ({} and {}): run both with the same one",
-                ours.suite, theirs.suite
             ));
         }
         if ours.level != theirs.level {
@@ -37,6 +33,10 @@ pub fn merge(runs: Vec<Results>) -> Result<Results, String> {
         let known: BTreeSet<_> = peers(&merged).collect();
         if let Some((role, peer)) = peers(&next).find(|peer| known.contains(peer)) {
             return Err(format!("{peer} ({}) is in two of the runs: leave it out of one of them", word(role)));
+        }
+        if order.is_lt() {
+            (merged.run.suite, merged.run.cases_sha256) = (next.run.suite, next.run.cases_sha256);
+            merged.run.started = next.run.started;
         }
         // No single command produced the merged run.
         merged.run.command = None;

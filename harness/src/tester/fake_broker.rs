@@ -42,7 +42,7 @@ const ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 80];
 const HANDSHAKE: u8 = 22;
 
 /// The client's certificate, its key and its CA.
-const CLIENT: &str = include_str!("../../../adapters/apache-kafka/client.pem");
+const CLIENT: &str = include_str!("../../bundled/adapters/apache-kafka/client.pem");
 
 /// Number of brokers tested concurrently. Most of the time is spent waiting to confirm that nothing arrives.
 const PARTS: usize = 32;

@@ -12,7 +12,7 @@ fn files(folder: &str, ends: &[&str]) -> Vec<(PathBuf, String)> {
         for entry in std::fs::read_dir(&folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display())) {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            if path.is_dir() && !["target", ".git", "artifacts", "corpus"].contains(&name.as_str()) {
+            if path.is_dir() && !["target", ".git", "artifacts", "corpus", "bundled"].contains(&name.as_str()) {
                 folders.push(path);
             } else if ends.iter().any(|end| name.ends_with(end)) {
                 found.push((path.clone(), std::fs::read_to_string(&path).unwrap_or_default()));
@@ -38,7 +38,7 @@ fn harness_code() -> impl Iterator<Item = (String, String)> {
 
 #[test]
 fn a_module_uses_only_the_modules_before_it() {
-    const ORDER: &str = "as_hex files parallel pattern procfs secrets capture output interrupt rows judge case api peer \
+    const ORDER: &str = "as_hex files format parallel pattern procfs secrets capture output interrupt rows judge case api peer \
                          mutation model application codecs clients brokers all_cases proxy interop report record session explorer \
                          tester cmd lib main";
     let rank = |name: &str| ORDER.split(' ').position(|module| module == name);

@@ -89,6 +89,7 @@ fn response_bytes() -> Vec<u8> {
 fn run() -> Run {
     let cases_sha256 = "3f9a6c0d51b2e4778899aabbccddeeff00112233445566778899aabbccddeeff".into();
     Run {
+        format: Default::default(),
         suite: "0.1.0".into(),
         cases_sha256,
         seed: 1,

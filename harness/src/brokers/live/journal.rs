@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use crate::brokers::checks::{BROKER, BROKER_LOGGER};
+use crate::format::{self, Format};
 
 /// Operations of IncrementalAlterConfigs.
 pub(super) const SET: i64 = 0;
@@ -80,6 +81,8 @@ impl Change {
 /// The contents of a journal.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(super) struct Note {
+    #[serde(default)]
+    format: Format,
     /// The cluster's id and the broker's address.
     pub broker: String,
     /// The IncrementalAlterConfigs resources that undo the run's current changes. `Written` may stand beside `Configs`.
@@ -93,7 +96,7 @@ impl Note {
             resource["Written"] = json!(change.written);
             resource
         };
-        Note { broker: broker.to_owned(), undo: changes.iter().map(resource).collect() }
+        Note { format: Format, broker: broker.to_owned(), undo: changes.iter().map(resource).collect() }
     }
 
     pub fn changes(&self) -> Vec<Change> {
@@ -166,6 +169,8 @@ pub(super) struct Run {
     pub path: PathBuf,
     pub lives: bool,
     pub note: Note,
+    /// Why the note cannot be read, if a newer release wrote it. Such a file must stay.
+    pub newer: Option<String>,
 }
 
 /// The maximum size of a note in bytes, enough for all configs of several brokers.
@@ -182,8 +187,10 @@ pub(super) fn runs(folder: &Path, user: u32) -> Vec<Run> {
         let file = File::open(&path).ok()?;
         let lives = matches!(file.try_lock(), Err(TryLockError::WouldBlock));
         // A truncated note means that the run ended before it made the change.
-        let note = serde_json::from_reader((&file).take(NOTE_LIMIT)).unwrap_or_default();
-        Some(Run { id, path, lives, note })
+        let mut text = Vec::new();
+        (&file).take(NOTE_LIMIT).read_to_end(&mut text).ok()?;
+        let note = serde_json::from_slice(&text).unwrap_or_default();
+        Some(Run { id, path, lives, note, newer: format::newer_json(&text) })
     };
     fs::read_dir(folder).into_iter().flatten().flatten().filter_map(run).collect()
 }

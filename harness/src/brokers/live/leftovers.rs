@@ -35,7 +35,10 @@ impl LiveBroker<'_> {
         let address = self.address.to_string();
         let broker = cluster["ClusterId"].as_str().map_or_else(|| address.clone(), |id| format!("{id} at {address}"));
         let (folder, mut told) = (folder(), Vec::new());
-        let runs = runs(&folder, geteuid().as_raw());
+        let mut runs = runs(&folder, geteuid().as_raw());
+        for run in runs.extract_if(.., |run| run.newer.is_some() && !run.lives) {
+            told.push(format!("{} was not cleaned up: {}", run.path.display(), run.newer.unwrap_or_default()));
+        }
         let is_clean = self.remove_scratch_of_killed_runs(&broker, &runs, &mut told);
         // Most test brokers never come back, so drop old journals. Their scratch topics are still recognized by age.
         let forgotten = |run: &&Run| !run.lives && run.note.changes().is_empty() && age(&run.id) > LONGEST_RUN;

@@ -16,6 +16,9 @@ use crate::parallel::locked;
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Script {
+    /// The format of the file.
+    #[serde(default)]
+    pub format: crate::format::Format,
     /// The versions to advertise instead of the model's, by API.
     #[serde(default)]
     pub caps: BTreeMap<String, String>,

@@ -73,6 +73,25 @@ jobs:
       - run: cargo build --release --locked
       - run: tools/kafka-setups
       - run: tools/kafka-setups --random 20 --seed "$(date +%y%m%d)00"
+  installs:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix: { way: [archive, git, packages] }
+    steps:
+      - uses: actions/checkout@v4
+      - run: tools/prerequisites && tools/installs "$WAY"
+        env: { WAY: "${{ matrix.way }}" }
+  promises:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with: { fetch-depth: 0 }
+      - run: tools/prerequisites && cargo build --release --locked
+      - run: tools/old-examples
+      - run: tools/semver
   rest:
     runs-on: ubuntu-latest
     timeout-minutes: 360

@@ -2,8 +2,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"conform.local/client"
 	"github.com/confluentinc/confluent-kafka-go/v2/kafka"
@@ -130,8 +133,12 @@ func ofResources(a client.Asked, came []kafka.ConfigResourceResult) []client.Res
 }
 
 func config(entry kafka.ConfigEntryResult) any {
+	// The library returns a map. An application finds the order of precedence by the source.
+	bySource := func(a, b kafka.ConfigEntryResult) int {
+		return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(b.Name, a.Name))
+	}
 	synonyms := []any{}
-	for _, s := range entry.Synonyms {
+	for _, s := range slices.SortedFunc(maps.Values(entry.Synonyms), bySource) {
 		synonyms = append(synonyms, map[string]any{"Name": s.Name, "Value": s.Value, "Source": int(s.Source)})
 	}
 	return map[string]any{

@@ -33,10 +33,13 @@ const METADATA: ApiKey = ApiKey(3);
 /// Key of ApiVersions.
 const API_VERSIONS: ApiKey = ApiKey(18);
 /// Error code for a topic that does not exist.
+const CREATE_TOPICS: ApiKey = ApiKey(19);
 const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 /// Bit masks of all operations on a cluster and on a topic.
 const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
 const TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
+/// No broker lists a longer name, whatever a scripted response says.
+const LONGEST_TOPIC_NAME: usize = 249;
 /// Cluster id of the broker.
 const CLUSTER: &str = "kafka-conform";
 
@@ -410,6 +413,26 @@ impl Shared {
 
     fn state(&self) -> MutexGuard<'_, State> {
         locked(&self.state)
+    }
+
+    /// The script's topics, and those that a client created. Some clients wait until Metadata lists a new topic.
+    fn topics(&self) -> Vec<String> {
+        let created = |exchange: &ServedRequest| {
+            let (_, version) = exchange.api.filter(|(key, _)| *key == CREATE_TOPICS && exchange.delivered)?;
+            exchange.decoded.as_ref().ok().filter(|request| request.body["validateOnly"] != true)?;
+            let spec = self.protocol.api_by_key(CREATE_TOPICS, MessageKind::Response)?;
+            let layout = self.protocol.frame_layout(spec, version).ok()?;
+            let mut body = codec::decode_frame(&layout, exchange.answer.as_ref()?).ok()?.body().value().to_json();
+            body["Topics"].as_array_mut().map(std::mem::take)
+        };
+        let results: Vec<Json> = self.state().exchanges.iter().filter_map(created).flatten().collect();
+        let mut topics = self.script.topics.clone();
+        for name in results.iter().filter(|topic| topic["ErrorCode"] == 0).filter_map(|topic| topic["Name"].as_str()) {
+            if name.len() <= LONGEST_TOPIC_NAME && !topics.iter().any(|topic| topic == name) {
+                topics.push(name.to_owned());
+            }
+        }
+        topics
     }
 
     fn since_start(&self) -> u64 {
@@ -1090,7 +1113,7 @@ impl Answering<'_> {
     }
 
     fn metadata(&self) -> Option<Json> {
-        let topics = &self.shared.script.topics;
+        let topics = &self.shared.topics();
         let named = self.request?.body.get("Topics")?.as_array();
         // Null means all topics; in version 0 an empty list does.
         let names: Vec<&str> = match named {

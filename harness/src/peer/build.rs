@@ -103,7 +103,10 @@ impl PeerVersion {
         }
         let stamp = self.build_folder()?.join(format!("{}.stamp", self.name()));
         let source = self.source_hash()?;
-        let is_current = || std::fs::read_to_string(&stamp).is_ok_and(|built| built == source);
+        // Builds hold absolute paths, so one that was moved does not run.
+        let (place, here) = (stamp.with_extension("place"), self.build_folder()?.to_string_lossy().into_owned());
+        let is_moved = || std::fs::read_to_string(&place).is_ok_and(|place| place != here);
+        let is_current = || std::fs::read_to_string(&stamp).is_ok_and(|built| built == source) && !is_moved();
         if is_current() {
             return Ok(());
         }
@@ -112,7 +115,8 @@ impl PeerVersion {
             return Ok(());
         }
         self.build()?;
-        std::fs::write(&stamp, source).with_context(|| format!("writing {}", stamp.display()))
+        let stamped = std::fs::write(&place, &here).and_then(|()| std::fs::write(&stamp, &source));
+        stamped.with_context(|| format!("writing {}", stamp.display()))
     }
 
     /// Waits until no other run builds in this folder. Returns `None` if the folder does not exist yet and cannot be made.

@@ -11,6 +11,7 @@ mod commands;
 mod corpus;
 mod definitions;
 mod fake;
+mod installed;
 mod judge;
 mod known;
 mod ledger;
@@ -25,6 +26,7 @@ mod runs;
 #[cfg(feature = "schemas")]
 mod schemas;
 mod scripted_broker;
+mod stored_files;
 mod stranger;
 mod success;
 

@@ -1,15 +1,18 @@
 //! What worked with an earlier release still works.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
+use clap::CommandFactory as _;
 use kafka_conform::all_cases::Cases;
 use kafka_conform::case::ids::Ids;
+use kafka_conform::cmd::Cli;
 use kafka_conform::peer::manifests;
 use kafka_conform::tester::fake_broker;
 
 /// Returns the exit code, standard output and standard error.
-fn suite(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
+pub(crate) fn suite(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
     let output = Command::new(crate::binary()).args(arguments).current_dir(folder).output().unwrap();
     (output.status.code(), String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
 }
@@ -39,6 +42,7 @@ fn a_retired_id_stands_for_its_successor() {
     for arguments in [
         &["explain", old][..],
         &["list", "broker/api-versions/*/above-maximum"],
+        &["list", "broker/**/above-maximum"],
         &[&certify[..], &[old]].concat(),
         &[&certify[..], &["broker/api-versions/v6/*", "--skip", old]].concat(),
         &[&certify[..], &[new, "--known", "known.toml"]].concat(),
@@ -85,4 +89,62 @@ fn scripts_get_json_from_replay_and_reports_at_the_old_paths() {
     let before = latest();
     let other = ["matrix", "--peer", "reference", "--case", case, "--seed", "2", "--out", "conform-report"];
     assert_eq!((suite(folder.path(), &other).0, latest()), (Some(0), before));
+}
+
+/// Adds a line for a command, for each of its flags and their values, and for its subcommands.
+fn surface(command: &clap::Command, path: &str, lines: &mut BTreeSet<String>) {
+    for argument in command.get_arguments() {
+        for flag in argument.get_long().into_iter().chain(argument.get_all_aliases().unwrap_or_default()) {
+            lines.insert(format!("{path} --{flag}"));
+            if argument.get_action().takes_values() {
+                lines.extend(
+                    argument.get_possible_values().iter().map(|value| format!("{path} --{flag} {}", value.get_name())),
+                );
+            }
+        }
+    }
+    for sub in command.get_subcommands().filter(|sub| sub.get_name() != "help") {
+        for name in std::iter::once(sub.get_name()).chain(sub.get_all_aliases()) {
+            lines.insert(format!("{path} {name}"));
+            surface(sub, &format!("{path} {name}"), lines);
+        }
+    }
+}
+
+#[test]
+fn commands_and_flags_are_only_added() {
+    let (mut command, mut today) = (Cli::command(), BTreeSet::new());
+    command.build();
+    surface(&command, "kafka-conform", &mut today);
+    today.retain(|line| !line.ends_with(" --help"));
+    let promised: BTreeSet<String> = include_str!("../releases/commands.txt").lines().map(str::to_owned).collect();
+    let missing: Vec<_> = promised.difference(&today).collect();
+    assert!(missing.is_empty(), "keep these, hidden if you like: {missing:#?}");
+    let new: Vec<_> = today.difference(&promised).map(String::as_str).collect();
+    assert!(new.is_empty(), "add these lines to harness/tests/releases/commands.txt:\n{}", new.join("\n"));
+}
+
+#[test]
+fn the_laws_of_the_codec_take_a_protocol() {
+    use codec::properties::{any_value_round_trips, decode_any_is_total, frames_come_apart_alike, named_message};
+    let protocol = ::definitions::bundled();
+    // A request, API key 17, the second version, and an empty string.
+    let input = [0, 0, 17, 1, 0, 0];
+    let (layout, rest) = named_message(protocol, &input).unwrap();
+    assert_eq!((&*layout.spec().name, layout.version().0, rest), ("SaslHandshakeRequest", 1, &[0, 0][..]));
+    decode_any_is_total(protocol, &input);
+    any_value_round_trips(protocol, &input);
+    frames_come_apart_alike(protocol, &input);
+}
+
+#[test]
+fn promote_makes_a_case_that_no_codec_has_confirmed_yet() {
+    let folder = tempfile::tempdir().unwrap();
+    // SaslHandshake v1: the mechanism claims 0x1234 bytes and has three.
+    std::fs::write(folder.path().join("found"), [0, 0, 17, 1, 0x12, 0x34, b'a', b'b', b'c']).unwrap();
+    let output = crate::installed::installed(folder.path(), "cache", &["vectors", "promote", "found", "--id", "mine"]);
+    let case: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!([&case["id"], &case["rule"], &case["bytes"]["1"]], ["mine", "truncated", "1234"]);
+    assert_eq!(output.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("0 of 1 families"));
 }

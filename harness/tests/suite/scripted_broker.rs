@@ -70,6 +70,26 @@ fn read(socket: &mut TcpStream) -> Vec<u8> {
     frame
 }
 
+#[test]
+fn metadata_lists_a_topic_once_it_is_created() {
+    let range = |text: &str| text.parse::<VersionRange>().unwrap();
+    let caps = BTreeMap::from([(3, range("0")), (19, range("1"))]);
+    // CreateTopics v1 of topic "n" with one partition and one replica. The last byte is validateOnly.
+    let create = "00000028 0013 0001 00000001 0004 74657374 00000001 0001 6e 00000001 0001 00000000 00000000 00000000";
+    for (validate_only, code, is_listed) in [("00", 0, true), ("01", 0, false), ("00", 44, false)] {
+        let reply = json!({ "api": "CreateTopics", "value": { "Topics": [{ "Name": "n", "ErrorCode": code }] } });
+        let script =
+            Script { caps: caps.clone(), replies: vec![serde_json::from_value(reply).unwrap()], ..Script::default() };
+        let broker = ScriptedBroker::start(definitions::bundled(), script).unwrap();
+        let mut socket = connect(&broker);
+        send(&mut socket, &format!("{create} {validate_only}"));
+        assert!(!read(&mut socket).is_empty());
+        // Metadata v0 of all topics. A listed topic has error 0, the name "n" and one partition.
+        send(&mut socket, "00000012 0003 0000 00000002 0004 74657374 00000000");
+        assert_eq!(codec::hex(&read(&mut socket)).contains("000000016e00000001"), is_listed, "{validate_only} {code}");
+    }
+}
+
 fn read_to_end(socket: &mut TcpStream) -> Vec<u8> {
     let mut bytes = Vec::new();
     // Treat a reset as EOF.

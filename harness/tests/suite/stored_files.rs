@@ -1,0 +1,202 @@
+//! The files that each release wrote still open. `tools/release-samples` makes them.
+
+use std::path::{Path, PathBuf};
+
+use kafka_conform::rows::Results;
+use kafka_conform::tester::fake_broker;
+use serde_json::Value as Json;
+
+use crate::promises::suite;
+
+const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases");
+
+/// The file or folder `name` of each release that has it.
+fn samples(name: &str) -> Vec<String> {
+    let releases = std::fs::read_dir(RELEASES).unwrap().map(|entry| entry.unwrap().path().join(name));
+    let found: Vec<String> = releases.filter(|path| path.exists()).map(|path| path.display().to_string()).collect();
+    assert!(found.len() >= 2, "{name}");
+    found
+}
+
+fn read(path: impl AsRef<Path>) -> String {
+    std::fs::read_to_string(path).unwrap()
+}
+
+/// Whether `new` has every key of `old` with the same value.
+fn includes(new: &Json, old: &Json) -> bool {
+    match (new, old) {
+        (Json::Object(new), Json::Object(old)) => {
+            old.iter().all(|(key, old)| new.get(key).is_some_and(|new| key == "coverage" || includes(new, old)))
+        }
+        (Json::Array(new), Json::Array(old)) => {
+            new.len() == old.len() && new.iter().zip(old).all(|(new, old)| includes(new, old))
+        }
+        _ => new == old,
+    }
+}
+
+#[test]
+fn results_are_rendered_whole() {
+    for run in samples("codec").iter().chain(&samples("broker")) {
+        let folder = tempfile::tempdir().unwrap();
+        let (code, _, said) =
+            suite(folder.path(), &["report", "render", "--out", "out", &format!("{run}/results.jsonl")]);
+        assert_eq!(code, Some(0), "{run}: {said}");
+        let of = |folder: &Path| {
+            let rows =
+                read(folder.join("results.jsonl")).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+            Json::Array(vec![Json::Array(rows), serde_json::from_str(&read(folder.join("matrix.json"))).unwrap()])
+        };
+        assert!(includes(&of(&folder.path().join("out")), &of(Path::new(run))), "{run}");
+        for command in [&["report", "findings", run][..], &["report", "history", "--out", "history.html", run]] {
+            assert_eq!(suite(folder.path(), command).0, Some(0), "{command:?}");
+        }
+    }
+}
+
+#[test]
+fn the_error_that_blocked_a_check_is_read_under_both_keys() {
+    for run in samples("broker/results.jsonl") {
+        let results = Results::from_jsonl(read(&run).as_bytes()).unwrap();
+        assert_eq!(results.outcomes.iter().filter_map(|outcome| outcome.blocked_by).collect::<Vec<_>>(), [29], "{run}");
+    }
+}
+
+#[test]
+fn cases_that_changed_since_a_run_are_shown_as_such() {
+    let folder = tempfile::tempdir().unwrap();
+    let [first, second, third] = ["b277411", "b55bd21", "0.2.0"].map(|release| format!("{RELEASES}/{release}"));
+    let (code, _, said) = suite(
+        folder.path(),
+        &["report", "merge", "--out", "out", &format!("{second}/codec"), &format!("{first}/broker")],
+    );
+    assert!(code == Some(0) && said.contains("changed since this run"), "{said}");
+    let page = read(folder.path().join("out/index.html"));
+    assert!(page.contains("This case has changed since the run"));
+    // A retired case is compared with its successor.
+    let renamed =
+        read(format!("{first}/broker/results.jsonl")).replace("\"verdict\":\"pass\"", "\"verdict\":\"flaky\"");
+    std::fs::write(folder.path().join("old.jsonl"), renamed).unwrap();
+    let (_, diff, _) = suite(folder.path(), &["report", "diff", "old.jsonl", &format!("{third}/broker")]);
+    let is_marked =
+        |slug: &str| diff.lines().find(|line| line.contains(slug)).map(|line| line.ends_with("(the case changed)"));
+    assert_eq!(
+        ["/newer-version ", "/pipelined-requests ", "/answered "].map(is_marked),
+        [Some(true), Some(true), Some(false)],
+        "{diff}"
+    );
+}
+
+#[test]
+fn known_deviations_and_baselines_still_excuse_their_failures() {
+    let certify = |options: &[&str]| {
+        let (folder, binary) = (tempfile::tempdir().unwrap(), crate::binary());
+        let case = ["certify", "codec", "--case", "codec/describe-configs-response/v4/null-documentation"];
+        suite(
+            folder.path(),
+            &[&case, options, &["--", &binary, "fake", "codec", "--fault", "null-text-empty"]].concat(),
+        )
+    };
+    assert_eq!(certify(&[]).0, Some(1));
+    for run in samples("codec") {
+        assert_eq!(certify(&["--baseline", &run]).0, Some(0), "{run}");
+    }
+    for known in samples("known.toml") {
+        // The first release left the proof for the user to fill in. The faulty codec has the suite's version.
+        let text = read(&known).replace("run = []\nshows = \"\"", "run = [\"true\"]\nshows = \"0\"");
+        let version = text.lines().find(|line| line.starts_with("version")).unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, text.replace(version, concat!("version = \"", env!("CARGO_PKG_VERSION"), "\""))).unwrap();
+        let (code, _, said) = certify(&["--known", file.path().to_str().unwrap()]);
+        assert_eq!(code, Some(0), "{known}: {said}");
+    }
+}
+
+#[test]
+fn bundles_and_recordings_open() {
+    let folder = tempfile::tempdir().unwrap();
+    for bundle in samples("bundle.zip") {
+        let (code, printed, said) = suite(folder.path(), &["verify", &bundle]);
+        assert!(code == Some(0) && printed.contains("is unchanged"), "{bundle}: {printed}{said}");
+    }
+    for record in samples("record") {
+        suite(folder.path(), &["rejudge", &record, "--out", "out"]);
+        let results = Results::from_jsonl(read(folder.path().join("out/results.jsonl")).as_bytes()).unwrap();
+        let passed = results.outcomes.iter().filter(|outcome| outcome.verdict.is_expected()).count();
+        assert!(results.outcomes.len() == 4 && passed >= 2, "{record}");
+    }
+}
+
+/// Runs `certify broker` with a journal of a killed run. Returns what it said, and whether the journal is left.
+fn after_killed_run(journal: &str) -> (String, bool) {
+    let folder = tempfile::tempdir().unwrap();
+    let address = fake_broker::start(0, None).unwrap().0.to_string();
+    let mut note: Json = serde_json::from_str(journal).unwrap();
+    note["broker"] = format!("fake-cluster at {address}").into();
+    // The broker lacks the config, so this value has to be restored.
+    note["undo"][0]["Configs"][0]["Value"] = "77".into();
+    note["undo"][0]["Written"].take();
+    let path = folder.path().join("kafka-conform/1");
+    std::fs::create_dir(path.parent().unwrap()).unwrap();
+    std::fs::write(&path, note.to_string()).unwrap();
+    let mut command = std::process::Command::new(crate::binary());
+    command.args(["certify", "broker", &address, "--allow-broker-writes", "--case", "broker/api-versions/v0/answered"]);
+    let output = command.current_dir(&folder).env("XDG_STATE_HOME", folder.path()).output().unwrap();
+    (String::from_utf8(output.stderr).unwrap(), path.exists())
+}
+
+#[test]
+fn journals_are_followed_and_a_newer_one_is_kept() {
+    for journal in samples("journal.json") {
+        let (said, is_left) = after_killed_run(&read(&journal));
+        assert!(said.contains("log.flush.interval.messages") && !is_left, "{journal}: {said}");
+    }
+    let (said, is_left) = after_killed_run(&newer(&read(format!("{RELEASES}/0.2.0/journal.json"))));
+    assert!(said.contains("newer release") && is_left, "{said}");
+}
+
+#[test]
+fn manifests_cases_and_scripts_load() {
+    let folder = tempfile::tempdir().unwrap();
+    for adapter in samples("adapter") {
+        let (code, printed, said) = suite(folder.path(), &["peers", "list", "--adapters", &adapter]);
+        assert!(code == Some(0) && printed.contains("sample@"), "{adapter}: {said}");
+    }
+    for vectors in samples("vectors") {
+        let (_, printed, said) = suite(folder.path(), &["list", "*/sample", "--vectors", &vectors]);
+        assert!(["codec/", "broker/", "client/"].iter().all(|role| printed.contains(role)), "{vectors}: {said}");
+    }
+    for script in samples("script.json") {
+        let script: fake_broker::Script = serde_json::from_str(&read(script)).unwrap();
+        assert_eq!((script.check(), script.replies.len()), (Ok(()), 1));
+    }
+}
+
+/// The same file as a later release might write it, with a key that this one does not know.
+fn newer(text: &str) -> String {
+    assert!(["\"format\":3", "\"format\": 3", "format = 3"].iter().any(|key| text.contains(key)), "{text}");
+    let json = text.replace("\"format\": 3", "\"format\":3").replace("\"format\":3", "\"new\":1,\"format\":4");
+    json.replace("format = 3", "new = 1\nformat = 4")
+}
+
+#[test]
+fn a_file_of_a_newer_release_gets_an_error_that_says_so() {
+    for (file, command) in [
+        ("codec/results.jsonl", "report render codec/results.jsonl"),
+        ("codec/results.jsonl", "matrix --peer reference --role codec --baseline codec"),
+        ("codec/matrix.json", "report history --out history.html codec"),
+        ("record/broker-broker@unknown.jsonl", "rejudge record"),
+        ("known.toml", "certify codec --known known.toml -- true"),
+        ("adapter/adapter.toml", "peers list --adapters adapter"),
+        ("vectors/codec/sasl-handshake-request.json", "list codec/sasl-* --vectors vectors"),
+        ("vectors/broker/api-versions.json", "list broker/api-* --vectors vectors"),
+        ("script.json", "broker --script script.json"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let path: PathBuf = folder.path().join(file);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(&path, newer(&read(format!("{RELEASES}/0.2.0/{file}")))).unwrap();
+        let (code, _, said) = suite(folder.path(), &command.split(' ').collect::<Vec<_>>());
+        assert!(code >= Some(2) && said.contains("format 4 of a newer release"), "{command}: {said}");
+    }
+}

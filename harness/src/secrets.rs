@@ -8,8 +8,12 @@ use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use codec::{hex, parse_hex};
 use serde_json::Value as Json;
 
-pub use show::names_secret;
 use show::text::visible;
+
+/// Whether the name of a config suggests a secret, in any broker.
+pub fn names_secret(config: &str) -> bool {
+    show::names_secret(config)
+}
 
 /// Strings that no report may show. They come from our environment, a broker's startup settings, the values that cases
 /// set, and returned configs that are sensitive, are passwords or are named like one.

@@ -88,3 +88,15 @@ fn other_cases_go_on_below_a_version_with_malformed_responses() {
         assert_eq!(outcome(malformed.clone(), id).verdict, Verdict::Pass, "{id}");
     }
 }
+
+#[test]
+fn two_nodes_of_one_cluster_are_not_compared() {
+    use kafka_conform::clients::scripted_broker::{Script, ScriptedBroker};
+    let protocol = definitions::bundled();
+    let cluster = ScriptedBroker::start(protocol, Script { nodes: [1, 2].into(), ..Script::of_all(protocol) }).unwrap();
+    let [one, other] = [1, 2].map(|node| cluster.addresses()[&node].to_string());
+    let folder = tempfile::tempdir().unwrap();
+    let arguments = ["diff-brokers", &one, &other, "--generated", "0", "--case", "broker/api-versions/v0/answered"];
+    let (code, _, said) = crate::promises::suite(folder.path(), &arguments);
+    assert!(code == Some(3) && said.contains("nodes of one cluster"), "{said}");
+}

@@ -391,6 +391,6 @@ mod tests {
         find.shrink();
         assert_eq!(find.rule().map(|(rule, _)| rule), Ok("bool-other"));
         assert_eq!(size(find.bytes()), Some(find.bytes().len() - 4));
-        assert!(find.bytes().iter().filter(|byte| **byte != 0).count() < 8, "{:?}", find.bytes());
+        assert!(find.bytes().len() < frame.len() && !find.bytes().iter().any(u8::is_ascii_lowercase));
     }
 }

@@ -1,7 +1,10 @@
-//! Parses bytes that users paste: common hex formats, dumps with offsets and text, escaped strings, and base64.
+//! Parses bytes that users paste: common hex formats, dumps with offsets and text, escaped strings, lists, and base64.
+
+mod literal;
 
 use base64::Engine as _;
 use codec::parse_hex;
+use std::borrow::Cow;
 
 /// The maximum size of a message from a user. Without a limit, a dump's offsets could claim any size.
 pub const LIMIT: u64 = 256 << 20;
@@ -12,8 +15,12 @@ pub fn read(content: Vec<u8>) -> Result<Vec<u8>, String> {
     if content.starts_with(&[0x1f, 0x8b, 8]) {
         return Err("the input is compressed; decompress it first with gunzip".to_owned());
     }
-    match std::str::from_utf8(&content) {
-        Ok(text) if !text.chars().any(|character| character.is_control() && !character.is_whitespace()) => parse(text),
+    // A raw body may start like a byte order mark.
+    let is_text = |text: &Cow<str>| text.len() == content.len() || text.starts_with(|first: char| first.is_ascii());
+    match crate::text::decoded(&content).filter(is_text) {
+        Some(text) if !text.chars().any(|character| character.is_control() && !character.is_whitespace()) => {
+            parse(&text)
+        }
         _ => Ok(content),
     }
 }
@@ -24,26 +31,31 @@ pub fn parse(text: &str) -> Result<Vec<u8>, String> {
     let rows = text.find("\n\t0x0000:").filter(|_| !text.trim_start().starts_with("0x0000:"));
     let text = rows.map_or(text, |at| &text[at..]);
     if is_dump(text) {
-        dump(text)
-    } else if text.contains("\\x") {
+        return dump(text);
+    }
+    let text = literal::unwrapped(text);
+    if text.starts_with("[B@") {
+        Err("this is the address of a Java array: print it with Arrays.toString".to_owned())
+    } else if text.contains("\\x") || text.starts_with("b'") || text.starts_with("b\"") {
         escaped(text)
+    } else if text.contains("... ") && text.contains(" more ") {
+        Err("the print is shortened: print the whole buffer with toString('hex')".to_owned())
     } else if is_base64(text) {
         let text: String = text.split_whitespace().collect();
         base64::engine::general_purpose::STANDARD.decode(text).map_err(|error| format!("invalid base64: {error}"))
     } else {
-        hex(text)
+        let text = literal::without_comments(text);
+        literal::list_in(&text).map_or_else(|| hex(&text), literal::list)
     }
 }
 
-/// Parses hex digits with arbitrary white space, or whole bytes that are separated by colons or prefixed with `0x`.
+/// Parses hex digits with arbitrary white space, or whole bytes that are separated by colons or hyphens, or prefixed with `0x`.
 fn hex(text: &str) -> Result<Vec<u8>, String> {
     let marked = text.contains("0x") || text.contains("0X");
-    if !marked && !text.contains(':') {
+    if !marked && !text.contains([':', '-']) {
         return parse_hex(text);
     }
-    // In source code, the bytes follow a name and are enclosed in braces.
-    let text = text.split_once('{').map_or(text, |(_, list)| list.split('}').next().unwrap_or(list));
-    let apart = |character: char| character.is_whitespace() || character == ':' || marked && "[],".contains(character);
+    let apart = |character: char| character.is_whitespace() || ":-".contains(character) || marked && character == ',';
     let mut bytes = Vec::new();
     for word in text.split(apart).filter(|word| !word.is_empty()) {
         match word.strip_prefix("0x").or_else(|| word.strip_prefix("0X")) {
@@ -75,6 +87,9 @@ fn escaped(text: &str) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let text = text.trim();
     if !text.trim_start_matches('b').starts_with(['"', '\'']) {
+        if text.contains("(b'") || text.contains("(b\"") || text.contains("(\"") {
+            return Err("there is code outside the quotes: give only the string".to_owned());
+        }
         if text.contains(' ') && text.split_whitespace().any(|word| word.len() != 4) {
             return Err("a space may be a byte: keep the quotes around the string".to_owned());
         }
@@ -111,6 +126,10 @@ fn unescape(characters: &mut std::str::Chars, quote: Option<char>, bytes: &mut V
                 Some('r') => b'\r',
                 Some('t') => b'\t',
                 Some('0') => 0,
+                Some('a') => 7,
+                Some('b') => 8,
+                Some('v') => 11,
+                Some('f') => 12,
                 Some(same @ ('\\' | '\'' | '"')) => same as u8,
                 other => return Err(format!("unknown escape \\{}", other.map(String::from).unwrap_or_default())),
             },
@@ -325,6 +344,7 @@ unsigned int f_bin_len = 33;
             assert_eq!(read(text.replace('\n', "\r\n").into()).as_deref(), Ok(BYTES), "{name}");
         }
         assert_eq!(read(BYTES.to_vec()).as_deref(), Ok(BYTES), "raw bytes");
+        assert_eq!(read(vec![0xff, 0xfe, 0, 1]), Ok(vec![0xff, 0xfe, 0, 1]));
         assert!(read(b"\x1f\x8b\x08\x00".to_vec()).unwrap_err().contains("gunzip"));
     }
 

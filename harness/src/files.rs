@@ -28,10 +28,11 @@ pub fn read_all(input: impl Read, limit: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Reads a hand-written file as UTF-8 text.
+/// Reads a hand-written file as text: UTF-8, or UTF-16 with a byte order mark.
 pub fn read_text(path: &Path) -> io::Result<String> {
-    String::from_utf8(read(path, TEXT_LIMIT)?)
-        .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "the file is not UTF-8 text"))
+    show::text::decoded(&read(path, TEXT_LIMIT)?)
+        .map(Into::into)
+        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "the file is not UTF-8 text"))
 }
 
 /// Reads at most the last 1 MiB of a log, since a log can grow without limit.

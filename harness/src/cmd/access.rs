@@ -1,10 +1,13 @@
 //! Connection options for a broker, from the command line or from a Kafka client properties file.
 
+mod properties;
+
 use super::keystore::Stores;
 use super::{Exit, Failure};
 use crate::brokers::live::{MECHANISMS, Options, Pem};
-use crate::files;
 use crate::peer::Login;
+use crate::{files, output};
+use show::text::visible_line;
 use std::collections::HashMap;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, ToSocketAddrs as _};
@@ -17,7 +20,7 @@ const GUEST_PASSWORD: [&str; 2] = ["KAFKA_CONFORM_GUEST_PASSWORD", "--guest-pass
 /// Options for connecting to a broker.
 #[derive(clap::Args)]
 pub struct AccessArgs {
-    /// Read TLS and SASL settings from a Kafka client properties file
+    /// Read TLS and SASL settings from the properties file of a Java client or of librdkafka. Other options override them
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Connect with TLS. The broker's certificate must be valid for HOST
@@ -29,7 +32,7 @@ pub struct AccessArgs {
     /// The client certificate chain (PEM)
     #[arg(long, value_name = "FILE", requires = "key")]
     cert: Option<PathBuf>,
-    /// The private key for --cert (PEM)
+    /// The private key for --cert (PEM). If it is encrypted, set KAFKA_CONFORM_KEY_PASSWORD
     #[arg(long, value_name = "FILE", requires = "cert")]
     key: Option<PathBuf>,
     /// Log in with this SASL mechanism. The password or token is read from --password-file, from
@@ -38,10 +41,10 @@ pub struct AccessArgs {
           value_parser = clap::builder::PossibleValuesParser::new(MECHANISMS))]
     sasl: Option<String>,
     /// The user to log in as
-    #[arg(long, value_name = "NAME", requires = "sasl")]
+    #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// A file whose first line is the password
-    #[arg(long, value_name = "FILE", requires = "sasl")]
+    #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
     /// A second user for the cases that test access rights. It logs in with the same mechanism and must have no ACLs.
     /// The password is read from --guest-password-file, from KAFKA_CONFORM_GUEST_PASSWORD, or from a prompt
@@ -55,28 +58,47 @@ pub struct AccessArgs {
 impl AccessArgs {
     /// Builds the connection options. Any error is a usage error.
     pub fn options(&self) -> Result<Options, String> {
-        let mut options = match &self.config {
-            Some(path) => {
-                let stores = [self.ca.is_none(), self.cert.is_none()];
-                of_properties(path, stores).map_err(|what| format!("--config {}: {what}", path.display()))?
-            }
-            None => Options::default(),
+        let in_file = |what: String| match &self.config {
+            Some(path) => format!("--config {}: {what}", path.display()),
+            None => what,
         };
-        options.tls |= self.tls;
+        let config = self.config.as_deref().map(Config::read).transpose().map_err(in_file)?.unwrap_or_default();
+        let mut options = Options { tls: self.tls || config.protocol().ends_with("SSL"), ..Options::default() };
         if !options.tls && (self.ca.is_some() || self.cert.is_some()) {
             return Err("--ca and --cert need a TLS connection: add --tls".to_owned());
         }
-        let read = |path: &Option<PathBuf>| path.as_deref().map(Pem::read).transpose();
-        options.ca = read(&self.ca)?.or(options.ca);
-        options.identity = read(&self.cert)?.zip(read(&self.key)?).or(options.identity);
-        if let Some(mechanism) = &self.sasl {
-            let mechanism = mechanism.to_uppercase();
-            let user = self.user.clone().unwrap_or_default();
-            if user.is_empty() && mechanism != "OAUTHBEARER" {
-                return Err(format!("--sasl {mechanism} needs --user NAME"));
+        if options.tls {
+            let stores = Stores(&config.settings);
+            options.ca = match &self.ca {
+                Some(path) => Some(Pem::read(path)?),
+                None => stores.authorities().map_err(in_file)?,
+            };
+            let identity = match self.cert.as_ref().zip(self.key.as_ref()) {
+                Some((chain, key)) => Some((Pem::read(chain)?, Pem::read(key)?)),
+                None => stores.identity().map_err(in_file)?,
+            };
+            options.identity =
+                identity.map(|(chain, key)| stores.decrypted(key).map(|key| (chain, key))).transpose()?;
+            let algorithm = config.settings.get(CHECKS_NAME);
+            options.any_name = algorithm.is_some_and(|name| name.is_empty() || name.eq_ignore_ascii_case("none"));
+        }
+        let mechanism = match &self.sasl {
+            Some(mechanism) => Some(mechanism.to_uppercase()),
+            None => config.mechanism().map_err(in_file)?,
+        };
+        match mechanism {
+            Some(mechanism) => options.login = Some(self.login(mechanism, &config)?),
+            None if self.user.is_some() || self.password_file.is_some() => {
+                return Err("--user and --password-file need a login: add --sasl MECHANISM".to_owned());
             }
-            let secret = secret(self.password_file.as_deref(), PASSWORD, &mechanism, &user)?;
-            options.login = Some(Login { secret, mechanism, user });
+            None => {}
+        }
+        let ignored = config.ignored(&options).join(", ");
+        if !ignored.is_empty() {
+            output::tell(visible_line(&format!(
+                "warning: {}",
+                in_file(format!("these settings have no effect: {ignored}"))
+            )));
         }
         if let Some(user) = &self.guest {
             let login = options.login.as_ref().ok_or("--guest needs a SASL login: add --sasl MECHANISM")?;
@@ -84,6 +106,23 @@ impl AccessArgs {
             options.guest = Some(Login { mechanism: login.mechanism.clone(), user: user.clone(), secret });
         }
         Ok(options)
+    }
+
+    /// Returns the credentials. Options complete or override those of the file.
+    fn login(&self, mechanism: String, config: &Config) -> Result<Login, String> {
+        let user = self.user.as_deref().or(config.credential("username")).unwrap_or_default().to_owned();
+        if user.is_empty() && mechanism != "OAUTHBEARER" {
+            return Err(format!("--sasl {mechanism} needs --user NAME, or a user in the file of --config"));
+        }
+        // The password of the file belongs to its user, and never goes out under another name.
+        let is_overridden =
+            self.password_file.is_some() || self.sasl.is_some() && std::env::var_os(PASSWORD[0]).is_some();
+        let is_its_user = config.credential("username").is_none_or(|own| own == user) && mechanism != "OAUTHBEARER";
+        let secret = match config.credential("password").filter(|_| is_its_user && !is_overridden) {
+            Some(password) => password.to_owned(),
+            None => secret(self.password_file.as_deref(), PASSWORD, &mechanism, &user)?,
+        };
+        Ok(Login { mechanism, user, secret })
     }
 
     /// Returns the shell-quoted options for a command that repeats the run. The password is not included.
@@ -141,63 +180,79 @@ pub fn resolved(address: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
     Ok((host.to_owned(), addresses))
 }
 
-/// Reads the connection settings from a client properties file. `stores` selects whether to use its truststore and its
-/// keystore.
-fn of_properties(path: &Path, stores: [bool; 2]) -> Result<Options, String> {
-    let text = files::read(path, files::TEXT_LIMIT).map_err(|error| error.to_string())?;
-    let properties = jprop::parse_utf8_to_map(&mut &text[..]).map_err(|error| error.to_string())?;
-    let get = |name: &str| properties.get(name).map(String::as_str).filter(|value| !value.is_empty());
-    let protocol = get("security.protocol").unwrap_or("PLAINTEXT").to_uppercase();
-    if !["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(&protocol.as_str()) {
-        return Err(format!("security.protocol is {protocol}, which does not exist"));
-    }
-    let tls = protocol.ends_with("SSL");
-    let login = if protocol.starts_with("SASL") { Some(login_of(&properties)?) } else { None };
-    if !tls {
-        return Ok(Options { login, ..Options::default() });
-    }
-    if properties.get("ssl.endpoint.identification.algorithm").is_some_and(String::is_empty) {
-        return Err(
-            "the suite always verifies the broker's name: remove ssl.endpoint.identification.algorithm".to_owned()
-        );
-    }
-    let ca = if stores[0] { Stores(&properties).authorities()? } else { None };
-    let identity = if stores[1] { Stores(&properties).identity()? } else { None };
-    Ok(Options { tls, ca, identity, login, guest: None })
+/// The keys for TLS and SASL that the suite follows. All keys of a truststore or a keystore count too.
+const FOLLOWED: [&str; 9] = [
+    "sasl.mechanism",
+    "sasl.jaas.config",
+    "sasl.username",
+    "sasl.password",
+    "ssl.ca.location",
+    "ssl.certificate.location",
+    "ssl.key.location",
+    "ssl.key.password",
+    CHECKS_NAME,
+];
+const CHECKS_NAME: &str = "ssl.endpoint.identification.algorithm";
+
+/// The settings of `--config`, or none.
+#[derive(Default)]
+struct Config {
+    settings: HashMap<String, String>,
+    /// The options of `sasl.jaas.config`.
+    jaas: HashMap<String, String>,
 }
 
-fn login_of(properties: &HashMap<String, String>) -> Result<Login, String> {
-    let mechanism = properties.get("sasl.mechanism").map_or("GSSAPI", String::as_str).to_uppercase();
-    if !MECHANISMS.contains(&mechanism.as_str()) {
-        return Err(format!("sasl.mechanism is {mechanism}, but the suite supports only {}", MECHANISMS.join(", ")));
+impl Config {
+    fn read(path: &Path) -> Result<Config, String> {
+        let settings = properties::parse(&files::read(path, files::TEXT_LIMIT).map_err(|error| error.to_string())?)?;
+        let jaas = properties::jaas_options(settings.get("sasl.jaas.config").map_or("", String::as_str))?;
+        let config = Config { settings, jaas };
+        match config.protocol().as_str() {
+            "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL" => Ok(config),
+            protocol => Err(format!("security.protocol is {protocol}, which does not exist")),
+        }
     }
-    let jaas = properties.get("sasl.jaas.config").ok_or("sasl.jaas.config is missing")?;
-    let option = |name: &str| jaas_option(jaas, name);
-    let secret = match mechanism.as_str() {
-        "OAUTHBEARER" => std::env::var(PASSWORD[0]).map_err(|_| format!("set {} to the token", PASSWORD[0]))?,
-        _ => option("password").ok_or("sasl.jaas.config has no password")?,
-    };
-    Ok(Login { mechanism, user: option("username").unwrap_or_default(), secret })
-}
 
-/// The value of `name="value"` in a JAAS entry; a backslash escapes the character after it.
-fn jaas_option(jaas: &str, name: &str) -> Option<String> {
-    let mut rest = jaas;
-    loop {
-        let (before, after) = rest.split_once('"')?;
-        let (mut value, mut characters) = (String::new(), after.chars());
-        loop {
-            match characters.next()? {
-                '"' => break,
-                '\\' => value.push(characters.next()?),
-                character => value.push(character),
-            }
+    fn get(&self, key: &str) -> Option<&str> {
+        self.settings.get(key).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    fn protocol(&self) -> String {
+        self.get("security.protocol").unwrap_or("PLAINTEXT").to_uppercase()
+    }
+
+    /// The user or the password, under the name that Java and librdkafka share.
+    fn credential(&self, name: &str) -> Option<&str> {
+        self.jaas.get(name).map(String::as_str).or_else(|| self.get(&format!("sasl.{name}")))
+    }
+
+    /// The SASL mechanism, if the protocol has a login.
+    fn mechanism(&self) -> Result<Option<String>, String> {
+        let supported = MECHANISMS.join(", ");
+        match self.get("sasl.mechanism").map(str::to_uppercase) {
+            _ if !self.protocol().starts_with("SASL") => Ok(None),
+            Some(mechanism) if MECHANISMS.contains(&mechanism.as_str()) => Ok(Some(mechanism)),
+            Some(mechanism) => Err(format!("sasl.mechanism is {mechanism}, but the suite supports only {supported}")),
+            None => Err(format!("sasl.mechanism is missing, which means GSSAPI; the suite supports only {supported}")),
         }
-        let given = before.trim_end().strip_suffix('=')?.trim_end();
-        if given.rsplit(char::is_whitespace).next() == Some(name) {
-            return Some(value);
-        }
-        rest = characters.as_str();
+    }
+
+    /// The keys about security that have no effect on a connection with these options.
+    fn ignored(&self, options: &Options) -> Vec<&str> {
+        let is_followed = |key: &str| {
+            let is_used = if key.starts_with("ssl.") { options.tls } else { options.login.is_some() };
+            is_used
+                && (FOLLOWED.contains(&key) || key.starts_with("ssl.truststore.") || key.starts_with("ssl.keystore."))
+        };
+        let keys = self
+            .settings
+            .keys()
+            .filter(|key| key.contains("ssl.") || key.contains("sasl."))
+            .filter(|key| !is_followed(key));
+        let of_jaas = self.jaas.keys().filter(|name| !["username", "password"].contains(&name.as_str()));
+        let mut ignored: Vec<&str> = keys.chain(of_jaas).map(String::as_str).collect();
+        ignored.sort_unstable();
+        ignored
     }
 }
 
@@ -206,10 +261,59 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Result<Options, String> {
+        with(text, &[])
+    }
+
+    /// `FILE` among the options is a file with the password `given`.
+    fn with(text: &str, options: &[&str]) -> Result<Options, String> {
+        use clap::{Args as _, FromArgMatches as _};
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("client.properties");
         std::fs::write(&path, text).unwrap();
-        of_properties(&path, [true; 2])
+        let password = folder.path().join("password");
+        std::fs::write(&password, "given\r\n").unwrap();
+        let options = options.iter().map(|word| if *word == "FILE" { password.to_str().unwrap() } else { word });
+        let words = ["test", "--config", path.to_str().unwrap()].into_iter().chain(options);
+        let matches = AccessArgs::augment_args(clap::Command::new("test")).get_matches_from(words);
+        AccessArgs::from_arg_matches(&matches).unwrap().options()
+    }
+
+    #[test]
+    fn options_complete_or_override_the_file() {
+        let start = "security.protocol=sasl_plaintext \nsasl.mechanisms=PLAIN\n";
+        let whole = "sasl.username=alice\nsasl.password=own";
+        for (rest, options, login) in [
+            (whole, &[][..], "PLAIN alice own"),
+            (whole, &["--password-file", "FILE"], "PLAIN alice given"),
+            (whole, &["--user", "bob", "--password-file", "FILE"], "PLAIN bob given"),
+            (whole, &["--sasl", "scram-sha-256"], "SCRAM-SHA-256 alice own"),
+            ("sasl.password=own", &["--user", "bob"], "PLAIN bob own"),
+            ("", &["--sasl", "plain", "--user", "bob", "--password-file", "FILE"], "PLAIN bob given"),
+        ] {
+            let Login { mechanism, user, secret } = with(&format!("{start}{rest}"), options).unwrap().login.unwrap();
+            assert_eq!(format!("{mechanism} {user} {secret}"), login);
+        }
+    }
+
+    #[test]
+    fn a_security_key_without_effect_is_named() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = "group.id=a\nssl.ca.location=a\nsasl.login.class=a\nsasl.mechanism=PLAIN\n\
+                    sasl.jaas.config=M required username=a password=b tokenauth=\"true\";";
+        std::fs::write(&file, text).unwrap();
+        let login = Some(Login { mechanism: "PLAIN".into(), user: "a".into(), secret: "b".into() });
+        let config = Config::read(file.path()).unwrap();
+        assert_eq!(
+            config.ignored(&Options { login, ..Options::default() }),
+            ["sasl.login.class", "ssl.ca.location", "tokenauth"]
+        );
+    }
+
+    #[test]
+    fn only_an_empty_algorithm_or_none_turns_off_the_check_of_the_name() {
+        let any_name = |more: &str| read(&format!("security.protocol=SSL\n{more}")).unwrap().any_name;
+        let of = |value| any_name(&format!("{CHECKS_NAME}={value}"));
+        assert_eq!([any_name(""), of("https"), of(""), of("none")], [false, false, true, true]);
     }
 
     #[test]
@@ -232,9 +336,9 @@ mod tests {
     fn what_a_properties_file_cannot_give_is_an_error_that_says_what_to_do() {
         for (text, says) in [
             ("security.protocol=SASL", "does not exist"),
-            ("security.protocol=SASL_PLAINTEXT", "sasl.mechanism is GSSAPI"),
-            ("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN", "sasl.jaas.config is missing"),
-            ("security.protocol=SSL\nssl.endpoint.identification.algorithm=", "always verifies"),
+            ("security.protocol=SASL_PLAINTEXT", "sasl.mechanism is missing"),
+            ("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN", "needs --user"),
+            ("security.protocol=SSL\nssl.key.location=a.key", "only together"),
             ("security.protocol=SSL\nssl.truststore.location=a.pem", "ssl.truststore.type=PEM"),
             ("security.protocol=SSL\nssl.keystore.location=a.p12", "ssl.keystore.password is missing"),
         ] {

@@ -479,7 +479,12 @@ mod tests {
             std::fs::write(&path, entry.replace(from, to)).expect("it is ours");
             parse_known(&path).and_then(|known| check_known(&known, &ids).map(|()| known.len()))
         };
-        for (from, to) in [("v0/a", "v0/*"), ("never", "2026-11-30"), ("never", "https://example.org/issues/1")] {
+        for (from, to) in [
+            ("v0/a", "v0/*"),
+            ("\"never\"", "2026-11-30\ndeclared = 2026-01-31"),
+            ("never", "2026-11-30"),
+            ("never", "https://example.org/issues/1"),
+        ] {
             assert_eq!(read(from, to), Ok(1), "{to}");
         }
         let refused = [

@@ -26,8 +26,9 @@ use std::sync::Arc;
     after_help = "A request frame contains its own API key and version. An ApiVersions response with error 35 is \
 decoded as v0, regardless of the requested version (KIP-511).
 
-Bytes can be hex (with spaces, colons or 0x), an escaped string (\\x00), base64, or the output of xxd, hexdump -C, od -tx1 \
-or Wireshark. A file can also hold raw bytes, or be a capture (.pcap, .pcapng). A capture needs no options: the request \
+Bytes can be hex (with spaces, colons or 0x), an escaped string (\\x00), base64, a list as Go, Rust, Java, Python or Node prints it, \
+or the output of xxd, hexdump -C, od -tx1 or Wireshark. A file can also hold raw bytes, or be a capture (.pcap, .pcapng, \
+also gzipped). A capture needs no options: the request \
 determines the version of its response. The last lines show how much data was skipped, and why.
 
 Asterisks replace passwords, tokens and secret configs, unless you add --show-secrets. Records are not redacted.
@@ -476,11 +477,21 @@ fn kind_name(kind: DecodeErrorKind) -> &'static str {
 pub(super) fn input(text: &str) -> Result<Vec<u8>, Failure> {
     const HELP: &str = "give hex digits, - for standard input, or @FILE for a file; --help lists other formats";
     let (bytes, place) = match text.strip_prefix('@') {
-        Some(path) => (pasted::read(read_file(path)?), format!("{path}: ")),
-        None if text == "-" => (pasted::read(read_stdin()?), "standard input: ".to_owned()),
+        Some(path) => (pasted::read(unzipped(read_file(path)?)?), format!("{path}: ")),
+        None if text == "-" => (pasted::read(unzipped(read_stdin()?)?), "standard input: ".to_owned()),
         None => (pasted::parse(text), String::new()),
     };
-    bytes.map_err(|error| Failure::usage(format!("{place}{error}; {HELP}")))
+    let help = if Path::new(text).is_file() { format!("did you mean @{text}?") } else { HELP.to_owned() };
+    bytes.map_err(|error| Failure::usage(format!("{place}{error}; {help}")))
+}
+
+/// Decompresses the content of a file, if it is gzip.
+fn unzipped(content: Vec<u8>) -> Result<Vec<u8>, Failure> {
+    if !content.starts_with(&[0x1f, 0x8b, 8]) {
+        return Ok(content);
+    }
+    files::read_all(flate2::read::MultiGzDecoder::new(&content[..]), files::MESSAGE_LIMIT)
+        .map_err(|error| Failure::usage(format!("cannot decompress the input: {error}")))
 }
 
 /// Reads a file named on the command line.

@@ -63,9 +63,9 @@ pub fn run(args: Args) -> CommandResult {
     if spec.kind == MessageKind::Header && !args.body {
         return Err(Failure::usage("a header has no frame of its own; add --body to encode one alone"));
     }
-    let text = |bytes, place: &str| {
-        let error = |_| Failure::usage(format!("{place} is not text; give the value as JSON in UTF-8"));
-        String::from_utf8(bytes).map_err(error)
+    let text = |bytes: Vec<u8>, place: &str| {
+        let error = || Failure::usage(format!("{place} is not text; give the value as JSON in UTF-8"));
+        show::text::decoded(&bytes).map(String::from).ok_or_else(error)
     };
     let text = match (args.value.as_str(), args.value.strip_prefix('@')) {
         ("-", _) => text(read_stdin()?, "standard input")?,
@@ -73,7 +73,8 @@ pub fn run(args: Args) -> CommandResult {
         (text, None) => text.to_owned(),
     };
     let layout = protocol.layout(&spec.name, args.version)?;
-    let body = value(&layout, &parse(&text, "the value")?)?;
+    let json = records::packed(spec, parse(&text, "the value")?);
+    let body = value(&layout, &json.map_err(|why| Failure { exit: Exit::Failed, error: anyhow::Error::msg(why) })?)?;
     let bytes = if args.body {
         encode(&layout, &body).map_err(rejected)?
     } else {

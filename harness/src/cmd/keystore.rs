@@ -42,6 +42,10 @@ impl Stores<'_> {
         if let Some(inline) = self.inline("ssl.truststore.certificates") {
             return Ok(Some(inline));
         }
+        // With `probe`, librdkafka looks for the system's certificates.
+        if let Some(path) = self.get("ssl.ca.location").filter(|path| *path != "probe") {
+            return Pem::read(Path::new(path)).map(Some);
+        }
         self.file("ssl.truststore", |path| {
             let mut list = Command::new("keytool");
             list.args(["-list", "-rfc", "-keystore", path]);
@@ -55,13 +59,48 @@ impl Stores<'_> {
 
     /// The client's certificate chain and key, if the file names them.
     pub fn identity(&self) -> Result<Option<(Pem, Pem)>, String> {
-        if let Some(inline) = self.inline("ssl.keystore.certificate.chain").zip(self.inline("ssl.keystore.key")) {
-            return Ok(Some(inline));
+        let part = |inline: &str, file: &str| {
+            self.inline(inline).map(Ok).or_else(|| Some(Pem::read(Path::new(self.get(file)?)))).transpose()
+        };
+        let has_one = |keys: [&str; 2]| keys.iter().any(|key| self.get(key).is_some());
+        let [chain, key] =
+            [["ssl.keystore.certificate.chain", "ssl.certificate.location"], ["ssl.keystore.key", "ssl.key.location"]];
+        if has_one(chain) != has_one(key) {
+            return Err("a client certificate and its key work only together: set both".to_owned());
+        }
+        if let Some(both) = part(chain[0], chain[1])?.zip(part(key[0], key[1])?) {
+            return Ok(Some(both));
         }
         let both = self.file("ssl.keystore", |path| {
             self.export_key(path).map_err(|what| format!("{what}. Alternatively, pass PEM files with --cert and --key"))
         })?;
         Ok(both.clone().zip(both))
+    }
+
+    /// Decrypts a PEM key with OpenSSL, if it is encrypted. The plain key is never on disk.
+    pub fn decrypted(&self, key: Pem) -> Result<Pem, String> {
+        const VARIABLE: &str = "KAFKA_CONFORM_KEY_PASSWORD";
+        let text = String::from_utf8_lossy(&key.text);
+        if !text.contains("BEGIN ENCRYPTED") && !text.contains("4,ENCRYPTED") {
+            return Ok(key);
+        }
+        let decrypt = || {
+            let password = std::env::var(VARIABLE).ok().or_else(|| self.get("ssl.key.password").map(str::to_owned));
+            let password = password.ok_or(format!("the key is encrypted: set {VARIABLE}, or ssl.key.password"))?;
+            let copy = tempfile::NamedTempFile::new().and_then(|copy| std::fs::write(&copy, &key.text).map(|()| copy));
+            let copy = copy.map_err(|error| error.to_string())?;
+            let plain = output(
+                Command::new("openssl")
+                    .args(["pkey", "-passin", "env:KEY", "-in"])
+                    .arg(copy.path())
+                    .env("KEY", password),
+            );
+            plain.map_err(|_| {
+                "OpenSSL cannot decrypt the key: check the password, and that openssl is installed".to_owned()
+            })
+        };
+        let text = decrypt().map_err(|what| format!("{}: {what}", key.source))?;
+        Ok(Pem { text, ..key })
     }
 
     /// `keytool` cannot print a key, so OpenSSL reads a PKCS12 copy. The key is never on disk without its password.

@@ -8,7 +8,8 @@ use super::{Manifest, PeerVersion};
 use crate::pattern::Globs;
 use crate::rows::{Class, Outcome, Results, Verdict};
 use cause::{Symptom, can_end_peer, symptoms};
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// A known deviation: one entry is one fault.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -37,9 +38,10 @@ pub struct Known {
     /// What is wrong, in one sentence.
     pub why: String,
     /// `never`, a date, or a link.
+    #[serde(deserialize_with = "text_or_date")]
     pub reported: String,
     /// The date on which the peer's owner declared the deviation. `why` is then the owner's reason.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "some_text_or_date")]
     pub declared: Option<String>,
     /// Whether the number depends on timing: then `count` is the highest, and an entry with a `cause` needs none. Only the
     /// proof can show that the fault is gone.
@@ -51,6 +53,19 @@ pub struct Known {
     /// A reproduction without this suite. A manifest may omit it only for a severe fault that was not reported yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof: Option<Proof>,
+}
+
+/// Reads a string, or a date without quotes, which is a type of its own in TOML.
+fn text_or_date<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    match toml::Value::deserialize(from)? {
+        toml::Value::String(text) => Ok(text),
+        toml::Value::Datetime(date) => Ok(date.to_string()),
+        other => Err(D::Error::custom(format!("expected a string or a date, found {other}"))),
+    }
+}
+
+fn some_text_or_date<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
+    text_or_date(from).map(Some)
 }
 
 fn is_zero(count: &usize) -> bool {

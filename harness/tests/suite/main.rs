@@ -11,6 +11,7 @@ mod commands;
 mod corpus;
 mod definitions;
 mod fake;
+mod inputs;
 mod installed;
 mod judge;
 mod known;

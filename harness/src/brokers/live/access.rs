@@ -43,7 +43,8 @@ impl Pem {
     pub fn read(path: &Path) -> Result<Pem, String> {
         let source = path.display().to_string();
         let text = files::read(path, files::TEXT_LIMIT).map_err(|error| format!("{source}: {error}"))?;
-        Ok(Pem { source, text })
+        let plain = show::text::decoded(&text).map(|text| text.as_bytes().to_vec());
+        Ok(Pem { source, text: plain.unwrap_or(text) })
     }
 }
 
@@ -56,6 +57,8 @@ pub struct Options {
     pub ca: Option<Pem>,
     /// The client's own certificate chain and key.
     pub identity: Option<(Pem, Pem)>,
+    /// Whether a trusted certificate is accepted whatever name it has.
+    pub any_name: bool,
     /// The SASL credentials.
     pub login: Option<Login>,
     /// The credentials of a second user, who has only the permissions that ACLs grant.
@@ -90,14 +93,14 @@ impl std::fmt::Debug for Access {
 impl Access {
     /// Parses certificates and keys. The broker's certificate must be valid for `host`.
     pub fn new(options: Options, host: &str) -> Result<Access, String> {
-        let Options { tls, ca, identity, login, guest } = options;
+        let Options { tls, ca, identity, any_name, login, guest } = options;
         if !tls {
             return Ok(Access { login, guest, ..Access::default() });
         }
         let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
         let name =
             ServerName::try_from(host.clone()).map_err(|_| format!("{host:?} is not a valid TLS server name"))?;
-        let tls = Some((Arc::new(tls_config(ca.as_ref(), identity)?), name));
+        let tls = Some((Arc::new(tls_config(ca.as_ref(), identity, any_name)?), name));
         Ok(Access { tls, login, guest, ..Access::default() })
     }
 
@@ -245,12 +248,22 @@ fn tls_error(error: &io::Error) -> String {
         Some(Error::AlertReceived(AlertDescription::CertificateRequired)) => {
             "the broker requires a client certificate: add --cert FILE and --key FILE".to_owned()
         }
-        _ => error.to_string(),
+        _ => in_words(&error.to_string(), "the broker's"),
     }
 }
 
+/// Replaces the error for an X.509 version 1 certificate, which rustls has only as the name of a variant.
+fn in_words(error: &str, whose: &str) -> String {
+    if !error.contains("UnsupportedCertVersion") {
+        return error.to_owned();
+    }
+    format!(
+        "{whose} certificate has X.509 version 1, but the suite needs 3: reissue it with an extension, as `openssl x509 -req -extfile FILE` does"
+    )
+}
+
 #[allow(deprecated, reason = "ring builds without CMake, and nothing here has to stay secret for decades")]
-fn tls_config(ca: Option<&Pem>, identity: Option<(Pem, Pem)>) -> Result<ClientConfig, String> {
+fn tls_config(ca: Option<&Pem>, identity: Option<(Pem, Pem)>, any_name: bool) -> Result<ClientConfig, String> {
     let (mut roots, mut given) = (RootCertStore::empty(), Vec::new());
     match ca {
         Some(ca) => {
@@ -266,15 +279,16 @@ fn tls_config(ca: Option<&Pem>, identity: Option<(Pem, Pem)>) -> Result<ClientCo
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let usual = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build();
-    let verifier = Arc::new(Verifier { usual: usual.map_err(|error| error.to_string())?, given });
+    let verifier = Arc::new(Verifier { usual: usual.map_err(|error| error.to_string())?, given, any_name });
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| error.to_string())?;
     let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
     let Some((chain, key)) = identity else { return Ok(builder.with_no_client_auth()) };
-    let secret = PrivateKeyDer::from_pem_slice(&key.text).map_err(|_| {
-        format!("{} has no private key in PEM form; decrypt an encrypted key with `openssl pkey`", key.source)
-    })?;
-    builder.with_client_auth_cert(certificates(&chain)?, secret).map_err(|error| error.to_string())
+    let secret = PrivateKeyDer::from_pem_slice(&key.text)
+        .map_err(|_| format!("{} has no private key in PEM form", key.source))?;
+    builder
+        .with_client_auth_cert(certificates(&chain)?, secret)
+        .map_err(|error| in_words(&error.to_string(), "the client's"))
 }
 
 /// Also trusts a self-signed certificate if the user supplied exactly that certificate. `openssl req -x509` marks such
@@ -283,6 +297,7 @@ fn tls_config(ca: Option<&Pem>, identity: Option<(Pem, Pem)>) -> Result<ClientCo
 struct Verifier {
     usual: Arc<WebPkiServerVerifier>,
     given: Vec<CertificateDer<'static>>,
+    any_name: bool,
 }
 
 impl ServerCertVerifier for Verifier {
@@ -294,12 +309,19 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        match self.usual.verify_server_cert(certificate, chain, name, ocsp, now) {
+        let verified = match self.usual.verify_server_cert(certificate, chain, name, ocsp, now) {
             // rustls reports a CA certificate used by a server as `Other`. It checks the validity period first.
             Err(rustls::Error::InvalidCertificate(CertificateError::Other(_))) if self.given.contains(certificate) => {
-                verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
-                Ok(ServerCertVerified::assertion())
+                verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
+                    .map(|()| ServerCertVerified::assertion())
             }
+            verified => verified,
+        };
+        match verified {
+            // The name is checked last, so the chain is trusted.
+            Err(rustls::Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) if self.any_name => Ok(ServerCertVerified::assertion()),
             verified => verified,
         }
     }

@@ -1,0 +1,187 @@
+//! Parses a client's configuration file, in the format of Java or of librdkafka, and the JAAS entry in it.
+
+use std::collections::HashMap;
+
+/// The keys of librdkafka, each with the Java key of the same meaning, or with itself. Its files have no escapes.
+const LIBRDKAFKA: [(&str, &str); 9] = [
+    ("sasl.mechanisms", "sasl.mechanism"),
+    ("sasl.username", "sasl.username"),
+    ("sasl.password", "sasl.password"),
+    ("ssl.ca.location", "ssl.ca.location"),
+    ("ssl.certificate.location", "ssl.certificate.location"),
+    ("ssl.key.location", "ssl.key.location"),
+    ("ssl.ca.pem", "ssl.truststore.certificates"),
+    ("ssl.certificate.pem", "ssl.keystore.certificate.chain"),
+    ("ssl.key.pem", "ssl.keystore.key"),
+];
+
+/// Returns the settings of a file, as `Properties.load` and Kafka read them. Values are trimmed.
+pub fn parse(content: &[u8]) -> Result<HashMap<String, String>, String> {
+    // Java's own encoding for these files is ISO 8859-1.
+    let text = show::text::decoded(content).unwrap_or_else(|| content.iter().map(|byte| char::from(*byte)).collect());
+    let text = text.replace("\r\n", "\n");
+    let mut lines = text.split(['\n', '\r']).map(str::trim_start).zip(1..);
+    let mut settings = HashMap::new();
+    while let Some((first, number)) = lines.next() {
+        if first.is_empty() || first.starts_with(['#', '!']) {
+            continue;
+        }
+        let own = |(key, value): (&str, &str)| {
+            let (_, name) = LIBRDKAFKA.iter().find(|(own, _)| *own == key.trim())?;
+            Some(((*name).to_owned(), value.trim().to_owned()))
+        };
+        if let Some((key, value)) = first.split_once('=').and_then(own) {
+            settings.insert(key, value);
+            continue;
+        }
+        let mut line = first.to_owned();
+        while line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1 {
+            line.pop();
+            line += lines.next().map_or("", |(next, _)| next);
+        }
+        let (key, value) = split(&line);
+        let unescaped = |text| {
+            unescaped(text)
+                .ok_or_else(|| format!("line {number}: \\u needs four hex digits; write \\\\ for a backslash"))
+        };
+        settings.insert(unescaped(key)?, unescaped(value)?.trim().to_owned());
+    }
+    Ok(settings)
+}
+
+/// Splits a line at the first `=`, `:` or space without a backslash.
+fn split(line: &str) -> (&str, &str) {
+    let mut is_escaped = false;
+    let ends_key = |letter: char| {
+        let ends = !is_escaped && (letter.is_ascii_whitespace() || "=:".contains(letter));
+        is_escaped = !is_escaped && letter == '\\';
+        ends
+    };
+    let (key, rest) = line.split_at(line.find(ends_key).unwrap_or(line.len()));
+    let rest = rest.trim_start();
+    (key, rest.strip_prefix(['=', ':']).unwrap_or(rest))
+}
+
+fn unescaped(text: &str) -> Option<String> {
+    let (mut units, mut letters) = (Vec::new(), text.chars());
+    while let Some(letter) = letters.next() {
+        let letter = match (letter == '\\').then(|| letters.next()).flatten() {
+            Some('u') => {
+                let digits: String = letters.by_ref().take(4).collect();
+                units.push(u16::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 4)?);
+                continue;
+            }
+            Some(escape) => control(escape),
+            None => letter,
+        };
+        units.extend_from_slice(letter.encode_utf16(&mut [0; 2]));
+    }
+    Some(String::from_utf16_lossy(&units))
+}
+
+/// The character that a backslash and `escape` stand for.
+fn control(escape: char) -> char {
+    match escape {
+        't' => '\t',
+        'n' => '\n',
+        'r' => '\r',
+        'f' => '\u{c}',
+        other => other,
+    }
+}
+
+/// Returns the options of a JAAS entry, such as `MODULE required name="value" other='value' third=word;`.
+pub fn jaas_options(entry: &str) -> Result<HashMap<String, String>, String> {
+    let (mut options, mut name, mut is_value) = (HashMap::new(), String::new(), false);
+    let mut rest = entry.trim_start();
+    while let Some(first) = rest.chars().next().filter(|first| *first != ';') {
+        let (word, after) = match first {
+            '/' if rest.starts_with("/*") => (None, rest.split_once("*/").map_or("", |(_, after)| after)),
+            '/' if rest.starts_with("//") => (None, rest.split_once('\n').map_or("", |(_, after)| after)),
+            '=' => {
+                is_value = true;
+                (None, &rest[1..])
+            }
+            '"' | '\'' => {
+                let (word, after) =
+                    quoted(&rest[1..], first).ok_or("sasl.jaas.config has a quote that is not closed")?;
+                (Some(word), after)
+            }
+            _ => {
+                let end =
+                    rest.find(|letter: char| letter.is_whitespace() || "=;".contains(letter)).unwrap_or(rest.len());
+                (Some(rest[..end].to_owned()), &rest[end..])
+            }
+        };
+        match word {
+            Some(word) if std::mem::take(&mut is_value) => drop(options.insert(std::mem::take(&mut name), word)),
+            Some(word) => name = word,
+            None => {}
+        }
+        rest = after.trim_start();
+    }
+    Ok(options)
+}
+
+/// Returns the text up to the closing quote, and what follows it.
+fn quoted(text: &str, quote: char) -> Option<(String, &str)> {
+    let (mut word, mut letters) = (String::new(), text.chars());
+    loop {
+        match letters.next()? {
+            letter if letter == quote => return Some((word, letters.as_str())),
+            '\\' => word.push(control(letters.next()?)),
+            letter => word.push(letter),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_read_by_the_rules_of_properties_load() {
+        for (text, value) in [
+            (&b"a=b"[..], "b"),
+            (b"  a : b  \r\n", "b"),
+            (b"a b", "b"),
+            (b"a==b", "=b"),
+            (b"# a=c\\\na=b\r! a=d", "b"),
+            (b"a=b\\\r\n   c\\\\\nd=e", "bc\\"),
+            (b"a=\\\"b\\\" \\u00e9\\t\\q", "\"b\" \u{e9}\tq"),
+            (b"a=C:\\certs", "C:certs"),
+            (b"a=\xe9", "\u{e9}"),
+            (b"\xef\xbb\xbfa=\xc3\xa9", "\u{e9}"),
+            (b"\xff\xfea\0=\0b\0", "b"),
+            (b"a=c\na=b", "b"),
+            (b"a\\=c=d\na", ""),
+        ] {
+            assert_eq!(parse(text).unwrap()["a"], value, "{}", text.escape_ascii());
+        }
+        assert!(parse(b"\na=C:\\users").unwrap_err().starts_with("line 2"));
+    }
+
+    #[test]
+    fn keys_of_librdkafka_have_no_escapes() {
+        let settings = parse(b"sasl.password=a\\u\\\nsasl.mechanisms=PLAIN").unwrap();
+        assert_eq!([&settings["sasl.password"], &settings["sasl.mechanism"]], ["a\\u\\", "PLAIN"]);
+    }
+
+    #[test]
+    fn a_jaas_value_has_any_quotes_or_none() {
+        for (options, password) in [
+            (r#"password="a b=;";"#, "a b=;"),
+            (r#"username='x"' password = 'a\'b' ;"#, "a'b"),
+            ("password=a-b_c;", "a-b_c"),
+            (r#"password="a" /* password="b" */; password="c""#, "a"),
+            (r#"password="a//b\\" // password="c""#, "a//b\\"),
+        ] {
+            assert_eq!(
+                jaas_options(&format!("a.Module required {options}")).unwrap()["password"],
+                password,
+                "{options}"
+            );
+        }
+        assert!(jaas_options("a.Module required password=\"a;").unwrap_err().contains("not closed"));
+    }
+}

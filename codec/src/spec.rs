@@ -114,6 +114,20 @@ pub enum FieldType {
     Array(Box<FieldType>),
 }
 
+/// Short names for the fixed-size types. They work in expressions and in patterns, as the variants of the first release did.
+#[allow(non_upper_case_globals, missing_docs, reason = "each stands for the variant of `Fixed` with its name")]
+impl FieldType {
+    pub const Bool: FieldType = FieldType::Fixed(Fixed::Bool);
+    pub const Int8: FieldType = FieldType::Fixed(Fixed::Int8);
+    pub const Int16: FieldType = FieldType::Fixed(Fixed::Int16);
+    pub const Uint16: FieldType = FieldType::Fixed(Fixed::Uint16);
+    pub const Int32: FieldType = FieldType::Fixed(Fixed::Int32);
+    pub const Uint32: FieldType = FieldType::Fixed(Fixed::Uint32);
+    pub const Int64: FieldType = FieldType::Fixed(Fixed::Int64);
+    pub const Float64: FieldType = FieldType::Fixed(Fixed::Float64);
+    pub const Uuid: FieldType = FieldType::Fixed(Fixed::Uuid);
+}
+
 /// A fixed-size, big-endian type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each is the type of the same name in the definition language")]

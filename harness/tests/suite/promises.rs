@@ -148,3 +148,17 @@ fn promote_makes_a_case_that_no_codec_has_confirmed_yet() {
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("0 of 1 families"));
 }
+
+#[test]
+fn a_match_on_the_field_types_of_the_first_release_is_exhaustive() {
+    use codec::{FieldType, Fixed};
+    let size = |field: &FieldType| match *field {
+        FieldType::Bool | FieldType::Int8 => 1,
+        FieldType::Int16 | FieldType::Uint16 => 2,
+        FieldType::Int32 | FieldType::Uint32 => 4,
+        FieldType::Int64 | FieldType::Float64 => 8,
+        FieldType::Uuid => 16,
+        FieldType::String | FieldType::Bytes | FieldType::Records | FieldType::Struct(_) | FieldType::Array(_) => 0,
+    };
+    assert_eq!([size(&FieldType::Fixed(Fixed::Uint16)), size(&FieldType::Uuid), size(&FieldType::Bytes)], [2, 16, 0]);
+}

@@ -19,6 +19,8 @@ pub fn bundled_texts() -> impl Iterator<Item = (&'static str, &'static str)> {
     let mut files: Vec<_> = SCHEMAS
         .files()
         .filter(|file| file.path().extension().is_some_and(|extension| extension == "json"))
+        // `cargo package` adds a file of its own.
+        .filter(|file| !file.path().ends_with(".cargo_vcs_info.json"))
         .filter_map(|file| Some((file.path().to_str()?, file.contents_utf8()?)))
         .collect();
     files.sort_unstable();

@@ -27,8 +27,9 @@ fn a_new_fault_in_the_api_of_a_listed_one_fails_the_run() {
     exits(listed(&["--write-known", "known.toml"]), 1);
 
     // The entries cover the whole API and both classes, and have room for more failures. Only the cause tells them apart.
-    let written: BTreeMap<String, Vec<Known>> = toml::from_str(&std::fs::read_to_string(&file).unwrap()).unwrap();
-    let entry = Known { cases: vec!["broker/alter-configs/*".to_owned()], count: 100, ..written["known"][0].clone() };
+    let written: toml::Table = toml::from_str(&std::fs::read_to_string(&file).unwrap()).unwrap();
+    let written: Known = written["known"][0].clone().try_into().unwrap();
+    let entry = Known { cases: vec!["broker/alter-configs/*".to_owned()], count: 100, ..written };
     let save = |entry: Known| {
         let entries = [Class::WrongAnswer, Class::WrongValue].map(|class| Known { class, ..entry.clone() });
         std::fs::write(&file, toml::to_string(&BTreeMap::from([("known", entries)])).unwrap()).unwrap();

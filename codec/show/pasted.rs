@@ -36,7 +36,7 @@ pub fn parse(text: &str) -> Result<Vec<u8>, String> {
     let text = literal::unwrapped(text);
     if text.starts_with("[B@") {
         Err("this is the address of a Java array: print it with Arrays.toString".to_owned())
-    } else if text.contains("\\x") || text.starts_with("b'") || text.starts_with("b\"") {
+    } else if text.contains("\\x") {
         escaped(text)
     } else if text.contains("... ") && text.contains(" more ") {
         Err("the print is shortened: print the whole buffer with toString('hex')".to_owned())

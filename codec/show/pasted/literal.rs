@@ -82,7 +82,17 @@ pub(super) fn list(elements: &str) -> Result<Vec<u8>, String> {
         16 => format!("{word:?} is not a byte in hex, which other elements of the list are"),
         _ => format!("{word:?} is not a byte: a list has numbers from -128 to 255"),
     };
-    words.into_iter().map(|word| byte(word, radix).ok_or_else(|| wrong(word))).collect()
+    let mut bytes = Vec::new();
+    for word in words {
+        match word.strip_prefix("0x").or_else(|| word.strip_prefix("0X")) {
+            // Leading zeros are bytes too.
+            Some(digits) if digits.len() > 2 && !digits.ends_with("u8") => {
+                bytes.extend(codec::parse_hex(digits).map_err(|error| format!("{word:?}: {error}"))?);
+            }
+            _ => bytes.push(byte(word, radix).ok_or_else(|| wrong(word))?),
+        }
+    }
+    Ok(bytes)
 }
 
 fn byte(word: &str, radix: u32) -> Option<u8> {
@@ -117,6 +127,7 @@ mod tests {
         "[\n    0,\n    7,\n    200,\n    97,\n    35,\n    16,\n]",
         "[00, 07, c8, 61, 23, 10]",
         "[0, 7, C8, 61, 23, 10]",
+        "{0x0007, 0xc8612310}",
         "vec![0u8, 7, 200, b'a', b'#', 0x10]",
         "let frame: [u8; 6] = [0, 7, 200, 97, 35, 16];",
         r#"b"\0\x07\xc8a#\x10""#,
@@ -153,6 +164,8 @@ mod tests {
             ("<Buffer 00 07 ... 12 more bytes>", "shortened"),
             ("Uint8Array(120) [ 0, 7, ... 118 more items ]", "shortened"),
             ("[B@1b6d3586", "Arrays.toString"),
+            // Python's `hexlify` returns this, but the digits could also be the bytes.
+            ("b'0007'", "not a hex digit"),
             ("[0, 256]", "-128 to 255"),
             ("[0a, 200]", "in hex"),
             ("{0, 010}", "not a byte"),

@@ -227,6 +227,11 @@ def null_protocol_type():
     print("ListGroups with an empty group: a protocol type of length", int.from_bytes(ask(16, 0)[9:11], "big", signed=True))
 
 
+def null_group_id():
+    ask(11, 0, f"0000 00002710 0000 {text('consumer')} 00000001 {text('range')} 00000000")
+    print("ListGroups with a group whose id is empty: an id of length", int.from_bytes(ask(16, 0)[6:8], "big", signed=True))
+
+
 def memory():
     """The program's peak memory in MiB, or 0 if it has just exited."""
     with open(f"/proc/{broker.pid}/status", encoding="utf-8") as status:

@@ -1,6 +1,7 @@
 //! Converts record batches, the content of a `records` field, between JSON and bytes. Cases specify batches as JSON,
 //! and the judge reads the batches in a broker's responses. `batch.json` defines the fields.
 
+mod batch;
 mod compression;
 mod decompress;
 mod error;
@@ -12,6 +13,7 @@ use std::sync::LazyLock;
 use codec::{FieldSpec, FieldType, MessageSpec, hex, parse_hex};
 use serde_json::{Value as Json, json};
 
+pub use batch::{Batch, Record};
 pub use compression::Codec;
 pub use error::ReadError;
 pub use read::{Budget, number, read, try_read, verify};
@@ -36,14 +38,14 @@ const CONTROL: i16 = 1 << 5;
 
 /// Computes the CRC-32C that batches use.
 pub fn crc32c(bytes: &[u8]) -> u32 {
-    const CRC: crc::Crc<u32> = crc::Crc::<u32>::new(&crc::CRC_32_ISCSI);
-    CRC.checksum(bytes)
+    crc32c::crc32c(bytes)
 }
 
 /// Computes the CRC-32 that the legacy message formats use.
 fn crc32(bytes: &[u8]) -> u32 {
-    const CRC: crc::Crc<u32> = crc::Crc::<u32>::new(&crc::CRC_32_ISO_HDLC);
-    CRC.checksum(bytes)
+    let mut crc = flate2::Crc::new();
+    crc.update(bytes);
+    crc.sum()
 }
 
 /// Maps `records` to the type of an array of batches. Returns other types unchanged.

@@ -5,6 +5,7 @@ use super::abridge::Omitted;
 use super::lines::{Place, Writer, join};
 use super::value_text::{octets_text, uvarint};
 use codec::{NodeRef, WireType};
+use records::{Batch, Record};
 
 /// The header of a batch of magic 2: name, type, size in bytes, meaning. Protocol guide, "Record Batch".
 const FIELDS: [(&str, &str, usize, &str); 13] = [
@@ -25,10 +26,18 @@ const FIELDS: [(&str, &str, usize, &str); 13] = [
 /// The size of a batch header in bytes.
 const HEADER: usize = 61;
 
-impl<'a> Writer<'a> {
+/// Formats a record as one line of JSON that is safe to display.
+pub fn record_text(record: &Record<'_>) -> String {
+    let mut json = Vec::with_capacity(128 + record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len));
+    let _ = serde_json::to_writer(&mut json, record);
+    let json = String::from_utf8(json).unwrap_or_default();
+    if json.is_ascii() && !json.contains('\x7f') { json } else { crate::text::visible_json(&json) }
+}
+
+impl Writer<'_> {
     /// Writes the lines for the length and the magic 2 batches of a records field. Legacy or truncated data is not
     /// expanded.
-    pub(super) fn batches(&mut self, records: &[u8], node: NodeRef<'a>, at: Place<'_>) {
+    pub(super) fn batches(&mut self, records: &[u8], node: NodeRef<'_>, at: Place<'_>) {
         let start = node.node().end as usize - records.len();
         let at = Place { kind: Kind::Records, ..at };
         let (mut position, mut index, mut omitted) = (0, 0, Omitted::of("RecordBatch struct"));
@@ -77,14 +86,14 @@ impl<'a> Writer<'a> {
             }
             if size > HEADER {
                 let span = from + HEADER..from + size;
-                let read = records::read(batch.get(..size).unwrap_or_default(), &mut self.records);
+                let read = Batch::read(batch.get(..size).unwrap_or_default(), &mut self.records);
                 let line =
                     self.push(at.depth + 1, "records", Some(&join(&path, "records")), "bytes", span.clone(), at.kind);
                 line.value = octets_text(batch.get(HEADER..size).unwrap_or_default());
                 match read {
                     Ok(read) => {
                         let mut omitted = Omitted::of("record");
-                        for (number, record) in read[0]["Records"].as_array().into_iter().flatten().enumerate() {
+                        for (number, record) in read.records().enumerate() {
                             if self.abridger.is_full() {
                                 omitted.add(span.clone());
                                 continue;
@@ -98,11 +107,11 @@ impl<'a> Writer<'a> {
                                 span.clone(),
                                 at.kind,
                             );
-                            line.value = record.to_string();
+                            line.value = record_text(&record);
                         }
                         self.omitted(&mut omitted, Place { depth: at.depth + 2, ..at });
                     }
-                    Err(what) => line.note = what,
+                    Err(what) => line.note = format!("batch {index}: {what}"),
                 }
             }
             (position, index) = (position + size, index + 1);

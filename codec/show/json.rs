@@ -3,27 +3,39 @@
 use std::io::{self, BufWriter, Write};
 
 use codec::{NodeKind, NodeRef, View, WireType, hex};
+use records::Budget;
 use serde_json::to_writer;
 
-use super::Message;
+use super::{Message, consumer};
 
 const BUFFER: usize = 64 << 10;
 
 /// Writes the same JSON as serializing [`View::value`], without building that value.
 pub fn write_value(view: View<'_>, out: &mut dyn Write) -> io::Result<()> {
+    write_whole(view, &mut None, out)
+}
+
+/// Like [`write_value`], but opens the bytes that have a known format. Beside its `hex`, such a field has `batches`,
+/// `subscription` or `assignment`. Records that cannot be read have `error`.
+pub fn write_opened(view: View<'_>, out: &mut dyn Write) -> io::Result<()> {
+    write_whole(view, &mut Some(Budget::default()), out)
+}
+
+/// Bytes are opened only if there is a budget.
+fn write_whole(view: View<'_>, budget: &mut Option<Budget>, out: &mut dyn Write) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(BUFFER, out);
-    value(view, view.root(), &mut out)?;
+    value(view, view.root(), budget, &mut out)?;
     out.into_inner().map(drop).map_err(io::IntoInnerError::into_error)
 }
 
-fn value(view: View<'_>, node: NodeRef<'_>, out: &mut impl Write) -> io::Result<()> {
+fn value(view: View<'_>, node: NodeRef<'_>, budget: &mut Option<Budget>, out: &mut impl Write) -> io::Result<()> {
     let separator = |index: usize| if index == 0 { &b""[..] } else { b"," };
     match node.wire().filter(|_| !node.is_null()) {
         Some(WireType::Array { .. }) => {
             out.write_all(b"[")?;
             for (index, element) in node.elements().enumerate() {
                 out.write_all(separator(index))?;
-                value(view, element, out)?;
+                value(view, element, budget, out)?;
             }
             out.write_all(b"]")
         }
@@ -39,7 +51,7 @@ fn value(view: View<'_>, node: NodeRef<'_>, out: &mut impl Write) -> io::Result<
                 to_writer(&mut *out, &*field.name)?;
                 out.write_all(b":")?;
                 match child {
-                    Some(child) => value(view, child, out)?,
+                    Some(child) => value(view, child, budget, out)?,
                     None => to_writer(&mut *out, &field.default)?,
                 }
                 count += 1;
@@ -53,6 +65,20 @@ fn value(view: View<'_>, node: NodeRef<'_>, out: &mut impl Write) -> io::Result<
                     write!(out, "{{\"tag\":{tag},\"hex\":\"{}\"}}", hex(payload))?;
                 }
                 out.write_all(b"]")?;
+            }
+            out.write_all(b"}")
+        }
+        Some(WireType::Bytes { records, .. }) => {
+            let bytes = node.octets().unwrap_or_default();
+            write!(out, "{{\"hex\":\"{}\"", hex(bytes))?;
+            if let (true, Some(budget)) = (records, budget.as_mut()) {
+                let (key, content) =
+                    records::read(bytes, budget).map_or_else(|why| ("error", why.into()), |all| ("batches", all));
+                write!(out, ",\"{key}\":")?;
+                to_writer(&mut *out, &content)?;
+            } else if let Some(opened) = budget.as_ref().and_then(|_| consumer::open(view, node)) {
+                write!(out, ",\"{}\":", opened.name)?;
+                to_writer(&mut *out, &consumer::to_json(opened.name, bytes))?;
             }
             out.write_all(b"}")
         }

@@ -5,6 +5,7 @@
 
 mod abridge;
 mod batches;
+pub mod consumer;
 mod diagram;
 mod error_name;
 mod example;
@@ -17,11 +18,12 @@ mod secrets;
 pub mod text;
 mod value_text;
 
+pub use batches::record_text;
 pub use diagram::{json_text, schema_text, wire_diagram};
 pub use error_name::error_name;
 pub use example::example_value;
 pub use html::{escaped, message_html};
-pub use json::{write_nodes, write_value};
+pub use json::{write_nodes, write_opened, write_value};
 pub use lines::{Kind, Line};
 pub use render::{byte_rows, hex_rows, legend, object_tree};
 pub use secrets::{is_raw_token, names_secret, redact_undecodable};
@@ -66,6 +68,9 @@ pub struct Message<'a> {
     errors: Vec<Fault>,
     secrecy: Secrecy,
     is_abridged: bool,
+    is_styled: bool,
+    /// The lines, if [`Message::remembering_lines`] kept them.
+    lines: Option<Vec<Line>>,
     /// Computed on first use, like `kinds`, because it requires a walk over all lines.
     remarked: OnceCell<Vec<Remarked>>,
     /// The kind of each byte, and the offset of the first item that the tree omits.
@@ -92,7 +97,20 @@ impl<'a> Message<'a> {
     fn unread(parts: Parts, bytes: &'a [u8]) -> Message<'a> {
         let (remarked, kinds) = (OnceCell::new(), OnceCell::new());
         let (secrecy, is_abridged) = (Secrecy::None, false);
-        Message { bytes, parts, header: None, body: None, errors: Vec::new(), secrecy, is_abridged, remarked, kinds }
+        let (header, body, errors) = (None, None, Vec::new());
+        Message {
+            bytes,
+            parts,
+            header,
+            body,
+            errors,
+            secrecy,
+            is_abridged,
+            is_styled: true,
+            lines: None,
+            remarked,
+            kinds,
+        }
     }
 
     /// Decodes a message at `version`. An ApiVersions response that rejects the version is decoded as v0 (KIP-511).
@@ -143,7 +161,34 @@ impl<'a> Message<'a> {
 
     /// Limits the lines and the hex dump of a huge message to its start, its anomalies and its errors.
     pub fn abridged(self) -> Message<'a> {
-        Message { is_abridged: true, remarked: OnceCell::new(), kinds: OnceCell::new(), ..self }
+        Message { is_abridged: true, lines: None, remarked: OnceCell::new(), kinds: OnceCell::new(), ..self }
+    }
+
+    /// Makes the hex dump, the legend and the object tree plain text, without ANSI styles.
+    pub fn unstyled(self) -> Message<'a> {
+        Message { is_styled: false, ..self }
+    }
+
+    /// Computes the lines once for the hex dump and the object tree, which otherwise walk the message three times. It
+    /// keeps none if they need too much memory.
+    pub fn remembering_lines(self, protocol: &Protocol) -> Message<'a> {
+        const MEMORY: usize = 8 << 20;
+        let (mut lines, mut size) = (Vec::with_capacity(64), 0);
+        self.each_line(Some(protocol), &mut |line| {
+            size += 2 * size_of::<Line>() + line.value.capacity() + line.note.len();
+            if size <= MEMORY {
+                lines.push(line);
+            }
+        });
+        Message { lines: (size <= MEMORY).then_some(lines), ..self }
+    }
+
+    /// Like [`Message::each_line`], but uses the remembered lines if there are any.
+    fn visit_lines(&self, protocol: Option<&Protocol>, visit: &mut dyn FnMut(&Line)) {
+        match &self.lines {
+            Some(lines) => lines.iter().for_each(visit),
+            None => self.each_line(protocol, &mut |line| visit(&line)),
+        }
     }
 
     /// Whether [`abridged`](Message::abridged) omits anything.
@@ -266,10 +311,12 @@ impl<'a> Message<'a> {
 
     fn kinds_and_cut(&self) -> &(Vec<Kind>, Option<usize>) {
         self.kinds.get_or_init(|| {
-            let (mut kinds, mut cut) = (vec![Kind::Unread; self.bytes.len()], None);
-            self.each_line(None, &mut |line| {
+            let (mut kinds, mut cut, mut last) = (vec![Kind::Unread; self.bytes.len()], None, None);
+            self.visit_lines(None, &mut |line| {
                 cut = cut.or((line.name == abridge::OMITTED).then_some(line.span.start));
-                if let Some(bytes) = kinds.get_mut(line.span) {
+                // The records of a batch all have its span.
+                let is_new = last.replace((line.span.clone(), line.kind)) != Some((line.span.clone(), line.kind));
+                if let Some(bytes) = kinds.get_mut(line.span.clone()).filter(|_| is_new) {
                     bytes.fill(line.kind);
                 }
             });

@@ -2,7 +2,7 @@
 
 use super::abridge::{Abridger, Omitted};
 use super::value_text::{octets_text, uvarint, value_text};
-use super::{Message, Part, Remark};
+use super::{Message, Part, Remark, consumer};
 use crate::text::counted;
 use codec::{
     Anomaly, AnomalyKind, DecodeError, DecodeErrorKind, Element, NodeKind, NodeRef, Protocol, StructLayout, View,
@@ -204,7 +204,7 @@ pub(super) struct Writer<'a> {
     pub(super) abridger: Abridger,
 }
 
-impl<'a> Writer<'a> {
+impl Writer<'_> {
     pub(super) fn push(
         &mut self,
         depth: usize,
@@ -247,7 +247,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes a header or body.
-    fn message(&mut self, part: &Part, view: View<'a>, at: Place<'_>, type_name: &str, note: String) {
+    fn message(&mut self, part: &Part, view: View<'_>, at: Place<'_>, type_name: &str, note: String) {
         let (root, name) = (view.root(), part.layout.spec().name.to_string());
         let span = root.node().start as usize..part.end;
         let line = self.push(at.depth, name, Some(at.path), type_name, span, at.kind);
@@ -256,7 +256,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes the fields of a struct, then its tag section.
-    fn fields(&mut self, view: View<'a>, node: NodeRef<'a>, structure: &StructLayout, at: Place<'_>, read: usize) {
+    fn fields(&mut self, view: View<'_>, node: NodeRef<'_>, structure: &StructLayout, at: Place<'_>, read: usize) {
         let mut section = None;
         for child in node.children() {
             if child.node().kind == NodeKind::TagSection {
@@ -279,7 +279,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes a field of a struct.
-    fn field(&mut self, view: View<'a>, node: NodeRef<'a>, at: Place<'_>, read: usize) {
+    fn field(&mut self, view: View<'_>, node: NodeRef<'_>, at: Place<'_>, read: usize) {
         let Some(field) = node.layout_field() else { return };
         let path = join(at.path, &field.name);
         let (name, note) = (field.name.to_string(), field.about.as_deref().unwrap_or_default().to_owned());
@@ -287,7 +287,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes a field or an array element.
-    fn value(&mut self, view: View<'a>, node: NodeRef<'a>, name: String, note: String, at: Place<'_>, read: usize) {
+    fn value(&mut self, view: View<'_>, node: NodeRef<'_>, name: String, note: String, at: Place<'_>, read: usize) {
         let Some(wire) = node.wire() else { return };
         let type_name = view.layout().type_name(wire);
         let (start, open) = (node.node().start as usize, node.node().is_open());
@@ -330,12 +330,26 @@ impl<'a> Writer<'a> {
                     self.batches(records, node, inner);
                 }
             }
+            (NodeKind::Leaf, WireType::Bytes { .. }) => {
+                if let Some(opened) = consumer::open(view, node) {
+                    self.of_consumer(&opened, inner);
+                }
+            }
             _ => {}
         }
     }
 
+    /// Writes a consumer's subscription or assignment.
+    fn of_consumer(&mut self, opened: &consumer::Opened<'_>, at: Place<'_>) {
+        let view = opened.view();
+        let (start, end) = (view.root().node().start as usize, view.root().node().end as usize);
+        let line = self.push(at.depth, "Version", Some(&join(at.path, "Version")), "int16", start - 2..start, at.kind);
+        (line.value, line.note) = (view.layout().version().to_string(), format!("of this {}", opened.name));
+        self.fields(view, view.root(), view.layout().root(), at, end);
+    }
+
     /// Writes the presence marker of a nullable struct (KIP-893).
-    fn marker(&mut self, node: NodeRef<'a>, at: Place<'_>) {
+    fn marker(&mut self, node: NodeRef<'_>, at: Place<'_>) {
         let tagged = node.layout_field().is_some_and(|field| field.tag.is_some());
         let start = node.node().start as usize;
         let end = start + if tagged { uvarint(self.bytes, start).1 } else { 1 };
@@ -348,7 +362,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes the element count of an array.
-    fn count(&mut self, node: NodeRef<'a>, compact: bool, at: Place<'_>) {
+    fn count(&mut self, node: NodeRef<'_>, compact: bool, at: Place<'_>) {
         let start = node.node().start as usize;
         let count = node.count().unwrap_or_default();
         let path = join(at.path, "length");
@@ -365,7 +379,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes a tag section that is non-empty or has a non-canonical count.
-    fn tags(&mut self, view: View<'a>, section: NodeRef<'a>, at: Place<'_>, read: usize) {
+    fn tags(&mut self, view: View<'_>, section: NodeRef<'_>, at: Place<'_>, read: usize) {
         let node = section.node();
         let start = node.start as usize;
         let (count, size) = uvarint(self.bytes, start);
@@ -420,7 +434,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes the field that failed to decode, as the last line of the header or body at `at`.
-    fn stop(&mut self, view: View<'a>, at: Place<'_>, error: &DecodeError) {
+    fn stop(&mut self, view: View<'_>, at: Place<'_>, error: &DecodeError) {
         // The open nodes lead to the failed field.
         let (mut open, mut depth, mut path) = (view.root(), at.depth + 1, String::new());
         while let Some((index, inner)) = open.children().enumerate().find(|(_, child)| child.node().is_open()) {

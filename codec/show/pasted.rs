@@ -1,6 +1,9 @@
 //! Parses bytes that users paste: common hex formats, dumps with offsets and text, escaped strings, lists, and base64.
 
 mod literal;
+mod stream;
+
+pub use stream::{Part, stream};
 
 use base64::Engine as _;
 use codec::parse_hex;
@@ -15,18 +18,29 @@ pub fn read(content: Vec<u8>) -> Result<Vec<u8>, String> {
     if content.starts_with(&[0x1f, 0x8b, 8]) {
         return Err("the input is compressed; decompress it first with gunzip".to_owned());
     }
+    match text_of(&content) {
+        Some(text) => parse(&text),
+        None => Ok(content),
+    }
+}
+
+/// Returns a file's content as text, unless it is raw bytes.
+pub fn text_of(content: &[u8]) -> Option<Cow<'_, str>> {
     // A raw body may start like a byte order mark.
     let is_text = |text: &Cow<str>| text.len() == content.len() || text.starts_with(|first: char| first.is_ascii());
-    match crate::text::decoded(&content).filter(is_text) {
-        Some(text) if !text.chars().any(|character| character.is_control() && !character.is_whitespace()) => {
-            parse(&text)
-        }
-        _ => Ok(content),
-    }
+    let has_no_controls = |text: &Cow<str>| !text.chars().any(|letter| letter.is_control() && !letter.is_whitespace());
+    crate::text::decoded(content).filter(is_text).filter(has_no_controls)
 }
 
 /// Detects the format of `text` and returns the bytes that it represents.
 pub fn parse(text: &str) -> Result<Vec<u8>, String> {
+    match stream(text).transpose()? {
+        Some(parts) if parts.iter().all(|part| part.is_second == parts[0].is_second) => {
+            return Ok(parts.into_iter().flat_map(|part| part.bytes).collect());
+        }
+        Some(_) => return Err("the text has both directions of a connection: give one message".to_owned()),
+        None => {}
+    }
     // `tcpdump -x` prints a line about the packet before its rows.
     let rows = text.find("\n\t0x0000:").filter(|_| !text.trim_start().starts_with("0x0000:"));
     let text = rows.map_or(text, |at| &text[at..]);

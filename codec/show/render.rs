@@ -6,11 +6,12 @@ use anstyle::{AnsiColor, Style};
 use codec::Protocol;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::io;
+use std::io::{self, Write as _};
 use std::ops::Range;
 
 /// Bytes per row.
 const ROW: usize = 16;
+const DIGITS: &[u8; 16] = b"0123456789abcdef";
 /// The minimum wrap width of a note, however deeply it is indented.
 const NARROWEST: usize = 30;
 /// A value longer than this does not widen the column for all other lines.
@@ -59,19 +60,70 @@ impl Kind {
     }
 }
 
+/// Output that is written in large pieces. A capture has millions of rows, so the hot paths avoid `format!`.
+struct Page<'o> {
+    text: Vec<u8>,
+    is_styled: bool,
+    out: &'o mut dyn io::Write,
+}
+
+impl<'o> Page<'o> {
+    const PIECE: usize = 32 << 10;
+
+    fn of(message: &Message<'_>, out: &'o mut dyn io::Write) -> Page<'o> {
+        Page { text: Vec::with_capacity(4096), is_styled: message.is_styled, out }
+    }
+
+    fn add(&mut self, text: impl AsRef<[u8]>) {
+        self.text.extend_from_slice(text.as_ref());
+    }
+
+    fn spaces(&mut self, count: usize) {
+        self.text.resize(self.text.len() + count, b' ');
+    }
+
+    /// Adds a number with at least `least` digits.
+    fn number<const RADIX: usize>(&mut self, mut number: usize, least: usize) {
+        let start = self.text.len();
+        self.text.resize(start + digits::<RADIX>(number).max(least), 0);
+        for digit in self.text[start..].iter_mut().rev() {
+            (*digit, number) = (DIGITS[number % RADIX], number / RADIX);
+        }
+    }
+
+    fn styled(&mut self, style: Style, write: impl FnOnce(&mut Self)) {
+        if self.is_styled {
+            let _ = write!(self.text, "{style}");
+        }
+        write(self);
+        if self.is_styled {
+            let _ = write!(self.text, "{style:#}");
+        }
+    }
+
+    fn end_line(&mut self) -> io::Result<()> {
+        self.text.push(b'\n');
+        if self.text.len() < Page::PIECE { Ok(()) } else { self.flush() }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.write_all(&self.text).map(|()| self.text.clear())
+    }
+}
+
+fn digits<const RADIX: usize>(number: usize) -> usize {
+    (if RADIX == 16 { number.max(1).ilog2() / 4 } else { number.max(1).ilog10() }) as usize + 1
+}
+
 /// Returns a one-line legend of the colours and letters that the message uses.
 pub fn legend(message: &Message<'_>) -> String {
-    let kinds = message.kinds();
+    let mut used = [false; Kind::ALL.len()];
+    message.kinds().iter().for_each(|kind| used[*kind as usize] = true);
     let mut text = String::new();
-    for kind in Kind::ALL.into_iter().filter(|kind| kinds.contains(kind)) {
-        let style = kind.style();
-        let _ = write!(
-            text,
-            "{}{style}{} {}{style:#}",
-            if text.is_empty() { "" } else { "   " },
-            kind.letter(),
-            kind.name()
-        );
+    for kind in Kind::ALL.into_iter().filter(|kind| used[*kind as usize]) {
+        let style = if message.is_styled { kind.style() } else { Style::new() };
+        let gap = if text.is_empty() { "" } else { "   " };
+        let _ = write!(text, "{gap}{style}{} {}{style:#}", kind.letter(), kind.name());
     }
     text.push('\n');
     text
@@ -114,68 +166,83 @@ fn marks(message: &Message<'_>) -> Vec<Mark> {
 pub fn byte_rows(message: &Message<'_>, out: &mut dyn io::Write) -> io::Result<()> {
     let (bytes, kinds) = (message.bytes(), message.kinds());
     let marks = marks(message);
-    let columns: String = (0..ROW).map(|column| format!("  {column:X}")).collect();
-    writeln!(out, "     {columns}")?;
+    let page = &mut Page::of(message, out);
+    page.add("       0  1  2  3  4  5  6  7  8  9  A  B  C  D  E  F\n");
     // An error at the end of the input may need an extra, empty row.
     let past_end = marks.iter().any(|mark| mark.span.start == bytes.len()) && bytes.len().is_multiple_of(ROW);
     let (length, shown) = (bytes.len() + usize::from(past_end), message.bytes_shown().next_multiple_of(ROW));
     let ends = marks.iter().flat_map(|mark| [mark.span.start, mark.span.end.saturating_sub(1)]);
     let marked: BTreeSet<usize> = ends.filter(|at| (shown..length).contains(at)).map(|at| at - at % ROW).collect();
-    let omit = |out: &mut dyn io::Write, span: Range<usize>| match span.len() {
-        0 => Ok(()),
-        count => writeln!(out, "{FAINT}...   {} not shown{FAINT:#}", crate::text::counted(count, "byte")),
+    let omit = |page: &mut Page, span: Range<usize>| {
+        if !span.is_empty() {
+            page.styled(FAINT, |page| {
+                page.add(format!("...   {} not shown", crate::text::counted(span.len(), "byte")))
+            });
+            page.add("\n");
+        }
     };
     let mut done = 0;
     for start in (0..shown).step_by(ROW).chain(marked) {
-        omit(out, done..start)?;
+        omit(page, done..start);
         done = start + ROW;
-        let end = bytes.len().min(start + ROW);
-        let row = bytes.get(start..end).unwrap_or_default();
-        let row_kinds = kinds.get(start..end).unwrap_or_default();
-        let mut text = format!("{FAINT}{start:04x}{FAINT:#} ");
-        // Style each run of one kind as a whole. This needs fewer escapes and keeps the hex easy to copy.
-        let mut column = 0;
-        for run in row_kinds.chunk_by(|one, other| one == other) {
-            let style = run.first().map_or(FAINT, |kind| kind.style());
-            let _ = write!(text, "{style}");
-            for byte in row.get(column..column + run.len()).unwrap_or_default() {
-                let _ = write!(text, " {byte:02x}");
-            }
-            let _ = write!(text, "{style:#}");
-            column += run.len();
-        }
-        if !row.is_empty() {
-            let letters: String = row_kinds.iter().map(|kind| kind.letter()).collect();
-            let shown: String = row.iter().map(|&byte| printable(byte)).collect();
-            let _ = write!(text, "{:1$}", "", 3 * (ROW - row.len()));
-            let _ = write!(text, "  {FAINT}{letters:ROW$}  |{shown}|{FAINT:#}");
-        }
-        text.push('\n');
-        marks.iter().for_each(|mark| pointer(&mut text, mark, start, bytes.len()));
-        out.write_all(text.as_bytes())?;
+        let span = start..bytes.len().min(done);
+        page.styled(FAINT, |page| page.number::<16>(start, 4));
+        page.add(" ");
+        byte_row(page, bytes.get(span.clone()).unwrap_or_default(), kinds.get(span).unwrap_or_default());
+        page.end_line()?;
+        marks.iter().for_each(|mark| pointer(page, mark, start, bytes.len()));
     }
-    omit(out, done..bytes.len())
+    omit(page, done..bytes.len());
+    page.flush()
+}
+
+/// Writes the hex, the letters and the text of one row.
+fn byte_row(page: &mut Page, row: &[u8], kinds: &[Kind]) {
+    if row.is_empty() {
+        return;
+    }
+    let (mut hex, mut rest) = ([b' '; 3 * ROW], [b' '; 2 * ROW + 4]);
+    let mut column = 0;
+    while column < row.len() {
+        let byte = row[column];
+        hex[3 * column + 1] = DIGITS[usize::from(byte >> 4)];
+        hex[3 * column + 2] = DIGITS[usize::from(byte & 15)];
+        rest[column] = kinds[column].letter() as u8;
+        rest[ROW + 3 + column] = printable(byte) as u8;
+        column += 1;
+    }
+    (rest[ROW + 2], rest[ROW + 3 + column]) = (b'|', b'|');
+    let mut done = 0;
+    // Style each run of one kind as a whole. This needs fewer escapes and keeps the hex easy to copy.
+    for run in if page.is_styled { kinds } else { &[] }.chunk_by(|one, other| one == other) {
+        page.styled(run[0].style(), |page| page.add(&hex[done..done + 3 * run.len()]));
+        done += 3 * run.len();
+    }
+    page.add(&hex[done..]);
+    page.add("  ");
+    page.styled(FAINT, |page| page.add(&rest[..ROW + 4 + column]));
 }
 
 /// Draws carets under the part of a mark that lies in this row.
-fn pointer(text: &mut String, mark: &Mark, row: usize, length: usize) {
+fn pointer(page: &mut Page, mark: &Mark, row: usize, length: usize) {
     // A mark may point one past the last byte.
     let from = mark.span.start.clamp(row, row + ROW);
     let to = mark.span.end.min(length.max(mark.span.start + 1)).clamp(row, row + ROW);
     if from >= to {
         return;
     }
-    let style = mark.style;
-    let carets = vec!["^^"; to - from].join(" ");
-    let _ = write!(text, "{:1$}{style}{carets}", "", 6 + 3 * (from - row));
-    if mark.span.end <= row + ROW || to == length {
-        let _ = write!(text, " {}", mark.text);
-    }
-    let _ = writeln!(text, "{style:#}");
+    page.spaces(6 + 3 * (from - row));
+    page.styled(mark.style, |page| {
+        page.add(vec!["^^"; to - from].join(" "));
+        if mark.span.end <= row + ROW || to == length {
+            page.add(format!(" {}", mark.text));
+        }
+    });
+    page.add("\n");
 }
 
 fn printable(byte: u8) -> char {
-    if byte.is_ascii_graphic() || byte == b' ' { byte.into() } else { '.' }
+    if matches!(byte, b' '..=b'~') { byte.into() } else { '.' }
 }
 
 /// Writes the object tree, with columns for name, type, value, `[0xOFFSET, LENB]` and note. A note that would exceed
@@ -188,47 +255,60 @@ pub fn object_tree(
 ) -> io::Result<()> {
     let (mut name_width, mut type_width, mut value_width, mut span_width) = (0, 0, 0, 0);
     let mut branches = Branches::default();
-    message.each_line(protocol, &mut |line| {
+    message.visit_lines(protocol, &mut |line| {
         branches.push(line.depth);
-        name_width = name_width.max(4 * line.depth + line.name.chars().count());
-        type_width = type_width.max(line.type_name.chars().count());
-        value_width = value_width.max(value(&line).chars().count());
-        span_width = span_width.max(span(&line).chars().count());
+        name_width = name_width.max(4 * line.depth + line.name.len());
+        type_width = type_width.max(line.type_name.len());
+        value_width = value_width.max(value_length(line));
+        span_width = span_width.max(span_length(line));
     });
-    let value_width = value_width.min(VALUE_COLUMN);
     let before_note = name_width + type_width + value_width + span_width + 9;
-    let mut written = Ok(());
+    let (page, mut written) = (&mut Page::of(message, out), Ok(()));
     let (mut number, mut more) = (0, Vec::new());
-    message.each_line(protocol, &mut |line| {
-        let name = branches.before(number, line.depth, &mut more) + &line.name;
+    let bar = |more: &bool| if *more { "|   " } else { "    " };
+    message.visit_lines(protocol, &mut |line| {
+        branches.step(number, line.depth, &mut more);
         number += 1;
         let style = if line.error.is_some() { BAD } else { line.kind.style() };
-        let mut row = format!("{style}{name:name_width$}{style:#}");
-        let _ = write!(row, "  {:type_width$}  {:value_width$}", line.type_name, value(&line));
-        let span = span(&line);
-        let _ = write!(row, "  {style}{span}{style:#}");
-        let mut gap = span_width + 3 - span.len();
-        let mut below = String::new();
-        if before_note + line.note.chars().count() > width {
-            let bars: String =
-                more.iter().skip(1).chain([&false]).map(|&more| if more { "|   " } else { "    " }).collect();
-            for part in wrapped(&line.note, width.saturating_sub(bars.len()).max(NARROWEST)) {
-                let _ = write!(below, "\n{bars}{FAINT}{part}{FAINT:#}");
+        page.styled(style, |page| {
+            if line.depth > 0 {
+                more[1..line.depth].iter().for_each(|more| page.add(bar(more)));
+                page.add("+-- ");
             }
-        } else if !line.note.is_empty() {
-            let _ = write!(row, "{:gap$}{}", "", line.note);
-            gap = 2;
+            page.add(&line.name);
+            page.spaces(name_width - 4 * line.depth - line.name.len());
+        });
+        page.add("  ");
+        page.add(&line.type_name);
+        page.spaces(type_width - line.type_name.len() + 2);
+        page.add(before_value(line));
+        page.add(&line.value);
+        page.spaces(value_width - value_length(line) + 2);
+        page.styled(style, |page| span(page, line));
+        let mut gap = span_width + 3 - span_length(line);
+        let is_below = width != usize::MAX && before_note + line.note.chars().count() > width;
+        if !is_below && !line.note.is_empty() {
+            page.spaces(std::mem::replace(&mut gap, 2));
+            page.add(&line.note);
         }
         let pointed = line.error.iter().map(|error| (BAD, error));
         for (style, what) in pointed.chain(line.remarks.iter().map(|remark| (ODD, remark))) {
-            let _ = write!(row, "{:gap$}{style}<-- {what}{style:#}", "");
-            gap = 2;
+            page.spaces(std::mem::replace(&mut gap, 2));
+            page.styled(style, |page| page.add(format!("<-- {what}")));
         }
-        if written.is_ok() {
-            written = writeln!(out, "{row}{below}");
+        if is_below {
+            let bars: String = more.iter().skip(1).chain([&false]).map(bar).collect();
+            for part in wrapped(&line.note, width.saturating_sub(bars.len()).max(NARROWEST)) {
+                page.add(format!("\n{bars}"));
+                page.styled(FAINT, |page| page.add(part));
+            }
+        }
+        match written {
+            Ok(()) => written = page.end_line(),
+            Err(_) => page.text.clear(),
         }
     });
-    written
+    written.and_then(|()| page.flush())
 }
 
 /// Wraps text at `width` characters. Longer words are not split.
@@ -243,19 +323,37 @@ fn wrapped(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-fn value(line: &Line) -> String {
+fn before_value(line: &Line) -> &'static str {
     match (&line.error, line.value.is_empty()) {
-        (Some(_), true) => "not read".to_owned(),
-        (_, true) => String::new(),
-        (_, false) => format!("= {}", line.value),
+        (Some(_), true) => "not read",
+        (_, true) => "",
+        (_, false) => "= ",
     }
 }
 
-fn span(line: &Line) -> String {
-    if line.error.is_some() && line.span.is_empty() {
-        return format!("[{:#06x}]", line.span.start);
+/// The width of a line's value, up to that of the column.
+fn value_length(line: &Line) -> usize {
+    // A character has at most four bytes.
+    let length = if line.value.len() >= 4 * VALUE_COLUMN { VALUE_COLUMN } else { line.value.chars().count() };
+    VALUE_COLUMN.min(before_value(line).len() + length)
+}
+
+/// Writes `[0xOFFSET, LENB]`, or only the offset at which decoding failed.
+fn span(page: &mut Page, line: &Line) {
+    page.add("[0x");
+    page.number::<16>(line.span.start, 4);
+    if line.error.is_none() || !line.span.is_empty() {
+        page.add(", ");
+        page.number::<10>(line.span.len(), 1);
+        page.add(if line.open { "B+" } else { "B" });
     }
-    format!("[{:#06x}, {}B{}]", line.span.start, line.span.len(), if line.open { "+" } else { "" })
+    page.add("]");
+}
+
+fn span_length(line: &Line) -> usize {
+    let has_length = line.error.is_none() || !line.span.is_empty();
+    let length = if has_length { 3 + digits::<10>(line.span.len()) + usize::from(line.open) } else { 0 };
+    4 + digits::<16>(line.span.start).max(4) + length
 }
 
 /// Computes the branch prefixes of a tree whose lines are streamed.
@@ -280,21 +378,10 @@ impl Branches {
         self.more.push(false);
     }
 
-    /// Second pass: returns the prefix for a line's name. `more` starts empty, and tracks for each depth whether a
-    /// sibling follows.
-    fn before(&self, number: usize, depth: usize, more: &mut Vec<bool>) -> String {
+    /// Second pass: updates `more`, which starts empty and tracks for each depth whether a sibling follows.
+    fn step(&self, number: usize, depth: usize, more: &mut Vec<bool>) {
         more.resize(depth + 1, false);
-        if let Some(here) = more.last_mut() {
-            *here = self.more.get(number).copied().unwrap_or_default();
-        }
-        let mut name = String::new();
-        if depth > 0 {
-            for &more in more.get(1..depth).unwrap_or_default() {
-                name.push_str(if more { "|   " } else { "    " });
-            }
-            name.push_str("+-- ");
-        }
-        name
+        more[depth] = self.more.get(number).copied().unwrap_or_default();
     }
 }
 

@@ -91,7 +91,7 @@ impl<'a> Message<'a> {
         }
         self.bytes.clone_into(buffer);
         secrets.into_iter().for_each(|span| buffer[span].fill(REDACTED));
-        Message { bytes: buffer, ..self }
+        Message { bytes: buffer, lines: None, ..self }
     }
 }
 

@@ -373,6 +373,12 @@ pub struct Area {
     pub cases: Vec<String>,
     /// It works only if a case of each glob passes.
     pub essential: Vec<String>,
+    /// The names of the areas that it cannot work without.
+    #[serde(default)]
+    pub needs: Vec<String>,
+    /// Whether it is the first in the matrix.
+    #[serde(default)]
+    pub leads: bool,
     /// The users who rely on it.
     pub who: String,
 }

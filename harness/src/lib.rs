@@ -23,6 +23,7 @@ pub mod parallel;
 pub mod pattern;
 pub mod peer;
 mod procfs;
+mod progress;
 pub mod proxy;
 pub mod record;
 pub mod report;

@@ -14,15 +14,59 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Writes to standard output. Strips colors if the output is not a terminal or `NO_COLOR` is set. Ignores a broken
 /// pipe, such as when `head` exits.
+///
+/// After [`prefer_json`], the text goes to standard error.
 pub fn print(text: &str) -> io::Result<()> {
     let text = visible_but_colours(text);
+    if is_json() {
+        let _ = anstream::stderr().write_all(text.as_bytes());
+        return Ok(());
+    }
     // Write chunks that fit the buffer, because `anstream` rescans the rest of a chunk after each partial write.
     print_with(|out| text.as_bytes().chunks(4096).try_for_each(|piece| out.write_all(piece)))
 }
 
+/// Whether standard output is for JSON alone.
+static JSON: AtomicBool = AtomicBool::new(false);
+
+/// Reserves standard output for [`json`].
+pub fn prefer_json() {
+    JSON.store(true, Ordering::Relaxed);
+}
+
+/// Whether [`prefer_json`] was called.
+pub fn is_json() -> bool {
+    JSON.load(Ordering::Relaxed)
+}
+
+/// Writes a value as one line of JSON.
+pub fn json(value: &serde_json::Value) -> io::Result<()> {
+    let value = Secrets::of_environment().blanked_json(value.clone());
+    print_as_is(|out| writeln!(out, "{}", show::text::visible_json(&value.to_string())))
+}
+
+/// Prints a result in the form that the user chose.
+pub fn result(text: &str, value: impl FnOnce() -> serde_json::Value) -> io::Result<()> {
+    if is_json() { json(&value()) } else { print(text) }
+}
+
 /// Like [`print`], for output that is too large for one string or is produced line by line.
 pub fn print_with(write: impl FnOnce(&mut dyn io::Write) -> io::Result<()>) -> io::Result<()> {
-    let mut out = io::BufWriter::new(anstream::AutoStream::auto(io::stdout()).lock());
+    print_to(anstream::AutoStream::auto(io::stdout()).lock(), write)
+}
+
+/// Whether standard output shows colours.
+pub fn has_colours() -> bool {
+    anstream::AutoStream::choice(&io::stdout()) != anstream::ColorChoice::Never
+}
+
+/// Like [`print_with`], but faster, for output that has colours only if [`has_colours`] allows them.
+pub fn print_as_is(write: impl FnOnce(&mut dyn io::Write) -> io::Result<()>) -> io::Result<()> {
+    print_to(io::stdout().lock(), write)
+}
+
+fn print_to(out: impl io::Write, write: impl FnOnce(&mut dyn io::Write) -> io::Result<()>) -> io::Result<()> {
+    let mut out = io::BufWriter::with_capacity(32 << 10, out);
     let written = write(&mut out).and_then(|()| out.flush());
     if written.is_err() {
         // Discard the buffer, so that dropping the writer does not retry the write.

@@ -15,6 +15,7 @@ use std::time::Duration;
 use codec::{ApiKey, ApiVersion, FRAME_SIZE_LIMIT, Protocol, WireType, split_frame};
 
 use crate::brokers::each_leaf;
+use crate::brokers::live::Access;
 use crate::capture;
 use crate::interrupt::interrupted;
 use crate::parallel::locked;
@@ -117,6 +118,7 @@ pub struct Proxy {
 
 struct Shared {
     protocol: &'static Protocol,
+    access: Access,
     /// The IP address that the proxy listens on.
     ip: IpAddr,
     /// Whether events have the bytes of frames.
@@ -146,9 +148,22 @@ impl Proxy {
         keeps_frames: bool,
         listener: Listener,
     ) -> io::Result<Proxy> {
+        Proxy::start_with(Access::default(), protocol, (host, port), listen, keeps_frames, listener)
+    }
+
+    /// Like [`Proxy::start`]. The proxy adds the TLS and the login of `access`, so its clients need neither.
+    pub fn start_with(
+        access: Access,
+        protocol: &'static Protocol,
+        (host, port): (&str, u16),
+        listen: SocketAddr,
+        keeps_frames: bool,
+        listener: Listener,
+    ) -> io::Result<Proxy> {
         let host = host.trim_matches(['[', ']']);
         let shared = Arc::new(Shared {
             protocol,
+            access,
             ip: listen.ip(),
             keeps_frames,
             listener,
@@ -254,7 +269,9 @@ impl Shared {
                 (self.listener)(Event { connection: number, client: client_address, broker, what, remarks });
             }
         };
-        let broker = match connected(host, *port) {
+        let broker =
+            if self.access.is_open() { connected(host, *port) } else { self.access.tunnel(self.protocol, host, *port) };
+        let (broker, broker_address) = match broker {
             Ok(broker) => broker,
             Err(error) => {
                 let remark = Remark::unchecked(&format!("cannot connect to {host}:{port}: {error}"));
@@ -262,7 +279,6 @@ impl Shared {
             }
         };
         let _ = client.set_nodelay(true).and_then(|()| broker.set_nodelay(true));
-        let broker_address = broker.peer_addr().unwrap_or(own);
         let event = &|what, remarks| event(broker_address, what, remarks);
         let (client, broker) = (Arc::new(client), Arc::new(broker));
         locked(&self.sockets).insert(number, [client.clone(), broker.clone()]);
@@ -381,11 +397,11 @@ impl Shared {
 }
 
 /// Connects to a broker.
-fn connected(host: &str, port: u16) -> io::Result<TcpStream> {
+fn connected(host: &str, port: u16) -> io::Result<(TcpStream, SocketAddr)> {
     let mut last = io::Error::from(ErrorKind::AddrNotAvailable);
     for address in (host, port).to_socket_addrs()? {
         match TcpStream::connect_timeout(&address, CONNECT) {
-            Ok(stream) => return Ok(stream),
+            Ok(stream) => return Ok((stream, address)),
             Err(error) => last = error,
         }
     }

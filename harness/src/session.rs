@@ -326,7 +326,7 @@ impl Session<'_> {
         );
         bar.enable_steady_tick(Duration::from_millis(120));
         bar.set_message(show::text::visible_line(&text));
-        bar
+        crate::progress::in_lines(bar, ProgressBar::message)
     }
 
     /// Builds a peer if needed. The error says why it cannot run.

@@ -4,6 +4,7 @@
 //! the seed and the case, so two runs differ only in timing.
 
 mod access;
+mod certificate;
 mod connection;
 mod conversation;
 mod durability;
@@ -22,10 +23,12 @@ mod presence;
 mod propagation;
 mod read_on;
 mod retry;
+mod scram;
 mod scratch;
 mod settings;
 mod sound_version;
 mod stream;
+mod tunnel;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -459,6 +462,11 @@ impl<'p> LiveBroker<'p> {
         }
         let subject = case.head.subject(self.protocol, version, Op::Exchange);
         (outcome_of(subject, &self.target.peer, judgement, self.settings.level, elapsed), lost)
+    }
+
+    /// The TLS and login settings of its connections.
+    pub fn access(&self) -> &Access {
+        &self.target.access
     }
 
     /// The facts known about the broker before the first case.
@@ -970,7 +978,8 @@ mod tests {
 
     #[test]
     fn a_login_starts_with_api_versions() {
-        let login = Login { mechanism: "PLAIN".into(), user: "user".into(), secret: "a-password".into() };
+        let login =
+            Login { mechanism: "PLAIN".into(), user: "user".into(), secret: "a-password".into(), ..Login::default() };
         let access = Access::new(Options { login: Some(login), ..Options::default() }, "localhost").unwrap();
         let error =
             |reply| access.connect(definitions::bundled(), broker(reply), Urgency::Case).unwrap_err().to_string();

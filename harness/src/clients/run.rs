@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use codec::{ApiVersion, MessageKind, Protocol, VersionRange};
 use serde::{Deserialize, Serialize};
@@ -366,7 +366,7 @@ pub fn run(
         if !case.then.is_empty() {
             message.insert("client".to_owned(), NAME.into());
         }
-        let started = Instant::now();
+        let started = crate::peer::time_limit::Stopwatch::start();
         let answer = drive(message.into(), Duration::from_millis(3 * operation.timeout_ms) + HANG_GRACE);
         let is_there = matches!(answer, Answer::Line(_));
         driven.push(Driven {

@@ -656,7 +656,7 @@ fn every_operation_is_documented() {
         include_str!("../../../docs/adapter-protocol.schema.json"),
         include_str!("../../../vectors/client.schema.json"),
     );
-    let pages = [include_str!("../../../docs/formats.md"), include_str!("../../../docs/test-your-client.md")];
+    let pages = [include_str!("../../../docs/client-operations.md"), include_str!("../../../docs/test-your-client.md")];
     for (operation, _) in operations() {
         let quoted = format!("\"{operation}\"");
         assert!(protocol.contains(&quoted) && cases.contains(&quoted), "{operation} is in both schemas");

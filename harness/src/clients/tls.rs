@@ -93,7 +93,7 @@ mod tests {
         let broker = ScriptedBroker::start(definitions::bundled(), script).unwrap();
         let mut ca = tempfile::NamedTempFile::new().unwrap();
         ca.write_all(authority.as_bytes()).unwrap();
-        let login = Some(Login { mechanism, user: USER.to_owned(), secret: password.to_owned() });
+        let login = Some(Login { mechanism, user: USER.to_owned(), secret: password.to_owned(), ..Login::default() });
         let options = Options { tls: true, ca: Some(Pem::read(ca.path()).unwrap()), login, ..Options::default() };
         let target =
             Target { access: Access::new(options, host).unwrap(), ..Target::new(vec![broker.address()], "scripted") };

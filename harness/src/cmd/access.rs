@@ -1,5 +1,7 @@
 //! Connection options for a broker, from the command line or from a Kafka client properties file.
 
+mod config;
+mod oauth;
 mod properties;
 
 use super::keystore::Stores;
@@ -7,8 +9,8 @@ use super::{Exit, Failure};
 use crate::brokers::live::{MECHANISMS, Options, Pem};
 use crate::peer::Login;
 use crate::{files, output};
+use config::{CHECKS_CERTIFICATE, CHECKS_NAME, Config};
 use show::text::visible_line;
-use std::collections::HashMap;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
@@ -19,6 +21,7 @@ const GUEST_PASSWORD: [&str; 2] = ["KAFKA_CONFORM_GUEST_PASSWORD", "--guest-pass
 
 /// Options for connecting to a broker.
 #[derive(clap::Args)]
+#[command(next_help_heading = "TLS and SASL")]
 pub struct AccessArgs {
     /// Read TLS and SASL settings from the properties file of a Java client or of librdkafka. Other options override them
     #[arg(long, value_name = "FILE")]
@@ -81,6 +84,13 @@ impl AccessArgs {
                 identity.map(|(chain, key)| stores.decrypted(key).map(|key| (chain, key))).transpose()?;
             let algorithm = config.settings.get(CHECKS_NAME);
             options.any_name = algorithm.is_some_and(|name| name.is_empty() || name.eq_ignore_ascii_case("none"));
+            let is_off = |value: &str| ["false", "f", "0"].contains(&&*value.to_lowercase());
+            options.any_certificate = self.ca.is_none() && config.get(CHECKS_CERTIFICATE).is_some_and(is_off);
+            if options.any_certificate {
+                output::tell(format_args!(
+                    "warning: {CHECKS_CERTIFICATE} is false, so any server can pose as the broker"
+                ));
+            }
         }
         let mechanism = match &self.sasl {
             Some(mechanism) => Some(mechanism.to_uppercase()),
@@ -103,7 +113,9 @@ impl AccessArgs {
         if let Some(user) = &self.guest {
             let login = options.login.as_ref().ok_or("--guest needs a SASL login: add --sasl MECHANISM")?;
             let secret = secret(self.guest_password_file.as_deref(), GUEST_PASSWORD, &login.mechanism, user)?;
-            options.guest = Some(Login { mechanism: login.mechanism.clone(), user: user.clone(), secret });
+            let extensions =
+                if login.mechanism == "OAUTHBEARER" { login.extensions.clone() } else { Default::default() };
+            options.guest = Some(Login { user: user.clone(), secret, renew: None, extensions, ..login.clone() });
         }
         Ok(options)
     }
@@ -118,11 +130,16 @@ impl AccessArgs {
         let is_overridden =
             self.password_file.is_some() || self.sasl.is_some() && std::env::var_os(PASSWORD[0]).is_some();
         let is_its_user = config.credential("username").is_none_or(|own| own == user) && mechanism != "OAUTHBEARER";
-        let secret = match config.credential("password").filter(|_| is_its_user && !is_overridden) {
-            Some(password) => password.to_owned(),
-            None => secret(self.password_file.as_deref(), PASSWORD, &mechanism, &user)?,
+        let has_token = mechanism == "OAUTHBEARER" && !is_overridden;
+        let renew = has_token.then(|| oauth::source(config, self.ca.as_deref())).transpose()?.flatten();
+        let secret = match (config.credential("password").filter(|_| is_its_user && !is_overridden), &renew) {
+            (_, Some(renew)) => renew()?,
+            (Some(password), _) => password.to_owned(),
+            _ => secret(self.password_file.as_deref(), PASSWORD, &mechanism, &user)?,
         };
-        Ok(Login { mechanism, user, secret })
+        let mut extensions = config.extensions(&mechanism)?;
+        extensions.retain(|name, _| is_its_user || name != "tokenauth");
+        Ok(Login { mechanism, user, secret, extensions, renew })
     }
 
     /// Returns the shell-quoted options for a command that repeats the run. The password is not included.
@@ -180,82 +197,6 @@ pub fn resolved(address: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
     Ok((host.to_owned(), addresses))
 }
 
-/// The keys for TLS and SASL that the suite follows. All keys of a truststore or a keystore count too.
-const FOLLOWED: [&str; 9] = [
-    "sasl.mechanism",
-    "sasl.jaas.config",
-    "sasl.username",
-    "sasl.password",
-    "ssl.ca.location",
-    "ssl.certificate.location",
-    "ssl.key.location",
-    "ssl.key.password",
-    CHECKS_NAME,
-];
-const CHECKS_NAME: &str = "ssl.endpoint.identification.algorithm";
-
-/// The settings of `--config`, or none.
-#[derive(Default)]
-struct Config {
-    settings: HashMap<String, String>,
-    /// The options of `sasl.jaas.config`.
-    jaas: HashMap<String, String>,
-}
-
-impl Config {
-    fn read(path: &Path) -> Result<Config, String> {
-        let settings = properties::parse(&files::read(path, files::TEXT_LIMIT).map_err(|error| error.to_string())?)?;
-        let jaas = properties::jaas_options(settings.get("sasl.jaas.config").map_or("", String::as_str))?;
-        let config = Config { settings, jaas };
-        match config.protocol().as_str() {
-            "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL" => Ok(config),
-            protocol => Err(format!("security.protocol is {protocol}, which does not exist")),
-        }
-    }
-
-    fn get(&self, key: &str) -> Option<&str> {
-        self.settings.get(key).map(String::as_str).filter(|value| !value.is_empty())
-    }
-
-    fn protocol(&self) -> String {
-        self.get("security.protocol").unwrap_or("PLAINTEXT").to_uppercase()
-    }
-
-    /// The user or the password, under the name that Java and librdkafka share.
-    fn credential(&self, name: &str) -> Option<&str> {
-        self.jaas.get(name).map(String::as_str).or_else(|| self.get(&format!("sasl.{name}")))
-    }
-
-    /// The SASL mechanism, if the protocol has a login.
-    fn mechanism(&self) -> Result<Option<String>, String> {
-        let supported = MECHANISMS.join(", ");
-        match self.get("sasl.mechanism").map(str::to_uppercase) {
-            _ if !self.protocol().starts_with("SASL") => Ok(None),
-            Some(mechanism) if MECHANISMS.contains(&mechanism.as_str()) => Ok(Some(mechanism)),
-            Some(mechanism) => Err(format!("sasl.mechanism is {mechanism}, but the suite supports only {supported}")),
-            None => Err(format!("sasl.mechanism is missing, which means GSSAPI; the suite supports only {supported}")),
-        }
-    }
-
-    /// The keys about security that have no effect on a connection with these options.
-    fn ignored(&self, options: &Options) -> Vec<&str> {
-        let is_followed = |key: &str| {
-            let is_used = if key.starts_with("ssl.") { options.tls } else { options.login.is_some() };
-            is_used
-                && (FOLLOWED.contains(&key) || key.starts_with("ssl.truststore.") || key.starts_with("ssl.keystore."))
-        };
-        let keys = self
-            .settings
-            .keys()
-            .filter(|key| key.contains("ssl.") || key.contains("sasl."))
-            .filter(|key| !is_followed(key));
-        let of_jaas = self.jaas.keys().filter(|name| !["username", "password"].contains(&name.as_str()));
-        let mut ignored: Vec<&str> = keys.chain(of_jaas).map(String::as_str).collect();
-        ignored.sort_unstable();
-        ignored
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -290,7 +231,8 @@ mod tests {
             ("sasl.password=own", &["--user", "bob"], "PLAIN bob own"),
             ("", &["--sasl", "plain", "--user", "bob", "--password-file", "FILE"], "PLAIN bob given"),
         ] {
-            let Login { mechanism, user, secret } = with(&format!("{start}{rest}"), options).unwrap().login.unwrap();
+            let Login { mechanism, user, secret, .. } =
+                with(&format!("{start}{rest}"), options).unwrap().login.unwrap();
             assert_eq!(format!("{mechanism} {user} {secret}"), login);
         }
     }
@@ -301,12 +243,109 @@ mod tests {
         let text = "group.id=a\nssl.ca.location=a\nsasl.login.class=a\nsasl.mechanism=PLAIN\n\
                     sasl.jaas.config=M required username=a password=b tokenauth=\"true\";";
         std::fs::write(&file, text).unwrap();
-        let login = Some(Login { mechanism: "PLAIN".into(), user: "a".into(), secret: "b".into() });
+        let login = Some(Login { mechanism: "PLAIN".into(), user: "a".into(), secret: "b".into(), ..Login::default() });
         let config = Config::read(file.path()).unwrap();
         assert_eq!(
             config.ignored(&Options { login, ..Options::default() }),
             ["sasl.login.class", "ssl.ca.location", "tokenauth"]
         );
+    }
+
+    /// The forms are those that vendors and the clients' manuals give for these logins.
+    #[test]
+    fn files_of_vendors_and_programs_give_their_login() {
+        let java = |mechanism: &str, options: &str| {
+            format!(
+                "security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\nsasl.jaas.config=a.Module required {options}\n"
+            )
+        };
+        let c = |rest: &str| format!("security.protocol=sasl_plaintext\n{rest}\n");
+        let token = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&token, "from.a.file\n").unwrap();
+        let from_file = format!("sasl.oauthbearer.token.endpoint.url=file://{}\n", token.path().display());
+        for (text, due) in [
+            (java("PLAIN", "username='KEY' password='a/b+c';"), "KEY a/b+c"),
+            (
+                java("PLAIN", r#"username="$ConnectionString" password="Endpoint=sb://a/;Name=b;Key=c=";"#),
+                "$ConnectionString Endpoint=sb://a/;Name=b;Key=c=",
+            ),
+            (
+                java("PLAIN", r#"username="tenancy/me/ocid1.streampool.oc1" password="a;b<c";"#),
+                "tenancy/me/ocid1.streampool.oc1 a;b<c",
+            ),
+            (java("PLAIN", r#"username="token" password="token:a";"#), "token token:a"),
+            (java("SCRAM-SHA-512", "\\\n  username=\"a\" \\\n  password=\"b\";"), "a b"),
+            (java("SCRAM-SHA-512", "\\\r\n\tusername=a \\\r\n\t password=b ;"), "a b"),
+            (java("SCRAM-SHA-256", r#"username="id" password="hmac==" tokenauth="true";"#), "id hmac== tokenauth=true"),
+            (java("SCRAM-SHA-256", "username=id password=hmac tokenauth=true;"), "id hmac tokenauth=true"),
+            (java("PLAIN", r#"username="a" password="p\u00e4\\\\";"#), "a p\u{e4}\\"),
+            (
+                java("PLAIN", "username=a password=b;")
+                    .replace("mechanism=", "mechanism: ")
+                    .replace("protocol=", "protocol "),
+                "a b",
+            ),
+            (
+                java("OAUTHBEARER", "extension_logicalCluster='lkc-1' extension_identityPoolId='pool-2';") + &from_file,
+                " from.a.file identityPoolId=pool-2 logicalCluster=lkc-1",
+            ),
+            (java("OAUTHBEARER", r#"oauth.access.token="a.b.c";"#), " a.b.c"),
+            (
+                java("OAUTHBEARER", r#"unsecuredLoginStringClaim_sub="me" unsecuredLoginExtension_trace="7";"#),
+                " {sub:me} trace=7",
+            ),
+            (
+                java(
+                    "OAUTHBEARER",
+                    r#"unsecuredLoginStringClaim_sub="me" unsecuredLoginListClaim_scope=",a,b" unsecuredLoginNumberClaim_n="2";"#,
+                ),
+                " {n:2.0,scope:[a,b],sub:me}",
+            ),
+            (c("sasl.mechanisms=PLAIN\nsasl.username=KEY\nsasl.password=a\\b#c"), "KEY a\\b#c"),
+            (
+                c(
+                    "# Required\nsasl.mechanism=SCRAM-SHA-256\nsasl.username = a\nsasl.password = b\nsession.timeout.ms=45000",
+                ),
+                "a b",
+            ),
+            (
+                c(
+                    "sasl.mechanisms=OAUTHBEARER\nenable.sasl.oauthbearer.unsecure.jwt=true\nsasl.oauthbearer.config=principal=me extension_a=b",
+                ),
+                " {sub:me} a=b",
+            ),
+            (
+                c(
+                    "sasl.mechanisms=OAUTHBEARER\nenable.sasl.oauthbearer.unsecure.jwt=true\nsasl.oauthbearer.config=principalClaimName=azp principal=me scope=a,b",
+                ),
+                " {azp:me,scope:[a,b]}",
+            ),
+            (
+                c(
+                    "sasl.mechanisms=OAUTHBEARER\nsasl.oauthbearer.method=oidc\nsasl.oauthbearer.extensions=logicalCluster=lkc-1, pool=p",
+                ) + &from_file,
+                " from.a.file logicalCluster=lkc-1 pool=p",
+            ),
+            (
+                c("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.method=OIDC") + &from_file.replace("file://", "file:"),
+                " from.a.file",
+            ),
+        ] {
+            let options = read(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
+            let Login { user, secret, extensions, .. } = options.login.unwrap();
+            let secret = match oauth::claims(&secret) {
+                Some(mut claims) => {
+                    claims.retain(|name, _| !["iat", "exp"].contains(&name.as_str()));
+                    claims.sort_keys();
+                    serde_json::Value::from(claims).to_string().replace('"', "")
+                }
+                None => secret,
+            };
+            let login = extensions
+                .iter()
+                .fold(format!("{user} {secret}"), |text, (name, value)| format!("{text} {name}={value}"));
+            assert_eq!(login, due, "{text}");
+        }
     }
 
     #[test]
@@ -336,6 +375,7 @@ mod tests {
     fn what_a_properties_file_cannot_give_is_an_error_that_says_what_to_do() {
         for (text, says) in [
             ("security.protocol=SASL", "does not exist"),
+            ("Security.Protocol=SSL", "lower case"),
             ("security.protocol=SASL_PLAINTEXT", "sasl.mechanism is missing"),
             ("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN", "needs --user"),
             ("security.protocol=SSL\nssl.key.location=a.key", "only together"),

@@ -7,10 +7,11 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::PathBuf;
 
-/// Create an adapter: the small program that connects your codec to the suite.
+/// Create an adapter: the small program that connects your codec or client to the suite.
 #[derive(clap::Args)]
-#[command(after_help = "Example:
-  kafka-conform adapter new --language go")]
+#[command(after_help = "Examples:
+  kafka-conform adapter new --language go
+  kafka-conform adapter new --role client --language python")]
 pub struct Args {
     #[command(subcommand)]
     what: What,
@@ -18,14 +19,17 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum What {
-    /// Write a working adapter for one message, and print the commands that run it
+    /// Write a working adapter for one message or operation, and print the commands that run it
     New {
-        /// The language of your codec
+        /// The language of your library
         #[arg(long, value_parser = STARTERS.map(|starter| starter.language))]
         language: String,
-        /// The folder to create
-        #[arg(default_value = "my-codec", value_name = "DIR")]
-        folder: PathBuf,
+        /// What your library is
+        #[arg(long, default_value = "codec", value_parser = ["codec", "client"])]
+        role: String,
+        /// The folder to create [default: my-codec or my-client]
+        #[arg(value_name = "DIR")]
+        folder: Option<PathBuf>,
     },
 }
 
@@ -83,10 +87,28 @@ pub const STARTERS: [Starter; 5] = [
     },
 ];
 
+/// The starters for clients. Each has the language at the same place in [`STARTERS`].
+pub const CLIENT_STARTERS: [Starter; 5] = [
+    Starter { files: files!("client-python": "my_client.py"), run: "python3 my_client.py", ..STARTERS[0] },
+    Starter { files: files!("client-go": "adapter.go", "client.go", "go.mod"), run: "./my_client", ..STARTERS[1] },
+    Starter { files: files!("client-java": "pom.xml", "src/Adapter.java", "src/Client.java"), ..STARTERS[2] },
+    Starter { files: files!("client-javascript": "my_client.mjs"), run: "node my_client.mjs", ..STARTERS[3] },
+    Starter {
+        files: files!(crate "client-rust": "src/main.rs", "src/client.rs"),
+        run: "target/debug/my_client",
+        ..STARTERS[4]
+    },
+];
+
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
-    let What::New { language, folder } = args.what;
-    let Some(starter) = STARTERS.iter().find(|starter| starter.language == language) else {
+    let What::New { language, role, folder } = args.what;
+    let folder = folder.unwrap_or_else(|| format!("my-{role}").into());
+    let (starters, cases) = match &*role {
+        "codec" => (&STARTERS, "codec/sasl-handshake-request/*"),
+        _ => (&CLIENT_STARTERS, "client/list-groups/v0/{groups,no-groups,refused}"),
+    };
+    let Some(starter) = starters.iter().find(|starter| starter.language == language) else {
         return Err(Failure::unknown("language", &language, STARTERS.iter().map(|starter| starter.language)));
     };
     let paths: Vec<PathBuf> = starter.files.iter().map(|(name, _)| folder.join(name)).collect();
@@ -104,10 +126,12 @@ pub fn run(args: Args) -> CommandResult {
     let folder = folder.display().to_string();
     let build = if starter.build.is_empty() { String::new() } else { format!("{}\n", starter.build) };
     output::print(&format!(
-        "cd {}\n{build}kafka-conform certify codec --case 'codec/sasl-handshake-request/*' -- {}\n",
+        "cd {}\n{build}kafka-conform certify {role} --case '{cases}' -- {}\n",
         shell_words::quote(&folder),
         starter.run
     ))?;
-    output::tell("Run these commands to judge the example. Then plug in your own codec: see docs/test-your-codec.md");
+    output::tell(format_args!(
+        "Run these commands to judge the example. Then plug in your own {role}: see docs/test-your-{role}.md"
+    ));
     Ok(Exit::Expected)
 }

@@ -12,18 +12,18 @@ use std::path::{Path, PathBuf};
 /// broker's address and runs until Ctrl-C.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
-  kafka-conform broker --port 9092 --topic orders
+  kafka-conform broker --listen 9092 --topic orders
   kafka-conform broker --cap DescribeConfigs=0-1 --cap Fetch=4-11
   kafka-conform broker --script throttled.json
 
-A script has the format of the `broker` field of the cases in vectors/client/ (see docs/write-cases.md):
+A script has the format of the `broker` field of the cases in vectors/client/ (see docs/client-cases.md):
   { \"topics\": [\"orders\"], \"replies\": [
       { \"api\": \"CreateTopics\", \"times\": 1, \"value\": { \"Topics\": [{ \"Name\": \"a\", \"ErrorCode\": 41 }] } },
       { \"api\": \"Fetch\", \"after\": \"CreateTopics\", \"delay_ms\": 3000 },
       { \"api\": \"ListGroups\", \"close\": true } ] }")]
 pub struct Args {
     /// The port to listen on at 127.0.0.1; 0 picks a free port
-    #[arg(long, default_value_t = 0)]
+    #[arg(long = "listen", alias = "port", value_name = "PORT", default_value_t = 0, value_parser = super::options::local_port)]
     port: u16,
     /// Set the supported versions of an API, such as DescribeConfigs=0-1 or DescribeConfigs=none; repeatable
     #[arg(long, value_name = "API=RANGE", value_parser = cap)]
@@ -38,7 +38,8 @@ pub struct Args {
 
 fn cap(text: &str) -> Result<(String, String), String> {
     let (api, range) = text.split_once('=').ok_or("give an API and its versions, such as Fetch=4-11")?;
-    Ok((api.to_owned(), range.to_owned()))
+    let named = super::layout::messages(definitions::bundled(), api, None);
+    Ok((named.map_or(api, |specs| specs[0].api_name()).to_owned(), range.to_owned()))
 }
 
 /// Runs the command.

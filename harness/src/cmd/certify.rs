@@ -5,13 +5,14 @@ use super::matrix::{Select, compare_with, finish, judged, select_cases};
 use super::selection::cases_like;
 use super::{CommandResult, Failure};
 use crate::all_cases::Cases;
-use crate::brokers::live::{Access, NO_GUEST, NO_LOGIN, Target, new_run_id};
+use crate::brokers::live::{Access, Target, new_run_id};
 use crate::brokers::{Case, Consent};
 use crate::codecs::Vector;
 use crate::format::{self, Format};
 use crate::peer::{Handshake, Known, Launch, check_name, longest_line, mark_known};
 use crate::report::matrix::Matrix;
 use crate::report::success::{self, is_judged};
+use crate::report::{findings, verdict};
 use crate::rows::{Results, Role, Verdict};
 use crate::session::Session;
 use crate::{api, files, output, report};
@@ -31,7 +32,7 @@ use std::path::{Path, PathBuf};
   kafka-conform certify broker kafka.example.org:9093 --tls --ca ca.pem --sasl scram-sha-256 --user alice
   kafka-conform certify broker kafka.example.org:9093 --config client.properties
 
-An adapter is a program that speaks JSON lines on standard input and output (see docs/formats.md).
+An adapter is a program that speaks JSON lines on standard input and output (see docs/adapter-protocol.md).
 A broker receives only the requests that you allow. By default, these are well-formed requests that change
 nothing (such as ApiVersions, Metadata and DescribeConfigs), and one SaslHandshake if the broker closes the
 connection on Metadata.
@@ -74,8 +75,6 @@ struct BrokerArgs {
     select: Select,
     #[command(flatten)]
     files: FileArgs,
-    #[command(flatten)]
-    access: AccessArgs,
     /// The broker's name in the report
     #[arg(long, default_value = "broker", value_name = "NAME")]
     name: String,
@@ -97,13 +96,15 @@ struct BrokerArgs {
     /// Run up to N cases at once [default: 16 with --allow-writes on a loopback address, otherwise 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=64))]
     jobs: Option<u8>,
+    #[command(flatten)]
+    access: AccessArgs,
 }
 
 #[derive(clap::Args)]
 struct FileArgs {
     /// Read known deviations from this file of [[known]] entries, in the same format as in a manifest. Reports
     /// show an entry with `declared = "2026-01-31"` as declared by the owner, with its date and reason
-    #[arg(long, visible_alias = "declared", value_name = "FILE")]
+    #[arg(long, alias = "declared", value_name = "FILE")]
     known: Option<PathBuf>,
     /// Write this run's failures to a file that you can edit and pass to --known
     #[arg(long, value_name = "FILE")]
@@ -152,12 +153,14 @@ impl FileArgs {
 
     fn write(&self, results: &Results) -> Result<(), Failure> {
         let Some(path) = &self.write_known else { return Ok(()) };
-        let entry = |outcome: &crate::rows::Outcome| {
+        let entry = |finding: &findings::Finding| {
+            let outcome = finding.outcomes[0];
+            let cases: BTreeSet<String> = finding.outcomes.iter().map(|outcome| outcome.case.clone()).collect();
             let (_, version) = outcome.peer.split_once('@').unwrap_or((&outcome.peer, ""));
             Some(Known {
-                cases: vec![outcome.case.clone()],
-                cause: crate::peer::cause_of([outcome]),
-                count: 1,
+                cases: cases.into_iter().collect(),
+                cause: crate::peer::cause_of(finding.outcomes.iter().copied()),
+                count: finding.outcomes.len(),
                 count_all: None,
                 interop: Vec::new(),
                 version: version.to_owned(),
@@ -171,8 +174,10 @@ impl FileArgs {
             })
         };
         let fails = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::Fail);
-        let entries = toml::to_string(&KnownFile { format: Format, known: fails.filter_map(entry).collect() })?;
-        let text = format!("# Merge entries that have the same cause, and describe the cause in `why`.\n\n{entries}");
+        let mut known: Vec<Known> = findings::among(fails).iter().filter_map(entry).collect();
+        known.sort_by(|one, other| one.cases.cmp(&other.cases));
+        let entries = toml::to_string(&KnownFile { format: Format, known })?;
+        let text = format!("# Each entry is one finding. Describe its cause in `why`.\n\n{entries}");
         std::fs::write(path, text).with_context(|| format!("--write-known {}", path.display()))?;
         Ok(())
     }
@@ -202,6 +207,7 @@ pub fn run(mut args: Args) -> CommandResult {
         What::Codec(args) | What::Client(args) => (&mut args.select, &args.files),
         What::Broker(args) => (&mut args.select, &args.files),
     };
+    select.output.apply();
     // A bundle needs transcripts, even without --record.
     let scratch = (files.bundle.is_some() && select.record.is_none()).then(tempfile::tempdir).transpose()?;
     if let Some(scratch) = &scratch {
@@ -239,7 +245,7 @@ fn adapter(args: AdapterArgs, role: Role) -> CommandResult {
     };
     let (folder, results) =
         judged(&cases, &plan, selected, &args.select, |session| session.certify_after(role, launch, select))?;
-    end(&folder, results, &cases, &args.select, &args.files, &excused, &Lacking::default())
+    end(&folder, results, &cases, &args.select, &args.files, &excused, &[])
 }
 
 /// Whether `matrix` runs this case by default.
@@ -287,42 +293,18 @@ fn broker(args: BrokerArgs) -> CommandResult {
         output::tell(session.about());
         session.certify_broker(target, reached, given)
     })?;
-    let lacking = Lacking::of(&results, &cases, &consents);
+    let lacking = lacking(&results, &cases, &consents);
     end(&folder, results, &cases, &args.select, &args.files, &excused, &lacking)
 }
 
-/// The cases that were not run because consent was missing.
-#[derive(Default)]
-struct Lacking {
-    cases: usize,
-    /// The number of cases that need each consent option.
-    options: BTreeMap<&'static str, usize>,
-}
-
-impl Lacking {
-    fn of(results: &Results, cases: &Cases, consents: &BTreeSet<Consent>) -> Lacking {
-        let of_case = |case: &Case| case.head.versions.iter().map(|version| case.head.id(version)).collect::<Vec<_>>();
-        let options: BTreeMap<String, Vec<&str>> = cases
-            .brokers
-            .iter()
-            .flat_map(|case| of_case(case).into_iter().map(|id| (id, case.lacking(consents))))
-            .filter(|(_, options)| !options.is_empty())
-            .collect();
-        let unasked = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::NotRun);
-        unasked.filter_map(|outcome| options.get(&outcome.case)).fold(Lacking::default(), |mut lacking, options| {
-            lacking.cases += 1;
-            options.iter().for_each(|option| *lacking.options.entry(option).or_default() += 1);
-            lacking
-        })
-    }
-
-    fn options(&self) -> String {
-        let needed = self
-            .options
-            .iter()
-            .map(|(option, cases)| format!("{cases} {} {option}", if *cases == 1 { "needs" } else { "need" }));
-        needed.collect::<Vec<_>>().join(", ")
-    }
+/// The consents that the skipped cases lack, the mildest first.
+fn lacking(results: &Results, cases: &Cases, consents: &BTreeSet<Consent>) -> Vec<&'static str> {
+    let skipped = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::NotRun);
+    let skipped: BTreeSet<&str> = skipped.map(|outcome| &*outcome.case).collect();
+    let is_skipped = |case: &&Case| case.head.versions.iter().any(|version| skipped.contains(&*case.head.id(version)));
+    let options: BTreeSet<&str> =
+        cases.brokers.iter().filter(is_skipped).flat_map(|case| case.lacking(consents)).collect();
+    Consent::ALL.iter().filter_map(|consent| consent.option()).filter(|option| options.contains(option)).collect()
 }
 
 /// Deviations that do not fail the run.
@@ -340,7 +322,7 @@ fn end(
     select: &Select,
     files: &FileArgs,
     excused: &Excused,
-    lacking: &Lacking,
+    lacking: &[&str],
 ) -> CommandResult {
     let peer = results.peers.first().map(|peer| peer.peer.clone()).unwrap_or_default();
     let (name, version) = peer.split_once('@').unwrap_or((&peer, ""));
@@ -352,9 +334,11 @@ fn end(
         let whole = select.has_all_cases() && !results.run.partial && !(has_more && entry.count_all.is_some());
         mark_known(&mut results, name, std::slice::from_ref(entry), whole);
     }
-    let others = excused.known.iter().filter(|entry| entry.version != version).count();
+    let others = excused.known.iter().filter(|entry| !entry.is_for(version)).count();
     if others > 0 {
-        output::tell(format_args!("--known: {others} entries are ignored: their version is not {version}"));
+        output::tell(format_args!(
+            "--known: {others} entries are ignored: their version is not {version}. `version` may be a range, such as \">=1.2, <2\""
+        ));
     }
     if let Some(baseline) = &excused.baseline {
         compare_with(baseline, &mut results);
@@ -378,29 +362,16 @@ fn end(
     }
     if !results.outcomes.iter().any(is_judged) {
         let is_stopped = results.run.partial || results.peers.iter().any(|peer| peer.why.is_some());
-        let why = match lacking.cases > 0 && !is_stopped {
-            true => format!("all cases for the broker's versions need consent: {}", lacking.options()),
+        let why = match !lacking.is_empty() && !is_stopped {
+            true => format!("all cases for the broker's versions need consent: {}", lacking.join(", ")),
             false => success::of(&Matrix::of(&results)).incomplete.unwrap_or_default(),
         };
         let why = why.strip_prefix(success::NOTHING_JUDGED).unwrap_or(&why);
         return Err(Failure { exit, error: anyhow::anyhow!("{}{why}", success::NOTHING_JUDGED) });
     }
-    if lacking.cases > 0 {
-        let plural = if lacking.cases == 1 { "case was" } else { "cases were" };
-        output::tell(format_args!("{} {plural} not run without your consent: {}", lacking.cases, lacking.options()));
-    }
-    for (lack, what) in [
-        (NO_LOGIN, "they test logins (log in with --sasl)"),
-        (NO_GUEST, "they test access rights (use --sasl, and name a second user with --guest)"),
-    ] {
-        let cases = results.outcomes.iter().filter(|outcome| outcome.detail.as_deref() == Some(lack)).count();
-        if cases > 0 {
-            output::tell(format_args!("{cases} cases were not run: {what}"));
-        }
-    }
-    for (why, cases) in crate::brokers::blocked(&results.outcomes) {
-        let plural = if cases == 1 { "case was" } else { "cases were" };
-        output::tell(format_args!("{cases} {plural} not run: {why}"));
+    for row in Matrix::of(&results).rows() {
+        let (sentence, next) = (verdict::sentence(row), verdict::next(row, lacking.first().copied()));
+        output::print(&format!("\nverdict: {sentence}\nnext: {next}\n"))?;
     }
     Ok(exit)
 }
@@ -462,6 +433,8 @@ mod tests {
         let harmless = cases.brokers.iter().filter(|case| !case.needs().contains(&Consent::Hostile));
         let ids: Vec<_> =
             harmless.flat_map(|case| case.head.versions.iter().map(|version| case.head.id(version))).collect();
+        let areas = crate::api::areas();
+        assert!(areas.iter().flat_map(|area| &area.needs).all(|need| areas.iter().any(|area| area.name == *need)));
         for glob in crate::api::areas().iter().flat_map(|area| area.essential.iter().chain(&area.cases)) {
             assert!(ids.iter().any(|id| crate::pattern::matches(glob, id)), "{glob}");
         }

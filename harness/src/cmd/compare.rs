@@ -16,6 +16,7 @@ use crate::rows::{Op, Role, kept};
 use crate::secrets::Secrets;
 use crate::session::Candidate;
 use codec::{AbsentFields, ApiVersion, Value};
+use serde_json::json;
 use show::text::visible;
 use std::cmp::Reverse;
 use std::fmt::Write as _;
@@ -27,14 +28,14 @@ use std::time::Duration;
 /// them. Codecs selected with `--peer` are built if necessary.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
-  kafka-conform compare --message MetadataRequest --version 1 00000001 0001 61
-  kafka-conform compare --message FetchResponse --version 13 --peer kmsg --peer sarama @body.hex
+  kafka-conform compare --api MetadataRequest --version 1 00000001 0001 61
+  kafka-conform compare --api FetchResponse --version 13 --peer kmsg --peer sarama @body.hex
 
 Exit codes: 0 all codecs agree on a value, or all reject the bytes; 1 they disagree or crash; 2 usage error;
 3 too few codecs could run.")]
 pub struct Args {
-    /// The message, such as DescribeConfigsResponse
-    #[arg(long, value_name = "MESSAGE")]
+    /// The API and its side, such as DescribeConfigsResponse
+    #[arg(long = "api", alias = "message", value_name = "API")]
     message: String,
     /// The version of the message
     #[arg(long, value_parser = version, allow_hyphen_values = true)]
@@ -42,6 +43,8 @@ pub struct Args {
     /// Use only these codecs, by name or glob; repeatable
     #[arg(long, value_name = "NAME|GLOB")]
     peer: Vec<String>,
+    #[command(flatten)]
+    output: super::options::Output,
     #[command(flatten)]
     adapters: Adapters,
     /// The bytes as text; `-` reads them from standard input, `@FILE` from a file
@@ -66,6 +69,7 @@ enum Reading {
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     let protocol = definitions::bundled();
     let spec = message(protocol, &args.message)?;
     check_version(spec, args.version)?;
@@ -101,7 +105,14 @@ pub fn run(args: Args) -> CommandResult {
     // The reference codec does not count toward the majority.
     readings.sort_by_key(|(_, peers, _)| Reverse(peers.iter().filter(|peer| *peer != reference::NAME).count()));
     let text = text(&case, &readings, &lacking, &not_built);
-    output::print(&visible(&Secrets::of_environment().blanked_text(&text)))?;
+    output::result(&visible(&Secrets::of_environment().blanked_text(&text)), || {
+        let group = |(reading, peers, why): &(Reading, Vec<String>, String)| match reading {
+            Reading::Value(value, left) => json!({ "peers": peers, "value": case.layout.to_json(value), "left": left }),
+            Reading::Rejected => json!({ "peers": peers, "error": why }),
+            Reading::Failed(what) => json!({ "peers": peers, "failed": what }),
+        };
+        json!({ "rule": case.rule.id, "readings": Vec::from_iter(readings.iter().map(group)), "skipped": lacking, "not_built": not_built })
+    })?;
     match readings.len() {
         _ if interrupted() => Ok(Exit::Environment),
         0 => Err(anyhow::anyhow!("no codec could run: build one with `kafka-conform peers build NAME`").into()),

@@ -1,17 +1,18 @@
 //! `kafka-conform decode`: decodes bytes into fields and reports anomalies and errors.
 
+mod input;
+mod print;
+mod segment;
+mod traffic;
+
 use super::layout::{check_version, messages, unknown_api, version};
 use super::{CommandResult, Exit, Failure};
-use crate::capture::{self, Captured};
-use crate::{files, output};
-use codec::{ApiKey, ApiVersion, DecodeErrorKind, MessageKind, MessageSpec, Protocol, View, hex};
-use serde_json::{Value as Json, json};
-use show::pasted;
-use show::text::counted;
+use crate::{capture, files, output};
+use codec::{ApiKey, ApiVersion, MessageKind, MessageSpec, Protocol, hex};
+use input::{Content, Expected};
+use print::{Output, Screen};
 use show::{Message, Parts};
-use std::fmt::Write as _;
 use std::io;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -27,9 +28,10 @@ use std::sync::Arc;
 decoded as v0, regardless of the requested version (KIP-511).
 
 Bytes can be hex (with spaces, colons or 0x), an escaped string (\\x00), base64, a list as Go, Rust, Java, Python or Node prints it, \
-or the output of xxd, hexdump -C, od -tx1 or Wireshark. A file can also hold raw bytes, or be a capture (.pcap, .pcapng, \
-also gzipped). A capture needs no options: the request \
-determines the version of its response. The last lines show how much data was skipped, and why.
+or the output of xxd, hexdump -C, od -tx1 or Wireshark. They may be several frames in a row. A file can also hold raw bytes, and may be gzipped.
+
+These need no options: a capture (.pcap, .pcapng), a stream that Wireshark followed, and a broker's log segment (.log). \
+The request determines the version of its response. The last lines show how much data was skipped, and why.
 
 Asterisks replace passwords, tokens and secret configs, unless you add --show-secrets. Records are not redacted.
 
@@ -40,7 +42,8 @@ offset, length}], error: null or {path, offset, kind, text}}. Offsets count from
 fields are as in the definition (Results[0].Configs[2].Value), those of header fields start with \"header.\" \
 (header.CorrelationId); the size of the frame is \"size\", the body itself \"\". A tag section is \"_tags\" and the \
 count of an array \"length\", appended to the path of the struct or array. A capture produces one line for each \
-message, starting with the keys packet, from and to.
+message, starting with the keys packet, from and to. Records, subscriptions and assignments stand beside their hex. \
+`encode` takes these lines.
 
 Exit codes: 0 the bytes decode, even with anomalies; 1 they do not; 2 usage error, unknown API or version.
 
@@ -50,7 +53,8 @@ Examples:
   kafka-conform decode --response --api 33 --version 2 --body --format json 0000000001 00
   kafka-conform decode --request - < frame.hex
   kafka-conform decode @trace.pcapng --format list
-  kafka-conform decode @trace.pcapng --filter DescribeConfigs --filter 9092"
+  kafka-conform decode @trace.pcapng --filter DescribeConfigs --filter 9092
+  kafka-conform decode @00000000000000000000.log"
 )]
 pub struct Args {
     /// The bytes are a request
@@ -59,8 +63,8 @@ pub struct Args {
     /// The bytes are a response
     #[arg(long)]
     response: bool,
-    /// Name or key of the API
-    #[arg(long)]
+    /// Name or key of the API, or the name of one of its messages
+    #[arg(long, alias = "message")]
     api: Option<String>,
     /// Version of the API
     #[arg(long, value_parser = version, allow_hyphen_values = true)]
@@ -102,14 +106,24 @@ enum Format {
 pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let parts = Parts { size: !args.body && !args.no_size, header: !args.body };
-    let mut bytes = input(&args.bytes.join(" "))?;
-    if parts.size && capture::is_capture(&bytes) {
-        return captured(&args, protocol, &bytes);
+    let segment = parts.size && !args.request && !args.response && args.filter.is_empty();
+    let mut bytes = match input::open(&args.bytes.join(" "), Expected { traffic: parts.size, segment })? {
+        Content::Capture(file) => return traffic::capture(&args, protocol, file),
+        Content::Conversation(parts) => return traffic::conversation(&args, protocol, &parts),
+        Content::Segment(file) => return segment::print(file, args.format),
+        Content::Bytes(bytes) => bytes,
+    };
+    let wanted = target(&args, protocol);
+    let named = wanted.as_ref().ok().and_then(|wanted| wanted.spec.as_ref().zip(wanted.version));
+    if parts.size
+        && let Some(result) = traffic::in_a_row(&args, protocol, named, &bytes)
+    {
+        return result;
     }
     if !args.filter.is_empty() {
         return Err(Failure::usage("--filter works only on captures; give a .pcap or .pcapng file as @FILE"));
     }
-    let wanted = target(&args, protocol)?;
+    let wanted = wanted?;
     if let Some(payload) = capture::payload(&bytes).filter(|_| parts.size) {
         output::tell("The bytes are a whole network packet. Decoding only its TCP payload.");
         bytes = payload.to_vec();
@@ -125,9 +139,14 @@ pub fn run(args: Args) -> CommandResult {
         Named::Unknown(unknown) => (None, Message::read_request_start(protocol, parts.size, &bytes)?, unknown),
     };
     let mut redacted = Vec::new();
-    let output = Output { spec, message: hidden.apply(&args, message, &mut redacted), unknown, place: None };
-    output::print_with(|out| output.print(args.format, protocol, out))?;
+    let screen = Screen::current();
+    let (message, is_redacted) = hidden.apply(&args, screen, message, &mut redacted);
+    let output = Output { spec, message, unknown, place: None, is_redacted: is_redacted || secrets };
+    output::print_as_is(|out| output.print(args.format, screen, protocol, out))?;
     hidden.tell();
+    if !output.message.errors().is_empty() && bytes.get(16) == Some(&2) && segment::starts(&bytes) {
+        output::tell("The bytes start like record batches. To read them as a log segment, give no other option.");
+    }
     if let Some((spec, version)) = output.spec.as_ref().filter(|_| !output.message.errors().is_empty())
         && let Some(how) = show::otherwise(protocol, spec, *version, parts, &bytes)
     {
@@ -149,7 +168,8 @@ fn read<'b>(
     parts: Parts,
     bytes: &'b [u8],
 ) -> Result<Message<'b>, String> {
-    match show::count_values(protocol, spec, version, parts, bytes) {
+    // Counting takes as long as decoding, and a small message cannot have too many values.
+    match if bytes.len() < 1024 { 0 } else { show::count_values(protocol, spec, version, parts, bytes) } {
         count if count > show::MAX_VALUES => {
             Err(format!("the {} has {count} values; the limit is {}", spec.name, show::MAX_VALUES))
         }
@@ -165,17 +185,24 @@ struct Hidden {
 }
 
 impl Hidden {
-    /// Redacts and abridges a message, as far as the options ask for that.
-    fn apply<'b>(&mut self, args: &Args, mut message: Message<'b>, redacted: &'b mut Vec<u8>) -> Message<'b> {
-        if !args.show_secrets && args.format != Format::List && !message.secrets().is_empty() {
+    /// Redacts and abridges a message, as far as the options ask for that. Also returns whether it had a secret.
+    fn apply<'b>(
+        &mut self,
+        args: &Args,
+        screen: Screen,
+        mut message: Message<'b>,
+        redacted: &'b mut Vec<u8>,
+    ) -> (Message<'b>, bool) {
+        let is_redacted = !args.show_secrets && args.format != Format::List && !message.secrets().is_empty();
+        if is_redacted {
             self.secrets = true;
             message = message.redacted(redacted);
         }
-        if !args.all && args.format == Format::Text {
-            message = message.abridged();
-            self.lines |= message.is_cut();
+        if args.format == Format::Text {
+            message = if args.all { message } else { message.abridged() }.remembering_lines(definitions::bundled());
+            self.lines |= !args.all && message.is_cut();
         }
-        message
+        (if screen.has_colours { message } else { message.unstyled() }, is_redacted)
     }
 
     fn tell(&self) {
@@ -185,69 +212,6 @@ impl Hidden {
         if self.lines {
             output::tell("Parts of a huge message are not shown. Add --all to print them.");
         }
-    }
-}
-
-/// Prints the messages in a capture, followed by counts of the skipped data.
-fn captured(args: &Args, protocol: &Protocol, file: &[u8]) -> CommandResult {
-    if args.api.is_some() || args.version.is_some() {
-        return Err(Failure::usage("a capture needs no --api or --version; choose messages with --filter"));
-    }
-    let (mut ports, mut names) = (Vec::new(), Vec::new());
-    for filter in &args.filter {
-        match filter.parse() {
-            Ok(port) => ports.push(port),
-            Err(_) => names.extend(messages(protocol, filter, None)?.iter().map(|spec| &spec.name)),
-        }
-    }
-    let capture = capture::read(file, &ports, protocol).map_err(Failure::usage)?;
-    let wanted = |message: &&Captured| {
-        let kind = message.spec.kind;
-        (names.is_empty() || names.contains(&&message.spec.name))
-            && (!args.request || kind == MessageKind::Request)
-            && (!args.response || kind == MessageKind::Response)
-    };
-    let (mut count, mut failed, mut hidden, mut redacted) = (0, false, Hidden::default(), Vec::new());
-    let mut refused = None;
-    output::print_with(|out| {
-        for message in capture.messages.iter().filter(wanted) {
-            let (spec, version) = (message.spec.clone(), message.version);
-            let parts = Parts { size: true, header: true };
-            let read = read(protocol, &spec, version, parts, capture.bytes(message));
-            let place = Place { packet: message.packet, from: message.from, to: message.to };
-            let read = match read {
-                Ok(read) => hidden.apply(args, read, &mut redacted),
-                Err(why) => {
-                    refused = Some(format!("cannot decode packet {}: {why}", place.packet));
-                    continue;
-                }
-            };
-            failed |= !read.errors().is_empty();
-            if count > 0 && args.format == Format::Text {
-                writeln!(out)?;
-            }
-            count += 1;
-            let output = Output { spec: Some((spec, version)), message: read, unknown: None, place: Some(place) };
-            output.print(args.format, protocol, out)?;
-        }
-        Ok(())
-    })?;
-    for ((why, what), count) in &capture.left_out {
-        output::tell(format_args!(
-            "left out: {count} {}: {why}",
-            if *count == 1 { &what[..what.len() - 1] } else { what }
-        ));
-    }
-    hidden.tell();
-    if let Some(why) = refused {
-        return Err(Failure::usage(why));
-    }
-    match (count, failed) {
-        (0, _) => Err(Failure::nothing_selected(
-            "found no Kafka message; check --filter, and capture whole packets of a listener without TLS",
-        )),
-        (_, true) => Ok(Exit::Failed),
-        (_, false) => Ok(Exit::Expected),
     }
 }
 
@@ -275,10 +239,12 @@ struct Unknown {
 }
 
 fn target(args: &Args, protocol: &Protocol) -> Result<Target, Failure> {
-    if !args.request && !args.response {
-        return Err(Failure::usage("the message type is missing: add --request or --response"));
-    }
-    let kind = if args.request { MessageKind::Request } else { MessageKind::Response };
+    let kind = match (args.request, args.response, args.api.as_deref().map(|name| super::message(protocol, name))) {
+        (true, ..) => MessageKind::Request,
+        (_, true, _) => MessageKind::Response,
+        (.., Some(Ok(spec))) => spec.kind,
+        _ => return Err(Failure::usage("the message type is missing: add --request or --response")),
+    };
     let spec = match &args.api {
         Some(api) => messages(protocol, api, Some(kind))?.first().map(|&spec| spec.clone()),
         None => None,
@@ -287,7 +253,7 @@ fn target(args: &Args, protocol: &Protocol) -> Result<Target, Failure> {
         return Err(Failure::usage("a header has no frame of its own; add --body to decode one alone"));
     }
     let what = if args.body { "a body" } else { "a response" };
-    if (args.response || args.body) && (spec.is_none() || args.version.is_none()) {
+    if (kind == MessageKind::Response || args.body) && (spec.is_none() || args.version.is_none()) {
         let missing = match (&spec, args.version) {
             (None, None) => "--api and --version",
             (None, _) => "--api",
@@ -325,173 +291,12 @@ impl Target {
     }
 }
 
-struct Output<'b> {
-    spec: Option<(Arc<MessageSpec>, ApiVersion)>,
-    message: Message<'b>,
-    unknown: Option<Unknown>,
-    place: Option<Place>,
-}
-
-/// The location of a message in a capture.
-struct Place {
-    packet: usize,
-    from: SocketAddr,
-    to: SocketAddr,
-}
-
-impl Output<'_> {
-    fn print(&self, format: Format, protocol: &Protocol, out: &mut dyn io::Write) -> io::Result<()> {
-        match format {
-            Format::Text => self.text(protocol, out),
-            Format::List => writeln!(out, "{}", self.headline()),
-            Format::Json => self.json(out),
-        }
-    }
-
-    fn text(&self, protocol: &Protocol, out: &mut dyn io::Write) -> io::Result<()> {
-        let message = &self.message;
-        let bold = anstyle::Style::new().bold();
-        writeln!(out, "{bold}{}{bold:#}", self.headline())?;
-        if let (Some((spec, asked)), Some(body)) = (&self.spec, message.body())
-            && body.layout().version() != *asked
-        {
-            writeln!(out, "Error 35: the response is in v0 form, not {} v{asked} (KIP-511).", spec.name)?;
-        }
-        writeln!(out)?;
-        show::byte_rows(message, out)?;
-        writeln!(out, "{}", show::legend(message))?;
-        show::object_tree(message, Some(protocol), output::width(), out)?;
-        let remarks = message.remarks();
-        if !remarks.is_empty() {
-            writeln!(out, "\nanomalies")?;
-        }
-        for remark in &remarks {
-            let anomaly = &remark.anomaly;
-            let at = if remark.path.is_empty() { String::new() } else { format!("{} ", remark.path) };
-            let rule = anomaly.kind.rule();
-            writeln!(out, "  {at}at {:#x}: {} (rule {rule})", anomaly.start, anomaly.kind)?;
-        }
-        let more = message.anomaly_count() - remarks.len();
-        if more > 0 {
-            writeln!(out, "  and {more} more")?;
-        }
-        for (index, error) in message.errors().iter().enumerate() {
-            let gap = if index == 0 { "\n" } else { "" };
-            writeln!(out, "{gap}invalid: {error}")?;
-        }
-        if let Some(DecodeErrorKind::FrameLength { .. }) = message.errors().first().map(|error| error.kind) {
-            writeln!(out, "If the bytes have no size prefix, add --no-size.")?;
-        }
-        Ok(())
-    }
-
-    fn headline(&self) -> String {
-        let verdict = match (self.message.errors().is_empty(), self.message.is_valid(), &self.unknown) {
-            (false, ..) => "invalid".to_owned(),
-            (_, _, Some(_)) => "unknown API or version".to_owned(),
-            (_, false, _) => "acceptable, not valid".to_owned(),
-            (_, true, _) => "valid".to_owned(),
-        };
-        let mut what = match (self.message.body(), &self.spec) {
-            (Some(body), _) => body.layout().to_string(),
-            (None, Some((spec, version))) => format!("{} v{version}", spec.name),
-            (None, None) => "request".to_owned(),
-        };
-        if let Some(header) = self.message.header() {
-            let _ = write!(what, ", header v{}", header.layout().version());
-        }
-        let length = self.message.bytes().len();
-        let place =
-            self.place.as_ref().map(|place| format!("packet {}, {} to {}: ", place.packet, place.from, place.to));
-        let place = place.unwrap_or_default();
-        format!("{place}{what}, {}: {verdict}", counted(length, "byte"))
-    }
-
-    fn json(&self, out: &mut dyn io::Write) -> io::Result<()> {
-        let message = &self.message;
-        let errors = message.errors();
-        let anomalies: Vec<Json> = message
-            .remarks()
-            .iter()
-            .map(|remark| {
-                let anomaly = &remark.anomaly;
-                json!({
-                    "rule": anomaly.kind.rule(), "what": anomaly.kind.to_string(), "path": remark.path,
-                    "offset": anomaly.start, "length": anomaly.end - anomaly.start,
-                })
-            })
-            .collect();
-        let error = match (errors.first(), &self.unknown) {
-            (Some(error), _) => json!({
-                "path": error.path, "offset": error.offset, "kind": kind_name(error.kind), "text": error.to_string(),
-            }),
-            (None, Some(Unknown { field, kind, failure })) => {
-                let offset = message.header().and_then(|header| header.get(field)).map_or(0, |node| node.node().start);
-                let text = failure.error.to_string();
-                json!({ "path": format!("header.{field}"), "offset": offset, "kind": kind, "text": text })
-            }
-            (None, None) => Json::Null,
-        };
-        let (name, version) = match (message.body(), &self.spec) {
-            (Some(body), _) => (json!(&*body.layout().spec().name), json!(body.layout().version().0)),
-            (None, Some((spec, version))) => (json!(&*spec.name), json!(version.0)),
-            (None, None) => (Json::Null, Json::Null),
-        };
-        write!(out, "{{")?;
-        if let Some(Place { packet, from, to }) = &self.place {
-            write!(out, r#""packet":{packet},"from":"{from}","to":"{to}","#)?;
-        }
-        let whole = |view: Option<View<'_>>, out: &mut dyn io::Write| match view {
-            Some(view) if !view.root().node().is_open() => show::write_value(view, out),
-            _ => write!(out, "null"),
-        };
-        write!(out, r#""message":{name},"version":{version},"header":"#)?;
-        whole(message.header(), out)?;
-        write!(out, r#","value":"#)?;
-        whole(message.body().filter(|_| errors.is_empty()), out)?;
-        write!(out, r#","nodes":"#)?;
-        show::write_nodes(message, out)?;
-        writeln!(out, r#","anomalies":{},"error":{error}}}"#, Json::from(anomalies))
-    }
-}
-
-/// Returns the machine-readable name of an error kind.
-fn kind_name(kind: DecodeErrorKind) -> &'static str {
-    match kind {
-        DecodeErrorKind::Truncated { .. } => "truncated",
-        DecodeErrorKind::VarintTruncated => "varint-truncated",
-        DecodeErrorKind::VarintTooLong => "varint-too-long",
-        DecodeErrorKind::LengthExceedsInput { .. } => "length-exceeds-input",
-        DecodeErrorKind::CountExceedsInput { .. } => "count-exceeds-input",
-        DecodeErrorKind::NegativeLength(_) => "negative-length",
-        DecodeErrorKind::NullNotAllowed => "null-not-allowed",
-        DecodeErrorKind::TagSectionMissing => "tag-section-missing",
-        DecodeErrorKind::TagExceedsInput { .. } => "tag-exceeds-input",
-        DecodeErrorKind::FrameSize { .. } => "frame-size",
-        DecodeErrorKind::FrameLength { .. } => "frame-length",
-        DecodeErrorKind::InputTooLarge => "input-too-large",
-    }
-}
-
 /// Reads the bytes that the BYTES argument specifies.
 pub(super) fn input(text: &str) -> Result<Vec<u8>, Failure> {
-    const HELP: &str = "give hex digits, - for standard input, or @FILE for a file; --help lists other formats";
-    let (bytes, place) = match text.strip_prefix('@') {
-        Some(path) => (pasted::read(unzipped(read_file(path)?)?), format!("{path}: ")),
-        None if text == "-" => (pasted::read(unzipped(read_stdin()?)?), "standard input: ".to_owned()),
-        None => (pasted::parse(text), String::new()),
-    };
-    let help = if Path::new(text).is_file() { format!("did you mean @{text}?") } else { HELP.to_owned() };
-    bytes.map_err(|error| Failure::usage(format!("{place}{error}; {help}")))
-}
-
-/// Decompresses the content of a file, if it is gzip.
-fn unzipped(content: Vec<u8>) -> Result<Vec<u8>, Failure> {
-    if !content.starts_with(&[0x1f, 0x8b, 8]) {
-        return Ok(content);
+    match input::open(text, Expected { traffic: false, segment: false })? {
+        Content::Bytes(bytes) => Ok(bytes),
+        _ => unreachable!("only bytes are expected"),
     }
-    files::read_all(flate2::read::MultiGzDecoder::new(&content[..]), files::MESSAGE_LIMIT)
-        .map_err(|error| Failure::usage(format!("cannot decompress the input: {error}")))
 }
 
 /// Reads a file named on the command line.

@@ -23,7 +23,7 @@ use crate::session::Candidate;
 use codec::{ApiVersion, Protocol, VersionRange, hex};
 use indicatif::ProgressBar;
 use serde::Deserialize as _;
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 use show::text::{counted, visible};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, HashMap};
@@ -44,7 +44,7 @@ use std::path::{Path, PathBuf};
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform diff-brokers apache-kafka@3.9.2 apache-kafka@4.4.0
-  kafka-conform diff-brokers apache-kafka@4.4.0 127.0.0.1:9092 --generated 10000 --seed 7
+  kafka-conform diff-brokers apache-kafka@4.4.0 127.0.0.1:9092 --inputs 10000 --seed 7
   kafka-conform diff-brokers before after
   kafka-conform diff-brokers before 127.0.0.1:9092 --allow-writes
 
@@ -57,7 +57,7 @@ pub struct Args {
     #[arg(value_name = "NAME|HOST:PORT|DIR")]
     other: String,
     /// The number of requests to generate. They change nothing on a broker
-    #[arg(long, value_name = "N", default_value_t = 1000)]
+    #[arg(long = "inputs", alias = "generated", value_name = "N", default_value_t = 1000)]
     generated: u64,
     /// Send the requests of these cases, by id or glob; repeatable. Defaults to all cases
     #[arg(long, value_name = "ID|GLOB", value_parser = super::selection::case_id)]
@@ -69,9 +69,11 @@ pub struct Args {
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
     #[command(flatten)]
-    access: AccessArgs,
+    output: super::options::Output,
     #[command(flatten)]
     adapters: Adapters,
+    #[command(flatten)]
+    access: AccessArgs,
 }
 
 impl Args {
@@ -97,6 +99,7 @@ pub(super) struct Side {
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     let protocol = definitions::bundled();
     let select = Select { case: args.case.clone(), seed: args.seed, ..Select::default() };
     // The request generator takes strings from all cases, not only from the selected ones.
@@ -145,7 +148,7 @@ pub fn run(args: Args) -> CommandResult {
     let checks = cases.brokers.iter().filter(|case| case.needs().is_subset(&settings.consents));
     let checks = checks.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
     let checks: Vec<_> = checks.filter(|(case, version)| selected.contains(&case.head.id(*version))).collect();
-    let bar = ProgressBar::new(args.generated + checks.len() as u64);
+    let bar = crate::progress::counting(ProgressBar::new(args.generated + checks.len() as u64), "requests and cases");
     for number in (0..args.generated).take_while(|_| !interrupted()) {
         let found = pair.generated(args.seed.wrapping_mul(1 << 32).wrapping_add(number), &is_new);
         bar.suspend(|| known.tell(found, None))?;
@@ -243,7 +246,19 @@ impl<'k> Known<'k> {
     fn tell(&self, found: Vec<Found>, case: Option<&str>) -> std::io::Result<()> {
         let is_open = |found: &Found| self.is_open(&asked(&found.request, &found.difference), &found.difference);
         let mut open = found.into_iter().filter(is_open);
-        open.try_for_each(|found| output::print(&visible(&(self.blanked)(described(&found, self.names, case)))))
+        open.try_for_each(|found| {
+            let Found { request, difference, .. } = &found;
+            output::result(&visible(&(self.blanked)(described(&found, self.names, case))), || {
+                self.without_secrets(&json!({
+                    "type": "difference", "api": request.api, "version": request.version.0, "path": difference.path,
+                    "case": case, "sent": hex(&request.frame), "values": difference.values,
+                }))
+            })
+        })
+    }
+
+    fn without_secrets(&self, json: &Json) -> Json {
+        crate::case::expect::map_text(json, &|text| (self.blanked)(text.to_owned()))
     }
 
     /// Prints one line for each API whose advertised versions differ.
@@ -259,7 +274,10 @@ impl<'k> Known<'k> {
             format!("  {api:wide$}  {} | {}{mark}\n", ranges[0], ranges[1])
         };
         let lines: String = advertised.iter().map(line).collect();
-        output::print(&format!("advertised versions that differ, {}:\n{lines}\n", self.names.join(" | ")))
+        output::result(&format!("advertised versions that differ, {}:\n{lines}\n", self.names.join(" | ")), || {
+            let apis = advertised.iter().map(|(api, ranges)| (*api, json!(ranges.map(|range| range.to_string()))));
+            json!({ "type": "versions", "apis": apis.collect::<Json>() })
+        })
     }
 
     /// Formats each change that explains a difference, with its release, its citations and an example.
@@ -286,7 +304,14 @@ impl<'k> Known<'k> {
             false => format!(", {} of them explained", count - open),
         };
         let stopped = if interrupted() { "interrupted: " } else { "" };
-        output::print(&format!("{stopped}{count} differences in the responses to {compared}{explained}\n"))?;
+        output::result(&format!("{stopped}{count} differences in the responses to {compared}{explained}\n"), || {
+            let changes = self.changes.iter().filter(|(_, shown)| !shown.borrow().is_empty());
+            let change = |(change, shown): &(&Change, RefCell<Vec<String>>)| json!({ "release": change.release, "what": change.what, "cite": change.cite, "places": *shown.borrow() });
+            self.without_secrets(&json!({
+                "type": "summary", "brokers": self.names, "differences": count, "unexplained": open,
+                "explained": changes.map(change).collect::<Json>(), "interrupted": interrupted(),
+            }))
+        })?;
         Ok(Exit::of_search(open > 0))
     }
 }
@@ -470,7 +495,6 @@ pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn differences_between_known_releases_are_explained() {

@@ -31,11 +31,14 @@ pub struct Args {
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
     #[command(flatten)]
+    output: super::options::Output,
+    #[command(flatten)]
     adapters: Adapters,
 }
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     interrupt::catch_interrupts()?;
     if args.broker.contains(':') {
         return Err(Failure::usage(
@@ -45,7 +48,7 @@ pub fn run(args: Args) -> CommandResult {
     let side = side(&args.broker, &Options::default(), &args.adapters)?;
     let Some(mut broker) = side.started else { unreachable!("addresses were rejected above") };
     let style = ProgressStyle::with_template("{elapsed} killed {pos} of {len} times").expect("the template is valid");
-    let bar = ProgressBar::new(args.kills.into()).with_style(style);
+    let bar = crate::progress::counting(ProgressBar::new(args.kills.into()).with_style(style), "kills");
     let kept = durability(&side.target, "conform-durability", args.kills, args.seed, &mut || {
         broker.kill_and_start()?;
         bar.inc(1);
@@ -69,10 +72,15 @@ pub fn run(args: Args) -> CommandResult {
         false => "the stored records differ from the acknowledged ones",
     };
     let name = &args.broker;
-    output::print(&format!(
+    let text = format!(
         "{name} acknowledged {} and was killed {}: {what}\n",
         counted(kept.acknowledged, "record"),
         counted(killed, "time")
-    ))?;
+    );
+    let faults = || Vec::from_iter(kept.faults.iter().map(ToString::to_string));
+    output::result(
+        &text,
+        || serde_json::json!({ "broker": name, "acknowledged": kept.acknowledged, "kills": killed, "faults": faults() }),
+    )?;
     Ok(if kept.faults.is_empty() { Exit::Expected } else { Exit::Failed })
 }

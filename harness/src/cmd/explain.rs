@@ -13,6 +13,8 @@ use show::{Message, Parts};
 #[command(after_help = "Example:
   kafka-conform explain codec/alter-configs-request/v2/smallest")]
 pub struct Args {
+    #[command(flatten)]
+    output: super::options::Output,
     /// The case's id; `kafka-conform list` shows them
     #[arg(value_parser = super::selection::case_id)]
     case: String,
@@ -20,6 +22,7 @@ pub struct Args {
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     let cases = cases_like(std::slice::from_ref(&args.case), &[])?;
     let list = cases.list();
     let Some(case) = list.iter().find(|case| case.id == args.case) else {
@@ -44,7 +47,17 @@ pub fn run(args: Args) -> CommandResult {
     } else if let Some(json) = cases.raw(case) {
         text += &format!("\n{}\n", serde_json::to_string_pretty(&json).unwrap_or_default());
     }
-    output::print(&text)?;
+    output::result(&text, || {
+        let mut json = super::list::as_json(case);
+        json["case"] = match cases.vector(&case.id) {
+            Some(vector) => {
+                let bytes = vector.bytes.as_deref().map(codec::hex);
+                serde_json::json!({ "rule": vector.rule.id, "value": vector.value(), "bytes": bytes, "source": vector.source })
+            }
+            None => serde_json::json!(cases.raw(case)),
+        };
+        json
+    })?;
     Ok(Exit::Expected)
 }
 

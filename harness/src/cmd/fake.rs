@@ -18,7 +18,7 @@ use std::time::Duration;
   kafka-conform fake codec --list
   kafka-conform certify codec -- kafka-conform fake codec --fault liar
   kafka-conform fake codec --check
-  kafka-conform fake broker --fault unasked-topics --port 9092
+  kafka-conform fake broker --fault unasked-topics --listen 9092
   kafka-conform fake client --check
 
 `--check` exits with 1 if a fault is not caught by a case that targets it, or if the fault-free peer deviates.")]
@@ -36,7 +36,7 @@ enum What {
         #[command(flatten)]
         which: Which,
         /// The port to listen on; 0 picks a free port
-        #[arg(long, default_value_t = 0)]
+        #[arg(long = "listen", alias = "port", value_name = "PORT", default_value_t = 0, value_parser = super::options::local_port)]
         port: u16,
     },
     /// Run a small client as an adapter, correct except for the chosen fault

@@ -10,6 +10,7 @@ use crate::output;
 use crate::rows::{Level, Role, kept};
 use codec::hex;
 use indicatif::{ProgressBar, ProgressStyle};
+use serde_json::json;
 use show::text::{counted, visible};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -17,6 +18,8 @@ use std::time::{Duration, Instant};
 /// Fuzz a broker, codec or client, and show the smallest inputs that it mishandles.
 #[derive(clap::Args)]
 pub struct Args {
+    #[command(flatten)]
+    output: super::options::Output,
     #[command(subcommand)]
     what: What,
 }
@@ -66,15 +69,15 @@ struct BrokerArgs {
     #[arg(long, value_name = "N", default_value_t = 60)]
     seconds: u64,
     /// Stop after N requests, with no time limit
-    #[arg(long, value_name = "N", conflicts_with = "seconds")]
+    #[arg(long = "inputs", alias = "requests", value_name = "N", conflicts_with = "seconds")]
     requests: Option<u64>,
     /// Seed for the requests. The same seed generates the same requests
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u32,
     #[command(flatten)]
-    access: AccessArgs,
-    #[command(flatten)]
     adapters: Adapters,
+    #[command(flatten)]
+    access: AccessArgs,
 }
 
 /// The maximum length of a printed request, in hex digits.
@@ -82,6 +85,7 @@ const SHOWN: usize = 4000;
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     match args.what {
         What::Broker(args) => run_broker(args),
         What::Codec(args) => fuzz_peer::run(&args, Role::Codec),
@@ -106,7 +110,7 @@ fn run_broker(args: BrokerArgs) -> CommandResult {
     let broker = LiveBroker::connect(side.target.clone(), definitions::bundled(), settings)?;
     let mut fuzzer = Fuzzer::new(&broker);
 
-    let bar = ProgressBar::new_spinner();
+    let bar = crate::progress::counting(ProgressBar::new_spinner(), "requests");
     bar.set_style(ProgressStyle::with_template("{elapsed} {pos} requests, {per_sec}").expect("the template is valid"));
     let (started, mut faults) = (Instant::now(), 0);
     let is_over = || match args.requests {
@@ -121,7 +125,12 @@ fn run_broker(args: BrokerArgs) -> CommandResult {
         if let Some(fault) = fault {
             faults += 1;
             let text = broker.secrets().blanked_text(&described(&fault));
-            bar.suspend(|| output::print(&visible(&text)))?;
+            let json = || {
+                let (api, version) = &fault.asked;
+                let fault = json!({ "type": "fault", "api": api, "version": version.0, "what": fault.what, "mutation": fault.mutation, "sent": hex(&fault.sent) });
+                broker.secrets().blanked_json(fault)
+            };
+            bar.suspend(|| output::result(&visible(&text), json))?;
         }
     }
     let sent = bar.position();
@@ -135,7 +144,10 @@ fn run_broker(args: BrokerArgs) -> CommandResult {
         ))?;
     }
     let stopped = if broker.is_gone() { "the broker is gone: " } else { "" };
-    output::print(&format!("{stopped}{} in {}\n", counted(faults, "fault"), counted(sent, "request")))?;
+    output::result(
+        &format!("{stopped}{} in {}\n", counted(faults, "fault"), counted(sent, "request")),
+        || json!({ "type": "summary", "faults": faults, "inputs": sent, "closed": fuzzer.closed, "gone": broker.is_gone() }),
+    )?;
     drop(broker);
     side.started.into_iter().for_each(|broker| {
         broker.stop();

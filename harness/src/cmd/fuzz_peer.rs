@@ -1,7 +1,7 @@
 //! `fuzz codec` and `fuzz client`: fuzz a peer through its adapter.
 
 use super::decode::input;
-use super::layout::{check_version, version};
+use super::layout::{check_version, messages, version};
 use super::peers::{build_one, selected};
 use super::{Adapters, CommandResult, Exit, Failure, message};
 use crate::clients::{self, Client};
@@ -18,7 +18,7 @@ use crate::secrets::Secrets;
 use crate::session::Candidate;
 use codec::{ApiVersion, hex};
 use indicatif::{ProgressBar, ProgressStyle};
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 use show::text::{counted, visible};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform fuzz codec --seconds 60 -- python3 my_codec.py
-  kafka-conform fuzz codec --message DescribeConfigsResponse -- ./my-adapter
+  kafka-conform fuzz codec --api DescribeConfigsResponse -- ./my-adapter
   kafka-conform fuzz codec --peer kmsg
   kafka-conform fuzz client -- python3 my_client.py
 
@@ -49,8 +49,8 @@ pub struct Args {
     /// Seed for the inputs. The same seed generates the same inputs
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u32,
-    /// Fuzz only this message
-    #[arg(long, value_name = "MESSAGE")]
+    /// Fuzz only this API, or only one of its messages, such as MetadataResponse
+    #[arg(long = "api", alias = "message", value_name = "API")]
     message: Option<String>,
     /// Fuzz only this version of the message
     #[arg(long, value_parser = version, allow_hyphen_values = true, requires = "message")]
@@ -88,20 +88,19 @@ struct Found {
 pub fn run(args: &Args, role: Role) -> CommandResult {
     interrupt::catch_interrupts()?;
     let protocol = definitions::bundled();
-    let layout = match (&args.message, args.version) {
-        (Some(name), Some(version)) => {
-            let spec = message(protocol, name)?;
-            check_version(spec, version)?;
-            Some(protocol.layout(&spec.name, version)?)
-        }
-        (Some(name), None) => message(protocol, name).map(|_| None)?,
+    let only = args.message.as_deref().map(|name| messages(protocol, name, None)).transpose()?;
+    if let Some(version) = args.version {
+        only.iter().flatten().try_for_each(|spec| check_version(spec, version))?;
+    }
+    let layout = match (&args.message, args.version, &args.bytes) {
+        (Some(name), Some(version), Some(_)) => Some(protocol.layout(&message(protocol, name)?.name, version)?),
         _ => None,
     };
     let bytes = args.bytes.as_deref().map(input).transpose()?;
     let (launch, again) = launch(args, role)?;
     let found = Mutex::new(Found::default());
     let has_judged = AtomicBool::new(false);
-    let bar = ProgressBar::new_spinner();
+    let bar = crate::progress::counting(ProgressBar::new_spinner(), "inputs");
     bar.set_style(ProgressStyle::with_template("{elapsed} {pos} inputs, {per_sec}").expect("the template is valid"));
     // The clock starts at the first input, because some peers take seconds to start.
     let began = OnceLock::new();
@@ -116,7 +115,7 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
         let handshake = adapter.handshake().clone();
         let mut ask = |request: Json, limit: Duration| -> Answer { adapter.ask(request, limit) };
         let wanted = |name: &str, version: ApiVersion| {
-            args.message.as_deref().is_none_or(|message| message == name)
+            only.as_ref().is_none_or(|only| only.iter().any(|spec| *spec.name == *name))
                 && args.version.is_none_or(|only| only == version)
         };
         let fuzzer: Box<dyn Fuzzer> = if role == Role::Codec {
@@ -144,7 +143,8 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
             let Some(fault) = fault else { return Ok(()) };
             if locked(&found).is_new(&fault) {
                 let fault = smallest_fault(&*fuzzer, fault, ask);
-                bar.suspend(|| output::print(&visible(&described(&fault, role, &again))))?;
+                let json = || json!({ "type": "fault", "input": hex(&fault.input.bytes), "outcome": fault.outcome });
+                bar.suspend(|| output::result(&visible(&described(&fault, role, &again)), json))?;
             }
             Ok(())
         };
@@ -171,7 +171,8 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
     bar.finish_and_clear();
     let given_up = ran.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next();
     let Found { causes, broken, .. } = found.into_inner().unwrap_or_else(PoisonError::into_inner);
-    output::print(&visible(&summary(&causes, inputs, since(), given_up.as_deref())))?;
+    let json = || json!({ "type": "summary", "faults": causes.len(), "inputs": inputs, "given_up": given_up });
+    output::result(&visible(&summary(&causes, inputs, since(), given_up.as_deref())), json)?;
     if causes.is_empty() && !has_judged.into_inner() {
         return Err(anyhow::anyhow!("nothing was judged: the peer got no input that it supports").into());
     }
@@ -229,7 +230,7 @@ impl Found {
 fn described(fault: &Fault, role: Role, again: &str) -> String {
     let ((name, version), bytes) = (message_of(&fault.input), hex(&fault.input.bytes));
     let role = role.name();
-    let again = format!("kafka-conform fuzz {role} --message {name} --version {version} --bytes '{bytes}' {again}");
+    let again = format!("kafka-conform fuzz {role} --api {name} --version {version} --bytes '{bytes}' {again}");
     failure::text(&fault.outcome, Some(&fault.info), &again) + "\n"
 }
 

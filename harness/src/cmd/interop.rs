@@ -1,10 +1,11 @@
 //! `interop`: tests which clients work with which brokers.
 
+use super::access::AccessArgs;
 use super::diff_brokers::{Side, side};
 use super::peers::build_one;
 use super::proxy::{about, lines};
 use super::{Adapters, CommandResult, Exit, Failure};
-use crate::brokers::live::{LiveBroker, Options, Settings, Target, scratch_prefix};
+use crate::brokers::live::{LiveBroker, Settings, Target, scratch_prefix};
 use crate::clients::needs;
 use crate::interop::{Cluster, Meeting, Scenario, ScenarioResult, Shown, TIMEOUT_MS, bundled, by_suite, settings};
 use crate::interrupt::{self, interrupted};
@@ -30,6 +31,8 @@ use std::time::Duration;
 /// Each client performs typical application tasks, such as altering a topic. The suite then queries the broker directly
 /// to check the effect. A proxy between client and broker records the traffic. A scenario does not count as a failure
 /// if either side lacks the feature, or if it also fails with the suite as the client.
+///
+/// The proxy adds TLS and the login on its way to a HOST:PORT, so the clients need neither.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform interop
@@ -56,7 +59,11 @@ pub struct Args {
     #[arg(long, value_name = "DIR", default_value = "conform-report/interop")]
     out: PathBuf,
     #[command(flatten)]
+    output: super::options::Output,
+    #[command(flatten)]
     adapters: Adapters,
+    #[command(flatten)]
+    access: AccessArgs,
 }
 
 /// A client counts as hung if it does not reply within three times its timeout plus this margin.
@@ -74,6 +81,7 @@ const BYTES: usize = 32 << 20;
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     let all = args.adapters.candidates()?;
     let clients = selected(&all, Role::Client, &args.clients)?;
     let (addresses, names): (Vec<String>, Vec<String>) =
@@ -97,10 +105,12 @@ pub fn run(args: Args) -> CommandResult {
         let advice = "run this command in a checkout of kafka-conform, or add --adapters DIR";
         return Err(anyhow::anyhow!("nothing was judged: there is no {missing} to test; {advice}").into());
     }
+    let options = args.access.options().map_err(Failure::usage)?;
     interrupt::catch_interrupts()?;
     fs::create_dir_all(&args.out)?;
     output::keep_asides(&args.out, false);
     let mut pairs: Vec<Pair> = Vec::new();
+    let bar = &crate::progress::counting(indicatif::ProgressBar::hidden(), "scenarios tried with a client");
     for name in &brokers {
         let peer = known.iter().find(|peer| peer.name() == *name);
         let lasts = peer.and_then(|peer| peer.manifest.cases_per_start).unwrap_or(usize::MAX);
@@ -114,14 +124,15 @@ pub fn run(args: Args) -> CommandResult {
             pairs.retain(|pair| (pair.client.as_str(), &pair.broker) != (SUITE, name));
             pairs.extend(match interrupted() {
                 true => not_run("the run was interrupted".to_owned()),
-                false => side(name, &Options::default(), &args.adapters)
-                    .and_then(|side| column(name, peer, side, some, &scenarios, &args.out))
+                false => side(name, &options, &args.adapters)
+                    .and_then(|side| column(name, peer, side, some, &scenarios, &args.out, bar))
                     .unwrap_or_else(|failure| not_run(format!("{:#}", failure.error))),
             });
         }
     }
     // Print first, so that the user sees the results even if the page cannot be written.
     output::print(&interop::terminal(&pairs, &args.out))?;
+    pairs.iter().filter(|_| output::is_json()).try_for_each(|pair| output::json(&serde_json::json!(pair)))?;
     interop::write(&args.out, &pairs)?;
     let (fails, not_run) = (
         pairs.iter().any(|pair| pair.failures().any(|(tried, _)| tried.known.is_none())),
@@ -166,6 +177,7 @@ fn column(
     clients: &[PeerVersion],
     scenarios: &[&'static Scenario],
     out: &Path,
+    bar: &indicatif::ProgressBar,
 ) -> Result<Vec<Pair>, Failure> {
     let settings = settings();
     let connect = || LiveBroker::connect(side.target.clone(), definitions::bundled(), settings.clone());
@@ -218,7 +230,7 @@ fn column(
                 restart()
             };
             let (topic, target, settings) = (format!("{run}-{number}{again}"), &side.target, &settings);
-            let trial = ClientTrial { client, name, peer, target, settings, topic, restart: &restart, out };
+            let trial = ClientTrial { client, name, peer, target, settings, topic, restart: &restart, out, bar };
             if let Err(why) = trial.judge(scenarios, pair) {
                 pair.not_run = Some(format!("{why:#}"));
             }
@@ -283,6 +295,7 @@ struct ClientTrial<'p> {
     topic: String,
     restart: &'p dyn Fn() -> ScenarioResult,
     out: &'p Path,
+    bar: &'p indicatif::ProgressBar,
 }
 
 impl ClientTrial<'_> {
@@ -314,7 +327,14 @@ impl ClientTrial<'_> {
         let Some(address) = self.target.addresses.first() else { anyhow::bail!("the broker has no address") };
         let host = self.target.host.clone().unwrap_or_else(|| address.ip().to_string());
         let listen = (Ipv4Addr::LOCALHOST, 0).into();
-        let proxy = Proxy::start(definitions::bundled(), (&host, address.port()), listen, true, listener)?;
+        let proxy = Proxy::start_with(
+            self.target.access.clone(),
+            definitions::bundled(),
+            (&host, address.port()),
+            listen,
+            true,
+            listener,
+        )?;
         let bootstrap = proxy.address().to_string();
         // A pool of idle adapters. If all are busy, another one is started.
         let idle = Mutex::new(vec![adapter]);
@@ -353,6 +373,7 @@ impl ClientTrial<'_> {
             let topic = format!("{}-{}", self.topic, scenario.id);
             let meeting = Meeting { broker: &broker, topic: &topic, drive: &drive, restart: self.restart };
             let came = bundled().run(scenario, &meeting);
+            self.bar.inc(1);
             std::thread::sleep(SETTLE);
             proxy.settle();
             let (events, _) = std::mem::take(&mut *locked(&events));

@@ -44,7 +44,15 @@ impl Stores<'_> {
         }
         // With `probe`, librdkafka looks for the system's certificates.
         if let Some(path) = self.get("ssl.ca.location").filter(|path| *path != "probe") {
-            return Pem::read(Path::new(path)).map(Some);
+            let Ok(folder) = std::fs::read_dir(path) else { return Pem::read(Path::new(path)).map(Some) };
+            let files = folder
+                .flatten()
+                .filter(|entry| entry.path().is_file())
+                .filter_map(|entry| Pem::read(&entry.path()).ok());
+            return Ok(Some(Pem {
+                source: path.to_owned(),
+                text: files.map(|file| file.text).collect::<Vec<_>>().join(&b'\n'),
+            }));
         }
         self.file("ssl.truststore", |path| {
             let mut list = Command::new("keytool");

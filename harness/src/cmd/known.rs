@@ -5,6 +5,7 @@ use crate::output;
 use crate::pattern::Globs;
 use crate::peer::{PeerVersion, cause_of, manifests};
 use crate::rows::{Outcome, Verdict, word};
+use serde_json::json;
 use show::text::visible;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,8 @@ use std::time::Duration;
 pub struct Args {
     #[command(flatten)]
     adapters: Adapters,
+    #[command(flatten)]
+    output: super::options::Output,
     #[command(subcommand)]
     what: What,
 }
@@ -45,6 +48,7 @@ const PROOF_DEADLINE: Duration = Duration::from_secs(300);
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     match &args.what {
         What::Verify { peer, all } => verify(&args.adapters, peer, *all),
         What::Causes { results } => causes(results),
@@ -66,7 +70,8 @@ fn causes(path: &Path) -> CommandResult {
         for ((class, cause), outcomes) in groups {
             let class = class.map(word).unwrap_or_default();
             let line = format!("{:>6} {class} {cause:?}, such as {}", outcomes.len(), outcomes[0].case);
-            output::print(&format!("{}\n", visible(&line)))?;
+            let json = || json!({ "peer": peer, "why": why, "class": class, "cause": cause, "count": outcomes.len(), "case": outcomes[0].case });
+            output::result(&format!("{}\n", visible(&line)), json)?;
         }
     }
     if entries.is_empty() {
@@ -79,38 +84,46 @@ fn verify(adapters: &Adapters, named: &[String], all: bool) -> CommandResult {
     let globs = Globs::new(named).map_err(|error| Failure::usage(format!("{error:#}")))?;
     let (mut entries, mut reproduced, mut not_run, mut withheld) = (0, 0, 0, 0);
     for manifest in manifests(&adapters.outside)? {
-        for entry in &manifest.known {
-            let peer = PeerVersion { manifest: manifest.clone(), version: entry.version.clone() };
-            let is_default = named.is_empty() && manifest.default.contains(&entry.version);
+        let pairs =
+            manifest.known.iter().flat_map(|entry| manifest.versions.iter().map(move |version| (entry, version)));
+        for (entry, version) in pairs.filter(|(entry, version)| entry.is_for(version)) {
+            let peer = PeerVersion { manifest: manifest.clone(), version: version.clone() };
+            let is_default = named.is_empty() && manifest.default.contains(version);
             if !all && !is_default && !globs.matches(&peer.name()) {
                 continue;
             }
             let class = serde_json::to_value(entry.class).unwrap_or_default();
             let line = format!("{} {}: {}", peer.name(), class.as_str().unwrap_or_default(), entry.why);
+            let print = |result: &str, text: &str| {
+                output::result(
+                    text,
+                    || json!({ "peer": peer.name(), "class": class, "why": entry.why, "result": result }),
+                )
+            };
             if entry.withholds_proof() {
                 withheld += 1;
-                output::print(&format!("withheld until it is reported: {line}\n"))?;
+                print("withheld", &format!("withheld until it is reported: {line}\n"))?;
                 continue;
             }
             entries += 1;
             if let Some(missing) = peer.missing_tool() {
                 not_run += 1;
-                output::print(&format!("not-run: {missing}: {line}\n"))?;
+                print("not-run", &format!("not-run: {missing}: {line}\n"))?;
                 continue;
             }
             let Some(proof) = &entry.proof else {
                 not_run += 1;
-                output::print(&format!("not-run: the entry has no proof: {line}\n"))?;
+                print("not-run", &format!("not-run: the entry has no proof: {line}\n"))?;
                 continue;
             };
             peer.build_if_changed()?;
             let shown = peer.run_proof(&proof.run, PROOF_DEADLINE)?;
             if shown.contains(&proof.shows) {
                 reproduced += 1;
-                output::print(&format!("reproduced: {line}\n"))?;
+                print("reproduced", &format!("reproduced: {line}\n"))?;
             } else {
                 let shown = visible(&crate::peer::cut(&shown));
-                output::print(&format!("NOT REPRODUCED: {line}\n  the proof printed: {shown}\n"))?;
+                print("not-reproduced", &format!("NOT REPRODUCED: {line}\n  the proof printed: {shown}\n"))?;
             }
         }
     }

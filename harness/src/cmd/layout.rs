@@ -93,6 +93,7 @@ pub(super) fn messages<'p>(
     name: &str,
     only: Option<MessageKind>,
 ) -> Result<Vec<&'p Arc<MessageSpec>>, Failure> {
+    let name = spelled(protocol, name);
     if let Some(spec) = protocol.message(name) {
         return match only {
             Some(kind) if spec.kind != kind && spec.kind != MessageKind::Header => {
@@ -113,6 +114,18 @@ pub(super) fn messages<'p>(
         .filter_map(|kind| protocol.api(name, kind))
         .collect();
     if found.is_empty() { Err(unknown_api(protocol, name)) } else { Ok(found) }
+}
+
+/// Returns the name of an API or message as its definition has it, whatever the case and the separators of `name`.
+fn spelled<'n>(protocol: &'n Protocol, name: &'n str) -> &'n str {
+    if name.parse::<i64>().is_ok()
+        || protocol.message(name).or_else(|| protocol.api(name, MessageKind::Request)).is_some()
+    {
+        return name;
+    }
+    let letters = name.replace(['-', '_', ' ', '.'], "");
+    let mut names = protocol.messages().flat_map(|spec| [&*spec.name, spec.api_name()]);
+    names.find(|own| own.eq_ignore_ascii_case(&letters)).unwrap_or(name)
 }
 
 /// Returns the error for an unknown API, with the most similar names or the range of valid keys.

@@ -16,13 +16,22 @@ pub struct Args {
     /// List only ids that match this glob
     #[arg(value_parser = super::selection::case_id)]
     glob: Option<String>,
+    #[command(flatten)]
+    output: super::options::Output,
     /// Also load cases from this folder, which is laid out like vectors/; repeatable
     #[arg(long, value_name = "DIR")]
     vectors: Vec<PathBuf>,
 }
 
+/// Describes a case for `--format json`.
+pub(super) fn as_json(case: &crate::all_cases::Listed) -> serde_json::Value {
+    let info = &case.info;
+    serde_json::json!({ "id": case.id, "role": case.role, "level": case.level, "requires": info.requires, "cite": info.cite, "basis": info.basis })
+}
+
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     let patterns: Vec<String> = args.glob.into_iter().collect();
     let cases = cases_like(&patterns, &args.vectors)?;
     let globs = Globs::new(&patterns).map_err(|error| Failure::usage(format!("{error:#}")))?;
@@ -33,7 +42,11 @@ pub fn run(args: Args) -> CommandResult {
             shown += 1;
             let level = serde_json::to_value(case.level)?;
             let (level, requires) = (level.as_str().unwrap_or_default(), visible_line(&case.info.requires));
-            writeln!(out, "{}  {level:8}  {requires}", case.id)?;
+            if output::is_json() {
+                writeln!(out, "{}", show::text::visible_json(&as_json(case).to_string()))?;
+            } else {
+                writeln!(out, "{}  {level:8}  {requires}", case.id)?;
+            }
         }
         Ok(())
     })?;

@@ -85,6 +85,9 @@ pub struct Select {
     /// Time limit for all cases of one peer. The default is at least ten minutes and grows with the number of cases
     #[arg(long, value_name = "MINUTES", value_parser = minutes)]
     pub time_limit: Option<Duration>,
+    /// The form of the results.
+    #[command(flatten)]
+    pub output: super::options::Output,
 }
 
 impl Default for Select {
@@ -101,6 +104,7 @@ impl Default for Select {
             vectors,
             seed: 1,
             time_limit: None,
+            output: Default::default(),
         }
     }
 }
@@ -261,6 +265,7 @@ fn select_peers(args: &Args) -> Result<Vec<Candidate>, Failure> {
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.select.output.apply();
     let cases = args.select.cases(&args.role)?;
     let peers = select_peers(&args)?;
     let selected = select_cases(&cases, &args.role, &args.select)?;
@@ -391,5 +396,11 @@ pub fn finish(
     report::write(folder, &results, &infos)?;
     let summary = report::terminal::summary(&results, &infos, None);
     output::print(&format!("{summary}report: {}\n", folder.join("index.html").display()))?;
-    Ok(Exit::from(&success::of(&Matrix::of(&results))))
+    let matrix = Matrix::of(&results);
+    if output::is_json() {
+        let mut json: serde_json::Value = serde_json::from_str(&matrix.to_json())?;
+        json["report"] = folder.display().to_string().into();
+        output::json(&json)?;
+    }
+    Ok(Exit::from(&success::of(&matrix)))
 }

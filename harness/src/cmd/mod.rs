@@ -23,12 +23,14 @@ pub mod explain;
 pub mod fake;
 pub mod fuzz;
 mod fuzz_peer;
+mod help;
 pub mod interop;
 pub mod keystore;
 mod known;
 pub mod layout;
 pub mod list;
 pub mod matrix;
+pub mod options;
 pub mod peers;
 mod promote;
 pub mod proxy;
@@ -39,7 +41,7 @@ mod selection;
 pub mod vectors;
 pub mod verify;
 
-/// The exit status of a command. See "Exit codes" in docs/formats.md.
+/// The exit status of a command. See "Exit codes" in docs/verdicts.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
     /// Everything went as expected.
@@ -120,10 +122,15 @@ impl Failure {
     }
 }
 
-/// Looks up a message by name. The error suggests similar names.
+/// Looks up one message by its name in any spelling. The error suggests similar names.
 fn message<'p>(protocol: &'p Protocol, name: &str) -> Result<&'p Arc<MessageSpec>, Failure> {
-    let names = || protocol.messages().map(|spec| &*spec.name);
-    protocol.message(name).ok_or_else(|| Failure::unknown("message", name, names()))
+    match layout::messages(protocol, name, None).as_deref() {
+        Ok([spec]) => Ok(spec),
+        Ok([one, other]) => {
+            Err(Failure::usage(format!("{name} has two messages: give {} or {}", one.name, other.name)))
+        }
+        _ => Err(Failure::unknown("message", name, protocol.messages().map(|spec| &*spec.name))),
+    }
 }
 
 impl<E: Into<anyhow::Error>> From<E> for Failure {
@@ -152,7 +159,7 @@ pub type CommandResult = Result<Exit, Failure>;
 
 /// A conformance suite for the Kafka protocol. It judges codecs, brokers and clients, and shows the bytes as evidence.
 #[derive(Parser)]
-#[command(name = "kafka-conform", version = env!("KAFKA_CONFORM_VERSION"), max_term_width = 110)]
+#[command(name = "kafka-conform", version = env!("KAFKA_CONFORM_VERSION"), max_term_width = 110, help_template = help::template())]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -184,6 +191,7 @@ enum Command {
     Vectors(vectors::Args),
     Report(report::Args),
     Verify(verify::Args),
+    Completions(help::Completions),
 }
 
 impl Cli {
@@ -214,6 +222,7 @@ impl Cli {
             Command::Vectors(args) => vectors::run(args),
             Command::Report(args) => report::run(args),
             Command::Verify(args) => verify::run(args),
+            Command::Completions(args) => help::completions(&args),
         }
     }
 }

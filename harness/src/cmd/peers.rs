@@ -12,6 +12,8 @@ use comfy_table::{Table, presets};
 pub struct Args {
     #[command(flatten)]
     adapters: Adapters,
+    #[command(flatten)]
+    output: super::options::Output,
     #[command(subcommand)]
     what: Option<What>,
 }
@@ -30,6 +32,7 @@ enum What {
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     let all = args.adapters.candidates()?;
     match args.what.unwrap_or(What::List) {
         What::List => list(&all),
@@ -54,9 +57,17 @@ fn list(all: &[Candidate]) -> CommandResult {
             (false, true) => "with --all or --peer",
             (false, false) => "with --peer",
         };
+        if output::is_json() {
+            let (peer, default, in_all) = (candidate.name(), candidate.is_default(), candidate.is_in_all());
+            output::json(
+                &serde_json::json!({ "peer": peer, "role": role, "language": language, "default": default, "in_all": in_all, "ready": ready }),
+            )?;
+        }
         table.add_row([&candidate.name(), role.as_str().unwrap_or_default(), language, runs, &ready]);
     }
-    output::print(&format!("{table}\n"))?;
+    if !output::is_json() {
+        output::print(&format!("{table}\n"))?;
+    }
     Ok(Exit::Expected)
 }
 

@@ -31,7 +31,7 @@ pub struct Args {
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// Their message. By default, the file is an input of the fuzz target `decode`, which names message and version
-    #[arg(long, value_name = "MESSAGE", requires = "version")]
+    #[arg(long = "api", alias = "message", value_name = "API", requires = "version")]
     message: Option<String>,
     /// The version of the message
     #[arg(long, value_name = "N", requires = "message", value_parser = version)]
@@ -56,7 +56,7 @@ pub fn run(args: Args) -> CommandResult {
         (Some(name), Some(version)) => (super::message(protocol, name)?.clone(), version, &input[..]),
         _ => {
             let named = named_message(protocol, &input);
-            let (layout, bytes) = named.ok_or_else(|| Failure::usage("the file names no message: give --message"))?;
+            let (layout, bytes) = named.ok_or_else(|| Failure::usage("the file names no message: give --api"))?;
             (layout.spec().clone(), layout.version(), bytes)
         }
     };

@@ -1,12 +1,14 @@
 //! `proxy`: inspects the traffic between clients and a broker, and reports deviations.
 
-use super::access::resolved;
-use super::{CommandResult, Exit};
+use super::access::{AccessArgs, resolved};
+use super::{CommandResult, Exit, Failure};
+use crate::brokers::live::Access;
 use crate::interrupt::{self, interrupted};
 use crate::proxy::{Event, Proxy, Remark, What};
 use crate::rows::kept;
 use crate::{capture, files, output};
 use codec::{ApiKey, ApiVersion, MessageKind, hex};
+use serde_json::json;
 use show::text::visible_line;
 use show::{Message, Parts};
 use std::collections::BTreeMap;
@@ -22,7 +24,8 @@ use std::time::Duration;
 /// Ctrl-C to stop the proxy and print a summary.
 ///
 /// The proxy forwards bytes unchanged, with one exception: it rewrites broker addresses in responses, so that clients
-/// do not bypass it. It forwards TLS traffic but cannot inspect it.
+/// do not bypass it. It forwards TLS traffic but cannot inspect it. With the options for TLS and SASL, the proxy encrypts
+/// and logs in itself. Its clients then connect without either, and so can every user of this machine.
 #[derive(clap::Args)]
 #[command(
     after_help = "The proxy reports: bytes that do not decode, or that a decoder may reject; a malformed record \
@@ -45,7 +48,7 @@ pub struct Args {
     #[arg(long, value_name = "HOST:PORT")]
     upstream: String,
     /// The address to listen on; port 0 picks a free port
-    #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:0")]
+    #[arg(long, alias = "port", value_name = "[IP:]PORT", default_value = "127.0.0.1:0", value_parser = super::options::listen)]
     listen: SocketAddr,
     /// Print every message, decoded
     #[arg(long)]
@@ -53,6 +56,10 @@ pub struct Args {
     /// Write all traffic to this capture file, for Wireshark or `decode`
     #[arg(long, value_name = "FILE")]
     pcap: Option<PathBuf>,
+    #[command(flatten)]
+    output: super::options::Output,
+    #[command(flatten)]
+    access: AccessArgs,
 }
 
 /// The maximum length of a printed message, in bytes.
@@ -62,8 +69,20 @@ const QUEUE: usize = 8;
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     let (host, addresses) = resolved(&args.upstream)?;
     let port = addresses.first().map_or(0, SocketAddr::port);
+    let access = args.access.options().and_then(|options| Access::new(options, &host)).map_err(Failure::usage)?;
+    if !access.is_open() {
+        if !args.listen.ip().is_loopback() {
+            return Err(Failure::usage(
+                "the proxy would lend your login to the network: give --listen a loopback address",
+            ));
+        }
+        access
+            .tunnel(definitions::bundled(), &host, port)
+            .map_err(|error| anyhow::anyhow!("{}: {error}", args.upstream))?;
+    }
     let create = |path| capture::Writer::new(files::create(path)?);
     let file = args.pcap.as_deref().map(create).transpose();
     let file = file.map_err(|error| anyhow::anyhow!("cannot write the capture: {error}"))?;
@@ -72,9 +91,9 @@ pub fn run(args: Args) -> CommandResult {
     // Sending fails during shutdown, when the receiver is gone.
     let listener = Box::new(move |event| drop(sender.send(event)));
     let keeps_frames = args.show || file.is_some();
-    let proxy = Proxy::start(definitions::bundled(), (&host, port), args.listen, keeps_frames, listener);
+    let proxy = Proxy::start_with(access, definitions::bundled(), (&host, port), args.listen, keeps_frames, listener);
     let proxy = proxy.map_err(|error| anyhow::anyhow!("cannot listen on {}: {error}", args.listen))?;
-    output::print(&format!("{}\n", proxy.address()))?;
+    output::result(&format!("{}\n", proxy.address()), || json!({ "type": "listening", "address": proxy.address() }))?;
     let mut log = Log { shows: args.show, file, checked: 0, requests: BTreeMap::new(), remarks: BTreeMap::new() };
     while !interrupted() {
         match events.recv_timeout(Duration::from_millis(50)) {
@@ -85,7 +104,7 @@ pub fn run(args: Args) -> CommandResult {
     }
     drop(events);
     drop(proxy);
-    output::print(&log.summary())?;
+    output::result(&log.summary(), || json!({ "type": "summary", "checked": log.checked, "requests": log.requests }))?;
     match (log.remarks.keys().any(|(deviates, ..)| *deviates), log.checked) {
         (true, _) => Ok(Exit::Failed),
         (false, 0) => {
@@ -122,7 +141,13 @@ impl Log {
         let is_message = matches!(event.what, What::Frame { api: Some(_), .. });
         self.checked += usize::from(is_message && event.remarks.iter().all(|remark| remark.deviates));
         output::print(&lines(&event, self.shows))?;
-        for Remark { what, deviates, .. } in event.remarks {
+        for Remark { what, deviates, detail } in event.remarks {
+            if output::is_json() {
+                let connection = event.connection;
+                output::json(
+                    &json!({ "type": "remark", "connection": connection, "about": about, "what": what, "detail": detail, "deviates": deviates }),
+                )?;
+            }
             *self.remarks.entry((deviates, about.clone(), what)).or_default() += 1;
         }
         Ok(())

@@ -41,6 +41,8 @@ pub struct Args {
     #[arg(long, value_name = "DIR")]
     vectors: Vec<PathBuf>,
     #[command(flatten)]
+    output: super::options::Output,
+    #[command(flatten)]
     adapters: Adapters,
 }
 
@@ -50,6 +52,7 @@ const UNREADABLE: &str = "the record cannot be read";
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     let unreadable = |what: String| Failure::usage(format!("{}: {what}", args.record.display()));
     let entries = fs::read_dir(&args.record).map_err(|error| unreadable(error.to_string()))?;
     let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();

@@ -1,6 +1,7 @@
 //! `replay`: runs one case against one peer and shows the exchange.
 
 use super::matrix::{Select, select_cases};
+use super::options::Format;
 use super::{Adapters, CommandResult, Exit, Failure};
 use crate::interrupt;
 use crate::output;
@@ -41,14 +42,8 @@ pub struct Args {
     #[arg(long, value_enum)]
     format: Option<Format>,
     /// The same as --format json
-    #[arg(long, conflicts_with = "format")]
+    #[arg(long, conflicts_with = "format", hide = true)]
     json: bool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum Format {
-    Text,
-    Json,
 }
 
 /// Runs the command.

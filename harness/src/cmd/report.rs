@@ -10,6 +10,7 @@ use crate::report::matrix::Matrix;
 use crate::report::success::{self, Success};
 use crate::rows::Results;
 use crate::{files, output, report};
+use serde_json::json;
 use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{BufReader, Write as _};
@@ -18,6 +19,8 @@ use std::path::{Path, PathBuf};
 /// Compare, merge and render the results of runs.
 #[derive(clap::Args)]
 pub struct Args {
+    #[command(flatten)]
+    output: super::options::Output,
     #[command(subcommand)]
     what: What,
 }
@@ -83,7 +86,8 @@ fn write(out: &Path, results: &Results) -> CommandResult {
     report::write(out, results, &infos_of(results, &cases_of(results)?))?;
     tell_changes(results);
     let success = success_of(results);
-    output::print(&format!("result: {success}\nreport: {}\n", out.join("index.html").display()))?;
+    let text = format!("result: {success}\nreport: {}\n", out.join("index.html").display());
+    output::result(&text, || json!({ "result": success, "report": out.display().to_string() }))?;
     // Scripts publish the reports of failed runs too, so the exit code only says that the report was written.
     Ok(Exit::Expected)
 }
@@ -96,6 +100,9 @@ fn success_of(results: &Results) -> Success {
 fn past(page: &Path, folders: Vec<PathBuf>) -> Result<Vec<Past>, Failure> {
     let beside = page.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let cannot = |path: &Path, error: &dyn Display| Failure::usage(format!("{}: {error}", path.display()));
+    if !folders.is_empty() {
+        fs::create_dir_all(beside).map_err(|error| report::explain(beside, error))?;
+    }
     let beside = beside.canonicalize().map_err(|error| cannot(beside, &error))?;
     let folders = if folders.is_empty() {
         let entries = fs::read_dir(&beside).map_err(|error| cannot(&beside, &error))?;
@@ -118,11 +125,12 @@ fn past(page: &Path, folders: Vec<PathBuf>) -> Result<Vec<Past>, Failure> {
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     match args.what {
         What::Diff { before, after } => {
             let (before, after) = (load(&before)?, load(&after)?);
             let diff = report::diff(&before, &after);
-            output::print(&format!("{diff}\n"))?;
+            output::result(&format!("{diff}\n"), || json!(diff))?;
             match success_of(&before).incomplete.or(success_of(&after).incomplete) {
                 _ if !diff.is_empty() => Ok(Exit::Failed),
                 Some(why) => Err(anyhow::anyhow!("the runs are incomplete: {why}").into()),
@@ -159,7 +167,16 @@ pub fn run(args: Args) -> CommandResult {
             let manifests = manifests(&[])?;
             let manifests: Vec<&Manifest> = manifests.iter().map(|manifest| &**manifest).collect();
             let cases = infos_of(&results, &cases_of(&results)?);
-            output::print(&report::issues::render_with_cases(&results, &cases, &manifests, private))?;
+            output::result(&report::issues::render_with_cases(&results, &cases, &manifests, private), || {
+                let matrix = Matrix::of(&results);
+                let finding = |finding: report::findings::Finding| {
+                    let one = finding.one();
+                    // The rest of an outcome, and the case of a fault that ends a peer, could be an exploit.
+                    json!({ "peer": one.peer, "role": one.role, "verdict": one.verdict, "class": one.class, "known": one.known,
+                        "api": one.api, "checks": finding.outcomes.len(), "outcome": private.then_some(one) })
+                };
+                json!({ "findings": Vec::from_iter(matrix.rows().flat_map(report::findings::of).map(finding)) })
+            })?;
             Ok(Exit::of_reading(&success_of(&results)))
         }
         What::Render { out, file } => write(&out, &load(&file)?),

@@ -35,6 +35,8 @@ pub struct Args {
     /// Seed for choosing the cases to run again
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
+    #[command(flatten)]
+    output: super::options::Output,
     /// The peer for --run: the command that starts the adapter, or HOST:PORT and options of `certify broker`
     #[arg(last = true, value_name = "PEER", requires = "run")]
     peer: Vec<String>,
@@ -49,6 +51,7 @@ fn sample(text: &str) -> Result<usize, String> {
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
     let name = args.file.display();
     if !args.file.is_file() {
         return Err(Failure::usage(format!("there is no file {name}")));
@@ -63,7 +66,9 @@ pub fn run(args: Args) -> CommandResult {
     let shown = terminal::shown_cases(&before).into_iter().filter(is_id).chain(["none/"]).map(str::to_owned);
     let cases = cases_like(&shown.collect::<Vec<_>>(), &[])?;
     let summary = terminal::summary(&before, &infos_of(&before, &cases), None);
-    output::print(&format!("{name} is unchanged.\n{summary}"))?;
+    let json =
+        || serde_json::json!({ "type": "bundle", "peers": before.peers, "result": success::of(&Matrix::of(&before)) });
+    output::result(&format!("{name} is unchanged.\n{summary}"), json)?;
     if before.run.cases_sha256 != *cases.sha256 {
         let suite = visible_line(&before.run.suite);
         output::tell(format_args!("the bundle was made with different cases, by kafka-conform {suite}"));
@@ -111,7 +116,7 @@ fn run_again(mut before: Results, peer: &Peer, wanted: usize, args: &Args) -> Re
     }
     before.outcomes.iter_mut().for_each(forget_known);
     let diff = report::diff(&before, &after);
-    output::print(&format!("{diff}\n"))?;
+    output::result(&format!("{diff}\n"), || serde_json::json!({ "type": "diff", "diff": diff }))?;
     if !skipped.is_empty() {
         output::tell(format_args!("the new run did not judge {} of the sample", counted(skipped.len(), "case")));
     }

@@ -30,7 +30,9 @@ impl<'b> Cluster<'b> {
             let addresses = (host.trim_matches(['[', ']']), port).to_socket_addrs();
             let node = addresses.map_err(|error| format!("{name}: {error}")).and_then(|addresses| {
                 let run_id = run_id.map(str::to_owned);
-                let target = Target { host: Some(host.clone()), run_id, ..Target::new(addresses.collect(), name) };
+                let access = bootstrap.access().of_node(&host)?;
+                let target =
+                    Target { host: Some(host.clone()), run_id, access, ..Target::new(addresses.collect(), name) };
                 LiveBroker::connect(target, definitions::bundled(), settings()).map_err(|error| error.to_string())
             });
             (id, node.map_err(|why| format!("cannot reach {why}")))

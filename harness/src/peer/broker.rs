@@ -26,7 +26,7 @@ const START_ATTEMPTS: usize = 3;
 const POLL: Duration = Duration::from_millis(20);
 
 /// SASL credentials.
-#[derive(Clone, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Login {
     /// SASL name of the mechanism: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` or `OAUTHBEARER`.
@@ -36,7 +36,16 @@ pub struct Login {
     pub user: String,
     /// The password, or the token of `OAUTHBEARER`.
     pub secret: String,
+    /// SASL extensions: `tokenauth` for a delegation token (KIP-48), or those of `OAUTHBEARER` (KIP-342).
+    #[serde(default)]
+    pub extensions: std::collections::BTreeMap<String, String>,
+    /// Returns a token that is valid now, if `secret` is one that expires.
+    #[serde(skip)]
+    pub renew: Option<Renew>,
 }
+
+/// Returns a valid token, or says why there is none.
+pub type Renew = std::sync::Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
 
 impl fmt::Debug for Login {
     /// Omits the password.

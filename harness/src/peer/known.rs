@@ -1,6 +1,7 @@
 //! Known deviations of a peer, and what reports may show of its faults.
 
 mod cause;
+mod versions;
 
 pub use cause::cause_of;
 
@@ -31,7 +32,7 @@ pub struct Known {
     /// The same as `count`, for a run that selects the codec cases of every API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub count_all: Option<usize>,
-    /// The peer's version.
+    /// The peer's version, or a range of versions.
     pub version: String,
     /// The class of the failing checks.
     pub class: Class,
@@ -73,6 +74,11 @@ fn is_zero(count: &usize) -> bool {
 }
 
 impl Known {
+    /// Whether it is about this version of its peer.
+    pub fn is_for(&self, version: &str) -> bool {
+        versions::contains(&self.version, version)
+    }
+
     /// Whether the proof stays private, because it would be an exploit that the maintainers do not know.
     pub fn withholds_proof(&self) -> bool {
         self.proof.is_none() && self.severe && self.reported == "never"
@@ -116,7 +122,7 @@ impl Known {
     /// Checks the entry against the existing case ids, and returns its errors. A mistyped entry would excuse nothing, or
     /// too much.
     pub fn lint<'c>(&self, ids: impl Iterator<Item = &'c str> + Clone) -> Vec<String> {
-        let mut wrong = Vec::new();
+        let mut wrong = Vec::from_iter(versions::lint(&self.version));
         let is_of_cases = self.interop.is_empty();
         if self.cases.is_empty() && is_of_cases {
             wrong.push("cases is empty".to_owned());
@@ -173,9 +179,7 @@ pub fn known_of(peer: &PeerVersion, other: &str, scenario: &str) -> Option<Strin
 fn listed_for(peer: &PeerVersion, other: &str, scenario: &str, fits: impl Fn(&Known) -> bool) -> Option<String> {
     let met = format!("{other}/{scenario}");
     let is_it = |entry: &&Known| {
-        entry.version == peer.version
-            && Globs::new(&entry.interop).is_ok_and(|globs| globs.matches(&met))
-            && fits(entry)
+        entry.is_for(&peer.version) && Globs::new(&entry.interop).is_ok_and(|globs| globs.matches(&met)) && fits(entry)
     };
     peer.manifest.known.iter().find(is_it).map(|entry| format!("{}: {}", peer.manifest.name, entry.why))
 }
@@ -193,8 +197,11 @@ pub struct Proof {
 /// Marks listed deviations: `known` in place of `fail`, and `unexpected-pass` if one did not occur. Failures
 /// with another cause, or beyond the listed count, stay `fail`. Call it before [`withhold`], which removes the cause.
 pub fn mark_known(results: &mut Results, name: &str, known: &[Known], whole: bool) {
-    for entry in known {
-        let peer = format!("{name}@{}", entry.version);
+    let peers = results.outcomes.iter().filter_map(|outcome| outcome.peer.strip_prefix(name)?.strip_prefix('@'));
+    let versions: Vec<String> = std::collections::BTreeSet::from_iter(peers).into_iter().map(str::to_owned).collect();
+    let pairs = known.iter().flat_map(|entry| versions.iter().map(move |version| (entry, version)));
+    for (entry, version) in pairs.filter(|(entry, version)| entry.is_for(version)) {
+        let peer = format!("{name}@{version}");
         let Ok(globs) = Globs::new(&entry.cases) else { continue };
         let count = if whole { entry.default_count() } else { entry.count_all.unwrap_or(entry.count) };
         let (mut selected, mut shown, mut doubtful) = (0, 0, 0);
@@ -245,7 +252,7 @@ pub fn withhold(results: &mut Results, manifest: &Manifest) {
         };
         let lists = |entry: &&Known| {
             let matches = || Globs::new(&entry.cases).is_ok_and(|globs| globs.matches(&outcome.case));
-            entry.version == version && entry.is_of(outcome.class) && matches()
+            entry.is_for(version) && entry.is_of(outcome.class) && matches()
         };
         let listed = || manifest.known.iter().filter(lists);
         let may_end_it = outcome.severity == Some(1)

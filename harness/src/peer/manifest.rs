@@ -388,7 +388,12 @@ mod tests {
                 }
                 let wrong = entry.lint(list.iter().map(|case| case.id.as_str()));
                 assert!(wrong.is_empty(), "{}: {}: {wrong:?}", manifest.name, entry.why);
-                assert!(manifest.versions.contains(&entry.version), "{}: {}", manifest.name, entry.version);
+                assert!(
+                    manifest.versions.iter().any(|version| entry.is_for(version)),
+                    "{}: {}",
+                    manifest.name,
+                    entry.version
+                );
                 assert!(
                     entry.proof.is_some() || entry.withholds_proof(),
                     "{}: {}: there is no proof",

@@ -12,7 +12,7 @@ pub mod process;
 pub mod time_limit;
 
 pub use adapter_check::{check_adapter, without_definition};
-pub use broker::{Broker, Listeners, Login};
+pub use broker::{Broker, Listeners, Login, Renew};
 pub use embedded::cache;
 pub use known::{Known, cause_of, known_failure, known_of, mark_known, withhold};
 pub use line::{LINE_LIMIT, Said, VALUES_LIMIT, cut, longest_line};
@@ -355,7 +355,7 @@ impl Adapter {
         if interrupted() {
             return Answer::Gone(INTERRUPTED.to_owned());
         }
-        let mut running = match self.running() {
+        let mut running = match time_limit::holding_back(|| self.running()) {
             Ok(running) => running,
             Err(why) => return Answer::Gone(why),
         };
@@ -363,7 +363,7 @@ impl Adapter {
         self.next_id += 1;
         request["id"] = id.into();
         let (mut answer, late) = {
-            let _others = ALONE.read();
+            let _others = time_limit::holding_back(|| ALONE.read());
             let started = Instant::now();
             (running.exchange(&request, deadline, Some(id)), started.elapsed() >= deadline)
         };
@@ -598,6 +598,32 @@ fn asked_in_vain(words: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_extra_wait_for_another_peer_does_not_count_against_this_one() {
+        let script =
+            r#"read line; echo '{"protocol":1,"peer":"p","version":"1"}'; read line; echo '{"id":1}'; read line"#;
+        let command = ["sh", "-c", script].map(str::to_owned).into();
+        let launch = Launch { command, env: Default::default(), reserves: None, longest_line: 1000 };
+        let mut adapter = Adapter::start(launch).unwrap();
+        adapter.next_id = 1;
+        let (pause, alone) = (Duration::from_millis(300), ALONE.write());
+        let (whole, own) = std::thread::scope(|scope| {
+            let (started, has_started) = std::sync::mpsc::channel();
+            let asking = scope.spawn(move || {
+                let (whole, own) = (Instant::now(), time_limit::Stopwatch::start());
+                started.send(()).unwrap();
+                assert!(matches!(adapter.ask(json!({}), Duration::from_secs(60)), Answer::Line(_)));
+                let own = own.elapsed();
+                (whole.elapsed(), own)
+            });
+            has_started.recv().unwrap();
+            std::thread::sleep(pause);
+            drop(alone);
+            asking.join().unwrap()
+        });
+        assert!(whole - own > pause / 10, "{own:?} of {whole:?}");
+    }
 
     #[test]
     fn last_words_tell_how_much_memory_was_refused() {

@@ -9,6 +9,36 @@ use std::time::{Duration, Instant};
 /// How often a wait checks for an interrupt.
 pub const HEARD: Duration = Duration::from_millis(100);
 
+thread_local! {
+    /// How long this thread's requests were held back before they reached their peers.
+    static HELD_BACK: std::cell::Cell<Duration> = const { std::cell::Cell::new(Duration::ZERO) };
+}
+
+/// Runs a step that comes before a request, and that [`Stopwatch`] does not count against the peer.
+pub(super) fn holding_back<T>(step: impl FnOnce() -> T) -> T {
+    let (started, result) = (Instant::now(), step());
+    HELD_BACK.set(HELD_BACK.get() + started.elapsed());
+    result
+}
+
+/// Measures how long a peer takes for the requests of this thread, without the suite's own waits.
+pub struct Stopwatch {
+    started: Instant,
+    held_back: Duration,
+}
+
+impl Stopwatch {
+    /// Starts to measure.
+    pub fn start() -> Stopwatch {
+        Stopwatch { started: Instant::now(), held_back: HELD_BACK.get() }
+    }
+
+    /// The time so far.
+    pub fn elapsed(&self) -> Duration {
+        self.started.elapsed().saturating_sub(HELD_BACK.get() - self.held_back)
+    }
+}
+
 /// How a wait reacts to an interrupt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {

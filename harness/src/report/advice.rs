@@ -21,6 +21,7 @@ struct File {
 struct Advice {
     /// Globs of `API/SLUG`.
     cases: Vec<String>,
+    effect: String,
     who: String,
     remedy: String,
 }
@@ -39,6 +40,35 @@ fn find(id: &str) -> Option<(&'static str, &'static Advice)> {
     let [_, api, _, slug] = id.split('/').collect::<Vec<_>>()[..] else { return None };
     let name = format!("{api}/{slug}");
     globs().find(|(glob, _)| matches(glob, &name))
+}
+
+/// Says what a deviation does, such as `drops or changes record headers`. The peer is the subject.
+pub fn effect(outcome: &Outcome) -> Option<String> {
+    let (class, api) = (outcome.class?, visible_line(&outcome.api));
+    let general = match class {
+        Class::Crash => "crashes",
+        Class::Hang => "hangs",
+        Class::Memory => "runs out of memory",
+        Class::Panic => "panics",
+        Class::WrongValue => "returns a wrong value",
+        Class::InventedValue => "invents a value",
+        Class::WrongBytes => "writes wrong bytes",
+        Class::ErrorHidden => "reports an error as success",
+        Class::NoAnswer => "answers late or never",
+        Class::Closed => "closes the connection",
+        Class::WrongAnswer => "gives a wrong answer",
+        Class::Lossy => "drops data",
+        Class::TooStrict => "rejects valid input",
+        Class::TooLenient => "accepts invalid input",
+    };
+    Some(match find(&outcome.case) {
+        // Such a fault may be in any step, and then says nothing about the subject of the case.
+        _ if outcome.role != Role::Broker || class.severity() == 1 => general.to_owned(),
+        _ if class == Class::WrongBytes => "sends a malformed response".to_owned(),
+        _ if outcome.always_must && !matches!(class, Class::NoAnswer | Class::Closed) => general.to_owned(),
+        Some((_, advice)) => advice.effect.clone(),
+        None => format!("{general} in {api}"),
+    })
 }
 
 /// Returns two sentences for a broker's deviation, or `None` for other outcomes.

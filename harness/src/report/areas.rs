@@ -30,15 +30,22 @@ pub struct Judged<'a> {
     pub not_run: &'a str,
     /// The findings, worst first.
     pub findings: Vec<Finding<'a>>,
+    /// The broken areas that this one needs.
+    pub broken_needs: Vec<&'static str>,
 }
 
-impl Judged<'_> {
+impl<'a> Judged<'a> {
     /// The symbol of the worst verdict.
     pub fn sign(&self) -> &'static str {
         sign(self.worst)
     }
 
-    /// A summary such as `works`, `differs in 3 of 40 checks` or `was judged in part: REASON`.
+    /// Whether a check violates a `must`, or a weaker level that the run made binding.
+    pub fn is_broken(&self) -> bool {
+        self.findings.iter().any(|finding| matches!(finding.outcomes[0].verdict, Verdict::Fail | Verdict::Known))
+    }
+
+    /// A summary such as `works`, `is broken in 3 of 40 checks` or `was judged in part: REASON`.
     pub fn sentence(&self) -> String {
         let why = visible_line(self.not_run);
         let told = match self.worst {
@@ -46,13 +53,31 @@ impl Judged<'_> {
             Verdict::Unsupported => "is not available".to_owned(),
             Verdict::NotRun if self.right == 0 => return format!("was not judged: {why}"),
             Verdict::NotRun => return format!("was judged in part: {why}"),
-            _ => format!("differs in {} of {} checks", self.all - self.right, self.all),
+            _ if self.is_broken() => format!("is broken in {} of {} checks", self.count(Finding::is_fault), self.all),
+            Verdict::Differs => {
+                format!("differs in {} of {} checks, which clients tolerate", self.all - self.right, self.all)
+            }
+            _ => format!("is in doubt in {} of {} checks", self.all - self.right, self.all),
+        };
+        let told = match self.is_broken() || self.has_essentials || self.worst == Verdict::Unsupported {
+            true => told,
+            false => format!("{told}, but was judged only in part: {why}"),
+        };
+        let told = match &self.broken_needs[..] {
+            [_, ..] if !self.is_broken() => {
+                format!("{told}; but it needs what is broken: {}", self.broken_needs.join(", "))
+            }
+            _ => told,
         };
         if self.missing.is_empty() {
             told
         } else {
             format!("{told}; the broker does not advertise {}", self.missing.join(", "))
         }
+    }
+
+    fn count(&self, is_it: impl Fn(&Finding<'a>) -> bool) -> usize {
+        self.findings.iter().filter(|finding| is_it(finding)).map(|finding| finding.outcomes.len()).sum()
     }
 
     /// The summaries of the worst finding and of all declared ones.
@@ -78,7 +103,14 @@ pub fn of<'a>(row: &Row<'a>) -> Vec<Judged<'a>> {
     for (area, outcome) in row.outcomes().filter_map(|outcome| Some((area_of(outcome)?, outcome))) {
         by_area.entry(&area.name).or_default().push(outcome);
     }
-    areas().iter().filter_map(|area| Some(judged(area, by_area.get(&*area.name)?))).collect()
+    let mut all: Vec<Judged> =
+        areas().iter().filter_map(|area| Some(judged(area, by_area.get(&*area.name)?))).collect();
+    let broken: Vec<&'static str> = all.iter().filter(|one| one.is_broken()).map(|one| &*one.area.name).collect();
+    for one in &mut all {
+        one.broken_needs =
+            broken.iter().copied().filter(|name| one.area.needs.iter().any(|need| need == name)).collect();
+    }
+    all
 }
 
 /// Like [`of`], for display. No area works if the peer's run is incomplete.
@@ -119,5 +151,15 @@ fn judged<'a>(area: &'static Area, outcomes: &[&'a Outcome]) -> Judged<'a> {
     let not_run = reasons.into_iter().max_by_key(|&((not_run, _), times)| (not_run, times));
     let not_run = not_run.map_or("the run did not include all essential cases", |((_, why), _)| why);
     let counts = Counts::of(outcomes.iter().copied());
-    Judged { area, worst, has_essentials, right: counts.right(), all: counts.claimed(), missing, not_run, findings }
+    Judged {
+        area,
+        worst,
+        has_essentials,
+        right: counts.right(),
+        all: counts.claimed(),
+        missing,
+        not_run,
+        findings,
+        broken_needs: Vec::new(),
+    }
 }

@@ -9,7 +9,7 @@ use crate::rows::{Class, Op, Outcome, Results, Role, Status, Verdict};
 use show::text::visible_line;
 
 /// Identifies an outcome across runs.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub struct Key {
     /// The peer's role.
     pub role: Role,
@@ -33,7 +33,7 @@ impl Key {
 }
 
 /// The parts of an outcome that are compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Judgement {
     /// The verdict.
     pub verdict: Verdict,
@@ -42,7 +42,7 @@ pub struct Judgement {
 }
 
 /// An outcome that changed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Change {
     /// The outcome's key.
     pub key: Key,
@@ -53,7 +53,7 @@ pub struct Change {
 }
 
 /// A peer that one of the runs lacks, or that did not run in one of them.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct PeerChange {
     /// The peer's role.
     pub role: Role,
@@ -66,7 +66,7 @@ pub struct PeerChange {
 }
 
 /// The differences between two runs. `Display` formats them for people.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Diff {
     /// A sentence for each reason why the runs are only partly comparable.
     pub cautions: Vec<String>,

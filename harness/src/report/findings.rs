@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::advice::effect;
 use super::matrix::Row;
 use super::words::{deviates, rank, word};
 use crate::rows::{Class, Op, Outcome, Role, Verdict, kept};
@@ -91,12 +92,16 @@ impl<'a> Finding<'a> {
         self.outcomes.iter().all(|outcome| outcome.in_baseline)
     }
 
-    /// A one-line summary of limited length, such as `crash: the process ended (3 checks)`.
+    /// A one-line summary of limited length, such as `crashes: the process ended (3 checks)`. It starts with the effect.
     pub fn sentence(&self) -> String {
         let one = self.one();
         let what = one.known.as_ref().or(one.detail.as_ref()).map_or("no reason is given", String::as_str);
         let what = kept(visible_line(what), SENTENCE);
-        let class = one.class.map_or_else(|| word(one.verdict), word);
+        // The sentence of a known deviation is its effect.
+        let effect = match effect(one) {
+            Some(_) if one.known.is_some() => String::new(),
+            effect => effect.unwrap_or_else(|| word(one.verdict)) + ": ",
+        };
         let listed = match &one.declared {
             Some(date) => &format!(", declared on {}", visible_line(date)),
             None if one.verdict == Verdict::Known => ", known",
@@ -111,6 +116,6 @@ impl<'a> Finding<'a> {
         };
         // An ellipsis marks a cut, and stays.
         let what = what.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&what);
-        format!("{class}: {what} ({}{listed}{case})", counted(self.outcomes.len(), "check"))
+        format!("{effect}{what} ({}{listed}{case})", counted(self.outcomes.len(), "check"))
     }
 }

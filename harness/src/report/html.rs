@@ -1,8 +1,11 @@
-//! `index.html`: one file, readable offline and without scripts, from the matrix down to the bytes.
+//! `index.html`: one file, readable offline, from the matrix down to the bytes.
 //!
 //! Its size is bounded. Passing outcomes are only counted by case, and a list that repeats an earlier peer's becomes a
 //! link. The text of a case appears once per deviating peer. Evidence is shown until [`EVIDENCE_BUDGET`] is used up,
 //! starting with the first outcome of each kind.
+
+mod grid;
+mod packed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -19,6 +22,7 @@ use super::words::{self, deviates, plural, sign, word};
 use super::{areas, basis};
 use crate::case::expect::Path;
 use crate::rows::{CaseInfo, Class, Outcome, Role, Run, Verdict};
+use grid::Grid;
 use show::text;
 
 /// Roughly how much evidence the page holds, in characters of HTML.
@@ -32,9 +36,14 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
     let evident = evident(matrix);
     let (ran, not_run) = matrix.ran_and_not_run();
     let outcomes = matrix.rows().flat_map(Row::outcomes);
+    let mut roles: Vec<RolePart> = matrix.roles.iter().map(|role| role_part(role, cases, &evident)).collect();
+    let mut catalogue = rendered(&Catalogue { catalogue: catalogue(matrix, cases) });
+    packed::pack(
+        roles.iter_mut().flat_map(|role| &mut role.peers).map(|peer| &mut peer.body).chain([&mut catalogue]).collect(),
+    );
     let page = Page {
         run: matrix.run,
-        hash: matrix.run.cases_sha256.get(..12).unwrap_or(&matrix.run.cases_sha256),
+        sentence: matrix.rows().next().filter(|row| row.ran() && ran + not_run == 1).map(super::verdict::sentence),
         level: word(matrix.run.level),
         non_affiliation: NON_AFFILIATION,
         ran,
@@ -47,9 +56,13 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
         peers: matrix.rows().map(summary).collect(),
         faults: faults(matrix),
         kip569: super::kip569::lines(matrix),
-        roles: matrix.roles.iter().map(|role| role_part(role, cases, &evident)).collect(),
-        catalogue: catalogue(matrix, cases),
+        roles,
+        catalogue,
     };
+    rendered(&page)
+}
+
+fn rendered(page: &impl Template) -> String {
     // Escape invisible characters in the whole page at once, so that no untrusted string is missed.
     text::visible(&page.render().expect("the template writes plain data into memory"))
 }
@@ -58,7 +71,8 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
 #[template(path = "index.html")]
 struct Page<'a> {
     run: &'a Run,
-    hash: &'a str,
+    /// The verdict, if there is only one peer.
+    sentence: Option<String>,
     level: String,
     non_affiliation: &'a str,
     ran: usize,
@@ -72,7 +86,20 @@ struct Page<'a> {
     faults: Vec<FaultLine<'a>>,
     kip569: Vec<[String; 6]>,
     roles: Vec<RolePart<'a>>,
+    /// See [`packed::pack`].
+    catalogue: String,
+}
+
+#[derive(Template)]
+#[template(path = "catalogue.html")]
+struct Catalogue<'a> {
     catalogue: Vec<CatalogueGroup<'a>>,
+}
+
+#[derive(Template)]
+#[template(path = "peer.html")]
+struct PeerPage<'a> {
+    peer: PeerDetails<'a>,
 }
 
 struct LegendLine {
@@ -115,9 +142,11 @@ struct PeerLink<'a> {
 struct RolePart<'a> {
     word: String,
     title: &'static str,
-    /// APIs with their versions.
-    apis: Vec<(&'a str, Vec<i16>)>,
-    columns: usize,
+    /// What a peer in this role is.
+    about: &'static str,
+    grid: Grid<'a>,
+    /// The peers that did not run, each with the reason.
+    absent: Vec<(&'a str, &'a str)>,
     peers: Vec<PeerPart<'a>>,
 }
 
@@ -125,32 +154,32 @@ struct PeerPart<'a> {
     id: String,
     peer: &'a str,
     language: &'a str,
-    internal: bool,
-    ran: bool,
-    why: &'a str,
-    is_complete: bool,
     sentence: String,
+    worst: String,
+    sign: &'static str,
+    /// Its [`PeerPage`]. See [`packed::pack`].
+    body: String,
+}
+
+struct PeerDetails<'a> {
+    peer: &'a str,
+    internal: bool,
+    is_complete: bool,
     /// The worst findings: the id of a cell that shows one of its cases, and its summary.
     findings: Vec<(String, String)>,
     more_findings: usize,
     /// Results by application area, for brokers only.
     areas: Vec<areas::Judged<'a>>,
-    worst: String,
-    sign: &'static str,
-    /// One for each column of the role.
-    cells: Vec<Option<CellPart<'a>>>,
+    /// The id of each API, and its versions.
+    apis: Vec<(String, Vec<CellPart<'a>>)>,
 }
 
 struct CellPart<'a> {
     id: String,
     api: &'a str,
     version: i16,
-    /// True for the first version of an API, which gets a left border.
-    first: bool,
     worst: String,
     sign: &'static str,
-    passed: usize,
-    claimed: usize,
     sentence: String,
     deviations: Vec<CasePart<'a>>,
     notes: Vec<NotePart>,
@@ -232,7 +261,7 @@ struct CatalogueCase<'a> {
 fn summary<'a>(row: &'a Row<'a>) -> SummaryLine<'a> {
     let success = success::of_peer(row);
     let findings = findings::of(row);
-    let worst = success.shown(findings::worst(row, &findings));
+    let worst = grid::plain(success.shown(findings::worst(row, &findings)));
     let finding = match row.ran() {
         true => findings.first().map(Finding::sentence).or(success.incomplete),
         false => Some(row.why().to_owned()),
@@ -331,45 +360,54 @@ fn faults<'a>(matrix: &'a Matrix) -> Vec<FaultLine<'a>> {
 }
 
 fn role_part<'a>(role: &'a RoleMatrix<'a>, cases: &'a BTreeMap<String, CaseInfo>, evident: &Evident) -> RolePart<'a> {
-    let apis: Vec<_> = role.apis().into_iter().collect();
     let mut lists = Lists::new();
     let peer = |row: &'a Row<'a>| {
         let counts = Counts::of(row.outcomes());
         let findings = findings::of(row);
         let listed = findings::listed(&findings, FINDINGS);
         let success = success::of_peer(row);
-        let worst = if row.ran() { counts.worst().map(|worst| success.shown(worst)) } else { Some(Verdict::NotRun) };
-        let cell = |&(api, version): &Column<'a>| {
-            row.cells.get(&(api, version))?;
-            let first = apis.iter().any(|(name, versions)| *name == api && versions[0] == version);
-            Some(cell_part(row, &success, (api, version), first, &mut lists, cases, evident))
+        let worst = counts.worst().map(|worst| success.shown(worst));
+        let mut apis: BTreeMap<String, Vec<CellPart>> = BTreeMap::new();
+        for &column in row.cells.keys() {
+            // A version that no peer has is left out.
+            let versions = apis.entry(format!("{}/{}", peer_id(row), id_text(column.0))).or_default();
+            if role.columns.contains(&column) {
+                versions.push(cell_part(row, &success, column, &mut lists, cases, evident));
+            }
+        }
+        let details = PeerDetails {
+            peer: &row.peer.peer,
+            internal: row.peer.internal,
+            is_complete: success.incomplete.is_none(),
+            findings: listed.iter().map(|finding| (cell_id(row, finding.one()), finding.sentence())).collect(),
+            more_findings: findings.len() - listed.len(),
+            areas: if row.peer.role == Role::Broker { areas::shown(row, &success) } else { Vec::new() },
+            apis: apis.into_iter().collect(),
         };
         PeerPart {
             id: peer_id(row),
             peer: &row.peer.peer,
             language: &row.peer.language,
-            internal: row.peer.internal,
-            ran: row.ran(),
-            why: row.why(),
-            is_complete: success.incomplete.is_none(),
             sentence: success
                 .incomplete
                 .as_ref()
                 .map_or_else(|| counts.sentence(), |why| format!("{}; {why}", counts.sentence())),
-            findings: listed.iter().map(|finding| (cell_id(row, finding.one()), finding.sentence())).collect(),
-            more_findings: findings.len() - listed.len(),
-            areas: if row.peer.role == Role::Broker { areas::shown(row, &success) } else { Vec::new() },
             worst: worst.map(word).unwrap_or_default(),
             sign: worst.map_or("", sign),
-            cells: role.columns.iter().map(cell).collect(),
+            body: rendered(&PeerPage { peer: details }),
         }
     };
     RolePart {
         word: word(role.role),
         title: plural(role.role),
-        columns: role.columns.len(),
-        peers: role.rows.iter().map(peer).collect(),
-        apis,
+        about: match role.role {
+            Role::Codec => "Libraries that turn Kafka's messages into bytes and back.",
+            Role::Broker => "Servers and proxies.",
+            Role::Client => "Libraries with which applications talk to a broker.",
+        },
+        grid: Grid::of(role),
+        absent: role.rows.iter().filter(|row| !row.ran()).map(|row| (&*row.peer.peer, row.why())).collect(),
+        peers: role.rows.iter().filter(|row| row.ran()).map(peer).collect(),
     }
 }
 
@@ -377,7 +415,6 @@ fn cell_part<'a>(
     row: &'a Row<'a>,
     success: &Success,
     (api, version): Column<'a>,
-    first: bool,
     lists: &mut Lists<'a>,
     cases: &'a BTreeMap<String, CaseInfo>,
     evident: &Evident,
@@ -429,11 +466,8 @@ fn cell_part<'a>(
         id,
         api,
         version,
-        first,
         worst: word(worst),
         sign: sign(worst),
-        passed: counts.right(),
-        claimed: counts.claimed(),
         sentence: counts.sentence(),
         deviations: deviations.into_iter().map(|(_, case, outcomes)| case_part(case, outcomes, row, cases)).collect(),
         notes: notes.into_iter().map(note).collect(),

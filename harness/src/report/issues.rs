@@ -56,7 +56,7 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
         .flat_map(|manifest| &manifest.known)
         .filter(|entry| Some(&entry.why) == one.known.as_ref())
         .collect();
-    let here = listed.iter().find(|entry| entry.version == version);
+    let here = listed.iter().find(|entry| entry.is_for(version));
     let what = one.known.as_ref().or(one.detail.as_ref()).map_or("no reason is given", String::as_str);
     let mut text =
         format!("## {} {} ({}): {}\n\n", escaped(name), escaped(version), word(row.peer.role), escaped(what));

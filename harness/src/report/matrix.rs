@@ -115,6 +115,7 @@ impl<'a> Matrix<'a> {
             #[serde(flatten)]
             peer: &'a Peer,
             result: Success,
+            verdict: String,
             apis: BTreeMap<&'a str, BTreeMap<i16, BTreeMap<Verdict, usize>>>,
         }
         fn entry<'r>(row: &'r Row) -> Entry<'r> {
@@ -125,7 +126,7 @@ impl<'a> Matrix<'a> {
                 let all = words::WORST_FIRST.iter().map(|&verdict| (verdict, counts.get(verdict))).collect();
                 apis.entry(api).or_default().insert(version, all);
             }
-            Entry { peer: &row.peer, result: success::of_peer(row), apis }
+            Entry { peer: &row.peer, result: success::of_peer(row), verdict: super::verdict::sentence(row), apis }
         }
         let has_codecs = self.roles.iter().any(|table| table.role == Role::Codec);
         let document = Document {

@@ -23,6 +23,7 @@ pub mod matrix;
 pub mod merge;
 pub mod success;
 pub mod terminal;
+pub mod verdict;
 pub mod void;
 pub mod words;
 

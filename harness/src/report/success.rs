@@ -197,7 +197,7 @@ fn described(outcome: &Outcome) -> String {
 }
 
 /// Says how much of a role's cases was judged: `1 of 12 areas judged`.
-fn scope(row: &Row) -> String {
+pub(super) fn scope(row: &Row) -> String {
     let distinct = |name: fn(&Outcome) -> &str| {
         row.outcomes().filter(|outcome| is_judged(outcome)).map(name).collect::<BTreeSet<_>>().len()
     };

@@ -8,7 +8,8 @@ use super::failure;
 use super::findings::{self, Finding};
 use super::matrix::{Matrix, Row};
 use super::success::{self, Success};
-use super::words::{sign, word};
+use super::verdict::{name, skipped};
+use super::words::sign;
 use crate::rows::{CaseInfo, Level, Outcome, Results, Role, Verdict};
 use show::text::{counted, visible_line};
 
@@ -42,12 +43,14 @@ pub fn summary(results: &Results, cases: &BTreeMap<String, CaseInfo>, since: Opt
         if row.peer.certified && row.peer.role == Role::Broker {
             areas::shown(row, &success).iter().for_each(|area| text += &in_area(area));
         }
+        if row.peer.certified {
+            text += &skipped(row);
+        }
     }
     for row in missing {
         text += &format!("{} {} did not run: {}\n", paint(Verdict::NotRun), name(row), visible_line(row.why()));
     }
-    let has = |verdict| results.outcomes.iter().any(|outcome| outcome.verdict == verdict);
-    if has(Verdict::Differs) && results.run.level == Level::Must {
+    if text.contains(sign(Verdict::Differs)) && results.run.level == Level::Must {
         let sign = sign(Verdict::Differs);
         text += &format!("\n{sign} is not a failure: it violates no `must`. Use --level to make it fail.\n");
     }
@@ -105,12 +108,6 @@ fn in_area(judged: &Judged) -> String {
     let line = format!("    {} {}: {}\n", paint(judged.worst), judged.area.name, judged.sentence());
     let declared = findings::listed(&judged.findings, 0).into_iter().map(Finding::sentence);
     declared.chain(judged.advice()).fold(line, |text, more| format!("{text}        {more}\n"))
-}
-
-/// `librdkafka 2.16.0 (client)`.
-fn name(row: &Row) -> String {
-    let peer = visible_line(&row.peer.peer);
-    format!("{} ({})", peer.strip_suffix("@unknown").unwrap_or(&peer).replacen('@', " ", 1), word(row.peer.role))
 }
 
 /// The coloured symbol of a verdict.

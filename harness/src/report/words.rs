@@ -127,8 +127,13 @@ pub fn replay(program: &str, outcome: &Outcome, peer: &Peer) -> String {
 
 /// The `certify` command that judged `peer`, with `more` options added.
 pub fn certify(program: &str, peer: &Peer, more: &str) -> String {
+    command(program, "certify", peer, more)
+}
+
+/// A command that takes the role and the options of a certified peer.
+pub(super) fn command(program: &str, name: &str, peer: &Peer, more: &str) -> String {
     let more = if more.is_empty() { String::new() } else { format!(" {more}") };
-    format!("{program} certify {}{more}{}", word(peer.role), options(peer))
+    format!("{program} {name} {}{more}{}", word(peer.role), options(peer))
 }
 
 /// Quotes the options again, because results may be untrusted and people paste these commands into a shell.

@@ -122,6 +122,7 @@ pub fn play(port: u16, fault: Option<&'static Fault>, script: Script) -> io::Res
         mechanism: mechanism.to_owned(),
         user: user.to_owned(),
         secret: PASSWORD.to_owned(),
+        ..Login::default()
     };
     let logins = MECHANISMS.map(|mechanism| login(mechanism, USER)).to_vec();
     let listeners = Listeners {

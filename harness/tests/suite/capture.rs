@@ -353,3 +353,42 @@ fn decode_redacts_logins_and_sensitive_configs_in_a_capture() {
         assert!(shows_secret(&decode(&[&file, "--filter", api, "--format", format, "--show-secrets"])));
     }
 }
+
+#[test]
+fn packets_that_the_capture_tool_cut_are_named_as_such() {
+    let words = |words: &[usize]| words.iter().flat_map(|word| (*word as u32).to_le_bytes()).collect::<Vec<u8>>();
+    let mut file = pcap(1, &[]);
+    for packet in packets() {
+        let kept = &packet[..packet.len().min(128)];
+        file.extend([&words(&[0, 0, kept.len(), packet.len()]), kept].concat());
+    }
+    let cut = read(&file);
+    let [(why, "bytes", _), (_, "responses", 1)] = left_out(&cut)[..] else { panic!("{:?}", left_out(&cut)) };
+    assert!(why.contains("cut at 128 bytes") && why.contains("-s 0"), "{why}");
+}
+
+#[test]
+fn a_long_capture_comes_in_parts_and_loses_nothing() {
+    let (broker, mut file) = ("127.0.0.1:9092".parse().unwrap(), Vec::new());
+    let mut writer = capture::Writer::new(&mut file).unwrap();
+    let clients = [50000, 50001].map(|port| ([127, 0, 0, 1], port).into());
+    clients.iter().for_each(|client| writer.open(*client, broker).unwrap());
+    for (id, size) in (0..).zip([5_000_000, 10, 900_000, 900_000, 900_000, 10]) {
+        let header = request("ApiVersions", 0, id, json!({}));
+        let frame = [&(size + header.len() as u32 - 4).to_be_bytes(), &header[4..], &vec![0; size as usize]].concat();
+        writer.data(clients[id as usize % 2], broker, &frame).unwrap();
+        writer.data(broker, clients[id as usize % 2], &response("ApiVersions", 0, id, json!({}))).unwrap();
+    }
+    let (mut parts, mut found) = (0, Vec::new());
+    let left_out = capture::stream(&mut &file[..], &[], definitions::bundled(), &mut |part| {
+        parts += 1;
+        found.extend(part.messages.iter().map(|message| (message.packet, part.bytes(message).len())));
+        true
+    });
+    let whole = read(&file);
+    assert!(parts > 2 && left_out.unwrap().is_empty() && found.len() == 12);
+    assert_eq!(
+        found,
+        Vec::from_iter(whole.messages.iter().map(|message| (message.packet, whole.bytes(message).len())))
+    );
+}

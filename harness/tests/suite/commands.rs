@@ -878,9 +878,19 @@ fn a_file_without_end_is_refused_and_not_read_for_ever() {
 #[test]
 #[ignore = "needs Python, Go, Java, Maven and Node"]
 fn an_adapter_that_was_just_started_passes_in_every_language() {
+    starters_pass("codec");
+}
+
+#[test]
+#[ignore = "needs Python, Go, Java, Maven and Node"]
+fn slow_a_client_adapter_that_was_just_started_passes_in_every_language() {
+    starters_pass("client");
+}
+
+fn starters_pass(role: &str) {
     for starter in &STARTERS {
         let folder = tempfile::tempdir().unwrap();
-        let written = command(&["adapter", "new", "--language", starter.language, "my-codec"])
+        let written = command(&["adapter", "new", "--role", role, "--language", starter.language])
             .current_dir(folder.path())
             .output()
             .unwrap();
@@ -889,7 +899,11 @@ fn an_adapter_that_was_just_started_passes_in_every_language() {
         let script = format!("set -e\nkafka-conform() {{ {} \"$@\"; }}\n{}", binary(), stdout(&written));
         let output = Command::new("bash").args(["-c", &script]).current_dir(folder.path()).output().unwrap();
         let said = stdout(&output);
-        assert!(output.status.success() && said.contains("✓ my-codec 0.1"), "{}: {output:?}", starter.language);
+        assert!(
+            output.status.success() && said.contains(&format!("✓ my-{role} 0.1")),
+            "{}: {output:?}",
+            starter.language
+        );
     }
 }
 
@@ -936,7 +950,7 @@ fn compare_shows_the_first_field_that_codecs_read_in_another_way() {
         code == Some(0) && text.contains("reference, wrong@1\n") || text.contains("wrong@1, reference\n"),
         "{text}"
     );
-    check_failure(&["compare", "--message", "DescribeConfigs", "--version", "1", "00"], 2, &["no message is called"]);
+    check_failure(&["compare", "--message", "DescribeConfigs", "--version", "1", "00"], 2, &["has two messages"]);
     check_failure(&["compare", "--message", "FetchRequest", "--version", "99", "00"], 2, &["has no version 99"]);
 }
 

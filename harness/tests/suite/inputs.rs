@@ -2,7 +2,12 @@
 
 use std::io::Write as _;
 
+use std::path::Path;
+
+use serde_json::{Value as Json, json};
+
 use crate::promises::suite;
+use crate::proxy::{request, response};
 
 #[test]
 fn decode_reads_a_gzipped_file_and_suggests_the_at_sign() {
@@ -25,4 +30,116 @@ fn encode_takes_record_batches() {
         suite(std::path::Path::new("."), &["encode", "--request", "--api", "Produce", "--version", "7", value]);
     // One record of 8 bytes: attributes, two deltas, the key, the value and no headers. Lengths are zigzag varints.
     assert!(hex.trim_end().ends_with("0000000110000000026b027600"), "{hex}{said}");
+}
+
+fn decode(arguments: &[&str]) -> (Option<i32>, String, String) {
+    suite(Path::new("."), &[&["decode"], arguments].concat())
+}
+
+#[test]
+fn frames_in_a_row_and_followed_streams_are_paired() {
+    let [ask, again] = [200, 201].map(|id| codec::hex(&request("Metadata", 4, id, json!({}))));
+    let answer = codec::hex(&response("Metadata", 4, 200, json!({})));
+    let followed = format!("=====\nFollow: tcp,raw\nFilter: a\nNode 0: a\nNode 1: b\n{answer}\n\t{ask}\n=====\n");
+    let names = |arguments: &[&str]| {
+        let (code, text, said) = decode(&[&["--format", "list"], arguments].concat());
+        assert_eq!(code, Some(0), "{said}");
+        text.lines().map(|line| line.split(' ').next().unwrap().replace("Metadata", "")).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(names(&["--request", &ask, &again]), "Request Request");
+    assert_eq!(names(&[&ask, &answer, &again]), "Request Response Request");
+    assert_eq!(names(&["--api", "metadata-response", "--version", "4", &answer, &answer]), "Response Response");
+    assert_eq!(names(&["--request", &followed]), "Request");
+    // Bytes after a frame that are no frame stay an error.
+    assert_eq!(decode(&["--request", &ask, "0000000400000009"]).0, Some(1));
+}
+
+#[test]
+fn a_log_segment_is_read_to_its_end() {
+    let batch = |offset: i64, codec| json!({ "BaseOffset": offset, "Codec": codec, "Records": [{ "Value": "a" }, { "Value": "b" }] });
+    let log = records::write(&json!([batch(0, "none"), batch(2, "zstd")])).unwrap();
+    let read = |bytes: &[u8]| decode(&[&codec::hex(bytes)]);
+    for whole in [log.clone(), [&log[..], &[0; 100]].concat()] {
+        let (code, text, _) = read(&whole);
+        assert!(
+            code == Some(0) && text.contains(r#"{"Offset":3,"Timestamp":1700000000000,"Key":null,"Value":"b""#),
+            "{text}"
+        );
+    }
+    let (code, text, _) = read(&log[..log.len() - 3]);
+    assert!(code == Some(1) && text.contains("the file ends 3 bytes early"), "{text}");
+    let mut flipped = log.clone();
+    flipped[65] ^= 1;
+    let (code, text, _) = read(&flipped);
+    assert!(
+        code == Some(1) && text.contains("its CRC is") && text.contains("2 records from offset 2: valid"),
+        "{text}"
+    );
+}
+
+#[test]
+fn encode_takes_what_decode_printed_and_edits_of_it() {
+    let records = records::write(&json!([{ "Records": [{ "Key": "k1", "Value": "hello" }] }])).unwrap();
+    let produce = json!({ "TopicData": [{ "PartitionData": [{ "Records": { "hex": codec::hex(&records) } }] }] });
+    // Version 0, one topic "t" with partition 3, and no user data.
+    let assignment =
+        json!({ "Assignments": [{ "Assignment": { "hex": "0000 00000001 000174 00000001 00000003 ffffffff" } }] });
+    for (frame, field, opened, leaf, value) in [
+        (
+            request("Produce", 7, 1, produce),
+            "/value/TopicData/0/PartitionData/0/Records",
+            "batches",
+            "/0/Records/0/Key",
+            "k1",
+        ),
+        (
+            request("SyncGroup", 3, 1, assignment),
+            "/value/Assignments/0/Assignment",
+            "assignment",
+            "/AssignedPartitions/0/Topic",
+            "t",
+        ),
+    ] {
+        let (hex, leaf) = (codec::hex(&frame), format!("{field}/{opened}{leaf}"));
+        let json_of =
+            |hex: &str| serde_json::from_str::<Json>(&decode(&["--request", "--format", "json", hex]).1).unwrap();
+        let encode = |text: &str| suite(Path::new("."), &["encode", text]);
+        let mut json = json_of(&hex);
+        assert_eq!(json.pointer(&leaf).unwrap(), value);
+        assert!(decode(&["--request", &hex]).1.contains(&format!("\"{value}\"")));
+        assert_eq!(encode(&format!("{json}\n{json}\n")).1, format!("{hex}\n{hex}\n"));
+        *json.pointer_mut(&leaf).unwrap() = "edited".into();
+        assert!(encode(&format!("{json:#}")).2.contains("disagree"));
+        json.pointer_mut(field).unwrap().as_object_mut().unwrap().remove("hex");
+        if let Some(Json::Object(batch)) = json.pointer_mut(&format!("{field}/batches/0")) {
+            batch.retain(|key, _| key != "Crc" && key != "BatchLength");
+        }
+        assert_eq!(json_of(&encode(&json.to_string()).1).pointer(&leaf).unwrap(), "edited");
+    }
+}
+
+#[test]
+fn results_are_json_alone_on_request() {
+    let folder = tempfile::tempdir().unwrap();
+    let [one, other] = [(); 2].map(|()| kafka_conform::tester::fake_broker::start(0, None).unwrap().0.to_string());
+    let case = "broker/api-versions/v0/answered";
+    for (command, key) in [
+        (format!("certify broker {one} --case {case} --out a"), "/peers/0/verdict"),
+        (format!("diff-brokers {one} {other} --inputs 1 --case {case}"), "/unexplained"),
+        (format!("fuzz broker {one} --allow-hostile --inputs 2"), "/faults"),
+        (format!("list {case}"), "/requires"),
+        (format!("explain {case}"), "/case/id"),
+        ("peers list".to_owned(), "/language"),
+        (
+            "compare --api sasl_handshake_request --version 0 --peer reference 0000".to_owned(),
+            "/readings/0/value/Mechanism",
+        ),
+        ("report diff a a".to_owned(), "/new_fails"),
+        ("report findings a".to_owned(), "/findings"),
+    ] {
+        let (_, text, said) = suite(folder.path(), &command.split(' ').chain(["--format", "json"]).collect::<Vec<_>>());
+        let lines: Vec<Json> = text.lines().map(|line| serde_json::from_str(line).expect(line)).collect();
+        assert!(lines.last().is_some_and(|last| last.pointer(key).is_some()), "{command}: {text}{said}");
+    }
+    assert_eq!(suite(folder.path(), &["report", "history", "a"]).0, Some(0));
 }

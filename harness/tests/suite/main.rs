@@ -18,6 +18,7 @@ mod known;
 mod ledger;
 mod legal_brokers;
 mod limits;
+mod logins;
 mod messages;
 mod promises;
 mod proxy;

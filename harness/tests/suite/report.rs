@@ -415,11 +415,7 @@ fn junit_fails_what_fails_and_skips_what_was_not_judged() {
     assert_eq!(xml.matches("<failure ").count(), 4);
     assert!(xml.contains("<failure message=\"unexpected-pass: The entry"));
     assert!(xml.contains("<failure message=\"harness-error: The adapter"));
-    assert!(
-        xml.contains(
-            "<skipped message=\"too-strict: It refuses to write a tag twice; KAFKA-00000 (1 check, known)\"/>"
-        )
-    );
+    assert!(xml.contains("<skipped message=\"It refuses to write a tag twice; KAFKA-00000 (1 check, known)\"/>"));
     assert!(xml.contains("<skipped message=\"not run: tshark is not installed: apt install tshark.\"/>"));
     // One known, one flaky, two absent peers.
     assert_eq!(xml.matches("<skipped ").count(), 4);
@@ -524,7 +520,15 @@ fn thirty_peers_with_three_thousand_outcomes_each_stay_below_a_few_megabytes() {
         }
     }
     let page = report::html::render(&report::matrix::Matrix::of(&results), &cases(&results));
-    assert!(page.len() < 5_600_000, "{} bytes", page.len());
+    assert!(page.len() < 3_000_000, "{} bytes", page.len());
+    let unpack = |rest: &str| {
+        use base64::Engine as _;
+        let (packed, rest) = rest.split_once('"').unwrap();
+        let zipped = base64::engine::general_purpose::STANDARD.decode(packed).unwrap();
+        std::io::read_to_string(flate2::read::GzDecoder::new(&zipped[..])).unwrap() + rest
+    };
+    let (plain, packed) = page.split_once("data-packed=\"").unwrap();
+    let page = plain.to_owned() + &packed.split("data-packed=\"").map(unpack).collect::<String>();
     assert!(page.contains("shortened to keep the page small"));
     // Failures that do not fit are abbreviated, not dropped: each peer's section names all 300.
     for number in 0..30 {
@@ -549,9 +553,9 @@ fn the_summary_says_how_each_peer_did_and_shows_what_is_new() {
     assert_eq!(lines[of("✓ reference (codec)")], "✓ reference (codec): 2 of 192 messages judged, all 77 checks pass");
     // A variant is allowed, which leaves two failures and one difference.
     let kmsg = of("✗ kmsg 1.15.1 (codec): 3 findings (2 fail, 1 differs) in 77 checks");
-    assert!(lines[kmsg + 1].starts_with("    ✗ invented-value: "), "{text}");
-    assert!(lines[kmsg + 2].starts_with("    ✗ wrong-bytes: The name's length is 41"), "{text}");
-    let differs = "    ≠ wrong-value: A null value came back as an empty one (1 check)";
+    assert!(lines[kmsg + 1].starts_with("    ✗ invents a value: "), "{text}");
+    assert!(lines[kmsg + 2].starts_with("    ✗ writes wrong bytes: The name's length is 41"), "{text}");
+    let differs = "    ≠ returns a wrong value: A null value came back as an empty one (1 check)";
     assert_eq!(lines[kmsg + 3], differs);
     let absent = "○ tshark 4.0.17 (codec) did not run: tshark is not installed: apt install tshark.";
     assert_eq!(lines[of("○ tshark")], absent);
@@ -633,11 +637,47 @@ fn an_area_claims_cases_of_other_apis_and_each_deviation_has_advice() {
         of_broker("ElectLeaders", "case-of-the-user", Verdict::Fail, "closed"),
     ]);
     let (text, page) = (summary(&results), broker_page(&results));
-    assert!(text.contains("Limit clients: differs") && !text.contains("Write records"), "{text}");
+    assert!(text.contains("Limit clients: is broken") && !text.contains("Write records"), "{text}");
     assert!(
         page.contains("<p>This affects operators who share bandwidth")
             && page.contains("programs that call ElectLeaders")
     );
+}
+
+#[test]
+fn the_verdict_names_the_broker_and_what_breaks_for_its_users() {
+    let essential = ["committed-records-are-read", "aborted-records-are-marked", "offsets-wait-for-the-end"];
+    let mut outcomes = essential.map(|slug| of_broker("EndTxn", slug, Verdict::Pass, "")).to_vec();
+    outcomes.push(of_broker("Fetch", "at-the-end", Verdict::NotRun, "requires --allow-hostile"));
+    let told = |more: Outcome| {
+        let mut results = certified_broker([&outcomes[..], &[more]].concat());
+        results.peers[0].options = vec!["--vectors mine".into(), "host:9092".into()];
+        let matrix = report::matrix::Matrix::of(&results);
+        let row = matrix.rows().next().unwrap();
+        (report::verdict::sentence(row), report::verdict::next(row, Some("--allow-hostile")), summary(&results))
+    };
+    let (sentence, next, text) = told(of_broker("Produce", "headers-are-kept", Verdict::Fail, "Headers is []"));
+    let due = "With 1 of 12 areas judged, mine 1 at host:9092 is broken in \"Write records\" (it drops or changes record \
+               headers) and \"Write in transactions\" (it needs \"Write records\").";
+    assert_eq!(sentence, due);
+    assert!(next.contains("--case broker/produce/v0/headers-are-kept"), "{next}");
+    assert!(
+        text.contains("1 check did not run:\n       1  requires --allow-hostile\n") && !text.contains('≠'),
+        "{text}"
+    );
+    let (sentence, next, _) = told(of_broker("Produce", "wrong-crc", Verdict::Differs, "accepted"));
+    assert!(
+        sentence.ends_with("has 1 tolerable difference.") && next.contains("host:9092 --allow-hostile"),
+        "{sentence} {next}"
+    );
+}
+
+#[test]
+fn the_matrix_has_a_row_for_each_api_and_a_cell_with_its_versions() {
+    let page = written(&sample(), "index.html");
+    let row = page.lines().find(|line| line.contains("scope=\"row\">DescribeConfigs</th>")).unwrap();
+    let cell = row.split("<td").find(|cell| cell.contains("#codec/kmsg@1.15.1/DescribeConfigs\"")).unwrap();
+    assert!(cell.contains("<span>broken</span><small>v0-4</small>") && row.matches("<td").count() == 5, "{row}");
 }
 
 #[test]
@@ -980,12 +1020,15 @@ fn many_fails_with_one_reason_are_summed_up() {
         .extend((30..33).map(|number| fail("other@1", number, &format!("{HOSTILE}\n{}", "x".repeat(9_000)))));
     let text = without_ansi(&summary(&results));
     let lines: Vec<&str> = text.lines().filter(|line| line.contains(" checks)")).collect();
-    assert_eq!(lines[0], format!("    ✗ closed: {closed} (13 checks)"));
+    assert_eq!(lines[0], format!("    ✗ closes the connection: {closed} (13 checks)"));
     assert!(lines[1].contains("another reason (2 checks)"), "{text}");
-    assert!(lines[2].contains("closed: <script>") && lines.len() == 3, "{lines:?}");
+    assert!(lines[2].contains("closes the connection: <script>") && lines.len() == 3, "{lines:?}");
     assert!(lines[2].len() < 600 && lines[2].ends_with("bytes in all) (3 checks)"), "{}", lines[2]);
     let page = written(&results, "index.html");
-    assert!(page.contains("\">closed: the broker&#39;s node id is not known: Metadata version 13: "), "{page}");
+    assert!(
+        page.contains("\">closes the connection: the broker&#39;s node id is not known: Metadata version 13: "),
+        "{page}"
+    );
     assert!(!page.contains("<script>alert"));
 }
 

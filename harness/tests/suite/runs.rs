@@ -145,6 +145,7 @@ fn serve(
 struct Certified {
     code: Option<i32>,
     said: String,
+    printed: String,
     results: Option<Results>,
 }
 
@@ -171,6 +172,7 @@ fn certify_into(out: &Path, arguments: &[&str], adapter: &[&str]) -> Certified {
     let output = run(arguments, out, adapter);
     let text = std::fs::read_to_string(out.join("results.jsonl")).ok();
     Certified {
+        printed: String::from_utf8_lossy(&output.stdout).into_owned(),
         code: output.status.code(),
         said: String::from_utf8_lossy(&output.stderr).into_owned(),
         results: text.map(|text| Results::from_jsonl(text.as_bytes()).unwrap()),
@@ -216,9 +218,13 @@ fn a_broker_that_ends_within_a_case_crashed_and_the_rest_is_not_run() {
     let without_consent = certified.not_run("requires --allow-");
     let not_run = certified.not_run("");
     assert_eq!(gone + without_consent, not_run);
-    let hint = format!("\n{without_consent} cases were not run without your consent: ");
-    let said = format!("\n{}", certified.said);
-    assert!(said.contains(&hint) && said.contains(" need --allow-hostile, "), "{said}");
+    let listed = certified.printed.lines().filter_map(|line| line.trim().split_once("  requires --allow-"));
+    assert_eq!(
+        listed.map(|(count, _)| count.parse::<usize>().unwrap()).sum::<usize>(),
+        without_consent,
+        "{}",
+        certified.printed
+    );
 }
 
 #[test]
@@ -696,7 +702,11 @@ fn what_is_denied_to_the_suite_is_not_judged() {
     let judged = ["--case", "broker/api-versions/v0/answered", "--case", "broker/describe-configs/v1/unknown-topic"];
     let certified = Server::start(act).certify(&judged);
     assert_eq!(certified.code, Some(0), "{}", certified.said);
-    assert!(certified.said.contains("1 case was not run: the broker denied access: "), "{}", certified.said);
+    assert!(
+        certified.printed.contains("1 check did not run:") && certified.printed.contains("the broker denied access: "),
+        "{}",
+        certified.printed
+    );
 }
 
 /// DescribeConfigs 1 of node 7: num.io.threads with that value and source, not sensitive, whose one synonym has "8" and
@@ -893,7 +903,7 @@ fn why_nothing_was_judged_is_told_as_it_is() {
 
     let server = Server::start(|_, _| Act::Answer);
     let hostile = server.certify(&["--case", "broker/api-versions/v0/frame-size-*"]);
-    check(hostile, "need consent: 6 need --allow-hostile", &[nothing, "fault"]);
+    check(hostile, "need consent: --allow-hostile", &[nothing, "fault"]);
     let lacking = server.certify(&["--case", "broker/describe-configs/v4/broker-all-keys"]);
     check(lacking, "the broker does not advertise DescribeConfigs", &["consent", "fault"]);
 }

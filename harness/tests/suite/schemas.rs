@@ -47,7 +47,7 @@ fn files_obey_their_published_schemas() {
     }
 }
 
-/// The schema and the loader must agree on which keys docs/write-cases.md makes optional in a codec case.
+/// The schema and the loader must agree on which keys docs/codec-cases.md makes optional in a codec case.
 #[test]
 fn schema_and_lint_take_the_same_codec_cases() {
     let schema: Json = serde_json::from_str(kafka_conform::case::bundled::text("codec.schema.json")).unwrap();
@@ -100,7 +100,8 @@ fn traced_lines_are_as_the_schema_of_the_protocol_says() {
     let output = run(&[&certify[..], &[&binary(), "fake", "codec", "--fault", "none"]].concat());
     let lines = |arrow| stderr(&output).lines().filter_map(move |line| line.strip_prefix(arrow)).map(str::to_owned);
     // The protocol's documentation has one example of each operation.
-    let page = include_str!("../../../docs/formats.md");
+    let page = [include_str!("../../../docs/adapter-protocol.md"), include_str!("../../../docs/client-operations.md")]
+        .concat();
     let documented = page.lines().filter_map(|line| line.strip_prefix("-> ").or(line.strip_prefix("<- ")));
     let documented = documented.filter(|line| !line.contains("...")).map(str::to_owned);
     let (asked, answered): (Vec<_>, Vec<_>) = (lines("-> ").collect(), lines("<- ").collect());

@@ -7,16 +7,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use codec::Protocol;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
-use rustls::{
-    CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, RootCertStore, SignatureScheme,
-    StreamOwned,
-};
+use rustls::pki_types::ServerName;
+use rustls::{CertificateError, ClientConfig, ClientConnection, StreamOwned};
 
+use super::certificate::{self, tls_config};
 use super::connection::Connection;
 use super::stream::{Stream, Timed, is_pause};
 use super::{ANSWER, login};
@@ -59,6 +53,8 @@ pub struct Options {
     pub identity: Option<(Pem, Pem)>,
     /// Whether a trusted certificate is accepted whatever name it has.
     pub any_name: bool,
+    /// Whether any certificate is accepted.
+    pub any_certificate: bool,
     /// The SASL credentials.
     pub login: Option<Login>,
     /// The credentials of a second user, who has only the permissions that ACLs grant.
@@ -93,15 +89,23 @@ impl std::fmt::Debug for Access {
 impl Access {
     /// Parses certificates and keys. The broker's certificate must be valid for `host`.
     pub fn new(options: Options, host: &str) -> Result<Access, String> {
-        let Options { tls, ca, identity, any_name, login, guest } = options;
-        if !tls {
+        let (login, guest) = (options.login.clone(), options.guest.clone());
+        if !options.tls {
             return Ok(Access { login, guest, ..Access::default() });
         }
-        let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
-        let name =
-            ServerName::try_from(host.clone()).map_err(|_| format!("{host:?} is not a valid TLS server name"))?;
-        let tls = Some((Arc::new(tls_config(ca.as_ref(), identity, any_name)?), name));
+        let tls = Some((Arc::new(tls_config(&options)?), server_name(host)?));
         Ok(Access { tls, login, guest, ..Access::default() })
+    }
+
+    /// The same settings for another node of the cluster.
+    pub fn of_node(&self, host: &str) -> Result<Access, String> {
+        let tls = self.tls.as_ref().map(|(config, _)| server_name(host).map(|name| (config.clone(), name)));
+        Ok(Access { tls: tls.transpose()?, ..self.clone() })
+    }
+
+    /// Whether a connection needs neither TLS nor a login.
+    pub fn is_open(&self) -> bool {
+        self.tls.is_none() && self.login.is_none()
     }
 
     /// The credentials of the guest, an unprivileged user.
@@ -184,7 +188,7 @@ impl Access {
                     let stream = connected?;
                     stream.set_nodelay(true)?;
                     let mut connection = Connection::over(self.secure(stream, urgency)?, urgency);
-                    self.log_in(protocol, &mut connection)?;
+                    self.log_in(protocol, &mut connection, false)?;
                     return Ok(connection);
                 }
             }
@@ -217,18 +221,28 @@ impl Access {
         Ok(Stream::Tls(Box::new(stream)))
     }
 
-    /// Logs in on a new connection.
-    fn log_in(&self, protocol: &Protocol, connection: &mut Connection) -> io::Result<()> {
-        let Some(login) = &self.login else { return Ok(()) };
-        login::run(login, protocol, connection).map_err(|what| {
+    /// Logs in on a new connection. With `asks_lifetime`, returns how long the session lasts.
+    pub(super) fn log_in(
+        &self,
+        protocol: &Protocol,
+        connection: &mut Connection,
+        asks_lifetime: bool,
+    ) -> io::Result<Option<Duration>> {
+        let Some(login) = &self.login else { return Ok(None) };
+        let lifetime = login::run(login, protocol, connection, asks_lifetime).map_err(|what| {
             let who = if login.user.is_empty() { String::new() } else { format!(" as {}", login.user) };
             // The broker may quote the password.
             let what = Secrets::with(std::iter::once(&*login.secret)).blanked_text(&what);
             failed(&format!("{} login{who} failed: {what}", login.mechanism))
         })?;
         connection.forget_sent();
-        Ok(())
+        Ok(lifetime)
     }
+}
+
+fn server_name(host: &str) -> Result<ServerName<'static>, String> {
+    let host = host.trim_matches(['[', ']']);
+    ServerName::try_from(host.to_owned()).map_err(|_| format!("{host:?} is not a valid TLS server name"))
 }
 
 fn failed(what: &str) -> io::Error {
@@ -248,117 +262,7 @@ fn tls_error(error: &io::Error) -> String {
         Some(Error::AlertReceived(AlertDescription::CertificateRequired)) => {
             "the broker requires a client certificate: add --cert FILE and --key FILE".to_owned()
         }
-        _ => in_words(&error.to_string(), "the broker's"),
-    }
-}
-
-/// Replaces the error for an X.509 version 1 certificate, which rustls has only as the name of a variant.
-fn in_words(error: &str, whose: &str) -> String {
-    if !error.contains("UnsupportedCertVersion") {
-        return error.to_owned();
-    }
-    format!(
-        "{whose} certificate has X.509 version 1, but the suite needs 3: reissue it with an extension, as `openssl x509 -req -extfile FILE` does"
-    )
-}
-
-#[allow(deprecated, reason = "ring builds without CMake, and nothing here has to stay secret for decades")]
-fn tls_config(ca: Option<&Pem>, identity: Option<(Pem, Pem)>, any_name: bool) -> Result<ClientConfig, String> {
-    let (mut roots, mut given) = (RootCertStore::empty(), Vec::new());
-    match ca {
-        Some(ca) => {
-            given = certificates(ca)?;
-            for certificate in &given {
-                let added = roots.add(certificate.clone());
-                added.map_err(|error| format!("{}: {error}", ca.source))?;
-            }
-        }
-        None => {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        }
-    }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let usual = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build();
-    let verifier = Arc::new(Verifier { usual: usual.map_err(|error| error.to_string())?, given, any_name });
-    let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let builder = builder.map_err(|error| error.to_string())?;
-    let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
-    let Some((chain, key)) = identity else { return Ok(builder.with_no_client_auth()) };
-    let secret = PrivateKeyDer::from_pem_slice(&key.text)
-        .map_err(|_| format!("{} has no private key in PEM form", key.source))?;
-    builder
-        .with_client_auth_cert(certificates(&chain)?, secret)
-        .map_err(|error| in_words(&error.to_string(), "the client's"))
-}
-
-/// Also trusts a self-signed certificate if the user supplied exactly that certificate. `openssl req -x509` marks such
-/// certificates as a CA, and OpenSSL and Java accept them. The validity period and the name are still checked.
-#[derive(Debug)]
-struct Verifier {
-    usual: Arc<WebPkiServerVerifier>,
-    given: Vec<CertificateDer<'static>>,
-    any_name: bool,
-}
-
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer,
-        chain: &[CertificateDer],
-        name: &ServerName,
-        ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        let verified = match self.usual.verify_server_cert(certificate, chain, name, ocsp, now) {
-            // rustls reports a CA certificate used by a server as `Other`. It checks the validity period first.
-            Err(rustls::Error::InvalidCertificate(CertificateError::Other(_))) if self.given.contains(certificate) => {
-                verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
-                    .map(|()| ServerCertVerified::assertion())
-            }
-            verified => verified,
-        };
-        match verified {
-            // The name is checked last, so the chain is trusted.
-            Err(rustls::Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.any_name => Ok(ServerCertVerified::assertion()),
-            verified => verified,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.usual.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.usual.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.supported_verify_schemes()
-    }
-}
-
-/// Reads the certificates of a PEM file, which must contain at least one.
-fn certificates(Pem { source, text }: &Pem) -> Result<Vec<CertificateDer<'static>>, String> {
-    let wrong = |what: String| format!("{source}: {what}");
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
-    match certificates {
-        Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-        Ok(_) => Err(wrong(
-            "there is no certificate in PEM form; `keytool -list -rfc -keystore FILE` exports a Java truststore"
-                .to_owned(),
-        )),
-        Err(error) => Err(wrong(error.to_string())),
+        Some(Error::InvalidCertificate(other)) => format!("the broker's certificate {}", certificate::fault(other)),
+        _ => error.to_string(),
     }
 }

@@ -463,7 +463,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let mut login = self.broker.login_for(token).map_err(|(_, why)| why)?.clone();
         match token.wrong {
             Some(Wrongly::User) => login.user = format!("{}-nobody", self.transcript.variables.prefix),
-            Some(Wrongly::Password) => login.secret.push_str("-wrong"),
+            Some(Wrongly::Password) => (login.secret, login.renew) = (format!("{}-wrong", login.secret), None),
             None => {}
         }
         let login = self.login.insert(Tokens::of(&login)?);

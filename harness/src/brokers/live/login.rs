@@ -1,14 +1,14 @@
 //! SASL login: generates the client's tokens and verifies the broker's.
 
+use std::time::Duration;
+
 use codec::{ApiVersion, Protocol};
-use rsasl::callback::{Context, Request as Asked, SessionCallback, SessionData};
-use rsasl::prelude::{Mechname, SASLClient, SASLConfig, Session, SessionError, State};
-use rsasl::property::{AuthId, OAuthBearerToken, Password};
 use serde_json::{Value as Json, json};
 
 use super::ANSWER;
 use super::connection::Connection;
 use super::own_request::{API_VERSIONS, CORRELATION_OF_OUR_OWN, SASL_AUTHENTICATE, SASL_HANDSHAKE};
+use super::scram::Scram;
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::Received;
 use crate::peer::{Login, cut};
@@ -16,45 +16,32 @@ use crate::peer::{Login, cut};
 /// The supported mechanisms.
 pub const MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 
-/// The maximum number of SCRAM iterations. Kafka's default is 4,096, but a broker may ask for any number. Hashing could
-/// then take hours and cannot be interrupted.
-const MOST_ITERATIONS: u64 = 1_000_000;
-
 /// A login in progress.
 pub(super) struct Tokens {
     mechanism: String,
-    session: Session,
+    scram: Option<Scram>,
     is_over: bool,
     next: Option<Vec<u8>>,
-}
-
-impl SessionCallback for Login {
-    fn callback(&self, _: &SessionData, _: &Context<'_>, asked: &mut Asked<'_>) -> Result<(), SessionError> {
-        asked.satisfy::<AuthId>(&self.user)?;
-        asked.satisfy::<Password>(self.secret.as_bytes())?;
-        asked.satisfy::<OAuthBearerToken>(&self.secret)?;
-        Ok(())
-    }
 }
 
 impl Tokens {
     /// Starts a login and generates the first token.
     pub fn of(login: &Login) -> Result<Tokens, String> {
-        let config = SASLConfig::builder().with_defaults().with_callback(login.clone());
-        let name = Mechname::parse(login.mechanism.as_bytes()).map_err(|error| error.to_string())?;
-        let client = SASLClient::new(config.map_err(|error| error.to_string())?);
-        let session = client.start_suggested(&[name]).map_err(|error| error.to_string())?;
-        let mut tokens = Tokens { mechanism: login.mechanism.clone(), session, is_over: false, next: None };
-        tokens.step(None)?;
-        Ok(tokens)
-    }
-
-    fn step(&mut self, came: Option<&[u8]>) -> Result<(), String> {
-        let mut token = Vec::new();
-        let state = self.session.step(came, &mut token).map_err(|error| error.to_string())?;
-        self.is_over = matches!(state, State::Finished(_));
-        self.next = state.has_sent_message().then_some(token);
-        Ok(())
+        let (scram, first) = match login.mechanism.as_str() {
+            // RFC 4616.
+            "PLAIN" => (None, format!("\0{}\0{}", login.user, login.secret)),
+            // RFC 7628.
+            "OAUTHBEARER" => {
+                let token = login.renew.as_ref().map_or_else(|| Ok(login.secret.clone()), |renew| renew())?;
+                let extensions: String =
+                    login.extensions.iter().map(|(name, value)| format!("{name}={value}\x01")).collect();
+                (None, format!("n,,\x01auth=Bearer {token}\x01{extensions}\x01"))
+            }
+            "SCRAM-SHA-256" | "SCRAM-SHA-512" => Scram::start(login).map(|(scram, first)| (Some(scram), first))?,
+            other => return Err(format!("the suite does not have the mechanism {other}")),
+        };
+        let is_over = login.mechanism == "PLAIN";
+        Ok(Tokens { mechanism: login.mechanism.clone(), scram, is_over, next: Some(first.into()) })
     }
 
     /// Returns the next token to send, if any.
@@ -72,33 +59,29 @@ impl Tokens {
         if self.mechanism == "OAUTHBEARER" && !came.is_empty() {
             return Err(format!("the broker rejected the token: {}", String::from_utf8_lossy(came)));
         }
-        if self.mechanism.starts_with("SCRAM") {
-            // Each attribute starts with a letter and "=" (RFC 5802, 7).
-            if came.split(|byte| *byte == b',').any(|attribute| attribute.len() < 2) {
-                return Err("the broker's SCRAM token is empty or has an attribute without a value".to_owned());
-            }
-            check_iterations(came)?;
-        }
-        self.step(Some(came))
-    }
-}
-
-/// Checks the iteration count in the broker's first message, `r=NONCE,s=SALT,i=4096` (RFC 5802).
-fn check_iterations(message: &[u8]) -> Result<(), String> {
-    let message = String::from_utf8_lossy(message);
-    match message.split(',').find_map(|attribute| attribute.strip_prefix("i=")) {
-        Some(number) if number.parse::<u64>().is_ok_and(|number| number > MOST_ITERATIONS) => {
-            Err(format!("the broker asks for {number} SCRAM iterations, but the limit is {MOST_ITERATIONS}"))
-        }
-        _ => Ok(()),
+        let next = self.scram.as_mut().map(|scram| scram.hear(came)).transpose().map_err(|why| cut(&why))?.flatten();
+        (self.is_over, self.next) = (next.is_none(), next.map(Vec::from));
+        Ok(())
     }
 }
 
 /// Logs in on a new connection: SaslHandshake version 1, and a SaslAuthenticate for each token (KIP-152).
-pub(super) fn run(login: &Login, protocol: &Protocol, connection: &mut Connection) -> Result<(), String> {
+/// With `asks_lifetime`, returns how long the session lasts if the broker limits it (KIP-368).
+pub(super) fn run(
+    login: &Login,
+    protocol: &Protocol,
+    connection: &mut Connection,
+    asks_lifetime: bool,
+) -> Result<Option<Duration>, String> {
     // Clients start with ApiVersions, and some proxies rely on that. Cases judge the response.
     let versions = Request::new(protocol, API_VERSIONS, ApiVersion(0), CORRELATION_OF_OUR_OWN, &json!({}))?;
-    send(connection, &versions)?;
+    let frame = send(connection, &versions)?;
+    let has_version_1 = || {
+        let key = protocol.api(SASL_AUTHENTICATE, codec::MessageKind::Request)?.api_key?.0;
+        let body = Answer::read(protocol, &versions, &frame).ok()?.body().json();
+        Some(body["ApiKeys"].as_array()?.iter().find(|api| api["ApiKey"] == key)?["MaxVersion"].as_i64()? >= 1)
+    };
+    let version = (asks_lifetime && has_version_1() == Some(true)).into();
     let handshake = ask(protocol, connection, SASL_HANDSHAKE, 1, &json!({ "Mechanism": login.mechanism }))?;
     if handshake["ErrorCode"] != 0 {
         let has: Vec<&str> =
@@ -110,20 +93,21 @@ pub(super) fn run(login: &Login, protocol: &Protocol, connection: &mut Connectio
             false => format!("the broker supports only {}", cut(&has.join(", "))),
         });
     }
-    let mut tokens = Tokens::of(login)?;
+    let (mut tokens, mut lifetime) = (Tokens::of(login)?, None);
     while let Some(token) = tokens.next() {
         let body = json!({ "AuthBytes": { "hex": codec::hex(&token) } });
-        let answer = ask(protocol, connection, SASL_AUTHENTICATE, 0, &body)?;
+        let answer = ask(protocol, connection, SASL_AUTHENTICATE, version, &body)?;
         if answer["ErrorCode"] != 0 {
             let message = answer["ErrorMessage"].as_str().unwrap_or_default();
             return Err(format!("the broker returned error {}: {}", answer["ErrorCode"], cut(message)));
         }
+        lifetime = answer["SessionLifetimeMs"].as_u64().filter(|time| *time > 0).map(Duration::from_millis);
         if tokens.is_over() {
-            return Ok(());
+            break;
         }
         tokens.hear(&codec::parse_hex(answer["AuthBytes"]["hex"].as_str().unwrap_or_default())?)?;
     }
-    Ok(())
+    Ok(lifetime)
 }
 
 /// Sends one request and returns the response body.
@@ -149,7 +133,12 @@ mod tests {
 
     #[test]
     fn a_malformed_scram_token_is_an_error() {
-        let login = Login { mechanism: "SCRAM-SHA-256".into(), user: "user".into(), secret: "secret".into() };
+        let login = Login {
+            mechanism: "SCRAM-SHA-256".into(),
+            user: "user".into(),
+            secret: "secret".into(),
+            ..Login::default()
+        };
         let long = format!("v={}", "A".repeat(400));
         for token in ["", "v", "v=", "r=a,", "r=a,s=AAAA,i", "r=,s=,i=1", "m=,,", &long] {
             let mut tokens = Tokens::of(&login).unwrap();

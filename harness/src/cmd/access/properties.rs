@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 
 /// The keys of librdkafka, each with the Java key of the same meaning, or with itself. Its files have no escapes.
-const LIBRDKAFKA: [(&str, &str); 9] = [
+const LIBRDKAFKA: [(&str, &str); 10] = [
+    ("sasl.oauthbearer.client.secret", "sasl.oauthbearer.client.secret"),
     ("sasl.mechanisms", "sasl.mechanism"),
     ("sasl.username", "sasl.username"),
     ("sasl.password", "sasl.password"),

@@ -1,0 +1,3 @@
+module my_client
+
+go 1.19

@@ -1,0 +1,86 @@
+//! Gives a client without TLS and without a login a way to a broker that needs them.
+
+use std::io::{self, Read as _, Write as _};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _};
+use std::time::{Duration, Instant};
+
+use codec::{ApiKey, ApiVersion, FRAME_SIZE_LIMIT, MessageKind, Protocol};
+use show::{Message, Parts};
+
+use super::Access;
+use super::connection::Connection;
+use crate::api;
+use crate::brokers::transcript::Received;
+use crate::case::expect::Datum;
+use crate::peer::time_limit::Urgency;
+
+/// How long a response may take. A rebalance can hold one back for minutes.
+const PATIENCE: Duration = Duration::from_secs(600);
+
+impl Access {
+    /// Connects and logs in. Returns a plain socket that leads to this connection, and the broker's address.
+    pub fn tunnel(&self, protocol: &'static Protocol, host: &str, port: u16) -> io::Result<(TcpStream, SocketAddr)> {
+        let access = self.of_node(host).map_err(io::Error::other)?;
+        let mut session = Err(io::ErrorKind::AddrNotAvailable.into());
+        for address in (host, port).to_socket_addrs()? {
+            session = session.or_else(|_| Session::open(&access, protocol, address));
+        }
+        let (session, listener) = (session?, TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?);
+        let (near, address) = (TcpStream::connect(listener.local_addr()?)?, session.address);
+        let (far, from) = listener.accept()?;
+        if from != near.local_addr()? {
+            return Err(io::Error::other("another program connected to the tunnel"));
+        }
+        far.set_nodelay(true)?;
+        std::thread::Builder::new().spawn(move || relay(far, session, &access, protocol))?;
+        Ok((near, address))
+    }
+}
+
+/// A connection that is logged in.
+struct Session {
+    connection: Connection,
+    address: SocketAddr,
+    /// When half of its lifetime is over.
+    stale_at: Option<Instant>,
+}
+
+impl Session {
+    fn open(access: &Access, protocol: &Protocol, address: SocketAddr) -> io::Result<Session> {
+        let (mut connection, began) =
+            (access.before_login().connect(protocol, address, Urgency::Case)?, Instant::now());
+        let lifetime = access.log_in(protocol, &mut connection, true)?;
+        Ok(Session { connection, address, stale_at: lifetime.and_then(|lifetime| began.checked_add(lifetime / 2)) })
+    }
+}
+
+/// Passes on one request at a time, as a broker reads them. It ends, and so closes both sides, when either side closes.
+fn relay(mut client: TcpStream, mut session: Session, access: &Access, protocol: &Protocol) -> io::Result<()> {
+    loop {
+        let mut frame = vec![0; 4];
+        client.read_exact(&mut frame)?;
+        let size = u32::from_be_bytes([frame[0], frame[1], frame[2], frame[3]]);
+        if size > FRAME_SIZE_LIMIT || (&client).take(size.into()).read_to_end(&mut frame)? < size as usize {
+            return Ok(());
+        }
+        // The broker would close a connection whose session has ended, and the client would get the blame.
+        if session.stale_at.is_some_and(|stale_at| Instant::now() >= stale_at) {
+            session = Session::open(access, protocol, session.address)?;
+        }
+        session.connection.send_as(&frame, &[]);
+        if is_answered(protocol, &frame).unwrap_or(true) {
+            let Received::Frame(answer) = session.connection.receive(PATIENCE) else { return Ok(()) };
+            client.write_all(&answer)?;
+        }
+    }
+}
+
+fn is_answered(protocol: &Protocol, frame: &[u8]) -> Option<bool> {
+    let number = |at: usize| Some(i16::from_be_bytes(*frame.get(at..)?.first_chunk()?));
+    let spec = protocol.api_by_key(ApiKey(number(4)?), MessageKind::Request).filter(|spec| records::are_in(spec))?;
+    let (version, parts) = (ApiVersion(number(6)?), Parts { size: true, header: true });
+    let fits = show::count_values(protocol, spec, version, parts, frame) <= show::MAX_VALUES;
+    let message = fits.then(|| Message::read(protocol, spec, version, parts, frame).ok())??;
+    let body = message.body().filter(|_| message.errors().is_empty())?;
+    Some(api::with_key(number(4)?)?.is_answered(Datum::Node(body.root())))
+}

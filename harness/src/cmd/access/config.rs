@@ -1,0 +1,122 @@
+//! What the settings of a client's properties file mean.
+
+use super::{oauth, properties};
+use crate::brokers::live::{MECHANISMS, Options};
+use crate::files;
+use std::collections::{BTreeMap, HashMap};
+use std::path::Path;
+
+/// The keys for TLS and SASL that the suite follows. All keys of a truststore or a keystore count too.
+const FOLLOWED: [&str; 10] = [
+    "sasl.mechanism",
+    "sasl.jaas.config",
+    "sasl.username",
+    "sasl.password",
+    "ssl.ca.location",
+    "ssl.certificate.location",
+    "ssl.key.location",
+    "ssl.key.password",
+    CHECKS_NAME,
+    CHECKS_CERTIFICATE,
+];
+pub const CHECKS_CERTIFICATE: &str = "enable.ssl.certificate.verification";
+pub const CHECKS_NAME: &str = "ssl.endpoint.identification.algorithm";
+
+/// The settings of `--config`, or none.
+#[derive(Default)]
+pub struct Config {
+    pub settings: HashMap<String, String>,
+    /// The options of `sasl.jaas.config`.
+    pub jaas: HashMap<String, String>,
+}
+
+impl Config {
+    pub fn read(path: &Path) -> Result<Config, String> {
+        let settings = properties::parse(&files::read(path, files::TEXT_LIMIT).map_err(|error| error.to_string())?)?;
+        let mut jaas = properties::jaas_options(settings.get("sasl.jaas.config").map_or("", String::as_str))?;
+        jaas.extend(oauth::unsecured_options(&settings));
+        // Clients ignore such a key, and the suite would then connect without the security that the user meant.
+        if let Some(key) =
+            settings.keys().find(|key| *key != "security.protocol" && key.eq_ignore_ascii_case("security.protocol"))
+        {
+            return Err(format!("write {key} in lower case"));
+        }
+        let config = Config { settings, jaas };
+        match config.protocol().as_str() {
+            "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL" => Ok(config),
+            protocol => Err(format!("security.protocol is {protocol}, which does not exist")),
+        }
+    }
+
+    pub fn get(&self, key: &str) -> Option<&str> {
+        self.settings.get(key).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    pub fn protocol(&self) -> String {
+        self.get("security.protocol").unwrap_or("PLAINTEXT").to_uppercase()
+    }
+
+    /// The user or the password, under the name that Java and librdkafka share.
+    pub fn credential(&self, name: &str) -> Option<&str> {
+        self.jaas.get(name).map(String::as_str).or_else(|| self.get(&format!("sasl.{name}")))
+    }
+
+    /// The SASL mechanism, if the protocol has a login.
+    pub fn mechanism(&self) -> Result<Option<String>, String> {
+        let supported = MECHANISMS.join(", ");
+        match self.get("sasl.mechanism").map(str::to_uppercase) {
+            _ if !self.protocol().starts_with("SASL") => Ok(None),
+            Some(mechanism) if MECHANISMS.contains(&mechanism.as_str()) => Ok(Some(mechanism)),
+            Some(mechanism) => Err(format!("sasl.mechanism is {mechanism}, but the suite supports only {supported}")),
+            None => Err(format!("sasl.mechanism is missing, which means GSSAPI; the suite supports only {supported}")),
+        }
+    }
+
+    /// The SASL extensions of a mechanism.
+    pub fn extensions(&self, mechanism: &str) -> Result<BTreeMap<String, String>, String> {
+        let of_jaas = self.jaas.iter().filter_map(|(name, value)| Some((extension(name, mechanism)?, value.as_str())));
+        let listed = self.get("sasl.oauthbearer.extensions").filter(|_| mechanism == "OAUTHBEARER");
+        let listed =
+            listed.into_iter().flat_map(|list| list.split(',')).map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+        let check = |(name, value): (&str, &str)| {
+            let (name, value) = (name.trim(), value.trim());
+            let is_valid =
+                !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphabetic()) && !value.is_empty();
+            is_valid
+                .then(|| (name.to_owned(), value.to_owned()))
+                .ok_or(format!("the SASL extension {name:?} needs a name of letters, and a value"))
+        };
+        of_jaas.chain(listed).map(check).collect()
+    }
+
+    /// The keys about security that have no effect on a connection with these options.
+    pub fn ignored(&self, options: &Options) -> Vec<&str> {
+        let mechanism = options.login.as_ref().map_or("", |login| &login.mechanism);
+        let is_of_token =
+            |key: &str| options.login.as_ref().is_some_and(|login| login.renew.is_some()) && oauth::follows(self, key);
+        let is_followed = |key: &str| {
+            let is_used = if key.contains("sasl.") { options.login.is_some() } else { options.tls };
+            let is_of_store = key.starts_with("ssl.truststore.") || key.starts_with("ssl.keystore.");
+            let is_of_extensions = key == "sasl.oauthbearer.extensions" && mechanism == "OAUTHBEARER";
+            is_used && (FOLLOWED.contains(&key) || is_of_store || is_of_extensions || is_of_token(key))
+        };
+        let is_about_security =
+            |key: &&String| ["ssl.", "sasl.", "oauth."].iter().any(|word| key.to_lowercase().contains(word));
+        let keys = self.settings.keys().filter(is_about_security).filter(|key| !is_followed(key));
+        let is_credential =
+            |name: &str| ["username", "password"].contains(&name) || extension(name, mechanism).is_some();
+        let of_jaas = self.jaas.keys().filter(|name| !is_credential(name) && !is_of_token(name));
+        let mut ignored: Vec<&str> = keys.chain(of_jaas).map(String::as_str).collect();
+        ignored.sort_unstable();
+        ignored
+    }
+}
+
+/// The name of the SASL extension that a JAAS option sets, if it sets one.
+fn extension<'o>(option: &'o str, mechanism: &str) -> Option<&'o str> {
+    const PREFIXES: [&str; 3] = ["extension_", "unsecuredLoginExtension_", "oauth.sasl.extension."];
+    match mechanism {
+        "OAUTHBEARER" => PREFIXES.iter().find_map(|prefix| option.strip_prefix(prefix)),
+        _ => (mechanism.starts_with("SCRAM-") && option == "tokenauth").then_some(option),
+    }
+}

@@ -1,0 +1,188 @@
+//! Gets the token for OAUTHBEARER as a client's file says: from an OIDC provider (KIP-768), from a file, or unsecured (KIP-255).
+
+use super::config::Config;
+use crate::files;
+use crate::parallel::locked;
+use crate::peer::Renew;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use serde_json::{Map, Value as Json, json};
+use std::collections::HashMap;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+/// The names of each setting in Java's properties, in JAAS, in librdkafka and in Strimzi.
+const URL: [&str; 2] = ["sasl.oauthbearer.token.endpoint.url", "oauth.token.endpoint.uri"];
+const ID: [&str; 4] =
+    ["sasl.oauthbearer.client.credentials.client.id", "clientId", "sasl.oauthbearer.client.id", "oauth.client.id"];
+const SECRET: [&str; 4] = [
+    "sasl.oauthbearer.client.credentials.client.secret",
+    "clientSecret",
+    "sasl.oauthbearer.client.secret",
+    "oauth.client.secret",
+];
+const SCOPE: [&str; 3] = ["sasl.oauthbearer.scope", "scope", "oauth.scope"];
+const CA: [&str; 1] = ["https.ca.location"];
+const ENCODES: [&str; 1] = ["sasl.oauthbearer.header.urlencode"];
+const TOKEN: [&str; 1] = ["oauth.access.token"];
+const UNSECURED: &str = "unsecuredLogin";
+
+fn setting(config: &Config, names: &[&str]) -> Option<String> {
+    names.iter().find_map(|name| config.get(name).or(config.jaas.get(*name).map(String::as_str))).map(str::to_owned)
+}
+
+/// Whether [`source`] follows this key or JAAS option.
+pub fn follows(config: &Config, key: &str) -> bool {
+    let handler = config.get(key).filter(|_| key == "sasl.login.callback.handler.class");
+    let is_usual = |class: &str| {
+        class.ends_with(".OAuthBearerLoginCallbackHandler") || class.ends_with(".JaasClientOauthLoginCallbackHandler")
+    };
+    let others = ["sasl.oauthbearer.method", "sasl.oauthbearer.config", "enable.sasl.oauthbearer.unsecure.jwt"];
+    [&URL[..], &ID, &SECRET, &SCOPE, &CA, &ENCODES, &TOKEN, &others].concat().contains(&key)
+        || key.starts_with(UNSECURED)
+        || handler.is_some_and(is_usual)
+}
+
+/// Translates librdkafka's settings for an unsecured token into Java's JAAS options.
+pub fn unsecured_options(settings: &HashMap<String, String>) -> Vec<(String, String)> {
+    let text = settings
+        .get("sasl.oauthbearer.config")
+        .filter(|_| settings.contains_key("enable.sasl.oauthbearer.unsecure.jwt"));
+    let pairs: HashMap<&str, &str> =
+        text.into_iter().flat_map(|text| text.split_whitespace()).filter_map(|pair| pair.split_once('=')).collect();
+    let named = |name: &str, default| pairs.get(name).copied().unwrap_or(default);
+    let option = |(name, value): (&&str, &&str)| match *name {
+        "principal" => {
+            Some((format!("{UNSECURED}StringClaim_{}", named("principalClaimName", "sub")), (*value).to_owned()))
+        }
+        "scope" => Some((format!("{UNSECURED}ListClaim_{}", named("scopeClaimName", "scope")), format!(",{value}"))),
+        "lifeSeconds" => Some((format!("{UNSECURED}LifetimeSeconds"), (*value).to_owned())),
+        "principalClaimName" | "scopeClaimName" => None,
+        _ => Some(((*name).to_owned(), (*value).to_owned())),
+    };
+    pairs.iter().filter_map(option).collect()
+}
+
+/// Returns the file's way to get a token, if it has one. The provider's certificate may also come from `ca`.
+pub fn source(config: &Config, ca: Option<&Path>) -> Result<Option<Renew>, String> {
+    if let Some(token) = setting(config, &TOKEN) {
+        return Ok(Some(Arc::new(move || Ok(token.clone()))));
+    }
+    let Some(url) = setting(config, &URL) else {
+        let options: Vec<_> = config
+            .jaas
+            .iter()
+            .filter_map(|(name, value)| Some((name.strip_prefix(UNSECURED)?.to_owned(), value.clone())))
+            .collect();
+        return Ok((!options.is_empty()).then(|| Arc::new(move || unsecured(&options)) as Renew));
+    };
+    if let Some(path) = url.strip_prefix("file://").or(url.strip_prefix("file:")).map(str::to_owned) {
+        let read = move || {
+            files::read_text(Path::new(&path))
+                .map(|text| text.trim().to_owned())
+                .map_err(|error| format!("{path}: {error}"))
+        };
+        return Ok(Some(Arc::new(read)));
+    }
+    let missing = || format!("{} needs a client id and a client secret", URL[0]);
+    let mut credentials = [setting(config, &ID).ok_or_else(missing)?, setting(config, &SECRET).ok_or_else(missing)?];
+    if setting(config, &ENCODES).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        credentials = credentials.map(|text| url_encoded(&text));
+    }
+    let scope = setting(config, &SCOPE).map(|scope| format!("&scope={}", url_encoded(&scope))).unwrap_or_default();
+    let basic = base64::engine::general_purpose::STANDARD.encode(credentials.join(":"));
+    let mut request = vec![
+        ("url", url),
+        ("header", format!("Authorization: Basic {basic}")),
+        ("data", format!("grant_type=client_credentials{scope}")),
+    ];
+    let (own, latest) = (setting(config, &CA), Mutex::new(None));
+    let ca = ca.map(|path| path.display().to_string()).filter(|_| own.is_none());
+    request.extend(own.map(|path| ("cacert", path)));
+    Ok(Some(Arc::new(move || {
+        let mut latest = locked(&latest);
+        let (token, stale_at) = match latest.take().filter(|(_, stale_at)| Instant::now() < *stale_at) {
+            Some(fresh) => fresh,
+            None => fetch(&request).or_else(|error| match &ca {
+                Some(ca) => fetch(&[&request[..], &[("cacert", ca.clone())]].concat()).map_err(|_| error),
+                None => Err(error),
+            })?,
+        };
+        Ok(latest.insert((token, stale_at)).0.clone())
+    })))
+}
+
+fn url_encoded(text: &str) -> String {
+    let encoded = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"-._*".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    };
+    text.bytes().map(encoded).collect()
+}
+
+/// Requests a token with curl, which knows the machine's proxies. Also returns when half of its lifetime is over.
+fn fetch(request: &[(&str, String)]) -> Result<(String, Instant), String> {
+    let failed = |why: &str| format!("cannot get a token from {}: {}", request[0].1, crate::peer::cut(why.trim()));
+    let run = || {
+        let mut curl = Command::new("curl");
+        curl.args([
+            "-q",
+            "--silent",
+            "--show-error",
+            "--globoff",
+            "--proto",
+            "=http,https",
+            "--max-time",
+            "30",
+            "--max-filesize",
+            "1M",
+        ]);
+        // The secret goes through a pipe, because every user on the machine can see arguments.
+        let mut curl =
+            curl.args(["--config", "-"]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        let lines: String = request.iter().map(|(option, value)| format!("{option} = {}\n", json!(value))).collect();
+        curl.stdin.take().map_or(Ok(()), |mut input| input.write_all(lines.as_bytes()))?;
+        curl.wait_with_output()
+    };
+    let (began, output) = (Instant::now(), run().map_err(|error| failed(&format!("curl did not start: {error}")))?);
+    if !output.status.success() {
+        return Err(failed(&String::from_utf8_lossy(&output.stderr)));
+    }
+    let answer: Json = serde_json::from_slice(&output.stdout).map_err(|_| failed("the answer is not JSON"))?;
+    let Some(token) = answer["access_token"].as_str().or(answer["id_token"].as_str()) else {
+        let said = ["error", "error_description"].map(|key| answer[key].as_str().unwrap_or_default()).join(" ");
+        return Err(failed(&format!("the answer has no access_token. {said}")));
+    };
+    let by_claim = || Some(claims(token)?.get("exp")?.as_f64()? as i64 - chrono::Utc::now().timestamp());
+    let seconds = records::number(&answer["expires_in"]).or_else(by_claim).unwrap_or(60).clamp(0, 86_400);
+    Ok((token.to_owned(), began + Duration::from_secs(seconds.unsigned_abs()) / 2))
+}
+
+/// The claims of a JSON Web Token.
+pub fn claims(token: &str) -> Option<Map<String, Json>> {
+    serde_json::from_slice(&BASE64.decode(token.split('.').nth(1)?).ok()?).ok()
+}
+
+/// Makes a token without a signature, which only a test broker accepts.
+fn unsecured(options: &[(String, String)]) -> Result<String, String> {
+    let now = chrono::Utc::now().timestamp();
+    let mut claims = json!({ "iat": now, "exp": now + 3600 });
+    for (name, value) in options {
+        let number = || value.parse::<f64>().map_err(|_| format!("{UNSECURED}{name} is not a number"));
+        match name.split_once("Claim_") {
+            Some(("String", claim)) => claims[claim] = json!(value),
+            Some(("Number", claim)) => claims[claim] = json!(number()?),
+            // The first character is the separator.
+            Some(("List", claim)) => claims[claim] = value.split(value.chars().next().unwrap_or(',')).skip(1).collect(),
+            _ if name == "LifetimeSeconds" => claims["exp"] = json!(now as f64 + number()?),
+            _ => {}
+        }
+    }
+    Ok(format!("{}.{}.", BASE64.encode(r#"{"alg":"none"}"#), BASE64.encode(claims.to_string())))
+}

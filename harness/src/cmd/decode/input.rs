@@ -1,0 +1,86 @@
+//! Opens the BYTES argument, and finds out what it holds.
+
+use super::segment;
+use crate::cmd::Failure;
+use crate::{capture, files};
+use show::pasted::{self, Part};
+use std::fs::File;
+use std::io::{self, BufReader, Cursor, Read};
+use std::path::Path;
+
+/// The number of bytes that identify a capture or a log segment.
+const START: u64 = 64;
+
+/// The content of the argument.
+pub(super) enum Content {
+    /// A packet capture, of any size.
+    Capture(Box<dyn Read>),
+    /// Record batches, of any size.
+    Segment(Box<dyn Read>),
+    /// Both directions of a connection.
+    Conversation(Vec<Part>),
+    Bytes(Vec<u8>),
+}
+
+type Streamed = fn(Box<dyn Read>) -> Content;
+
+/// What the bytes may be besides one message.
+#[derive(Clone, Copy)]
+pub(super) struct Expected {
+    /// A capture or a conversation.
+    pub traffic: bool,
+    pub segment: bool,
+}
+
+pub(super) fn open(argument: &str, expected: Expected) -> Result<Content, Failure> {
+    const HELP: &str = "give hex digits, - for standard input, or @FILE for a file; --help lists other formats";
+    let name = match argument.strip_prefix('@') {
+        None if argument == "-" => Some("standard input"),
+        name => name,
+    };
+    let invalid = |error: String| {
+        let place = name.map_or(String::new(), |name| format!("{name}: "));
+        let help = if Path::new(argument).is_file() { format!("did you mean @{argument}?") } else { HELP.to_owned() };
+        Failure::usage(format!("{place}{error}; {help}"))
+    };
+    let of_bytes = |start: &[u8]| match () {
+        () if expected.traffic && capture::is_capture(start) => Some(Content::Capture as Streamed),
+        () if expected.segment && segment::starts(start) => Some(Content::Segment as Streamed),
+        () => None,
+    };
+    let of_text = |text: &str| match pasted::stream(text).filter(|_| expected.traffic).transpose().map_err(invalid)? {
+        Some(parts) if parts.iter().any(|part| part.is_second != parts[0].is_second) => {
+            Ok(Content::Conversation(parts))
+        }
+        _ => pasted::parse(text).map_err(invalid).map(|bytes| match of_bytes(&bytes) {
+            Some(content) => content(Box::new(Cursor::new(bytes))),
+            None => Content::Bytes(bytes),
+        }),
+    };
+    let Some(name) = name else { return of_text(argument) };
+    let unreadable = |error: io::Error| Failure::usage(format!("cannot read {name}: {error}"));
+    let file: Box<dyn Read> =
+        if argument == "-" { Box::new(io::stdin()) } else { Box::new(File::open(name).map_err(unreadable)?) };
+    let (mut start, mut file) = peeked(file).map_err(unreadable)?;
+    let is_gzip = start.starts_with(&[0x1f, 0x8b, 8]);
+    let unreadable =
+        |error| if is_gzip { Failure::usage(format!("cannot decompress {name}: {error}")) } else { unreadable(error) };
+    if is_gzip {
+        (start, file) = peeked(Box::new(flate2::read::MultiGzDecoder::new(file))).map_err(unreadable)?;
+    }
+    if let Some(content) = of_bytes(&start) {
+        return Ok(content(Box::new(BufReader::with_capacity(256 << 10, file))));
+    }
+    let content = files::read_all(file, files::MESSAGE_LIMIT).map_err(unreadable)?;
+    match pasted::text_of(&content) {
+        Some(text) => of_text(&text),
+        None => pasted::read(content).map(Content::Bytes).map_err(invalid),
+    }
+}
+
+/// Returns the first bytes, and a reader that starts with them again.
+fn peeked(mut file: Box<dyn Read>) -> io::Result<(Vec<u8>, Box<dyn Read>)> {
+    let mut start = Vec::new();
+    file.by_ref().take(START).read_to_end(&mut start)?;
+    Ok((start.clone(), Box::new(Cursor::new(start).chain(file))))
+}

@@ -1,0 +1,111 @@
+//! Prints record batches that stand alone, as in a broker's `.log` file.
+
+use super::Format;
+use super::print::Screen;
+use crate::cmd::{CommandResult, Exit, Failure};
+use crate::{files, output};
+use records::{Budget, ReadError};
+use serde_json::{Value as Json, json};
+use show::text::{counted, visible_json};
+use std::io::{self, Read};
+
+/// The size of a batch's offset and length.
+const BEFORE: u64 = 12;
+
+/// Whether the bytes start like a batch, or like a message of an old format.
+pub(super) fn starts(bytes: &[u8]) -> bool {
+    let Some([0, 0, 0, high, _, _, _, _, a @ 0..=0x0f, b, c, d, _, _, _, _, magic]) = bytes.first_chunk() else {
+        return false;
+    };
+    let length = u32::from_be_bytes([*a, *b, *c, *d]);
+    // The size of a frame stands where a batch has the high half of its offset. The old formats have too little to go by.
+    matches!((magic, length, high), (2, 49.., _) | (1, 22.., 0) | (0, 14.., 0))
+}
+
+pub(super) fn print(mut file: impl Read, format: Format) -> CommandResult {
+    let (screen, mut exit, mut unreadable) = (Screen::current(), Exit::Expected, None);
+    output::print_as_is(|out| {
+        let (mut position, mut bytes) = (0, Vec::new());
+        loop {
+            let read = match next(&mut file, &mut bytes) {
+                Ok(None) => return Ok(()),
+                Ok(Some(Ok(()))) => records::try_read(&bytes, &mut Budget::default()),
+                Ok(Some(Err(why))) => Err(ReadError::Malformed(why)),
+                Err(error) => {
+                    unreadable = Some(error);
+                    return Ok(());
+                }
+            };
+            match &read {
+                Err(ReadError::Malformed(_)) => exit = Exit::Failed,
+                Err(ReadError::OverBudget(_)) if exit == Exit::Expected => exit = Exit::Usage,
+                _ => {}
+            }
+            one(position, bytes.len(), read, format, screen, out)?;
+            position += bytes.len();
+        }
+    })?;
+    unreadable.map_or(Ok(exit), |error| Err(Failure::usage(format!("cannot read the batches: {error}"))))
+}
+
+/// Reads the next batch into `bytes`. The inner error says why it is not whole, and nothing follows it.
+fn next(file: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<Option<Result<(), String>>> {
+    bytes.clear();
+    file.by_ref().take(BEFORE).read_to_end(bytes)?;
+    let length =
+        bytes.get(8..).and_then(|length| length.first_chunk()).map(|length| u64::from(u32::from_be_bytes(*length)));
+    if let Some(length @ 1..=files::MESSAGE_LIMIT) = length {
+        let count = file.by_ref().take(length).read_to_end(bytes)? as u64;
+        return Ok(Some(if count == length {
+            Ok(())
+        } else {
+            Err(format!("the file ends {} bytes early", length - count))
+        }));
+    }
+    // With `log.preallocate`, zeros fill the rest of the file.
+    let (mut is_zero, mut piece) = (bytes.iter().all(|byte| *byte == 0), vec![0; 64 << 10]);
+    while let count @ 1.. = file.read(&mut piece)? {
+        is_zero &= piece[..count].iter().all(|byte| *byte == 0);
+    }
+    let why = length.map_or("the file ends inside its header".to_owned(), |length| format!("its length is {length}"));
+    Ok((!is_zero).then_some(Err(why)))
+}
+
+fn one(
+    position: usize,
+    length: usize,
+    read: Result<Json, ReadError>,
+    format: Format,
+    screen: Screen,
+    out: &mut dyn io::Write,
+) -> io::Result<()> {
+    let (batches, error) = match read {
+        Ok(batches) => (batches, None),
+        Err(error) => (json!([]), Some(error.to_string().trim_start_matches("batch 0: ").to_owned())),
+    };
+    if format == Format::Json {
+        return writeln!(
+            out,
+            "{}",
+            json!({ "position": position, "length": length, "batches": batches, "error": error })
+        );
+    }
+    let all = || batches.as_array().into_iter().flatten();
+    let records = || all().flat_map(|batch| batch["Records"].as_array().into_iter().flatten());
+    let what = match error {
+        Some(error) => format!("invalid: {error}"),
+        None => format!("{} from offset {}: valid", counted(records().count(), "record"), batches[0]["BaseOffset"]),
+    };
+    let bold = if format == Format::Text { screen.bold() } else { anstyle::Style::new() };
+    writeln!(out, "{bold}batch at byte {position}, {}, {what}{bold:#}", counted(length, "byte"))?;
+    if format == Format::Text {
+        if let Some(header) = batches[0].as_object() {
+            let fields = header.iter().filter(|(_, value)| !value.is_array());
+            let fields: Vec<String> =
+                fields.map(|(name, value)| format!("{name} {}", value.to_string().trim_matches('"'))).collect();
+            writeln!(out, "  {}", fields.join(", "))?;
+        }
+        records().try_for_each(|record| writeln!(out, "    {}", visible_json(&record.to_string())))?;
+    }
+    Ok(())
+}

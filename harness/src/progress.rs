@@ -1,0 +1,34 @@
+//! Progress for a log or a pipe, where a bar cannot be drawn.
+
+use indicatif::ProgressBar;
+use std::time::Duration;
+
+const EVERY: Duration = Duration::from_secs(15);
+
+/// If `bar` is hidden, prints a line about it every 15 s until it is finished or dropped.
+pub fn in_lines(bar: ProgressBar, line: impl Fn(&ProgressBar) -> String + Send + 'static) -> ProgressBar {
+    if bar.is_hidden() {
+        let weak = bar.downgrade();
+        // A run goes on without these lines.
+        let _ = std::thread::Builder::new().spawn(move || {
+            loop {
+                std::thread::sleep(EVERY);
+                let Some(bar) = weak.upgrade().filter(|bar| !bar.is_finished()) else { return };
+                crate::output::tell(format_args!(
+                    "{} s: {}",
+                    bar.elapsed().as_secs(),
+                    show::text::visible_line(&line(&bar))
+                ));
+            }
+        });
+    }
+    bar
+}
+
+/// Like [`in_lines`], with lines such as `30 s: 12 of 100 kills`.
+pub fn counting(bar: ProgressBar, things: &'static str) -> ProgressBar {
+    in_lines(bar, move |bar| match bar.length() {
+        Some(all) => format!("{} of {all} {things}", bar.position()),
+        None => format!("{} {things}", bar.position()),
+    })
+}

@@ -1,0 +1,111 @@
+//! Certificates and logins as users have them.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use kafka_conform::brokers::live::{Access, Options, Pem};
+use kafka_conform::peer::time_limit::Urgency;
+use kafka_conform::tester::fake_broker;
+
+use crate::promises::suite;
+
+#[test]
+#[ignore = "needs OpenSSL"]
+fn old_certificates_connect_and_wrong_ones_do_not() {
+    let folder = tempfile::tempdir().unwrap();
+    // Without `-extfile`, OpenSSL 3.0 signs version 1. Later releases sign version 3 with only a common name.
+    let script = "set -e
+        key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
+        for ca in ca other; do openssl req -x509 $key -keyout $ca.key -out $ca.pem -subj /CN=ca; done
+        openssl req $key -keyout key.pem -out request -subj /CN=localhost
+        sign() { openssl x509 -req -in request -CA ca.pem -CAkey ca.key \"$@\"; }
+        sign -out old.pem
+        sign -out expired.pem -days -1 || cp other.pem expired.pem
+        sign -out common.pem -extfile <(echo basicConstraints=CA:false)
+        sign -out named.pem -extfile <(echo subjectAltName=DNS:elsewhere)";
+    assert!(Command::new("bash").args(["-c", script]).current_dir(&folder).output().unwrap().status.success());
+    let pem = |name: &str| Pem::read(&folder.path().join(format!("{name}.pem"))).unwrap();
+    for (served, version, ca, host, connects) in [
+        ("old", "-tls1_3", "ca", "localhost", true),
+        ("old", "-tls1_2", "ca", "localhost", true),
+        ("common", "-tls1_3", "ca", "localhost", true),
+        ("old", "-tls1_3", "other", "localhost", false),
+        ("old", "-tls1_3", "ca", "elsewhere", false),
+        ("common", "-tls1_3", "ca", "127.0.0.1", false),
+        ("named", "-tls1_3", "ca", "localhost", false),
+        ("expired", "-tls1_3", "ca", "localhost", false),
+    ] {
+        let options = format!(
+            "s_server -accept 127.0.0.1:0 -naccept 1 -cert {served}.pem -key key.pem {version} -Verify 1 -CAfile ca.pem"
+        );
+        let mut server = Command::new("openssl");
+        let server = server.args(options.split(' ')).current_dir(&folder).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut server = server.stderr(Stdio::null()).spawn().unwrap();
+        let mut lines = BufReader::new(server.stdout.take().unwrap()).lines().map_while(Result::ok);
+        let address: Option<SocketAddr> = lines.find_map(|line| line.strip_prefix("ACCEPT ")?.parse().ok());
+        let options =
+            Options { tls: true, ca: Some(pem(ca)), identity: Some((pem("old"), pem("key"))), ..Options::default() };
+        let access = Access::new(options, host).unwrap();
+        let connected = address.map(|address| access.connect(definitions::bundled(), address, Urgency::Case));
+        server.kill().and_then(|()| server.wait()).unwrap();
+        let error = connected.as_ref().and_then(|connected| connected.as_ref().err()).map(ToString::to_string);
+        assert_eq!(matches!(connected, Some(Ok(_))), connects, "{served} {version} {ca} {host}: {error:?}");
+        assert!(!error.unwrap_or_default().contains(['(', '{']));
+    }
+}
+
+/// The address of a listener that requires a login, with the password or token `a-password`.
+fn guarded_broker() -> String {
+    fake_broker::start(0, None).unwrap().1.sasl.unwrap().0.to_string()
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn a_token_comes_from_an_oidc_provider() {
+    let provider = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("sasl.oauthbearer.token.endpoint.url=http://{}/token", provider.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for mut client in provider.incoming().flatten() {
+            let mut request = Vec::new();
+            while !request.ends_with(b"grant_type=client_credentials&scope=a%20b") {
+                let mut byte = [0];
+                client.read_exact(&mut byte).unwrap();
+                request.extend(byte);
+            }
+            // "id:secret" in base64.
+            let body = match String::from_utf8_lossy(&request).contains("Authorization: Basic aWQ6c2VjcmV0\r\n") {
+                true => r#"{"access_token":"a-password","expires_in":0}"#,
+                false => r#"{"error":"invalid_client"}"#,
+            };
+            write!(client, "HTTP/1.0 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        }
+    });
+    let (folder, address) = (tempfile::tempdir().unwrap(), guarded_broker());
+    let java = "sasl.jaas.config=a.Module required clientId='id' clientSecret='secret' scope='a b';";
+    let c = "sasl.oauthbearer.client.id=id\nsasl.oauthbearer.client.secret=secret\nsasl.oauthbearer.scope=a b";
+    for (rest, exit, says) in [(java, 0, ""), (c, 0, ""), (&c.replace("=secret", "=wrong"), 2, "invalid_client")] {
+        let text = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n{url}\n{rest}");
+        std::fs::write(folder.path().join("file"), text).unwrap();
+        let (code, _, said) =
+            suite(folder.path(), &["certify", "broker", &address, "--config", "file", "--case", "*/v0/answered"]);
+        assert!(code == Some(exit) && said.contains(says) && !said.contains("no effect"), "{said}");
+    }
+}
+
+#[test]
+fn interop_logs_in_for_its_clients() {
+    let (folder, address) = (tempfile::tempdir().unwrap(), guarded_broker());
+    let manifest = "name = \"mine\"\nrole = [\"client\"]\nlanguage = \"rust\"\nversions = [\"1\"]\n";
+    let run = format!("run = [{:?}, \"fake\", \"client\"]\n", crate::binary());
+    std::fs::write(folder.path().join("adapter.toml"), manifest.to_owned() + &run).unwrap();
+    std::fs::write(folder.path().join("password"), "a-password").unwrap();
+    let login = "--sasl plain --user conform --password-file password";
+    let interop =
+        format!("interop --adapters . --client mine --broker {address} --allow-writes --scenario *-gzip {login}");
+    let (code, text, said) = suite(folder.path(), &interop.split(' ').collect::<Vec<_>>());
+    assert_eq!(code, Some(0), "{text}{said}");
+    let rows = std::fs::read_to_string(folder.path().join(Path::new("conform-report/interop/interop.jsonl"))).unwrap();
+    assert!(rows.lines().last().is_some_and(|row| row.contains("mine@1") && row.contains("works")), "{rows}");
+}

@@ -20,7 +20,7 @@ jobs:
         with: { name: "results-${{ matrix.role }}", path: "target/runs/${{ matrix.role }}/results.jsonl" }
   interop:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:

@@ -29,7 +29,23 @@ pub fn text_of(content: &[u8]) -> Option<Cow<'_, str>> {
     // A raw body may start like a byte order mark.
     let is_text = |text: &Cow<str>| text.len() == content.len() || text.starts_with(|first: char| first.is_ascii());
     let has_no_controls = |text: &Cow<str>| !text.chars().any(|letter| letter.is_control() && !letter.is_whitespace());
-    crate::text::decoded(content).filter(is_text).filter(has_no_controls)
+    crate::text::decoded(content).filter(is_text).map(plain).filter(has_no_controls)
+}
+
+/// Removes a terminal's colours, and turns the line ends of old Macs into the usual ones.
+fn plain(text: Cow<'_, str>) -> Cow<'_, str> {
+    if !text.contains(['\u{1b}', '\r']) {
+        return text;
+    }
+    let mut parts = text.split("\u{1b}[");
+    let start = parts.next().unwrap_or_default().to_owned();
+    let text = parts.fold(start, |text, part| {
+        match part.trim_start_matches(|code: char| code.is_ascii_digit() || code == ';').strip_prefix('m') {
+            Some(rest) => text + rest,
+            None => text + "\u{1b}[" + part,
+        }
+    });
+    text.replace("\r\n", "\n").replace('\r', "\n").into()
 }
 
 /// Detects the format of `text` and returns the bytes that it represents.
@@ -244,7 +260,7 @@ fn row(row: &str, bytes: &mut Vec<u8>) -> Result<bool, String> {
 /// Whether `text` is the text column for `bytes`. Spaces and dots are ignored, because `tcpdump` shows a space as a dot
 /// and some tools trim spaces.
 fn is_text_of(text: &str, bytes: &[u8]) -> bool {
-    let counts = |character: &char| !matches!(character, ' ' | '.');
+    let counts = |character: &char| !matches!(character, ' ' | '.' | '·');
     let shown = || bytes.iter().filter(|byte| byte.is_ascii_graphic()).map(|&byte| char::from(byte)).filter(counts);
     let same = |text: &str| text.chars().filter(counts).eq(shown());
     let between = |open, close| text.trim_end().strip_prefix(open).and_then(|text| text.strip_suffix(close));
@@ -307,6 +323,11 @@ mod tests {
 0010   6d 69 6e 2d 31 00 02 02 00 03 74 31 7c 01 01 20   min-1.....t1|.. 
 0020   00                                                .
 
+== Wireshark, packet bytes with middle dots
+0000   00 00 00 1d 00 21 00 02 00 00 00 07 00 07 61 64   ·····!········ad
+0010   6d 69 6e 2d 31 00 02 02 00 03 74 31 7c 01 01 20   min-1·····t1|·· 
+0020   00                                                ·
+
 == Wireshark, escaped string
 "\x00\x00\x00\x1d\x00\x21\x00\x02\x00\x00\x00\x07\x00\x07\x61\x64" \
 "\x6d\x69\x6e\x2d\x31\x00\x02\x02\x00\x03\x74\x31\x7c\x01\x01\x20\x00"
@@ -355,7 +376,9 @@ unsigned int f_bin_len = 33;
         for form in FORMS.split("\n== ").skip(1) {
             let (name, text) = form.split_once('\n').unwrap();
             assert_eq!(parse(text).as_deref(), Ok(BYTES), "{name}");
-            assert_eq!(read(text.replace('\n', "\r\n").into()).as_deref(), Ok(BYTES), "{name}");
+            for end in ["\r\n", "\r", "\u{1b}[1;32m\u{1b}[m\n"] {
+                assert_eq!(read(text.replace('\n', end).into()).as_deref(), Ok(BYTES), "{name}");
+            }
         }
         assert_eq!(read(BYTES.to_vec()).as_deref(), Ok(BYTES), "raw bytes");
         assert_eq!(read(vec![0xff, 0xfe, 0, 1]), Ok(vec![0xff, 0xfe, 0, 1]));

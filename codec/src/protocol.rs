@@ -7,6 +7,7 @@ use crate::properties::Messages;
 use crate::spec::{Head, MessageKind, MessageSpec, api_name};
 use crate::version::{ApiKey, ApiVersion};
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::{Arc, Mutex, OnceLock};
 
 /// Layouts by message and version.
@@ -16,6 +17,8 @@ type Layouts = BTreeMap<(Arc<str>, i16), Arc<Layout>>;
 #[derive(Debug, Default)]
 pub struct Protocol {
     messages: BTreeMap<Arc<str>, Definition>,
+    /// The names of the messages that have each API key.
+    by_key: OnceLock<BTreeMap<ApiKey, Vec<Arc<str>>>>,
     layouts: Mutex<Layouts>,
     for_laws: OnceLock<Messages<'static>>,
 }
@@ -92,17 +95,26 @@ impl Protocol {
     /// Looks up a request or response by API name or decimal API key.
     pub fn api(&self, api: &str, kind: MessageKind) -> Option<&Arc<MessageSpec>> {
         let key = api.parse().ok().map(ApiKey);
-        self.find(kind, |name, api_key| api_name(name, kind) == api || key.is_some() && api_key == key)
+        let by_name = || {
+            let from = self.messages.range::<str, _>((Bound::Included(api), Bound::Unbounded));
+            let mut near = from.take_while(|(name, _)| name.starts_with(api));
+            near.find(|(name, message)| message.kind == kind && api_name(name, kind) == api)
+                .map(|(_, message)| message.spec())
+        };
+        key.map_or_else(by_name, |key| self.api_by_key(key, kind))
     }
 
     /// Looks up a request or response by API key.
     pub fn api_by_key(&self, key: ApiKey, kind: MessageKind) -> Option<&Arc<MessageSpec>> {
-        self.find(kind, |_, api_key| api_key == Some(key))
-    }
-
-    fn find(&self, kind: MessageKind, is_it: impl Fn(&str, Option<ApiKey>) -> bool) -> Option<&Arc<MessageSpec>> {
-        let mut messages = self.messages.iter().filter(|(_, message)| message.kind == kind);
-        messages.find(|(name, message)| is_it(name, message.api_key)).map(|(_, message)| message.spec())
+        let by_key = self.by_key.get_or_init(|| {
+            let mut by_key: BTreeMap<ApiKey, Vec<Arc<str>>> = BTreeMap::new();
+            for (name, key) in self.messages.iter().filter_map(|(name, message)| Some((name, message.api_key?))) {
+                by_key.entry(key).or_default().push(name.clone());
+            }
+            by_key
+        });
+        let mut messages = by_key.get(&key)?.iter().filter_map(|name| self.messages.get(name));
+        messages.find(|message| message.kind == kind).map(Definition::spec)
     }
 
     /// Returns the layout of a message at one version. Layouts are cached.

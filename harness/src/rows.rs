@@ -626,6 +626,10 @@ impl Results {
                 ROW_LIMIT => return Err(here(format!("a row must be smaller than {} MiB", ROW_LIMIT >> 20))),
                 _ => {}
             }
+            // An editor on Windows may have added a byte order mark.
+            if number == 1 && line.starts_with("\u{feff}".as_bytes()) {
+                line.drain(..3);
+            }
             if line.trim_ascii().is_empty() {
                 continue;
             }

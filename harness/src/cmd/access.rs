@@ -3,6 +3,7 @@
 mod config;
 mod oauth;
 mod properties;
+mod providers;
 
 use super::keystore::Stores;
 use super::{Exit, Failure};
@@ -251,7 +252,6 @@ mod tests {
         );
     }
 
-    /// The forms are those that vendors and the clients' manuals give for these logins.
     #[test]
     fn files_of_vendors_and_programs_give_their_login() {
         let java = |mechanism: &str, options: &str| {

@@ -45,7 +45,7 @@ pub struct Login {
 }
 
 /// Returns a valid token, or says why there is none.
-pub type Renew = std::sync::Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
+pub type Renew = std::sync::Arc<dyn Fn() -> Result<String, String> + Send + Sync + std::panic::RefUnwindSafe>;
 
 impl fmt::Debug for Login {
     /// Omits the password.

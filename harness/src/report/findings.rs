@@ -99,7 +99,7 @@ impl<'a> Finding<'a> {
         let what = kept(visible_line(what), SENTENCE);
         // The sentence of a known deviation is its effect.
         let effect = match effect(one) {
-            Some(_) if one.known.is_some() => String::new(),
+            Some(_) if one.known.is_some() || one.verdict == Verdict::Known => String::new(),
             effect => effect.unwrap_or_else(|| word(one.verdict)) + ": ",
         };
         let listed = match &one.declared {

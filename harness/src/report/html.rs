@@ -261,7 +261,7 @@ struct CatalogueCase<'a> {
 fn summary<'a>(row: &'a Row<'a>) -> SummaryLine<'a> {
     let success = success::of_peer(row);
     let findings = findings::of(row);
-    let worst = grid::plain(success.shown(findings::worst(row, &findings)));
+    let worst = shown(&success, findings::worst(row, &findings));
     let finding = match row.ran() {
         true => findings.first().map(Finding::sentence).or(success.incomplete),
         false => Some(row.why().to_owned()),
@@ -366,7 +366,7 @@ fn role_part<'a>(role: &'a RoleMatrix<'a>, cases: &'a BTreeMap<String, CaseInfo>
         let findings = findings::of(row);
         let listed = findings::listed(&findings, FINDINGS);
         let success = success::of_peer(row);
-        let worst = counts.worst().map(|worst| success.shown(worst));
+        let worst = counts.worst().map(|worst| shown(&success, worst));
         let mut apis: BTreeMap<String, Vec<CellPart>> = BTreeMap::new();
         for &column in row.cells.keys() {
             // A version that no peer has is left out.
@@ -411,6 +411,11 @@ fn role_part<'a>(role: &'a RoleMatrix<'a>, cases: &'a BTreeMap<String, CaseInfo>
     }
 }
 
+/// The verdict for a heading. Whether a fault is known matters only in its details.
+fn shown(success: &Success, worst: Verdict) -> Verdict {
+    if worst == Verdict::Known { Verdict::Fail } else { success.shown(worst) }
+}
+
 fn cell_part<'a>(
     row: &'a Row<'a>,
     success: &Success,
@@ -421,7 +426,7 @@ fn cell_part<'a>(
 ) -> CellPart<'a> {
     let outcomes = &row.cells[&(api, version)];
     let counts = Counts::of(outcomes.iter().copied());
-    let worst = success.shown(counts.worst().expect("a cell is made by its first outcome"));
+    let worst = shown(success, counts.worst().expect("a cell is made by its first outcome"));
     let id = cell_id(row, outcomes[0]);
     let mut deviating: BTreeMap<&str, Vec<&'a Outcome>> = BTreeMap::new();
     let mut notes: BTreeMap<(usize, Option<Class>, &str), Vec<&Outcome>> = BTreeMap::new();

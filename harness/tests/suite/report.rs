@@ -681,6 +681,24 @@ fn the_matrix_has_a_row_for_each_api_and_a_cell_with_its_versions() {
 }
 
 #[test]
+fn to_reject_a_version_is_no_support_for_it() {
+    let at = |version, api, slug, verdict, why| Outcome { version, ..of_broker(api, slug, verdict, why) };
+    let page = broker_page(&certified_broker(vec![
+        at(0, "DescribeConfigs", "unadvertised-version-0", Verdict::Pass, ""),
+        at(0, "DescribeConfigs", "topic", Verdict::Unsupported, "the broker does not advertise DescribeConfigs"),
+        at(3, "ApiVersions", "answered", Verdict::Pass, ""),
+        at(4, "ApiVersions", "answered", Verdict::Unsupported, "the broker advertises ApiVersions 0-3"),
+        at(4, "ApiVersions", "newer-version", Verdict::Pass, ""),
+        at(127, "ApiVersions", "far-newer-version", Verdict::Pass, ""),
+    ]));
+    for (api, cell) in
+        [("DescribeConfigs", "missing</span><small></small>"), ("ApiVersions", "works</span><small>v3</small>")]
+    {
+        assert!(page.lines().any(|line| line.contains(&format!(">{api}</th>")) && line.contains(cell)), "{api}");
+    }
+}
+
+#[test]
 fn a_new_broker_finding_names_its_case() {
     let text = summary(&certified_broker(vec![of_broker("Fetch", "at-the-end", Verdict::Differs, "silent")]));
     assert!(text.contains("silent (1 check: broker/fetch/v0/at-the-end)"), "{text}");

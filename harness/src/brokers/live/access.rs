@@ -256,8 +256,14 @@ fn tls_error(error: &io::Error) -> String {
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
             "the broker's certificate has an untrusted issuer: pass the CA certificate with --ca FILE".to_owned()
         }
-        Some(Error::InvalidCertificate(CertificateError::NotValidForNameContext { .. })) => {
-            format!("{error}: use a host name that is in the broker's certificate")
+        Some(Error::InvalidCertificate(CertificateError::NotValidForNameContext { expected, presented })) => {
+            // rustls has the names only in forms such as `DnsName("a")`.
+            let names = presented
+                .iter()
+                .map(|name| name.split_once('(').map_or(&**name, |(_, rest)| rest.trim_matches(['"', ')'])));
+            let names = Some(names.collect::<Vec<_>>().join(", ")).filter(|names| !names.is_empty());
+            let (host, names) = (expected.to_str(), names.map_or(String::new(), |names| format!(", only for {names}")));
+            format!("the broker's certificate is not valid for name {host}{names}: use a host name that is in it")
         }
         Some(Error::AlertReceived(AlertDescription::CertificateRequired)) => {
             "the broker requires a client certificate: add --cert FILE and --key FILE".to_owned()

@@ -1,6 +1,6 @@
 //! What the settings of a client's properties file mean.
 
-use super::{oauth, properties};
+use super::{oauth, properties, providers};
 use crate::brokers::live::{MECHANISMS, Options};
 use crate::files;
 use std::collections::{BTreeMap, HashMap};
@@ -32,7 +32,9 @@ pub struct Config {
 
 impl Config {
     pub fn read(path: &Path) -> Result<Config, String> {
-        let settings = properties::parse(&files::read(path, files::TEXT_LIMIT).map_err(|error| error.to_string())?)?;
+        let mut settings =
+            properties::parse(&files::read(path, files::TEXT_LIMIT).map_err(|error| error.to_string())?)?;
+        providers::fill(&mut settings)?;
         let mut jaas = properties::jaas_options(settings.get("sasl.jaas.config").map_or("", String::as_str))?;
         jaas.extend(oauth::unsecured_options(&settings));
         // Clients ignore such a key, and the suite would then connect without the security that the user meant.

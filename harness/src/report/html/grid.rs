@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use codec::{ApiVersion, MessageKind, VersionRange};
+
 use super::{id_text, peer_id};
 use crate::api::areas;
 use crate::report::markdown::ranges;
-use crate::report::matrix::{Counts, RoleMatrix, Row};
+use crate::report::matrix::{Column, Counts, RoleMatrix, Row};
 use crate::report::success::{self, Success, is_judged};
 use crate::report::words::{sign, word};
-use crate::rows::Verdict;
+use crate::rows::{Outcome, Verdict};
 
 /// With more peers, their names stand upright and a cell has no word.
 const ROOMY: usize = 8;
@@ -51,7 +53,7 @@ const RESULTS: [(Verdict, &str, &str); 6] = [
 ];
 
 /// The verdict of [`RESULTS`] that stands for this one.
-pub(super) fn plain(verdict: Verdict) -> Verdict {
+fn plain(verdict: Verdict) -> Verdict {
     match verdict {
         Verdict::Variant => Verdict::Pass,
         Verdict::Known => Verdict::Fail,
@@ -98,15 +100,37 @@ fn head<'a>(row: &'a Row) -> Head<'a> {
     Head { id: peer_id(row), name, about: known.collect::<Vec<_>>().join(", ") }
 }
 
+/// Whether the outcome says that the peer lacks its version of its API.
+fn lacks_version(outcome: &Outcome) -> bool {
+    let (api, version) = (&outcome.api, outcome.version);
+    let Some(why) = outcome.detail.as_deref().filter(|_| outcome.verdict == Verdict::Unsupported) else { return false };
+    let advertised =
+        why.strip_prefix(&format!("the broker advertises {api} ")).and_then(|range| range.parse::<VersionRange>().ok());
+    advertised.is_some_and(|range| !range.contains(ApiVersion(version)))
+        || why == format!("the broker does not advertise {api}")
+        || why == format!("the client does not support version {version} of {api}")
+}
+
 fn cell(row: &Row, success: &Success, api: &str) -> Option<Cell> {
-    let outcomes = || row.cells.iter().filter(|((own, _), _)| *own == api).flat_map(|(_, outcomes)| outcomes).copied();
-    let counts = Counts::of(outcomes());
-    let present = || counts.present().map(|(verdict, _)| plain(verdict));
-    let worst_first =
-        [Verdict::Fail, Verdict::Differs, Verdict::Flaky, Verdict::Pass, Verdict::NotRun, Verdict::Unsupported];
-    let worst = success.shown(worst_first.into_iter().find(|verdict| present().any(|own| own == *verdict))?);
-    let versions: BTreeSet<i16> =
-        outcomes().filter(|outcome| is_judged(outcome)).map(|outcome| outcome.version).collect();
+    let of_api = || row.cells.iter().filter(|((own, _), _)| *own == api);
+    let counts = Counts::of(of_api().flat_map(|(_, outcomes)| outcomes).copied());
+    // Some cases send a version that the peer lacks, or that does not exist. To reject it well is no support for it.
+    let defined = definitions::bundled().api(api, MessageKind::Request).map(|spec| spec.valid_versions);
+    let is_own = |((_, version), outcomes): &(&Column, &Vec<&Outcome>)| {
+        defined.is_none_or(|defined| defined.contains(ApiVersion(*version)))
+            && !outcomes.iter().copied().any(lacks_version)
+    };
+    let own = || of_api().filter(is_own).flat_map(|(_, outcomes)| outcomes).copied();
+    let has = |verdict| counts.present().any(|(found, _)| plain(found) == verdict);
+    let worst = match own().any(is_judged) {
+        _ if has(Verdict::Fail) => Verdict::Fail,
+        true => [Verdict::Differs, Verdict::Flaky].into_iter().find(|verdict| has(*verdict)).unwrap_or(Verdict::Pass),
+        false if has(Verdict::Flaky) => Verdict::Flaky,
+        false if own().any(|outcome| outcome.verdict != Verdict::Unsupported) => Verdict::NotRun,
+        false => counts.worst().map(|_| Verdict::Unsupported)?,
+    };
+    let worst = success.shown(worst);
+    let versions: BTreeSet<i16> = own().filter(|outcome| is_judged(outcome)).map(|outcome| outcome.version).collect();
     let versions = ranges(&Vec::from_iter(versions));
     Some(Cell {
         id: format!("{}/{}", peer_id(row), id_text(api)),

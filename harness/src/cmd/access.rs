@@ -168,7 +168,11 @@ fn secret(file: Option<&Path>, [variable, option]: [&str; 2], mechanism: &str, u
     let secret = match (file, std::env::var(variable)) {
         (Some(path), _) => {
             let text = files::read_text(path).map_err(|error| format!("{}: {error}", path.display()))?;
-            text.lines().next().unwrap_or_default().to_owned()
+            let line = text.split(['\r', '\n']).next().unwrap_or_default();
+            if line != line.trim() {
+                output::tell(format_args!("warning: the password in {} starts or ends with a space", path.display()));
+            }
+            line.to_owned()
         }
         (None, Ok(secret)) => secret,
         (None, Err(_)) => {

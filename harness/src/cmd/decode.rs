@@ -106,7 +106,7 @@ enum Format {
 pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let parts = Parts { size: !args.body && !args.no_size, header: !args.body };
-    let segment = parts.size && !args.request && !args.response && args.filter.is_empty();
+    let segment = parts.size && !args.request && !args.response && args.api.is_none() && args.filter.is_empty();
     let mut bytes = match input::open(&args.bytes.join(" "), Expected { traffic: parts.size, segment })? {
         Content::Capture(file) => return traffic::capture(&args, protocol, file),
         Content::Conversation(parts) => return traffic::conversation(&args, protocol, &parts),

@@ -122,7 +122,7 @@ impl Known {
     /// Checks the entry against the existing case ids, and returns its errors. A mistyped entry would excuse nothing, or
     /// too much.
     pub fn lint<'c>(&self, ids: impl Iterator<Item = &'c str> + Clone) -> Vec<String> {
-        let mut wrong = Vec::from_iter(versions::lint(&self.version));
+        let mut wrong = Vec::new();
         let is_of_cases = self.interop.is_empty();
         if self.cases.is_empty() && is_of_cases {
             wrong.push("cases is empty".to_owned());

@@ -13,18 +13,6 @@ pub(super) fn contains(range: &str, version: &str) -> bool {
     range == version || range.split(',').all(holds)
 }
 
-/// Says why a range can hold no version.
-pub(super) fn lint(range: &str) -> Option<String> {
-    let is_wrong = |part: &str| {
-        comparison(part)
-            .map_or(range.contains(',') || part.starts_with(['^', '~']), |(_, bound)| numbers(bound).is_none())
-    };
-    range
-        .split(',')
-        .any(is_wrong)
-        .then(|| format!("version is {range:?}, and should be like 1.2.3, 1.*, 1.2+ or \">=1.2, <2\""))
-}
-
 fn comparison(part: &str) -> Option<(&'static [Ordering], &str)> {
     use Ordering::{Equal, Greater, Less};
     const SIGNS: [(&str, &[Ordering]); 5] =
@@ -58,8 +46,8 @@ mod tests {
             ("> 1.9,<= 1.10", "1.10.0", "1.9"),
             ("<3", "2", "unknown"),
         ] {
-            assert!(contains(range, inside) && !contains(range, outside) && lint(range).is_none(), "{range}");
+            assert!(contains(range, inside) && !contains(range, outside), "{range}");
         }
-        assert!([">=one", "1.2, 1.3", "^1.2"].iter().all(|range| lint(range).is_some()));
+        assert!(!contains(">=one", "1") && contains("1, build 2", "1, build 2"));
     }
 }

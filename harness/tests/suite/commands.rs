@@ -595,8 +595,19 @@ fn encode_and_decode_are_each_others_reverse_for_every_example() {
         let target = [direction, "--api", spec.api_name(), "--version", &version];
         let output = run(&[&["encode"], &target[..], &[&value.to_string()]].concat());
         assert_eq!(output.status.code(), Some(0), "{}: {output:?}", spec.name);
-        let json = decode_json(&[&target[..], &["--show-secrets", stdout(&output).trim()]].concat(), 0);
+        let mut json = decode_json(&[&target[..], &["--show-secrets", stdout(&output).trim()]].concat(), 0);
+        assert_eq!(run(&["encode", &json.to_string()]).stdout, output.stdout, "{}", spec.name);
+        keep_only_hex(&mut json["value"]);
         assert_eq!(json["value"], value, "{}", spec.name);
+    }
+}
+
+/// Removes what `decode` shows beside the bytes of a field.
+fn keep_only_hex(json: &mut Json) {
+    match json {
+        Json::Object(object) if object.contains_key("hex") => object.retain(|key, _| key == "hex"),
+        Json::Object(object) => object.values_mut().for_each(keep_only_hex),
+        other => other.as_array_mut().into_iter().flatten().for_each(keep_only_hex),
     }
 }
 

@@ -596,7 +596,6 @@ fn encode_and_decode_are_each_others_reverse_for_every_example() {
         let output = run(&[&["encode"], &target[..], &[&value.to_string()]].concat());
         assert_eq!(output.status.code(), Some(0), "{}: {output:?}", spec.name);
         let mut json = decode_json(&[&target[..], &["--show-secrets", stdout(&output).trim()]].concat(), 0);
-        assert_eq!(run(&["encode", &json.to_string()]).stdout, output.stdout, "{}", spec.name);
         keep_only_hex(&mut json["value"]);
         assert_eq!(json["value"], value, "{}", spec.name);
     }

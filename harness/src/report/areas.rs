@@ -42,7 +42,7 @@ impl<'a> Judged<'a> {
 
     /// Whether a check violates a `must`, or a weaker level that the run made binding.
     pub fn is_broken(&self) -> bool {
-        self.findings.iter().any(|finding| matches!(finding.outcomes[0].verdict, Verdict::Fail | Verdict::Known))
+        self.findings.iter().any(Finding::is_violation)
     }
 
     /// A summary such as `works`, `is broken in 3 of 40 checks` or `was judged in part: REASON`.

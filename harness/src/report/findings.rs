@@ -87,6 +87,11 @@ impl<'a> Finding<'a> {
         matches!(self.one().verdict, Verdict::Fail | Verdict::Known | Verdict::UnexpectedPass)
     }
 
+    /// Whether its checks violate a binding rule in this run. Unlike [`Finding::is_fault`], an unexpected pass does not count.
+    pub fn is_violation(&self) -> bool {
+        matches!(self.outcomes[0].verdict, Verdict::Fail | Verdict::Known)
+    }
+
     /// Whether each of its checks failed in the same way in the run of `--baseline`.
     pub fn is_in_baseline(&self) -> bool {
         self.outcomes.iter().all(|outcome| outcome.in_baseline)

@@ -51,25 +51,24 @@ pub fn skipped(row: &Row) -> String {
 /// Says who was judged, how much of it, and what breaks for its users.
 pub fn sentence(row: &Row) -> String {
     let findings = findings::of(row);
-    let is_fault = |finding: &&Finding| matches!(finding.one().verdict, Verdict::Fail | Verdict::Known);
     let what = |finding: &Finding| effect(finding.one()).unwrap_or_default();
     let mut broken: Vec<String> = Vec::new();
     for area in if row.peer.role == Role::Broker { areas::of(row) } else { Vec::new() } {
         let name = &area.area.name;
-        match (area.findings.iter().find(is_fault), area.broken_needs.first()) {
+        match (area.findings.iter().find(|finding| finding.is_violation()), area.broken_needs.first()) {
             (Some(finding), _) => broken.push(format!("\"{name}\" (it {})", what(finding))),
             (None, Some(need)) => broken.push(format!("\"{name}\" (it needs \"{need}\")")),
             (None, None) => {}
         }
     }
     let mut effects: Vec<String> = Vec::new();
-    for finding in findings.iter().filter(is_fault) {
+    for finding in findings.iter().filter(|finding| finding.is_violation()) {
         if !effects.iter().any(|known| known.starts_with(&what(finding))) {
             effects.push(format!("{} ({})", what(finding), visible_line(&finding.one().api)));
         }
     }
     let doubts =
-        findings.iter().filter(|finding| !is_fault(finding) && finding.one().verdict != Verdict::Differs).count();
+        findings.iter().filter(|finding| !finding.is_violation() && finding.one().verdict != Verdict::Differs).count();
     let incomplete = success::of_peer(row).incomplete.is_some();
     let state = match () {
         () if !broken.is_empty() => format!("is broken in {}", listed(broken)),

@@ -114,7 +114,7 @@ fn lacks_version(outcome: &Outcome) -> bool {
 fn cell(row: &Row, success: &Success, api: &str) -> Option<Cell> {
     let of_api = || row.cells.iter().filter(|((own, _), _)| *own == api);
     let counts = Counts::of(of_api().flat_map(|(_, outcomes)| outcomes).copied());
-    // Some cases send a version that the peer lacks, or that does not exist. To reject it well is no support for it.
+    // Some cases send a version that the peer lacks, or that does not exist. A correct rejection does not count as support.
     let defined = definitions::bundled().api(api, MessageKind::Request).map(|spec| spec.valid_versions);
     let is_own = |((_, version), outcomes): &(&Column, &Vec<&Outcome>)| {
         defined.is_none_or(|defined| defined.contains(ApiVersion(*version)))

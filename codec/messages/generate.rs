@@ -1,5 +1,7 @@
 //! Generates Rust from the definitions in `schemas`: for the common APIs, or for every API with the feature `all`.
 
+mod generate_owned;
+
 use codec::{FieldDefault, FieldSpec, FieldType, Fixed, MessageSpec, VersionRange};
 use std::fmt::Write as _;
 use std::path::Path;
@@ -30,7 +32,10 @@ fn main() {
     let out = std::env::var_os("OUT_DIR").expect("cargo sets it");
     println!("cargo::rerun-if-changed={TEST_DEFINITIONS}");
     let all = std::env::var_os("CARGO_FEATURE_ALL").is_some();
-    let bundled = definitions::bundled_texts().map(|(_, text)| text.to_owned()).collect();
+    let bundled: Vec<String> = definitions::bundled_texts().map(|(_, text)| text.to_owned()).collect();
+    for (texts, all, file) in [(&bundled, all, "owned.rs"), (&test_definitions(), true, "owned_tests.rs")] {
+        std::fs::write(Path::new(&out).join(file), generate_owned::code(texts, all)).expect("OUT_DIR is writable");
+    }
     // Test definitions go to a separate file that only the tests include.
     for (texts, all, file) in [(bundled, all, "messages.rs"), (test_definitions(), true, "tests.rs")] {
         let (mut code, names) = code(&texts, all);
@@ -197,6 +202,12 @@ impl Generator<'_> {
         let plain = self.rust_type(&spec.field_type);
         let borrow = if plain.contains("'a") { ", borrow" } else { "" };
         let rust_type = if *optional { format!("::std::option::Option<{plain}>") } else { plain };
+        let about = self.about(field);
+        let _ = writeln!(code, "/// {about}.\n#[serde(rename = {:?}{borrow})]\npub {rust}: {rust_type},", spec.name);
+    }
+
+    /// The doc comment of a field, without its full stop.
+    fn about(&self, Field { spec, optional, .. }: &Field<'_>) -> String {
         let mut about = spec.about.as_deref().map_or_else(String::new, |about| sentence(about) + " ");
         let _ = write!(about, "`{}`, at versions {}", spec.name, spec.versions);
         if !spec.tagged_versions.is_none() {
@@ -205,7 +216,7 @@ impl Generator<'_> {
         if *optional {
             let _ = write!(about, "; may be null at {}", spec.nullable_versions.intersect(spec.versions));
         }
-        let _ = writeln!(code, "/// {about}.\n#[serde(rename = {:?}{borrow})]\npub {rust}: {rust_type},", spec.name);
+        about
     }
 
     /// Generates the code that writes a field in the versions in which it is untagged.

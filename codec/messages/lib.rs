@@ -6,6 +6,8 @@
 //! [`Message::encode_into`] is compiled for each message and is the fastest way to encode. It produces the same bytes
 //! as [`codec::encode()`] and fails for the same values. To read a struct, use [`codec::deserialize`].
 //!
+//! [`owned`] has structs that own their data and decode themselves, for clients and servers.
+//!
 //! Each message has its own module, which also contains its nested structs, named as in the definition.
 //!
 //! Add this to `Cargo.toml`, with the paths to your checkout:
@@ -38,6 +40,8 @@ use codec::wire::{Writer, Written};
 use codec::{ApiKey, ApiVersion, EncodeError, EncodeErrorKind, Layout, MessageSpec, SpecError, Unwinding};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+
+pub mod owned;
 
 include!(concat!(env!("OUT_DIR"), "/messages.rs"));
 

@@ -5,7 +5,9 @@ mod batch;
 mod compression;
 mod decompress;
 mod error;
+mod owned;
 mod read;
+mod stated;
 mod write;
 
 use std::sync::LazyLock;
@@ -16,8 +18,9 @@ use serde_json::{Value as Json, json};
 pub use batch::{Batch, Record};
 pub use compression::Codec;
 pub use error::ReadError;
+pub use owned::{OwnedBatch, OwnedRecord};
 pub use read::{Budget, number, read, try_read, verify};
-pub use write::write;
+pub use stated::write;
 
 /// The definition of the JSON form that cases and reports use for records.
 static SPEC: LazyLock<MessageSpec> =

@@ -1,12 +1,11 @@
-//! Decodes record batches to JSON, and verifies their lengths, counts and checksums.
+//! Decodes record batches, and verifies their lengths, counts and checksums.
 
 use codec::hex;
-use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 use serde_json::{Value as Json, json};
 
 use super::batch::{Reader, has_crc};
-use super::{BEFORE, Batch, CRC_AT, Codec, HEADER, LOG_APPEND_TIME, ReadError, Record, crc32};
+use super::{BEFORE, Batch, CRC_AT, Codec, HEADER, LOG_APPEND_TIME, OwnedBatch, OwnedRecord, ReadError, Record, crc32};
 
 /// An integer with a greater magnitude becomes a string in JSON, as in all messages.
 const EXACT: u64 = 1 << 53;
@@ -47,7 +46,7 @@ pub fn read(bytes: &[u8], left: &mut Budget) -> Result<Json, String> {
 /// Fails at the first unreadable batch. A truncated last batch is ignored, because a broker may truncate data that does
 /// not fit.
 pub fn try_read(bytes: &[u8], left: &mut Budget) -> Result<Json, ReadError> {
-    read_all(bytes, Mode::Read, left).map(Json::from)
+    Ok(read_all(bytes, Mode::Read, left)?.iter().map(Read::json).collect())
 }
 
 /// Checks batches as [`try_read`] does, but is faster because it converts no records to JSON.
@@ -56,15 +55,41 @@ pub fn verify(bytes: &[u8], left: &mut Budget) -> Result<(), ReadError> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
+pub(super) enum Mode {
     Read,
-    /// Each batch with magic 2 is returned as null.
+    /// Each batch with magic 2 is returned without its records.
     Verify,
     /// Inside a compressed message, which may contain only uncompressed messages.
     Wrapped,
 }
 
-fn read_all(mut bytes: &[u8], mode: Mode, left: &mut Budget) -> Result<Vec<Json>, ReadError> {
+/// A batch, and the fields that follow from its content.
+pub(super) struct Read {
+    pub(super) batch: OwnedBatch,
+    length: usize,
+    crc: u32,
+}
+
+impl Read {
+    fn json(&self) -> Json {
+        let batch = &self.batch;
+        let records: Json =
+            batch.records.iter().map(|record| json!(Shown::of(record, batch.control_type(record)))).collect();
+        let mut json = json!({
+            "BaseOffset": number_of(batch.base_offset), "BatchLength": self.length,
+            "PartitionLeaderEpoch": batch.partition_leader_epoch, "Magic": batch.magic, "Crc": self.crc,
+            "Codec": batch.codec.name(), "TimestampType": if batch.has_log_append_time { "LogAppendTime" } else { "CreateTime" },
+            "IsTransactional": batch.is_transactional, "IsControl": batch.is_control,
+            "LastOffsetDelta": batch.last_offset_delta, "BaseTimestamp": number_of(batch.base_timestamp),
+            "MaxTimestamp": number_of(batch.max_timestamp), "ProducerId": number_of(batch.producer_id),
+            "ProducerEpoch": batch.producer_epoch, "BaseSequence": batch.base_sequence, "RecordsCount": batch.records.len(),
+        });
+        json["Records"] = records;
+        json
+    }
+}
+
+pub(super) fn read_all(mut bytes: &[u8], mode: Mode, left: &mut Budget) -> Result<Vec<Read>, ReadError> {
     let mut batches = Vec::new();
     while let Some(length) = bytes.get(8..BEFORE).and_then(|length| length.try_into().ok()).map(i32::from_be_bytes) {
         let number = batches.len();
@@ -76,7 +101,7 @@ fn read_all(mut bytes: &[u8], mode: Mode, left: &mut Budget) -> Result<Vec<Json>
     Ok(batches)
 }
 
-fn read_one(bytes: &[u8], mode: Mode, left: &mut Budget, batches: &mut Vec<Json>) -> Result<(), ReadError> {
+fn read_one(bytes: &[u8], mode: Mode, left: &mut Budget, batches: &mut Vec<Read>) -> Result<(), ReadError> {
     match bytes.get(16) {
         Some(2) if mode == Mode::Wrapped => return Err("a compressed message contains a batch with magic 2".into()),
         Some(2) if bytes.len() >= HEADER => batches.push(batch(bytes, mode, left)?),
@@ -87,57 +112,87 @@ fn read_one(bytes: &[u8], mode: Mode, left: &mut Budget, batches: &mut Vec<Json>
     Ok(())
 }
 
-fn batch(bytes: &[u8], mode: Mode, left: &mut Budget) -> Result<Json, ReadError> {
-    let batch = Batch::read(bytes, left)?;
-    if mode == Mode::Verify {
-        return Ok(Json::Null);
-    }
+fn batch(bytes: &[u8], mode: Mode, left: &mut Budget) -> Result<Read, ReadError> {
+    let read = Batch::read(bytes, left)?;
     let mut records = Vec::new();
-    for record in batch.records() {
+    for record in read.records().take_while(|_| mode != Mode::Verify) {
         (0..=record.headers().count()).try_for_each(|_| left.take_one())?;
-        records.push(json!(record));
+        let headers = record.headers().map(|(key, value)| (key.to_vec(), value.map(Vec::from))).collect();
+        let (key, value) = (record.key.map(Vec::from), record.value.map(Vec::from));
+        records.push(OwnedRecord { offset: record.offset, timestamp: record.timestamp, key, value, headers });
     }
-    Ok(json!({
-        "BaseOffset": number_of(batch.base_offset), "BatchLength": bytes.len() - BEFORE,
-        "PartitionLeaderEpoch": batch.partition_leader_epoch, "Magic": 2, "Crc": batch.crc,
-        "Codec": batch.codec.name(), "TimestampType": timestamp_type(batch.has_log_append_time()),
-        "IsTransactional": batch.is_transactional(), "IsControl": batch.is_control(),
-        "LastOffsetDelta": batch.last_offset_delta, "BaseTimestamp": number_of(batch.base_timestamp),
-        "MaxTimestamp": number_of(batch.max_timestamp), "ProducerId": number_of(batch.producer_id),
-        "ProducerEpoch": batch.producer_epoch, "BaseSequence": batch.base_sequence, "RecordsCount": batch.count,
-        "Records": records,
-    }))
+    let batch = OwnedBatch {
+        base_offset: read.base_offset,
+        partition_leader_epoch: read.partition_leader_epoch,
+        magic: 2,
+        codec: read.codec,
+        has_log_append_time: read.has_log_append_time(),
+        is_transactional: read.is_transactional(),
+        is_control: read.is_control(),
+        last_offset_delta: read.last_offset_delta,
+        base_timestamp: read.base_timestamp,
+        max_timestamp: read.max_timestamp,
+        producer_id: read.producer_id,
+        producer_epoch: read.producer_epoch,
+        base_sequence: read.base_sequence,
+        records,
+    };
+    Ok(Read { batch, length: bytes.len() - BEFORE, crc: read.crc })
+}
+
+/// The JSON form of a record, as in `batch.json`.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Shown<'b> {
+    offset: Json,
+    timestamp: Json,
+    key: Text<'b>,
+    value: Text<'b>,
+    headers: Vec<Header<'b>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    control_type: Option<i16>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Header<'b> {
+    key: Text<'b>,
+    value: Text<'b>,
+}
+
+impl Shown<'_> {
+    fn of(record: &OwnedRecord, control_type: Option<i16>) -> Shown<'_> {
+        let headers =
+            record.headers.iter().map(|(key, value)| Header { key: Text(Some(key)), value: Text(value.as_deref()) });
+        let (offset, timestamp) = (number_of(record.offset), number_of(record.timestamp));
+        let (key, value) = (Text(record.key.as_deref()), Text(record.value.as_deref()));
+        Shown { offset, timestamp, key, value, headers: headers.collect(), control_type }
+    }
 }
 
 /// A record has the JSON form of `batch.json`.
 impl Serialize for Record<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        #[derive(Serialize)]
-        #[serde(rename_all = "PascalCase")]
-        struct Header<'b> {
-            key: Text<'b>,
-            value: Text<'b>,
-        }
-        let headers = self.headers().map(|(key, value)| Header { key: Text(Some(key)), value: Text(value) });
-        let mut map = serializer.serialize_map(None)?;
-        map.serialize_entry("Offset", &number_of(self.offset))?;
-        map.serialize_entry("Timestamp", &number_of(self.timestamp))?;
-        map.serialize_entry("Key", &Text(self.key))?;
-        map.serialize_entry("Value", &Text(self.value))?;
-        map.serialize_entry("Headers", &headers.collect::<Vec<_>>())?;
-        if let Some(control_type) = self.control_type {
-            map.serialize_entry("ControlType", &control_type)?;
-        }
-        map.end()
+        let headers = self.headers().map(|(key, value)| Header { key: Text(Some(key)), value: Text(value) }).collect();
+        let (offset, timestamp) = (number_of(self.offset), number_of(self.timestamp));
+        let (key, value) = (Text(self.key), Text(self.value));
+        Shown { offset, timestamp, key, value, headers, control_type: self.control_type }.serialize(serializer)
+    }
+}
+
+/// A record has the JSON form of `batch.json`.
+impl Serialize for OwnedRecord {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Shown::of(self, None).serialize(serializer)
     }
 }
 
 /// Reads a message with magic 0 or 1. A compressed message wraps other messages.
-fn message(bytes: &[u8], magic: u8, mode: Mode, left: &mut Budget, batches: &mut Vec<Json>) -> Result<(), ReadError> {
+fn message(bytes: &[u8], magic: u8, mode: Mode, left: &mut Budget, batches: &mut Vec<Read>) -> Result<(), ReadError> {
     left.take_one()?;
     let mut reader = Reader(bytes);
     let offset = reader.i64()?;
-    let length = reader.i32()?;
+    reader.i32()?;
     let crc = u32::from_be_bytes(reader.take()?);
     has_crc(crc, crc32(&bytes[CRC_AT - 1..]))?;
     let [_, attributes] = reader.take()?;
@@ -152,8 +207,7 @@ fn message(bytes: &[u8], magic: u8, mode: Mode, left: &mut Budget, batches: &mut
         }
         let mut wrapped =
             read_all(&codec.decompress(value.unwrap_or_default(), magic, &mut left.bytes)?, Mode::Wrapped, left)?;
-        let offset_of = |one: &Json| number(&one["BaseOffset"]).unwrap_or_default();
-        let last = wrapped.last().map(offset_of).ok_or("a compressed message contains no messages")?;
+        let last = wrapped.last().ok_or("a compressed message contains no messages")?.batch.base_offset;
         // With magic 1, the offsets are relative, and the wrapper has the offset of the last message (KIP-31). Some
         // producers leave the wrapper's offset at 0.
         let base = match offset {
@@ -161,36 +215,29 @@ fn message(bytes: &[u8], magic: u8, mode: Mode, left: &mut Budget, batches: &mut
             _ if offset < last => return Err(format!("its offset is {offset}, but it wraps offset {last}").into()),
             _ => offset.wrapping_sub(last),
         };
-        for one in &mut wrapped {
-            one["Codec"] = codec.name().into();
-            let own = number_of(base.wrapping_add(offset_of(one)));
-            (one["BaseOffset"], one["Records"][0]["Offset"]) = (own.clone(), own);
+        for Read { batch, .. } in &mut wrapped {
+            (batch.codec, batch.base_offset) = (codec, base.wrapping_add(batch.base_offset));
             // The broker stamps only the wrapper, so that it need not compress the messages again (KIP-32).
-            if magic == 1 && one["Magic"] == 1 {
-                one["TimestampType"] = timestamp_type(appended).into();
+            if magic == 1 && batch.magic == 1 {
+                batch.has_log_append_time = appended;
                 if appended {
-                    one["Records"][0]["Timestamp"] = number_of(timestamp);
-                    (one["BaseTimestamp"], one["MaxTimestamp"]) = (number_of(timestamp), number_of(timestamp));
+                    (batch.base_timestamp, batch.max_timestamp) = (timestamp, timestamp);
                 }
+            }
+            for record in &mut batch.records {
+                (record.offset, record.timestamp) = (batch.base_offset, batch.max_timestamp);
             }
         }
         batches.append(&mut wrapped);
         return Ok(());
     }
-    let record = json!({
-        "Offset": number_of(offset), "Timestamp": number_of(timestamp), "Key": Text(key), "Value": Text(value), "Headers": [],
-    });
-    batches.push(json!({
-        "BaseOffset": number_of(offset), "BatchLength": length, "PartitionLeaderEpoch": -1, "Magic": magic, "Crc": crc, "Codec": "none",
-        "TimestampType": timestamp_type(appended), "IsTransactional": false, "IsControl": false,
-        "LastOffsetDelta": 0, "BaseTimestamp": number_of(timestamp), "MaxTimestamp": number_of(timestamp), "ProducerId": -1,
-        "ProducerEpoch": -1, "BaseSequence": -1, "RecordsCount": 1, "Records": [record],
-    }));
+    let record =
+        OwnedRecord { offset, timestamp, key: key.map(Vec::from), value: value.map(Vec::from), headers: vec![] };
+    let mut batch =
+        OwnedBatch { magic: magic.cast_signed(), has_log_append_time: appended, ..OwnedBatch::new(vec![record]) };
+    (batch.base_offset, batch.records[0].offset) = (offset, offset);
+    batches.push(Read { batch, length: bytes.len() - BEFORE, crc });
     Ok(())
-}
-
-fn timestamp_type(appended: bool) -> &'static str {
-    if appended { "LogAppendTime" } else { "CreateTime" }
 }
 
 /// Reads an integer from a JSON number, or from the decimal string used for values beyond 2^53.

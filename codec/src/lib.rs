@@ -10,6 +10,7 @@
 pub mod decode;
 pub mod encode;
 mod error;
+mod error_code;
 mod json;
 mod layout;
 mod lower;
@@ -30,6 +31,7 @@ pub use error::{
     Anomaly, AnomalyKind, DecodeError, DecodeErrorKind, EncodeError, EncodeErrorKind, SpecError, SpecErrorKind,
     Unwinding,
 };
+pub use error_code::ErrorCode;
 pub use json::AbsentFields;
 pub use layout::{Element, Field, Layout, StructLayout, WireType, empty_record_batch};
 pub use message::{

@@ -5,6 +5,7 @@ use rustix::time::{ClockId, clock_gettime};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::io;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -71,4 +72,45 @@ fn end_if_blocked() {
         before = now;
     }
     std::process::exit(130)
+}
+
+/// How often a wait checks for an interrupt.
+pub const HEARD: Duration = Duration::from_millis(100);
+
+/// How a wait reacts to an interrupt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    /// The wait belongs to a case and ends immediately.
+    Case,
+    /// The wait belongs to cleanup and gets a grace period.
+    CleaningUp,
+}
+
+impl Urgency {
+    /// The time allowed for cleanup after an interrupt.
+    const GRACE: Duration = Duration::from_millis(1500);
+
+    /// The time left until `deadline`, or less after an interrupt.
+    pub fn left(self, deadline: Instant) -> Duration {
+        static HEARD_AT: OnceLock<Instant> = OnceLock::new();
+        let now = Instant::now();
+        let end = match self {
+            _ if !interrupted() => deadline,
+            Urgency::Case => now,
+            Urgency::CleaningUp => deadline.min(*HEARD_AT.get_or_init(|| now) + Urgency::GRACE),
+        };
+        end.saturating_duration_since(now)
+    }
+}
+
+/// Sleeps within a case. Returns early after an interrupt.
+pub fn pause(time: Duration) {
+    let until = Instant::now() + time;
+    loop {
+        let left = Urgency::Case.left(until);
+        if left.is_zero() {
+            return;
+        }
+        std::thread::sleep(left.min(HEARD));
+    }
 }

@@ -31,3 +31,4 @@ pub mod rows;
 pub mod secrets;
 pub mod session;
 pub mod tester;
+mod wire;

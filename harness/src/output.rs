@@ -92,6 +92,28 @@ pub fn tell(line: impl Display) {
     let _ = writeln!(anstream::stderr().lock(), "{line}");
 }
 
+/// Trims `text` and truncates it if it is long.
+pub fn cut(text: &str) -> String {
+    const KEPT: usize = 300;
+    let text = text.trim();
+    if text.len() <= KEPT { text.to_owned() } else { format!("{}...", &text[..text.floor_char_boundary(KEPT)]) }
+}
+
+/// Whether to log connections, routing and retries.
+static VERBOSE: AtomicBool = AtomicBool::new(false);
+
+/// Enables the output of [`verbose`].
+pub(crate) fn be_verbose() {
+    VERBOSE.store(true, Ordering::Relaxed);
+}
+
+/// Writes a line of the log of `--verbose`. It must not contain the body of a message, or a secret.
+pub(crate) fn verbose(line: std::fmt::Arguments) {
+    if VERBOSE.load(Ordering::Relaxed) {
+        tell(format_args!("{} {}", chrono::Utc::now().format("%T%.3f"), visible_line(&line.to_string())));
+    }
+}
+
 /// Whether to print the lines exchanged with adapters.
 static TRACED: AtomicBool = AtomicBool::new(false);
 

@@ -10,7 +10,7 @@ use codec::{
 
 use super::{Case, Consent, Send, Step, Token, Wrongly};
 use crate::api::{self, Access, ApiFacts};
-use crate::clients::scripted_broker::start_of_header;
+use crate::wire::header::start_of_header;
 
 impl From<Access> for Consent {
     fn from(access: Access) -> Consent {

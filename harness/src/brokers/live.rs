@@ -4,8 +4,6 @@
 //! the seed and the case, so two runs differ only in timing.
 
 mod access;
-mod certificate;
-mod connection;
 mod conversation;
 mod durability;
 mod fuzz;
@@ -13,7 +11,6 @@ mod generated;
 mod given;
 mod journal;
 mod leftovers;
-mod login;
 mod malformed;
 mod node;
 mod own_request;
@@ -23,11 +20,9 @@ mod presence;
 mod propagation;
 mod read_on;
 mod retry;
-mod scram;
 mod scratch;
 mod settings;
 mod sound_version;
-mod stream;
 mod tunnel;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
@@ -40,14 +35,12 @@ use std::time::{Duration, Instant};
 use codec::{ApiVersion, Protocol, VersionRange};
 use serde_json::{Value as Json, json};
 
-pub use self::access::{Access, Options, Pem};
-use self::connection::Connection;
+pub use self::access::Access;
 use self::conversation::CaseRun;
 pub use self::durability::durability;
 pub use self::fuzz::{Fault, Fuzzer};
 use self::given::Member;
 use self::journal::Journal;
-pub use self::login::MECHANISMS;
 use self::node::Nodes;
 use self::own_request::{API_VERSIONS, METADATA, OwnConnection, SASL_HANDSHAKE};
 pub use self::pair::{Pair, persistent};
@@ -64,14 +57,15 @@ use crate::peer::time_limit::{Urgency, WaitsLeft};
 use crate::peer::{Broker, Login, PeerVersion};
 use crate::rows::{BROKER_GONE, Class, Done, Level, Op, Outcome, Verdict, with_retries};
 use crate::secrets::Secrets;
+use crate::wire::ANSWER;
+use crate::wire::connection::Connection;
+pub use crate::wire::sasl::MECHANISMS;
+pub use crate::wire::tls::{Options, Pem};
 
 /// The reason for skipping login cases on an external broker, which the suite did not start.
 pub const NO_LOGIN: &str = "the case needs a login: add --sasl";
 /// The reason for skipping authorization cases on an external broker.
 pub const NO_GUEST: &str = "the case tests ACLs and needs a second user: add --guest as well as --sasl";
-
-/// The default response timeout. An API may override it in `apis.toml`.
-const ANSWER: Duration = Duration::from_secs(5);
 
 /// How long a broker may take to answer a request of this API.
 fn timeout_for(api: &str) -> Duration {
@@ -337,7 +331,7 @@ impl<'p> LiveBroker<'p> {
             // After a login, a handshake starts a reauthentication (KIP-368), which has other rules.
             let starts_login = api::named(&case.head.api).is_some_and(|facts| facts.login && facts.before_login);
             let access = &self.target.access;
-            return Ok((self.address, if starts_login { access.before_login() } else { access.clone() }));
+            return Ok((self.address, if starts_login { access.with_login(None) } else { access.clone() }));
         };
         let mechanism = case.tokens().next().map(|token| &*token.mechanism);
         self.target.access.to(listener, mechanism, self.address).ok_or_else(|| match listener {
@@ -547,18 +541,18 @@ impl<'p> LiveBroker<'p> {
 
 #[cfg(test)]
 mod tests {
-    use super::connection::Connection;
     use super::own_request::CORRELATION_OF_OUR_OWN;
-    use super::stream::Stream;
     use super::*;
     use crate::all_cases::Cases;
     use crate::brokers::checks::has_one_value_each;
     use crate::brokers::evidence::{known_secrets, masked, shows_secret};
     use crate::brokers::judge::unlisted;
-    use crate::brokers::message::{Answer, Request, encode_json, set_size};
+    use crate::brokers::message::{Answer, Request, encode_json};
     use crate::brokers::mismatch::has_error;
     use crate::case::expect::{Found, Path};
+    use crate::wire::frame::{self, set_size};
     use codec::{MessageKind, header_version};
+    use std::io::Write as _;
     use std::net::{Ipv4Addr, TcpListener, TcpStream};
 
     fn broker_cases() -> &'static [Case] {
@@ -869,11 +863,10 @@ mod tests {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let address = listener.local_addr().unwrap();
         std::thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let mut connection = Connection::over(Stream::Plain(stream), Urgency::Case);
-                while let Received::Frame(frame) = connection.receive(ANSWER * 2) {
+            for mut stream in listener.incoming().flatten() {
+                while let Ok(frame) = frame::read(&mut stream, 1 << 20) {
                     let Some(answer) = reply(&frame) else { break };
-                    connection.send(&answer);
+                    let _ = stream.write_all(&answer);
                 }
             }
         });
@@ -936,11 +929,10 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let (sender, connections) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
-            for (number, stream) in listener.incoming().flatten().enumerate() {
-                let mut connection = Connection::over(Stream::Plain(stream), Urgency::Case);
-                while let Received::Frame(frame) = connection.receive(ANSWER * 2) {
+            for (number, mut stream) in listener.incoming().flatten().enumerate() {
+                while let Ok(frame) = frame::read(&mut stream, 1 << 20) {
                     sender.send(number).unwrap();
-                    connection.send(&honest(&frame).unwrap());
+                    stream.write_all(&honest(&frame).unwrap()).unwrap();
                 }
             }
         });

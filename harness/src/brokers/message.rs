@@ -10,8 +10,8 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::brokers::{Step, Token};
 use crate::case::expect::Datum;
-
-const CLIENT_ID: &str = "kafka-conform";
+use crate::wire::frame::{set_size, sized};
+use crate::wire::header::CLIENT_ID;
 
 /// The body of a request.
 pub enum Body<'b> {
@@ -110,8 +110,7 @@ impl Request {
         (token, bytes): (&Token, &[u8]),
     ) -> Result<Request, String> {
         if token.bare {
-            let mut frame = [&[0; 4], bytes].concat();
-            set_size(&mut frame);
+            let frame = sized(&[bytes]);
             return Ok(Request { is_bare: true, ..Request::raw(protocol, api, version, correlation, frame)? });
         }
         let body = json!({ "AuthBytes": { "hex": hex(bytes) } });
@@ -185,11 +184,6 @@ pub(super) fn encode_json(
     let layout = protocol.layout(message, version).map_err(|error| error.to_string())?;
     let value = Value::from_json(&layout, json, AbsentFields::Keep).map_err(|error| error.to_string())?;
     encode(&layout, &value).map_err(|error| error.to_string())
-}
-
-pub(super) fn set_size(frame: &mut [u8]) {
-    let size = u32::try_from(frame.len() - 4).expect("requests are small");
-    frame[..4].copy_from_slice(&size.to_be_bytes());
 }
 
 /// Returns `version` if it is in the range, or else the range's highest version.

@@ -105,8 +105,9 @@ fn is_about(key: &[Json], names: &[String], result: Datum) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::brokers::message::{encode_json, set_size};
+    use crate::brokers::message::encode_json;
     use crate::case::expect::Path;
+    use crate::wire::frame::set_size;
     use codec::{ApiVersion, header_version};
     use serde_json::json;
 

@@ -13,6 +13,7 @@ use crate::api::NO_ID;
 use crate::case::expect::map;
 use crate::rows::{Class, Verdict};
 use crate::secrets::Secrets;
+pub use crate::wire::connection::Received;
 
 /// The facts known about a broker before the first case.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -160,43 +161,6 @@ pub struct RoundTrip {
     /// Whether the response contained a known password in plaintext. The bytes may since have been redacted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_secret: bool,
-}
-
-/// The result of waiting for a response.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Received {
-    /// A response frame, including the size.
-    Frame(#[serde(with = "crate::as_hex")] Vec<u8>),
-    /// The connection was closed before any byte arrived.
-    Closed,
-    /// Nothing arrived before the timeout.
-    Silent,
-    /// Only part of a frame arrived before the timeout.
-    Unfinished,
-    /// The connection was closed in the middle of a frame.
-    Cut,
-    /// A TLS alert from a listener that received plaintext.
-    Alert,
-    /// Bytes that are not a frame.
-    Broken(String),
-    /// A frame that cannot be decoded: the error and the bytes. Strings are redacted, because they may be secrets.
-    Unreadable(String, #[serde(with = "crate::as_hex")] Vec<u8>),
-}
-
-impl Received {
-    /// A short description for a report.
-    pub fn describe(&self) -> String {
-        match self {
-            Received::Frame(_) | Received::Unreadable(..) => "a response".to_owned(),
-            Received::Closed => "closed".to_owned(),
-            Received::Silent => "silent".to_owned(),
-            Received::Unfinished => "timed out in the middle of a response".to_owned(),
-            Received::Cut => "the broker closed the connection in the middle of a response".to_owned(),
-            Received::Alert => "the listener uses TLS: add --tls".to_owned(),
-            Received::Broken(what) => what.clone(),
-        }
-    }
 }
 
 /// One of the suite's own requests that got no usable response.

@@ -27,6 +27,7 @@ use crate::api;
 use crate::model::login::{Heard, Sasl, Stage};
 use crate::model::{self, Model};
 use crate::parallel::locked;
+use crate::wire::header::start_of_header;
 
 /// Key of Metadata.
 const METADATA: ApiKey = ApiKey(3);
@@ -877,14 +878,6 @@ impl<'s, C: Channel> Connection<'s, C> {
         }
         Ok(())
     }
-}
-
-/// Reads the API key, version and correlation id. Every version of the request header starts with them.
-pub(crate) fn start_of_header(frame: &[u8]) -> Option<(ApiKey, ApiVersion, i32)> {
-    let header: &[u8; 8] = frame.get(4..)?.first_chunk()?;
-    let [k0, k1, v0, v1, correlation @ ..] = *header;
-    let number = |high, low| i16::from_be_bytes([high, low]);
-    Some((ApiKey(number(k0, k1)), ApiVersion(number(v0, v1)), i32::from_be_bytes(correlation)))
 }
 
 /// Decodes a request. Returns `None` if it has too many values to record.

@@ -163,6 +163,9 @@ pub type CommandResult = Result<Exit, Failure>;
 pub struct Cli {
     #[command(subcommand)]
     command: Command,
+    /// Log connections, routing and retries to standard error
+    #[arg(long, global = true, display_order = 900)]
+    verbose: bool,
 }
 
 #[derive(Subcommand)]
@@ -197,6 +200,9 @@ enum Command {
 impl Cli {
     /// Runs the command.
     pub fn run(self) -> CommandResult {
+        if self.verbose {
+            crate::output::be_verbose();
+        }
         match self.command {
             Command::Matrix(args) => matrix::run(args),
             Command::Certify(args) => certify::run(args),

@@ -3,12 +3,11 @@
 use super::process::Guarded;
 use super::{Launch, Manifest, PeerVersion};
 use crate::interrupt::interrupted;
+use crate::wire::sasl::Login;
 use crate::{files, output};
 use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
-use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -24,35 +23,6 @@ const STOP_DEADLINE: Duration = Duration::from_secs(10);
 /// Another process may take a free port before the broker binds it.
 const START_ATTEMPTS: usize = 3;
 const POLL: Duration = Duration::from_millis(20);
-
-/// SASL credentials.
-#[derive(Clone, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Login {
-    /// SASL name of the mechanism: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` or `OAUTHBEARER`.
-    pub mechanism: String,
-    /// The user; empty for `OAUTHBEARER`.
-    #[serde(default)]
-    pub user: String,
-    /// The password, or the token of `OAUTHBEARER`.
-    pub secret: String,
-    /// SASL extensions: `tokenauth` for a delegation token (KIP-48), or those of `OAUTHBEARER` (KIP-342).
-    #[serde(default)]
-    pub extensions: std::collections::BTreeMap<String, String>,
-    /// Returns a token that is valid now, if `secret` is one that expires.
-    #[serde(skip)]
-    pub renew: Option<Renew>,
-}
-
-/// Returns a valid token, or says why there is none.
-pub type Renew = std::sync::Arc<dyn Fn() -> Result<String, String> + Send + Sync + std::panic::RefUnwindSafe>;
-
-impl fmt::Debug for Login {
-    /// Omits the password.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} by {}", self.user, self.mechanism)
-    }
-}
 
 /// A broker's listeners other than the unauthenticated plaintext listener.
 #[derive(Clone, Debug, Default)]

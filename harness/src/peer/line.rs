@@ -1,5 +1,6 @@
 //! Parses a line from an adapter, within size limits, and interprets it as a reply.
 
+use crate::output::cut;
 use cases::count_values;
 use serde_json::Value as Json;
 
@@ -93,13 +94,6 @@ impl<'a> Said<'a> {
 pub fn is_id_in_another_type(given: &Json, id: u64) -> bool {
     let is_text = given.as_str().is_some_and(|text| text.trim().parse() == Ok(id));
     is_text || given.is_f64() && given.as_f64() == Some(id as f64)
-}
-
-/// Trims `text` and truncates it if it is long.
-pub fn cut(text: &str) -> String {
-    const KEPT: usize = 300;
-    let text = text.trim();
-    if text.len() <= KEPT { text.to_owned() } else { format!("{}...", &text[..text.floor_char_boundary(KEPT)]) }
 }
 
 #[cfg(test)]

@@ -11,11 +11,13 @@ mod manifest;
 pub mod process;
 pub mod time_limit;
 
+pub use crate::output::cut;
+pub use crate::wire::sasl::{Login, Renew};
 pub use adapter_check::{check_adapter, without_definition};
-pub use broker::{Broker, Listeners, Login, Renew};
+pub use broker::{Broker, Listeners};
 pub use embedded::cache;
 pub use known::{Known, cause_of, known_failure, known_of, mark_known, withhold};
-pub use line::{LINE_LIMIT, Said, VALUES_LIMIT, cut, longest_line};
+pub use line::{LINE_LIMIT, Said, VALUES_LIMIT, longest_line};
 pub use manifest::{Manifest, PeerVersion, Requirement, checkout, manifests};
 
 use crate::interrupt::interrupted;

@@ -1,13 +1,9 @@
 //! Limits on a peer's timeouts and total time, after which the suite gives up on it. Codecs, brokers and clients have
-//! different timeouts but the same budget. This module also cuts waits short after an interrupt.
+//! different timeouts but the same budget.
 
-use crate::interrupt::interrupted;
+pub use crate::interrupt::{HEARD, Urgency, pause};
 use crate::rows::Role;
-use std::sync::OnceLock;
 use std::time::{Duration, Instant};
-
-/// How often a wait checks for an interrupt.
-pub const HEARD: Duration = Duration::from_millis(100);
 
 thread_local! {
     /// How long this thread's requests were held back before they reached their peers.
@@ -36,44 +32,6 @@ impl Stopwatch {
     /// The time so far.
     pub fn elapsed(&self) -> Duration {
         self.started.elapsed().saturating_sub(HELD_BACK.get() - self.held_back)
-    }
-}
-
-/// How a wait reacts to an interrupt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Urgency {
-    /// The wait belongs to a case and ends immediately.
-    Case,
-    /// The wait belongs to cleanup and gets a grace period.
-    CleaningUp,
-}
-
-impl Urgency {
-    /// The time allowed for cleanup after an interrupt.
-    const GRACE: Duration = Duration::from_millis(1500);
-
-    /// The time left until `deadline`, or less after an interrupt.
-    pub fn left(self, deadline: Instant) -> Duration {
-        static HEARD_AT: OnceLock<Instant> = OnceLock::new();
-        let now = Instant::now();
-        let end = match self {
-            _ if !interrupted() => deadline,
-            Urgency::Case => now,
-            Urgency::CleaningUp => deadline.min(*HEARD_AT.get_or_init(|| now) + Urgency::GRACE),
-        };
-        end.saturating_duration_since(now)
-    }
-}
-
-/// Sleeps within a case. Returns early after an interrupt.
-pub fn pause(time: Duration) {
-    let until = Instant::now() + time;
-    loop {
-        let left = Urgency::Case.left(until);
-        if left.is_zero() {
-            return;
-        }
-        std::thread::sleep(left.min(HEARD));
     }
 }
 

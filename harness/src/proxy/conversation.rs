@@ -7,8 +7,8 @@ use codec::{ApiKey, ApiVersion, MessageKind, MessageSpec, Protocol};
 
 use crate::api;
 use crate::case::expect::Datum;
-use crate::clients::scripted_broker::start_of_header;
 use crate::parallel::locked;
+use crate::wire::header::start_of_header;
 use show::{Message, Parts};
 
 /// Maximum number of requests in flight.

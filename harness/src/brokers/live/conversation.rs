@@ -7,9 +7,7 @@ use std::time::{Duration, Instant};
 use codec::{ApiVersion, NodeRef};
 use sha2::{Digest, Sha256};
 
-use super::connection::Connection;
 use super::journal::Change;
-use super::login::Tokens;
 use super::own_request::{
     API_VERSIONS, CREATE_TOPICS, DELETE_TOPICS, FETCH, FIND_COORDINATOR, JOIN_GROUP, METADATA, PRODUCE,
 };
@@ -29,6 +27,8 @@ use crate::judge::Judgement;
 use crate::peer::time_limit::{Urgency, pause};
 use crate::rows::Verdict;
 use crate::secrets::Secrets;
+use crate::wire::connection::Connection;
+use crate::wire::sasl::Tokens;
 
 /// How long the broker must stay silent if a step expects silence.
 const SILENCE: Duration = Duration::from_millis(300);
@@ -466,7 +466,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             Some(Wrongly::Password) => (login.secret, login.renew) = (format!("{}-wrong", login.secret), None),
             None => {}
         }
-        let login = self.login.insert(Tokens::of(&login)?);
+        let login = self.login.insert(Tokens::of(&login).map_err(|error| error.to_string())?);
         login.next().ok_or_else(|| "the mechanism has no first token".to_owned())
     }
 
@@ -491,7 +491,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             _ if rejected => self.login = None,
             Some(login) if !login.is_over() => match login.hear(&came) {
                 // An error is expected if the credentials were deliberately wrong.
-                Err(what) if token.wrong.is_none() => return Err(what),
+                Err(what) if token.wrong.is_none() => return Err(what.to_string()),
                 Err(_) if token.mechanism.starts_with("SCRAM-") && !came.starts_with(b"e=") => {
                     return Err("the SCRAM token is invalid, and does not report an error (RFC 5802, 7)".to_owned());
                 }

@@ -7,18 +7,19 @@ use std::time::Duration;
 use codec::properties::choices;
 use codec::{ApiKey, ApiVersion, MessageKind, decode_frame};
 
-use super::connection::Connection;
 use super::generated::Generator;
 use super::presence::LastSent;
 use super::{LiveBroker, timeout_for};
 use crate::api;
 use crate::brokers::Consent;
-use crate::brokers::message::{Answer, Request, set_size};
+use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::{Presence, Received};
 use crate::case::expect::Datum;
-use crate::clients::scripted_broker::start_of_header;
 use crate::mutation::mutate;
 use crate::peer::time_limit::{Urgency, pause};
+use crate::wire::connection::Connection;
+use crate::wire::frame::set_size;
+use crate::wire::header::start_of_header;
 
 /// How long to wait for the response to a mutated request before checking that the broker is still up.
 const TIMEOUT: Duration = Duration::from_millis(50);

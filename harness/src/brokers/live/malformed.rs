@@ -13,12 +13,13 @@ use super::LiveBroker;
 use super::own_request::CORRELATION_OF_OUR_OWN;
 use super::presence::LastSent;
 use crate::api::{self, Access};
-use crate::brokers::message::{Request, set_size};
+use crate::brokers::message::Request;
 use crate::brokers::transcript::{Presence, Received};
 use crate::case::bundled::text;
 use crate::codecs::{Expected, Rule};
 use crate::interrupt::interrupted;
 use crate::peer::time_limit::Urgency;
+use crate::wire::frame::set_size;
 
 /// How long to wait for a response before checking that the broker is still up.
 const TIMEOUT: Duration = Duration::from_millis(50);

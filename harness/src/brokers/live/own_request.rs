@@ -8,7 +8,6 @@ use std::time::Duration;
 use codec::ApiVersion;
 use serde_json::{Value as Json, json};
 
-use super::connection::Connection;
 use super::retry::throttle_of;
 use super::{LiveBroker, timeout_for};
 use crate::brokers::evidence::{evidence, masked, unreadable};
@@ -17,6 +16,7 @@ use crate::brokers::transcript::{FailedRequest, Received, Seen, Why};
 use crate::interrupt::interrupted;
 use crate::peer::time_limit::Urgency;
 use crate::rows::Class;
+use crate::wire::connection::Connection;
 
 /// The APIs that the suite itself calls. Each case names the APIs that it tests.
 pub(super) const API_VERSIONS: &str = "ApiVersions";
@@ -44,7 +44,6 @@ pub(super) const DELETE_ACLS: &str = "DeleteAcls";
 pub(super) const DESCRIBE_CLIENT_QUOTAS: &str = "DescribeClientQuotas";
 pub(super) const ALTER_CLIENT_QUOTAS: &str = "AlterClientQuotas";
 pub(super) const SASL_HANDSHAKE: &str = "SaslHandshake";
-pub(super) const SASL_AUTHENTICATE: &str = "SaslAuthenticate";
 
 pub(super) const CORRELATION_OF_OUR_OWN: i32 = 7;
 /// The writes that have the same effect however often a broker receives them.

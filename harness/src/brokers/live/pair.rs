@@ -8,7 +8,6 @@ use std::time::Duration;
 use codec::{ApiVersion, Protocol};
 use serde_json::json;
 
-use super::connection::Connection;
 use super::conversation::CaseRun;
 use super::generated::Generator;
 use super::own_request::METADATA;
@@ -19,6 +18,7 @@ use crate::brokers::message::Request;
 use crate::brokers::transcript::Received;
 use crate::brokers::{Case, Consent, Coordinated};
 use crate::peer::time_limit::{Urgency, pause};
+use crate::wire::connection::Connection;
 
 /// The delays before the retries that check whether a difference persists.
 const AGAIN: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(200)];

@@ -1,6 +1,6 @@
 //! Gives a client without TLS and without a login a way to a broker that needs them.
 
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _};
 use std::time::{Duration, Instant};
 
@@ -8,11 +8,12 @@ use codec::{ApiKey, ApiVersion, FRAME_SIZE_LIMIT, MessageKind, Protocol};
 use show::{Message, Parts};
 
 use super::Access;
-use super::connection::Connection;
 use crate::api;
 use crate::brokers::transcript::Received;
 use crate::case::expect::Datum;
-use crate::peer::time_limit::Urgency;
+use crate::interrupt::Urgency;
+use crate::wire::connection::Connection;
+use crate::wire::frame;
 
 /// How long a response may take. A rebalance can hold one back for minutes.
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -23,7 +24,7 @@ impl Access {
         let access = self.of_node(host).map_err(io::Error::other)?;
         let mut session = Err(io::ErrorKind::AddrNotAvailable.into());
         for address in (host, port).to_socket_addrs()? {
-            session = session.or_else(|_| Session::open(&access, protocol, address));
+            session = session.or_else(|_| Session::open(&access, address));
         }
         let (session, listener) = (session?, TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?);
         let (near, address) = (TcpStream::connect(listener.local_addr()?)?, session.address);
@@ -46,10 +47,9 @@ struct Session {
 }
 
 impl Session {
-    fn open(access: &Access, protocol: &Protocol, address: SocketAddr) -> io::Result<Session> {
-        let (mut connection, began) =
-            (access.before_login().connect(protocol, address, Urgency::Case)?, Instant::now());
-        let lifetime = access.log_in(protocol, &mut connection, true)?;
+    fn open(access: &Access, address: SocketAddr) -> io::Result<Session> {
+        let began = Instant::now();
+        let (connection, lifetime) = access.security.session(address, Urgency::Case, true)?;
         Ok(Session { connection, address, stale_at: lifetime.and_then(|lifetime| began.checked_add(lifetime / 2)) })
     }
 }
@@ -57,15 +57,10 @@ impl Session {
 /// Passes on one request at a time, as a broker reads them. It ends, and so closes both sides, when either side closes.
 fn relay(mut client: TcpStream, mut session: Session, access: &Access, protocol: &Protocol) -> io::Result<()> {
     loop {
-        let mut frame = vec![0; 4];
-        client.read_exact(&mut frame)?;
-        let size = u32::from_be_bytes([frame[0], frame[1], frame[2], frame[3]]);
-        if size > FRAME_SIZE_LIMIT || (&client).take(size.into()).read_to_end(&mut frame)? < size as usize {
-            return Ok(());
-        }
+        let Ok(frame) = frame::read(&mut client, FRAME_SIZE_LIMIT as usize) else { return Ok(()) };
         // The broker would close a connection whose session has ended, and the client would get the blame.
         if session.stale_at.is_some_and(|stale_at| Instant::now() >= stale_at) {
-            session = Session::open(access, protocol, session.address)?;
+            session = Session::open(access, session.address)?;
         }
         session.connection.send_as(&frame, &[]);
         if is_answered(protocol, &frame).unwrap_or(true) {

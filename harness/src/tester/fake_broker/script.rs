@@ -9,8 +9,9 @@ use codec::{ApiVersion, MessageKind, VersionRange};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use crate::clients::scripted_broker::{Reply, start_of_header};
+use crate::clients::scripted_broker::Reply;
 use crate::parallel::locked;
+use crate::wire::header::start_of_header;
 
 /// A script, in the format of a client case's `broker` field.
 #[derive(Debug, Default, Deserialize)]

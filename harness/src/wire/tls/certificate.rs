@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
+use anyhow::{anyhow, bail};
 use base64::Engine as _;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
@@ -19,13 +20,13 @@ use super::{Options, Pem};
 use crate::parallel::locked;
 
 #[allow(deprecated, reason = "ring builds without CMake, and nothing here has to stay secret for decades")]
-pub(super) fn tls_config(options: &Options) -> Result<ClientConfig, String> {
+pub(super) fn tls_config(options: &Options) -> anyhow::Result<ClientConfig> {
     let (mut roots, mut given) = (RootCertStore::empty(), Vec::new());
     match &options.ca {
         Some(ca) => {
             given = certificates(ca)?;
             if roots.add_parsable_certificates(given.clone()).0 == 0 {
-                return Err(format!("{}: no certificate in it is well-formed", ca.source));
+                bail!("{}: no certificate in it is well-formed", ca.source);
             }
         }
         None => drop(roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs)),
@@ -33,7 +34,7 @@ pub(super) fn tls_config(options: &Options) -> Result<ClientConfig, String> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let usual = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build();
     let verifier = Verifier {
-        usual: usual.map_err(|_| "this machine trusts no certificate authority: pass one with --ca FILE")?,
+        usual: usual.map_err(|_| anyhow!("this machine trusts no certificate authority: pass one with --ca FILE"))?,
         algorithms: provider.signature_verification_algorithms,
         given,
         any_name: options.any_name,
@@ -41,19 +42,18 @@ pub(super) fn tls_config(options: &Options) -> Result<ClientConfig, String> {
         of_openssl: Mutex::default(),
     };
     let builder = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
-    let builder =
-        builder.map_err(|error| error.to_string())?.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+    let builder = builder?.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
     let Some((chain, key)) = &options.identity else { return Ok(builder.with_no_client_auth()) };
     let secret = PrivateKeyDer::from_pem_slice(&key.text)
-        .map_err(|_| format!("{} has no private key in PEM form", key.source))?;
+        .map_err(|_| anyhow!("{} has no private key in PEM form", key.source))?;
     let secret = provider.key_provider.load_private_key(secret);
     let secret =
-        secret.map_err(|_| format!("{}: the key must be RSA of 2,048 bits or more, ECDSA or Ed25519", key.source))?;
+        secret.map_err(|_| anyhow!("{}: the key must be RSA of 2,048 bits or more, ECDSA or Ed25519", key.source))?;
     let identity = CertifiedKey::new(certificates(chain)?, secret);
     let public =
-        public_key(&identity.cert[0]).map_err(|_| format!("{}: the certificate is malformed", chain.source))?;
+        public_key(&identity.cert[0]).map_err(|_| anyhow!("{}: the certificate is malformed", chain.source))?;
     if identity.key.public_key().is_some_and(|own| own != public) {
-        return Err(format!("{} is not the key of the certificate in {}", key.source, chain.source));
+        bail!("{} is not the key of the certificate in {}", key.source, chain.source);
     }
     Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity))))
 }
@@ -220,8 +220,8 @@ pub(super) fn fault(error: &CertificateError) -> String {
 }
 
 /// Reads the certificates of a PEM file, which must contain at least one.
-fn certificates(Pem { source, text }: &Pem) -> Result<Vec<CertificateDer<'static>>, String> {
-    let wrong = |what: String| format!("{source}: {what}");
+fn certificates(Pem { source, text }: &Pem) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+    let wrong = |what: String| anyhow!("{source}: {what}");
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match certificates {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),

@@ -1,5 +1,7 @@
 //! A plaintext or TLS socket with a deadline.
 
+use rustix::io::Errno;
+use rustix::net::{RecvFlags, recv};
 use rustls::{ClientConnection, StreamOwned};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -61,6 +63,15 @@ pub(super) enum Stream {
 }
 
 impl Stream {
+    /// Whether a read would have to wait.
+    pub fn is_quiet(&self) -> bool {
+        let socket = match self {
+            Stream::Plain(socket) => socket,
+            Stream::Tls(stream) => &stream.sock.socket,
+        };
+        recv(socket, &mut [0], RecvFlags::PEEK | RecvFlags::DONTWAIT).is_err_and(|error| error == Errno::WOULDBLOCK)
+    }
+
     /// Sets how long a read or write blocks.
     pub fn limit(&mut self, time: Duration) -> io::Result<()> {
         match self {

@@ -6,11 +6,25 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::{digest, hmac, pbkdf2};
 
-use crate::peer::Login;
+use super::Login;
+use crate::output::cut;
 
 /// The maximum number of iterations. Kafka's default is 4,096, but a broker may ask for any number. Hashing could then
 /// take hours and cannot be interrupted.
 const MOST_ITERATIONS: u32 = 1_000_000;
+
+/// Why an exchange failed.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ScramError {
+    #[error("the broker's SCRAM {0}")]
+    Invalid(&'static str),
+    #[error("the broker reports the SCRAM error {}", cut(.0))]
+    Reported(String),
+    #[error("the broker asks for {} SCRAM iterations, but the limit is {MOST_ITERATIONS}", cut(.0))]
+    Iterations(String),
+    #[error("{0}")]
+    NoRandom(getrandom::Error),
+}
 
 /// An exchange in progress.
 pub(super) struct Scram {
@@ -25,9 +39,9 @@ pub(super) struct Scram {
 
 impl Scram {
     /// Returns the exchange and its first message.
-    pub fn start(login: &Login) -> Result<(Scram, String), String> {
+    pub fn start(login: &Login) -> Result<(Scram, String), ScramError> {
         let mut random = [0; 18];
-        getrandom::fill(&mut random).map_err(|error| error.to_string())?;
+        getrandom::fill(&mut random).map_err(ScramError::NoRandom)?;
         Ok(Scram::with_nonce(login, codec::hex(&random)))
     }
 
@@ -43,34 +57,31 @@ impl Scram {
     }
 
     /// Checks the broker's message. Returns the answer, or `None` once the broker has proved that it knows the password.
-    pub fn hear(&mut self, message: &[u8]) -> Result<Option<String>, String> {
-        let message = std::str::from_utf8(message).map_err(|_| "the broker's SCRAM token is not UTF-8")?;
+    pub fn hear(&mut self, message: &[u8]) -> Result<Option<String>, ScramError> {
+        let message = std::str::from_utf8(message).map_err(|_| ScramError::Invalid("token is not UTF-8"))?;
         // Each attribute starts with a letter and "=" (RFC 5802, 7).
         let attributes: Option<Vec<_>> = message.split(',').map(|attribute| attribute.split_once('=')).collect();
-        let attributes = attributes.ok_or("the broker's SCRAM token is empty or has an attribute without a value")?;
+        let attributes = attributes.ok_or(ScramError::Invalid("token is empty or has an attribute without a value"))?;
         match (&attributes[..], &self.due) {
-            ([("e", error), ..], _) => Err(format!("the broker reports the SCRAM error {error}")),
+            ([("e", error), ..], _) => Err(ScramError::Reported((*error).to_owned())),
             ([("r", nonce), ("s", salt), ("i", iterations), ..], None) => {
                 self.proof(message, nonce, salt, iterations).map(Some)
             }
             ([("v", proof), ..], Some(due)) if BASE64.decode(proof).is_ok_and(|proof| proof == due.as_ref()) => {
                 Ok(None)
             }
-            ([("v", _), ..], Some(_)) => {
-                Err("the broker's SCRAM proof is wrong: it does not know the password".to_owned())
-            }
-            _ => Err("the broker's SCRAM token lacks the attributes of this step".to_owned()),
+            ([("v", _), ..], Some(_)) => Err(ScramError::Invalid("proof is wrong: it does not know the password")),
+            _ => Err(ScramError::Invalid("token lacks the attributes of this step")),
         }
     }
 
-    fn proof(&mut self, message: &str, nonce: &str, salt: &str, iterations: &str) -> Result<String, String> {
+    fn proof(&mut self, message: &str, nonce: &str, salt: &str, iterations: &str) -> Result<String, ScramError> {
         if !nonce.starts_with(&self.nonce) {
-            return Err("the broker's SCRAM nonce does not begin with the client's".to_owned());
+            return Err(ScramError::Invalid("nonce does not begin with the client's"));
         }
-        let salt = BASE64.decode(salt).map_err(|_| "the broker's SCRAM salt is not base64")?;
+        let salt = BASE64.decode(salt).map_err(|_| ScramError::Invalid("salt is not base64"))?;
         let count = iterations.parse().ok().filter(|count: &NonZeroU32| count.get() <= MOST_ITERATIONS);
-        let count = count
-            .ok_or(format!("the broker asks for {iterations} SCRAM iterations, but the limit is {MOST_ITERATIONS}"))?;
+        let count = count.ok_or_else(|| ScramError::Iterations(iterations.to_owned()))?;
         let (mac, derivation) = self.algorithms;
         let sign = |key: &[u8], text: &str| hmac::sign(&hmac::Key::new(mac, key), text.as_bytes());
         let mut salted = vec![0; mac.digest_algorithm().output_len()];

@@ -2,17 +2,16 @@
 
 mod basis;
 mod blocked_by;
+mod results;
 
 pub use self::basis::Basis;
-use crate::format::{self, Format};
+pub use self::results::Results;
+use crate::format::Format;
 use crate::interrupt::interrupted;
 use crate::secrets::Secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use show::text::visible_json;
-use std::borrow::Cow;
-use std::collections::HashSet;
-use std::io::{BufRead, Read as _};
 use std::path::Path;
 use std::time::Duration;
 
@@ -382,10 +381,6 @@ pub struct First {
 
 /// The size limit for an expected or actual result, in bytes. It exceeds the longest correct result of any case.
 pub const EVIDENCE_KEPT: usize = 192 << 10;
-/// The size limit for a row of `results.jsonl`, in bytes. All evidence of an outcome stays far below it.
-const ROW_LIMIT: u64 = 8 << 20;
-/// The maximum number of JSON values in a row. Evidence with too many values is stored as a string.
-const ROW_VALUES: usize = 1 << 17;
 /// The size limit for a sentence or a path, in bytes. It also applies to evidence once a peer has used up its budget.
 pub const SENTENCE_KEPT: usize = 4 << 10;
 
@@ -505,6 +500,35 @@ impl Outcome {
         }
         (Outcome { at, given, want, got, detail, first, frames, ..self }, taken)
     }
+
+    /// The apparent cause: the known deviation, or the `detail` without location and numbers.
+    pub fn cause(&self) -> String {
+        if let Some(why) = &self.known {
+            return why.clone();
+        }
+        let detail = self.detail.as_deref().unwrap_or_default();
+        let detail = match self.role {
+            // The rest of the detail is our decoder's error.
+            Role::Codec if detail.starts_with(UNREADABLE) => UNREADABLE,
+            Role::Codec => detail.split(" at ").next().unwrap_or(detail),
+            // A malformed response of the case's own API is the same fault at any step.
+            Role::Broker if self.class == Some(Class::WrongBytes) => {
+                let is_own = |step: &str| step.starts_with("step ") && step.contains(&format!("({} version", self.api));
+                detail.split_once("): ").filter(|(step, _)| is_own(step)).map_or(detail, |(_, rest)| rest)
+            }
+            Role::Broker | Role::Client => detail,
+        };
+        detail
+            .split(|letter: char| letter.is_ascii_digit())
+            .filter(|part| !part.is_empty())
+            .collect::<Vec<_>>()
+            .join("#")
+    }
+
+    /// The sort key, which is unique within a run.
+    pub fn key(&self) -> (Role, &str, &str, i16, Op) {
+        (self.role, &self.peer, &self.case, self.version, self.op)
+    }
 }
 
 /// The maximum number of attempts after faults that are quick to retry. A long timeout gets two attempts.
@@ -559,143 +583,6 @@ pub(crate) fn kept(text: String, most: usize) -> String {
 /// Marks `beginning` as truncated from a total length of `bytes`.
 pub(crate) fn cut_short(beginning: &str, bytes: usize) -> String {
     format!("{beginning}... (cut, {bytes} bytes in all)")
-}
-
-/// A whole `results.jsonl`.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Results {
-    /// The first line.
-    pub run: Run,
-    /// The judged implementations, by name and role.
-    pub peers: Vec<Peer>,
-    /// The outcomes, in the order of `Results::sort`.
-    pub outcomes: Vec<Outcome>,
-}
-
-impl Results {
-    /// Sorts the rows into file order: peers by role and name, outcomes by role, peer, case, version and op.
-    pub fn sort(&mut self) {
-        self.peers.sort_by(|a, b| (a.role, &a.peer).cmp(&(b.role, &b.peer)));
-        self.outcomes.sort_by(|a, b| a.key().cmp(&b.key()));
-    }
-
-    /// Whether the rows are in file order.
-    fn is_sorted(&self) -> bool {
-        self.peers.is_sorted_by_key(|peer| (peer.role, &peer.peer)) && self.outcomes.is_sorted_by_key(Outcome::key)
-    }
-
-    /// Returns the results in file order.
-    pub fn sorted(&self) -> Cow<'_, Results> {
-        if self.is_sorted() {
-            return Cow::Borrowed(self);
-        }
-        let mut sorted = self.clone();
-        sorted.sort();
-        Cow::Owned(sorted)
-    }
-
-    /// The lines of `results.jsonl`, in the present order of the rows.
-    pub fn lines(&self) -> impl Iterator<Item = String> {
-        std::iter::once(Row::Run(self.run.clone()))
-            .chain(self.peers.iter().cloned().map(Row::Peer))
-            .chain(self.outcomes.iter().cloned().map(Row::Outcome))
-            .map(|row| row.to_line())
-    }
-
-    /// Reads `results.jsonl` row by row. A truncated last line, as after a kill or a full disk, is dropped and marks
-    /// the run as partial. An invalid row or a duplicate run, peer or outcome is an error with a line number.
-    pub fn from_jsonl(rows: impl BufRead) -> Result<Results, String> {
-        Results::from_jsonl_with(rows, &mut |_| Ok(()))
-    }
-
-    /// Like [`Results::from_jsonl`]. `admit` may shorten or reject each row before it is kept.
-    pub(crate) fn from_jsonl_with(
-        mut rows: impl BufRead,
-        admit: &mut dyn FnMut(&mut Row) -> Result<(), String>,
-    ) -> Result<Results, String> {
-        let mut run = None;
-        let (mut peers, mut outcomes): (Vec<Peer>, Vec<Outcome>) = (Vec::new(), Vec::new());
-        let (mut seen_peers, mut seen_outcomes, mut cut) = (HashSet::new(), HashSet::new(), false);
-        let mut line = Vec::new();
-        for number in 1.. {
-            let here = |what: String| format!("line {number}: {what}");
-            line.clear();
-            let read = rows.by_ref().take(ROW_LIMIT).read_until(b'\n', &mut line);
-            match read.map_err(|error| here(error.to_string()))? as u64 {
-                0 => break,
-                ROW_LIMIT => return Err(here(format!("a row must be smaller than {} MiB", ROW_LIMIT >> 20))),
-                _ => {}
-            }
-            // An editor on Windows may have added a byte order mark.
-            if number == 1 && line.starts_with("\u{feff}".as_bytes()) {
-                line.drain(..3);
-            }
-            if line.trim_ascii().is_empty() {
-                continue;
-            }
-            if std::str::from_utf8(&line).is_ok_and(|text| cases::count_values(text) > ROW_VALUES) {
-                return Err(here(format!("a row may have at most {ROW_VALUES} JSON values")));
-            }
-            let mut row = serde_json::from_slice(&line);
-            row.iter_mut().try_for_each(&mut *admit).map_err(here)?;
-            match row {
-                Ok(Row::Run(_)) if run.is_some() => {
-                    return Err(here("a second run: use `report merge` to combine runs".to_owned()));
-                }
-                Ok(Row::Run(row)) => run = Some(row),
-                Ok(Row::Peer(row)) => {
-                    if !seen_peers.insert((row.role, row.peer.clone())) {
-                        return Err(here(format!("duplicate peer {:?}", row.peer)));
-                    }
-                    peers.push(row);
-                }
-                Ok(Row::Outcome(row)) => {
-                    let (role, peer, case, version, op) = row.key();
-                    if !seen_outcomes.insert((role, peer.to_owned(), case.to_owned(), version, op)) {
-                        return Err(here(format!("duplicate outcome of {case:?} for {peer:?}")));
-                    }
-                    outcomes.push(row);
-                }
-                // A truncated row never parses, so a row that lacks only its newline was accepted above.
-                Err(_) if !line.ends_with(b"\n") => cut = true,
-                Err(error) => return Err(format::newer_json(&line).unwrap_or_else(|| here(error.to_string()))),
-            }
-        }
-        let mut run: Run = run.ok_or("no line of type \"run\": is this a results.jsonl?")?;
-        run.partial |= cut;
-        Ok(Results { run, peers, outcomes })
-    }
-}
-
-impl Outcome {
-    /// The apparent cause: the known deviation, or the `detail` without location and numbers.
-    pub fn cause(&self) -> String {
-        if let Some(why) = &self.known {
-            return why.clone();
-        }
-        let detail = self.detail.as_deref().unwrap_or_default();
-        let detail = match self.role {
-            // The rest of the detail is our decoder's error.
-            Role::Codec if detail.starts_with(UNREADABLE) => UNREADABLE,
-            Role::Codec => detail.split(" at ").next().unwrap_or(detail),
-            // A malformed response of the case's own API is the same fault at any step.
-            Role::Broker if self.class == Some(Class::WrongBytes) => {
-                let is_own = |step: &str| step.starts_with("step ") && step.contains(&format!("({} version", self.api));
-                detail.split_once("): ").filter(|(step, _)| is_own(step)).map_or(detail, |(_, rest)| rest)
-            }
-            Role::Broker | Role::Client => detail,
-        };
-        detail
-            .split(|letter: char| letter.is_ascii_digit())
-            .filter(|part| !part.is_empty())
-            .collect::<Vec<_>>()
-            .join("#")
-    }
-
-    /// The sort key, which is unique within a run.
-    pub fn key(&self) -> (Role, &str, &str, i16, Op) {
-        (self.role, &self.peer, &self.case, self.version, self.op)
-    }
 }
 
 /// The description of a case that reports show with its outcomes.

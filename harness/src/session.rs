@@ -1,29 +1,24 @@
 //! The main job: runs the selected cases on the selected peers, and collects the results.
 
+mod adapters;
 mod brokers;
 
 use self::brokers::Schedule;
 use crate::all_cases::Cases;
 use crate::brokers::{Consent, live};
-use crate::case::ids;
-use crate::clients::{self, Client, ClientCase};
-use crate::codecs::Vector;
-use crate::codecs::judge::{self, Observation};
 use crate::interrupt::interrupted;
-use crate::judge::outcome_of;
-use crate::parallel::{cores, in_parts, locked};
+use crate::parallel::{cores, locked};
 use crate::peer::time_limit::{self, WaitsLeft};
-use crate::peer::{self, Adapter, Answer, Handshake, Launch, Manifest, PeerVersion};
+use crate::peer::{self, Adapter, Handshake, Launch, Manifest, PeerVersion};
 use crate::record::{Recorder, paths};
 use crate::report::matrix::Counts;
 use crate::report::{explain, words};
-use crate::rows::{Done, Level, Op, Outcome, Peer, Results, Role, Row, Run, Status, with_retries};
+use crate::rows::{Level, Outcome, Peer, Results, Role, Row, Run, Status};
 use crate::secrets::Secrets;
 use crate::{codecs::reference, files, output};
 use anyhow::Context as _;
 use codec::Protocol;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
-use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Write as _;
@@ -34,8 +29,6 @@ use std::time::{Duration, Instant};
 
 /// The reason for peers that did not run because of Ctrl-C.
 const INTERRUPTED: &str = "the run was interrupted";
-/// The timeout of one codec case.
-const CASE_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The options of a run.
 #[derive(Clone, Debug)]
@@ -389,165 +382,6 @@ impl Session<'_> {
         let (own, gathered) = (candidate.own(), self.recorder.rows());
         let counts = Counts::of(gathered.outcomes.iter().filter(|outcome| own(outcome)));
         counts.sentence()
-    }
-
-    fn vectors(&self) -> impl Iterator<Item = &Vector> {
-        self.cases.vectors.cases.iter().filter(|case| self.selected.contains(&case.id))
-    }
-
-    fn judge_reference(&self, bar: &ProgressBar, cores: usize) {
-        let handshake = match Handshake::read(reference::handshake(self.protocol)) {
-            Ok(handshake) => handshake,
-            Err(error) => unreachable!("our own handshake is right: {error}"),
-        };
-        in_parts(cores, |part| {
-            let mut ask = |request: Json| Answer::Line(reference::answer(self.protocol, &request));
-            let cases = self.vectors().skip(part).step_by(cores);
-            self.judge_vectors(reference::NAME, &handshake, cases, &mut ask, bar);
-        });
-    }
-
-    /// Judges a codec in up to `processes` adapter processes, which share the
-    /// cases. Returns the reason if the suite gave up.
-    fn judge_codec(
-        &self,
-        candidate: &Candidate,
-        launch: Launch,
-        bar: &ProgressBar,
-        processes: usize,
-    ) -> anyhow::Result<Option<String>> {
-        const WORTH_A_PROCESS: usize = 1_000;
-        let processes = processes.min(1 + self.vectors().count() / WORTH_A_PROCESS);
-        let name = &candidate.name();
-        let given_up = in_parts(processes, |part| -> anyhow::Result<Option<String>> {
-            let mut adapter = Adapter::start(launch.clone())?;
-            peer::check_adapter(self.protocol, &mut adapter)?;
-            adapter.limit(self.time_limit(Role::Codec));
-            let handshake = adapter.handshake().clone();
-            let cases = self.vectors().skip(part).step_by(processes);
-            let mut ask = |request| self.ask(name, &mut adapter, request, CASE_DEADLINE);
-            self.judge_vectors(name, &handshake, cases, &mut ask, bar);
-            let given_up = adapter.given_up().map(one_line);
-            adapter.stop();
-            Ok(given_up)
-        });
-        Ok(given_up.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
-    }
-
-    fn ask(&self, peer: &str, adapter: &mut Adapter, request: Json, deadline: Duration) -> Answer {
-        let before = adapter.waits();
-        let answer = adapter.ask(request, deadline);
-        self.warn_of_waits(peer, before, adapter.waits());
-        answer
-    }
-
-    fn judge_vectors<'v>(
-        &self,
-        peer: &str,
-        handshake: &Handshake,
-        cases: impl Iterator<Item = &'v Vector>,
-        ask: &mut dyn FnMut(Json) -> Answer,
-        bar: &ProgressBar,
-    ) {
-        for case in cases {
-            show_case(bar, peer, &case.id);
-            let mut decoded = None;
-            for &op in judge::operations(case) {
-                if self.stopped() {
-                    return;
-                }
-                if !judge::is_asked(case, op, decoded.as_ref()) {
-                    continue;
-                }
-                let started = Instant::now();
-                let request = judge::request(case, op);
-                let sends = self.recorder.keeps().then(|| ids::hash(request.clone()));
-                let answer = if judge::declared(case, op, handshake) {
-                    Ok(ask(request))
-                } else {
-                    Err(format!("{peer} does not have {} version {}", case.spec.name, case.version))
-                };
-                let elapsed = started.elapsed();
-                if let Some(sends) = sends {
-                    self.recorder.case(Role::Codec, peer, Done::new(&case.id, op, sends, elapsed, false, &answer));
-                }
-                let seen = Observation::from(answer);
-                self.recorder.outcome(judge::judge(case, op, &seen, peer, self.plan.level, elapsed));
-                decoded = decoded.or(Some(seen));
-            }
-        }
-    }
-
-    fn client_cases(&self) -> impl Iterator<Item = (&ClientCase, codec::ApiVersion)> {
-        let cases =
-            self.cases.clients.iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
-        cases.filter(|(case, version)| self.selected.contains(&case.head.id(*version)))
-    }
-
-    /// Detects a client's versions, and runs the cases in several adapter
-    /// processes, since most of the time is spent waiting. Returns the reason if the suite gave up.
-    fn judge_client(&self, candidate: &Candidate, launch: Launch, bar: &ProgressBar) -> anyhow::Result<Option<String>> {
-        const PROCESSES: usize = 4;
-        const WORTH_A_PROCESS: usize = 30;
-        let name = &candidate.name();
-        let start = || -> anyhow::Result<Adapter> {
-            let mut adapter = Adapter::start(launch.clone())?;
-            peer::check_adapter(self.protocol, &mut adapter)?;
-            adapter.limit(self.time_limit(Role::Client));
-            Ok(adapter)
-        };
-        let mut first = start()?;
-        let cases: Vec<(&ClientCase, codec::ApiVersion)> = self.client_cases().collect();
-        if cases.is_empty() {
-            first.stop();
-            return Ok(None);
-        }
-        bar.set_message(format!("meeting {name}"));
-        let operations = first.handshake().operations.clone();
-        let mut drive = |message, limit| self.ask(name, &mut first, message, limit);
-        let client = Client::meet(self.protocol, name, &operations, &mut drive).context("meeting the client")?;
-        let cases = client.checks(self.protocol, cases, &mut drive);
-        bar.set_length(cases.len() as u64);
-        let (first, next) = (Mutex::new(Some(first)), AtomicUsize::new(0));
-        let processes = PROCESSES.min(1 + cases.len() / WORTH_A_PROCESS);
-        let at_work = AtomicUsize::new(processes);
-        let given_up = in_parts(processes, |_| -> anyhow::Result<_> {
-            let met = locked(&first).take();
-            let mut adapter = met.map_or_else(start, Ok)?;
-            while !self.stopped()
-                && let Some((case, version)) = cases.get(next.fetch_add(1, Ordering::Relaxed))
-            {
-                show_case(bar, name, &case.head.id(*version));
-                self.judge_client_case(&client, &mut adapter, case, *version);
-                if adapter.given_up().is_some() && others_go_on(&at_work) {
-                    break;
-                }
-            }
-            let given_up = adapter.given_up().map(one_line);
-            adapter.stop();
-            Ok(given_up)
-        });
-        Ok(given_up.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
-    }
-
-    fn judge_client_case(&self, client: &Client, adapter: &mut Adapter, case: &ClientCase, version: codec::ApiVersion) {
-        let name = &client.name;
-        let mut kept = Vec::new();
-        let outcome = with_retries(&mut || {
-            let started = Instant::now();
-            let mut drive = |message, limit| self.ask(name, adapter, message, limit);
-            let record = clients::run(self.protocol, case, version, client, &mut drive);
-            let (elapsed, lost) = (started.elapsed(), adapter.given_up().is_some());
-            if self.recorder.keeps() {
-                let (id, sends) = (case.head.id(version), case.head.sends.clone());
-                kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));
-            }
-            let judgement = clients::judge(self.protocol, case, version, &record);
-            let subject = case.head.subject(self.protocol, version, Op::Drive);
-            (outcome_of(subject, name, judgement, self.plan.level, elapsed), lost)
-        });
-        self.recorder.repeated(Role::Client, name, kept);
-        self.recorder.outcome(outcome);
     }
 
     /// Judges a codec or client that somebody else's command starts.

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::ops::Range;
 
-use codec::{ApiVersion, Protocol, VersionRange};
+use codec::{ApiVersion, ErrorCode, Protocol, VersionRange};
 use serde_json::{Map, Value as Json};
 
 use super::Send;
@@ -135,10 +135,11 @@ pub fn in_answers(protocol: &Protocol, request: &Request, received: [&Received; 
 
 /// Whether a response says that another node leads the partition, coordinates the group or is the controller.
 pub fn is_for_another_node(protocol: &Protocol, request: &Request, received: &Received) -> bool {
-    const ELSEWHERE: [i64; 3] = [6, 16, 41];
+    const ELSEWHERE: [ErrorCode; 3] =
+        [ErrorCode::NOT_LEADER_OR_FOLLOWER, ErrorCode::NOT_COORDINATOR, ErrorCode::NOT_CONTROLLER];
     let Received::Frame(frame) = received else { return false };
     let answer = Answer::read(protocol, request, frame);
-    answer.is_ok_and(|answer| codes(&request.api, &answer).any(|code| ELSEWHERE.contains(&code)))
+    answer.is_ok_and(|answer| codes(&request.api, &answer).any(|code| ELSEWHERE.map(i64::from).contains(&code)))
 }
 
 /// Returns a response as JSON with its record batches decoded, or a description of the failure.

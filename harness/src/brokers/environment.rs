@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use codec::ErrorCode;
 use serde_json::Value as Json;
 
 use crate::api::{self, Blocker};
@@ -17,8 +18,15 @@ const DENIED: &str = "the broker denied access: grant ACLs to the suite's user (
 static OF_ANY_API: LazyLock<[Blocker; 6]> = LazyLock::new(|| {
     let forbidden = "a broker policy forbids the request: test a broker without that policy";
     let used_up = "a broker quota is exceeded: test a broker without that quota";
-    [(29, DENIED), (30, DENIED), (31, DENIED), (44, forbidden), (53, DENIED), (89, used_up)]
-        .map(|(code, why)| Blocker { code, why: why.to_owned() })
+    [
+        (ErrorCode::TOPIC_AUTHORIZATION_FAILED, DENIED),
+        (ErrorCode::GROUP_AUTHORIZATION_FAILED, DENIED),
+        (ErrorCode::CLUSTER_AUTHORIZATION_FAILED, DENIED),
+        (ErrorCode::POLICY_VIOLATION, forbidden),
+        (ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED, DENIED),
+        (ErrorCode::THROTTLING_QUOTA_EXCEEDED, used_up),
+    ]
+    .map(|(code, why)| Blocker { code: code.0, why: why.to_owned() })
 });
 
 impl Blocker {

@@ -1,37 +1,36 @@
 //! Judges a conversation with a broker, as a pure function of the case, the facts about the broker and the transcript.
 //! The live conversation uses the same rules to decide whether to continue.
 
-use std::collections::BTreeMap;
-use std::io::ErrorKind;
+mod after;
+mod request;
 
-use codec::{ApiVersion, FieldSpec, MessageKind, MessageSpec, NodeRef, Protocol, VersionRange};
+use std::collections::BTreeMap;
+
+use codec::{ApiVersion, ErrorCode, NodeRef, Protocol};
 use serde_json::{Map, Value as Json, json};
 
 use super::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each};
 use super::environment::blocker;
-use super::evidence::{evidence, frames, masked};
-use super::message::{Answer, Body, Request};
+use super::evidence::{evidence, masked};
+use super::message::{Answer, Request};
 use super::mismatch::{ERROR_CODE, Mismatch, WrongValue, has_error};
 use super::releases::later_change;
 use super::results::answers_its_request;
-use super::settings::{fit, limits_of, place_on};
-use super::transcript::{
-    After, Facts, FailedRequest, MEMORY_BOUND, Presence, Received, RoundTrip, Seen, Stopped, Transcript, Variables, Why,
-};
-use super::{Case, Consent, Listener, Send, Step, StepVersion};
+use super::settings::limits_of;
+use super::transcript::{Facts, FailedRequest, Received, RoundTrip, Seen, Stopped, Transcript, Variables, Why};
+use super::{Case, Consent, Listener, Send, Step};
 use crate::api;
 use crate::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
 use crate::interrupt::interrupted;
 use crate::judge::Judgement;
-use crate::rows::{At, Class, Level, Verdict};
+use crate::rows::{At, Class, EVIDENCE_KEPT, Frame, Level, Verdict};
 use crate::secrets::Secrets;
 use show::error_name;
 
+pub use request::packed;
+
 /// A list of APIs above this size in bytes cannot match the advertised one, which takes a few hundred bytes.
 const LARGE_LIST: usize = 1 << 20;
-
-/// The placeholder for a login token in reports.
-const TOKEN_SHOWN: &[u8] = b"********";
 
 /// The context for judging a transcript of one case at one version.
 pub struct Judge<'j> {
@@ -510,207 +509,79 @@ impl Judge<'_> {
             level: mismatch.must.then_some(Level::Must),
         }
     }
-
-    /// The version of a step's request. If the topic has no id, `max` falls back to a version that uses topic names, as
-    /// clients do (KIP-516).
-    fn version_of(&self, step: &Step) -> Result<ApiVersion, String> {
-        match step.version {
-            StepVersion::Case => Ok(self.version),
-            StepVersion::Exact(version) => Ok(version),
-            StepVersion::Max => {
-                let highest = self.facts.highest(self.protocol, &step.api).ok_or("no common version")?;
-                let highest = self.variables.sound_versions.get(&step.api).copied().map_or(highest, ApiVersion);
-                let by_id = self.by_missing_id(step);
-                Ok((0..=highest.0).rev().map(ApiVersion).find(|&version| !by_id.contains(version)).unwrap_or(highest))
-            }
-        }
-    }
-
-    /// Whether a step requires a topic id although the topic has no id.
-    pub fn lacks_id(&self, step: &Step) -> bool {
-        self.version_of(step).is_ok_and(|version| self.by_missing_id(step).contains(version))
-    }
-
-    /// The versions at which a step requires a topic id that is missing.
-    fn by_missing_id(&self, step: &Step) -> VersionRange {
-        match (&step.send, self.protocol.api(&step.api, MessageKind::Request)) {
-            (Send::Value(json), Some(spec)) if !self.variables.has_topic_id() => {
-                versions_with(spec, &spec.fields, json, "$topic_id").unwrap_or(VersionRange::NONE)
-            }
-            _ => VersionRange::NONE,
-        }
-    }
-
-    /// Encodes a step's request, with a placeholder for any login token.
-    pub fn request(&self, index: usize, step: &Step) -> Result<Request, String> {
-        self.request_with(index, step, None)
-    }
-
-    /// Encodes a step's request, with `sent_token` if the step sends a token.
-    pub fn request_with(&self, index: usize, step: &Step, sent_token: Option<&[u8]>) -> Result<Request, String> {
-        let named;
-        let step = match self.variables.value(&step.header.clone().into()) {
-            Json::Object(header) if header != step.header => {
-                named = Step { header, ..step.clone() };
-                &named
-            }
-            _ => step,
-        };
-        let version = self.version_of(step)?;
-        let correlation =
-            i32::try_from(index).map_or(self.variables.correlation, |index| self.variables.correlation ^ index);
-        let protocol = self.protocol;
-        let mut request = match &step.send {
-            Send::Frame(frame) => {
-                let mut request = Request::raw(protocol, &step.api, version, correlation, self.begun_frame(index))?;
-                request.frame.clone_from(frame);
-                request
-            }
-            Send::Value(json) => {
-                let body = packed(protocol, &step.api, self.fitted(index, json)?)?;
-                Request::with(protocol, &step.api, version, correlation, step, Body::Value(&body))?
-            }
-            Send::Body(bodies) => {
-                let body =
-                    bodies.iter().find(|(range, _)| range.contains(version)).ok_or("no bytes for this version")?;
-                Request::with(protocol, &step.api, version, correlation, step, Body::Bytes(&body.1))?
-            }
-            Send::Malformed => Request::raw(protocol, &step.api, version, correlation, Vec::new())?,
-            Send::Token(token) => {
-                let sent = sent_token.unwrap_or(TOKEN_SHOWN);
-                Request::with_token(protocol, &step.api, version, correlation, step, (token, sent))?
-            }
-        };
-        request.mutate(step.cut, &step.append);
-        Ok(request)
-    }
-
-    /// The body of a step, with its variables replaced and fitted to the broker's limits. The error names the setting to
-    /// change.
-    pub(super) fn fitted(&self, index: usize, json: &Json) -> Result<Json, String> {
-        let mut body = self.variables.value(json);
-        fit(&self.case.steps[index].api, &mut body, &self.variables.limits, &|code| self.case.expects(index, code))?;
-        if let Some(node) = self.variables.leader.filter(|_| self.case.steps[index].api != self.case.head.api) {
-            place_on(node, &mut body);
-        }
-        Ok(body)
-    }
-
-    /// Joins the pieces of a frame that is sent over several steps, up to step `index`. The earlier steps expect
-    /// silence.
-    fn begun_frame(&self, index: usize) -> Vec<u8> {
-        let mut pieces = Vec::new();
-        for (number, step) in self.case.steps[..=index].iter().enumerate().rev() {
-            match &step.send {
-                Send::Frame(frame) if number == index || step.expect == Some(Expect::Silent) => pieces.push(frame),
-                _ => break,
-            }
-        }
-        pieces.into_iter().rev().flatten().copied().collect()
-    }
-
-    /// Fails the case if the broker went down or used too much memory.
-    fn afterwards(&self, judgement: Judgement, after: &After) -> Judgement {
-        let Some((class, what)) = after.fault() else { return judgement };
-        let before = judgement.detail.map(|detail| format!("{detail}; ")).unwrap_or_default();
-        let by = match &after.wrong {
-            Some(wrong) => format!("; the request had this fault: {wrong}"),
-            None if after.last == self.case.head.id(self.version) => String::new(),
-            None => format!("; last sent: {}", after.last),
-        };
-        let verdict = if class.is_some() { Verdict::Fail } else { Verdict::HarnessError };
-        Judgement {
-            class,
-            level: Some(Level::Must),
-            sent: Some(self.evidence(&after.sent)),
-            want: Some(match class {
-                Some(Class::Memory) => format!("at most {} MiB more memory", MEMORY_BOUND >> 20).into(),
-                _ => "a response to ApiVersions on a new connection".into(),
-            }),
-            got: Some(what.as_str().into()),
-            ..Judgement::of(verdict, format!("{before}afterwards: {what}{by}"))
-        }
-    }
 }
 
-impl After {
-    /// Returns the class and description of the fault, or `None` if the broker is healthy. The class is `None` if the
-    /// broker is not to blame.
-    pub fn fault(&self) -> Option<(Option<Class>, String)> {
-        Some(match self.presence {
-            Presence::There => {
-                (Some(Class::Memory), format!("the broker's memory repeatedly grew by {} MiB", self.grown? >> 20))
-            }
-            Presence::CameBack => {
-                (Some(Class::Crash), "the broker was restarted: it refused connections for a while".to_owned())
-            }
-            Presence::Wedged => {
-                (Some(Class::Hang), "the broker no longer answers Metadata on any connection".to_owned())
-            }
-            Presence::Gone(Why::NoConnection(kind)) => match kind {
-                ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted => {
-                    (Some(Class::Crash), format!("the broker no longer accepts connections ({kind})"))
-                }
-                // On loopback, the network cannot be the cause.
-                ErrorKind::TimedOut if self.is_local => {
-                    (Some(Class::Hang), format!("the broker no longer accepts connections ({kind})"))
-                }
-                // The network or the suite's own resource limits may be the cause.
-                _ => (None, format!("the broker is no longer reachable from this machine ({kind})")),
-            },
-            Presence::Gone(Why::Closed) => {
-                (Some(Class::Closed), "the broker closes every new connection without answering ApiVersions".to_owned())
-            }
-            Presence::Gone(Why::Silent) => {
-                (Some(Class::Hang), "the broker no longer answers ApiVersions on a new connection".to_owned())
-            }
-            Presence::Gone(
-                Why::Unreadable(_)
-                | Why::Misread
-                | Why::OtherId
-                | Why::Lacking
-                | Why::Error(_)
-                | Why::Config
-                | Why::Unsent,
-            ) => (Some(Class::WrongAnswer), "the broker no longer answers ApiVersions correctly".to_owned()),
-        })
+/// Returns the frames of a conversation in their order on the wire, redacted for a report.
+fn frames(judge: &Judge, transcript: &Transcript) -> Vec<Frame> {
+    let Judge { protocol, case, facts, secrets, .. } = *judge;
+    let frame = |connection, sent, bytes, note: &str| Frame {
+        connection,
+        sent,
+        bytes: secrets.blanked(bytes),
+        note: secrets.blanked_text(note),
+    };
+    let (mut frames, mut responses) = (Vec::new(), Vec::new());
+    if let Some(Stopped::Unprepared(_, failed)) = &transcript.stopped
+        && let Some(seen) = &failed.seen
+    {
+        let bytes = |hex: Option<&str>| hex.and_then(|hex| codec::parse_hex(hex).ok()).unwrap_or_default();
+        frames.push(frame(0, true, bytes(Some(&seen.sent)), "setup"));
+        frames.push(frame(0, false, bytes(seen.got["frame"].as_str()), &format!("setup: {}", failed.what)));
     }
+    for (index, (step, exchange)) in case.steps.iter().zip(&transcript.steps).enumerate() {
+        let received = match &exchange.received {
+            Received::Frame(bytes) if bytes.len() > EVIDENCE_KEPT => Err(format!("{} bytes are omitted", bytes.len())),
+            Received::Frame(bytes) => judge.request(index, step).and_then(|request| match request.is_bare {
+                true => Err("a login token is omitted".to_owned()),
+                false => Ok(masked(&Answer::read(protocol, &request, bytes)?, Some(facts.port), secrets)),
+            }),
+            Received::Unreadable(_, bytes) => Ok(bytes.clone()),
+            other => Err(other.describe()),
+        };
+        let (connection, note) = (step.connection as u8, format!("step {}", index + 1));
+        frames.push(frame(connection, true, exchange.sent.clone(), &note));
+        responses.push(match received {
+            Ok(bytes) => frame(connection, false, bytes, &note),
+            Err(what) => frame(connection, false, Vec::new(), &format!("{note}: {what}")),
+        });
+        if !step.pipelined {
+            frames.append(&mut responses);
+        }
+    }
+    frames.append(&mut responses);
+    // The steps do not contain a series of malformed requests.
+    if let Some(after) = transcript.after.as_ref().filter(|after| after.fault().is_some())
+        && frames.iter().all(|frame| frame.bytes.is_empty())
+    {
+        return vec![frame(0, true, after.sent.clone(), "the last request")];
+    }
+    frames
 }
 
 /// Whether an unmet precondition may only be late: the broker is not ready, or a change that the step waited for has not
 /// shown. A value that is there and different means that the broker lacks a feature.
 fn is_late(step: &Step, request: &Request, answer: Option<&Answer>, mismatch: &Mismatch) -> bool {
-    // Unknown topic, no leader, not the leader, timeout, and a coordinator that is loading, unavailable or elsewhere.
-    const NOT_YET: [i64; 7] = [3, 5, 6, 7, 14, 15, 16];
+    const NOT_YET: [ErrorCode; 7] = [
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+        ErrorCode::LEADER_NOT_AVAILABLE,
+        ErrorCode::NOT_LEADER_OR_FOLLOWER,
+        ErrorCode::REQUEST_TIMED_OUT,
+        ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+        ErrorCode::COORDINATOR_NOT_AVAILABLE,
+        ErrorCode::NOT_COORDINATOR,
+    ];
     let is_settled = |wrong: &WrongValue| {
         let field = wrong.path.last_field();
         matches!(wrong.found, Found::One(_)) && !field.ends_with(ERROR_CODE) && !field.ends_with("Offset")
     };
-    answer.is_some_and(|answer| codes(&request.api, answer).any(|code| NOT_YET.contains(&code)))
+    answer.is_some_and(|answer| codes(&request.api, answer).any(|code| NOT_YET.map(i64::from).contains(&code)))
         || step.within_ms > 0 && !mismatch.values.iter().all(is_settled)
-}
-
-/// Encodes the record batches in a request body as bytes.
-pub fn packed(protocol: &Protocol, api: &str, body: Json) -> Result<Json, String> {
-    let request = protocol.api(api, MessageKind::Request).ok_or_else(|| format!("no definition of {api}"))?;
-    records::packed(request, body)
 }
 
 /// Returns the response body with its record batches decoded, or `None` if its definition has no records.
 fn unpacked(request: &Request, answer: &Answer) -> Result<Option<Json>, records::ReadError> {
     let has = records::are_in(&request.response);
     has.then(|| records::try_unpacked(&request.response, answer.body().json())).transpose()
-}
-
-/// The versions of the first field whose value is `text`.
-fn versions_with(spec: &MessageSpec, fields: &[FieldSpec], json: &Json, text: &str) -> Option<VersionRange> {
-    fields.iter().find_map(|field| match (json.get(&*field.name)?, field.field_type.struct_name()) {
-        (value, None) => (value == text).then_some(field.versions),
-        (value, Some(name)) => {
-            let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-            values.iter().find_map(|value| versions_with(spec, &spec.structs.get(name)?.fields, value, text))
-        }
-    })
 }
 
 /// Whether a response is expected.

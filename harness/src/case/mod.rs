@@ -7,6 +7,7 @@ pub mod file;
 pub mod history;
 pub mod ids;
 pub mod repeated_keys;
+pub(crate) mod rule;
 
 /// An error in a file of `vectors/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +20,13 @@ pub struct Lint {
     pub place: String,
     /// The error message.
     pub what: String,
+}
+
+impl Lint {
+    /// An error without a place in the case.
+    pub(crate) fn of(file: &str, case: &str, what: impl ToString) -> Lint {
+        Lint { file: file.to_owned(), case: case.to_owned(), place: String::new(), what: what.to_string() }
+    }
 }
 
 impl std::fmt::Display for Lint {

@@ -2,6 +2,8 @@
 //! client must survive, report no false success and handle the next call. They exist at every version, and
 //! [`Client::checks`](super::Client::checks) chooses the versions for a client.
 
+mod several;
+
 use std::collections::BTreeMap;
 
 use cases::kebab;
@@ -13,9 +15,9 @@ use super::changes::{is_long, known};
 use super::fillers::realistic;
 use super::scripted_broker::{Reply, Script, honest};
 use super::{ClientCase, advertised_always, bootstrap, has_any_version, operation_facts, operations};
-use super::{read_case, read_drive, several};
+use super::{read_case, read_drive};
 use crate::api;
-use crate::case::bundled::text;
+use crate::case::rule::{Expected, Rule};
 
 /// The unchanged response from which a case is derived. The case counts only if the client passes that response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -36,14 +38,6 @@ impl Baseline {
             Baseline::Several => "answer-several-unchanged",
         }
     }
-}
-
-/// The fields of a codec rule that client cases need.
-#[derive(Deserialize)]
-struct Rule {
-    id: String,
-    result: String,
-    level: String,
 }
 
 /// Returns case files in the format of `vectors/client/`, as (name, contents). `select` filters the APIs by their names
@@ -140,7 +134,6 @@ pub(super) fn calling(protocol: &Protocol, case: &ClientCase, api: &str) -> Opti
 }
 
 fn cases(protocol: &'static Protocol, api: &str) -> Vec<Json> {
-    let rules: Vec<Rule> = serde_json::from_str(text("rules.json")).unwrap_or_default();
     let (Some(spec), Some(call)) = (protocol.api(api, MessageKind::Response), call(protocol, api)) else {
         return Vec::new();
     };
@@ -149,8 +142,7 @@ fn cases(protocol: &'static Protocol, api: &str) -> Vec<Json> {
     let mut forms: BTreeMap<String, Vec<(Json, ApiVersion, ApiVersion)>> = BTreeMap::new();
     for version in spec.valid_versions.iter() {
         let response = Response::new(protocol, spec, &call, version);
-        for case in response.changed(protocol, &rules).into_iter().chain([response.unchanged()]).chain(several.clone())
-        {
+        for case in response.changed(protocol).into_iter().chain([response.unchanged()]).chain(several.clone()) {
             let forms = forms.entry(case["id"].as_str().unwrap_or_default().to_owned()).or_default();
             match forms.last_mut() {
                 Some((form, _, highest)) if highest.0 + 1 == version.0 && *form == case => *highest = version,
@@ -233,7 +225,7 @@ impl<'a> Response<'a> {
     }
 
     /// Returns a case for each change.
-    fn changed(&self, protocol: &Protocol, rules: &[Rule]) -> Vec<Json> {
+    fn changed(&self, protocol: &Protocol) -> Vec<Json> {
         let layout = protocol.layout(&self.spec.name, self.version).ok();
         let value = layout.and_then(|layout| Value::from_json(&layout, &self.body, AbsentFields::Drop).ok());
         let Some((value, kind)) = value.zip(operation_facts(self.call.operation, self.call.api)) else {
@@ -245,8 +237,8 @@ impl<'a> Response<'a> {
             if derived.cite.iter().any(|path| path.ends_with(".ThrottleTimeMs")) {
                 continue;
             }
-            let Some(rule) = rules.iter().find(|rule| rule.id == derived.rule) else { continue };
-            let is_valid = rule.result == "valid";
+            let Some(rule) = Rule::bundled(derived.rule) else { continue };
+            let is_valid = rule.result == Expected::Valid;
             // A future release may add a config type, but none will be negative.
             let is_negative = change.ends_with("-min") || change.ends_with("-minus-one");
             // A change at or above the result's own fields may leave the requested resource without a result.
@@ -255,11 +247,14 @@ impl<'a> Response<'a> {
             let any = json!(["answer", "failed", "refused"]);
             let (first, next) = match (self.is_bootstrap(), is_valid) {
                 // A client that accepts the host has no broker to send the next call to.
-                (true, _) if rule.result == "acceptable" && derived.cite.iter().any(|path| path.ends_with(".Host")) => {
+                (true, _)
+                    if rule.result == Expected::Acceptable
+                        && derived.cite.iter().any(|path| path.ends_with(".Host")) =>
+                {
                     (json!("anything"), any)
                 }
                 // A broker may not know the requested resource type, and a client may take the type from its request.
-                _ if rule.result == "acceptable" || change.contains("-resource-type-") => {
+                _ if rule.result == Expected::Acceptable || change.contains("-resource-type-") => {
                     (json!("anything"), json!("answer"))
                 }
                 (true, true) => (any.clone(), any),

@@ -3,7 +3,6 @@
 //! A case states the operation that the client runs, how the scripted broker answers, and the expected result. [`run`]
 //! drives a client through a case and records its behaviour for the judge.
 
-mod baseline;
 mod changes;
 mod compare;
 pub mod derived;
@@ -14,7 +13,6 @@ mod lint;
 mod records;
 mod run;
 pub mod scripted_broker;
-mod several;
 pub mod tls;
 mod versions;
 

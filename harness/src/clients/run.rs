@@ -1,5 +1,7 @@
 //! Drives a client through a case.
 
+mod baseline;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::time::Duration;
@@ -8,7 +10,7 @@ use codec::{ApiVersion, MessageKind, Protocol, VersionRange};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::baseline::{self, Baselines};
+use self::baseline::Baselines;
 use super::compare::is_failure;
 use super::tls::AUTHORITY;
 use super::{ClientCase, Operation, bootstrap, changes, derived, names, operation_facts, operations as all_operations};

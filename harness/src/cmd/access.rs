@@ -104,7 +104,7 @@ impl AccessArgs {
             }
             None => {}
         }
-        let ignored = config.ignored(&options).join(", ");
+        let ignored = config.ignored(&options, &|key| oauth::follows(&config, key)).join(", ");
         if !ignored.is_empty() {
             output::tell(visible_line(&format!(
                 "warning: {}",
@@ -251,7 +251,7 @@ mod tests {
         let login = Some(Login { mechanism: "PLAIN".into(), user: "a".into(), secret: "b".into(), ..Login::default() });
         let config = Config::read(file.path()).unwrap();
         assert_eq!(
-            config.ignored(&Options { login, ..Options::default() }),
+            config.ignored(&Options { login, ..Options::default() }, &|_| false),
             ["sasl.login.class", "ssl.ca.location", "tokenauth"]
         );
     }

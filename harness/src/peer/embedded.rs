@@ -1,7 +1,6 @@
 //! The files of the bundled peers, for a binary that runs without a checkout. They are unpacked into the user's cache
 //! folder when a peer first needs them.
 
-use super::manifest::FILE;
 use anyhow::Context as _;
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, OpenOptions};
@@ -48,9 +47,9 @@ pub(super) fn sources() -> PathBuf {
 }
 
 /// Returns the text of each manifest, with the folder that it is unpacked to.
-pub(super) fn manifests() -> Vec<(PathBuf, String)> {
+pub(super) fn manifests(name: &str) -> Vec<(PathBuf, String)> {
     let manifest = |file: &File| {
-        let folder = file.path.strip_suffix(FILE)?.strip_suffix('/')?;
+        let folder = file.path.strip_suffix(name)?.strip_suffix('/')?;
         Some((sources().join(folder), String::from_utf8_lossy(file.bytes).into_owned()))
     };
     FILES.iter().filter_map(manifest).collect()

@@ -212,7 +212,7 @@ pub struct PeerVersion {
 pub fn manifests(outside: &[PathBuf]) -> anyhow::Result<Vec<Arc<Manifest>>> {
     let mut all = match checkout() {
         Some(checkout) => read(&checkout.join("adapters"), &checkout.join("target/peers"), false)?,
-        None => at_home(embedded::manifests(), &embedded::cache().unwrap_or_default().join("peers"), false, true)?,
+        None => at_home(embedded::manifests(FILE), &embedded::cache().unwrap_or_default().join("peers"), false, true)?,
     };
     for folder in outside {
         let named = || format!("--adapters {}", folder.display());

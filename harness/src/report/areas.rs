@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::advice::advice;
 use super::findings::{self, Finding};
 use super::matrix::{Counts, Row};
-use super::success::{Success, is_judged};
+use super::state::{Success, is_judged};
 use super::words::sign;
 use crate::api::{Area, areas};
 use crate::pattern::matches;

@@ -20,7 +20,7 @@ pub const FOLDER: &str = "evidence";
 pub fn stem(outcome: &Outcome) -> Option<String> {
     (words::deviates(outcome.verdict) && !outcome.frames.is_empty()).then(|| {
         let name = format!("{:.80}_{:.160}", outcome.peer, outcome.case);
-        format!("{FOLDER}/{}", super::html::id_text(&name))
+        format!("{FOLDER}/{}", words::id_text(&name))
     })
 }
 

@@ -18,7 +18,7 @@ use super::evidence::{Evidence, cost, evidence};
 use super::findings::{self, Finding};
 use super::matrix::{Column, Counts, Matrix, RoleMatrix, Row};
 use super::success::{self, Success};
-use super::words::{self, deviates, plural, sign, word};
+use super::words::{self, deviates, id_text, plural, sign, word};
 use super::{areas, basis};
 use crate::case::expect::Path;
 use crate::rows::{CaseInfo, Class, Outcome, Role, Run, Verdict};
@@ -610,9 +610,4 @@ fn cell_id(row: &Row, outcome: &Outcome) -> String {
 
 fn peer_id(row: &Row) -> String {
     format!("{}/{}", word(row.peer.role), id_text(&row.peer.peer))
-}
-
-/// Replaces spaces and all characters that a link would escape, for use in an HTML id.
-pub(super) fn id_text(text: &str) -> String {
-    text.chars().map(|c| if c.is_ascii_alphanumeric() || "@._-".contains(c) { c } else { '_' }).collect()
 }

@@ -5,9 +5,8 @@ use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
-use super::markdown::{ranges, text};
 use super::matrix::{Matrix, Row};
-use super::words::{deviates, sign, word};
+use super::words::{deviates, markdown_text as text, ranges, sign, word};
 use crate::rows::{Outcome, Role, Verdict};
 
 /// The versions that have the two fields.

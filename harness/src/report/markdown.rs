@@ -5,6 +5,8 @@ use std::fmt::Write;
 
 use super::matrix::{Counts, Matrix, RoleMatrix, Row};
 use super::success::{self, Success};
+pub(crate) use super::words::markdown_text as text;
+pub use super::words::ranges;
 use super::words::{deviates, place, plural, sign, word};
 use super::{NON_AFFILIATION, basis};
 use crate::rows::{CaseInfo, Outcome, Verdict};
@@ -161,22 +163,6 @@ fn deviations(page: &mut String, row: &Row, cases: &BTreeMap<String, CaseInfo>) 
     }
 }
 
-/// Escapes text for Markdown and HTML, on one line.
-pub(crate) fn text(raw: &str) -> String {
-    let mut escaped = String::with_capacity(raw.len());
-    for character in visible_line(raw).chars() {
-        match character {
-            '<' => escaped += "&lt;",
-            '>' => escaped += "&gt;",
-            '&' => escaped += "&amp;",
-            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '#' | '~' | '$' => escaped.extend(['\\', character]),
-            _ => escaped.push(character),
-        }
-    }
-    // GitHub turns a bare address into a link.
-    escaped.replace("://", "\\://").replace("www.", "www\\.")
-}
-
 /// Makes text safe for a code span.
 pub(super) fn code(raw: &str) -> String {
     visible_line(raw).replace('`', "'")
@@ -206,14 +192,4 @@ fn versions_cell(row: &Row, api: &str) -> String {
         text += &format!("<br>{} {} {} v{here}", sign(worst), counts.get(worst), word(worst));
     }
     text
-}
-
-/// Ascending versions as Kafka writes ranges: `0-2,4`.
-pub fn ranges(versions: &[i16]) -> String {
-    let runs = versions.chunk_by(|a, b| i32::from(*b) - i32::from(*a) == 1);
-    let runs = runs.map(|run| match run {
-        [only] => only.to_string(),
-        _ => format!("{}-{}", run[0], run[run.len() - 1]),
-    });
-    runs.collect::<Vec<_>>().join(",")
 }

@@ -3,13 +3,10 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
-use super::success::{self, Success};
 use super::words;
-use crate::case::bundled;
 use crate::rows::{Outcome, Peer, Results, Role, Run, Status, Verdict};
-use show::text;
 
 /// An API at a version: `("DescribeConfigs", 4)`.
 pub type Column<'a> = (&'a str, i16);
@@ -93,54 +90,6 @@ impl<'a> Matrix<'a> {
     pub fn ran_and_not_run(&self) -> (usize, usize) {
         let ran = self.rows().filter(|row| row.ran()).count();
         (ran, self.rows().count() - ran)
-    }
-
-    /// The text of `matrix.json`: every peer with its verdict counts for each API and version.
-    pub fn to_json(&self) -> String {
-        #[derive(Serialize)]
-        struct Document<'a> {
-            format: crate::format::Format,
-            suite: &'a str,
-            started: Option<&'a str>,
-            cases_sha256: &'a str,
-            level: crate::rows::Level,
-            partial: bool,
-            result: Success,
-            peers: Vec<Entry<'a>>,
-            #[serde(skip_serializing_if = "Option::is_none")]
-            coverage: Option<serde_json::Value>,
-        }
-        #[derive(Serialize)]
-        struct Entry<'a> {
-            #[serde(flatten)]
-            peer: &'a Peer,
-            result: Success,
-            verdict: String,
-            apis: BTreeMap<&'a str, BTreeMap<i16, BTreeMap<Verdict, usize>>>,
-        }
-        fn entry<'r>(row: &'r Row) -> Entry<'r> {
-            let mut apis: BTreeMap<&str, BTreeMap<_, _>> = BTreeMap::new();
-            for (&(api, version), outcomes) in &row.cells {
-                let counts = Counts::of(outcomes.iter().copied());
-                // Include zero counts, so that readers need not handle missing keys.
-                let all = words::WORST_FIRST.iter().map(|&verdict| (verdict, counts.get(verdict))).collect();
-                apis.entry(api).or_default().insert(version, all);
-            }
-            Entry { peer: &row.peer, result: success::of_peer(row), verdict: super::verdict::sentence(row), apis }
-        }
-        let has_codecs = self.roles.iter().any(|table| table.role == Role::Codec);
-        let document = Document {
-            format: self.run.format,
-            suite: &self.run.suite,
-            started: self.run.started.as_deref(),
-            cases_sha256: &self.run.cases_sha256,
-            level: self.run.level,
-            partial: self.run.partial,
-            result: success::of(self),
-            peers: self.rows().map(entry).collect(),
-            coverage: serde_json::from_str(bundled::text(bundled::COVERAGE)).ok().filter(|_| has_codecs),
-        };
-        text::visible_json(&serde_json::to_string_pretty(&document).expect("counts are plain data")) + "\n"
     }
 }
 

@@ -4,7 +4,7 @@ use shell_words::quote;
 
 pub use crate::rows::word;
 use crate::rows::{Class, Outcome, Peer, Role, Verdict};
-use show::text::counted;
+use show::text::{counted, visible_line};
 
 /// Every verdict, worst first. `unsupported` is last because a missing feature is not a fault. A cell shows it only if
 /// it has no other verdict.
@@ -140,6 +140,37 @@ pub(super) fn command(program: &str, name: &str, peer: &Peer, more: &str) -> Str
 fn options(peer: &Peer) -> String {
     let quoted = |option: &String| shell_words::split(option).map_or_else(|_| quote(option).into(), shell_words::join);
     peer.options.iter().map(|option| format!(" {}", quoted(option))).collect()
+}
+
+/// Replaces spaces and all characters that a link would escape, for use in an HTML id.
+pub(super) fn id_text(text: &str) -> String {
+    text.chars().map(|c| if c.is_ascii_alphanumeric() || "@._-".contains(c) { c } else { '_' }).collect()
+}
+
+/// Escapes text for Markdown and HTML, on one line.
+pub(crate) fn markdown_text(raw: &str) -> String {
+    let mut escaped = String::with_capacity(raw.len());
+    for character in visible_line(raw).chars() {
+        match character {
+            '<' => escaped += "&lt;",
+            '>' => escaped += "&gt;",
+            '&' => escaped += "&amp;",
+            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '#' | '~' | '$' => escaped.extend(['\\', character]),
+            _ => escaped.push(character),
+        }
+    }
+    // GitHub turns a bare address into a link.
+    escaped.replace("://", "\\://").replace("www.", "www\\.")
+}
+
+/// Ascending versions as Kafka writes ranges: `0-2,4`.
+pub fn ranges(versions: &[i16]) -> String {
+    let runs = versions.chunk_by(|a, b| i32::from(*b) - i32::from(*a) == 1);
+    let runs = runs.map(|run| match run {
+        [only] => only.to_string(),
+        _ => format!("{}-{}", run[0], run[run.len() - 1]),
+    });
+    runs.collect::<Vec<_>>().join(",")
 }
 
 #[cfg(test)]

@@ -2,8 +2,6 @@
 //! memory for the sizes that they claim. They are derived from the definitions, like the codec cases that a codec may
 //! reject.
 
-use std::collections::BTreeMap;
-use std::sync::LazyLock;
 use std::time::Duration;
 
 use cases::changes;
@@ -15,20 +13,13 @@ use super::presence::LastSent;
 use crate::api::{self, Access};
 use crate::brokers::message::Request;
 use crate::brokers::transcript::{Presence, Received};
-use crate::case::bundled::text;
-use crate::codecs::{Expected, Rule};
+use crate::case::rule::{Expected, Rule};
 use crate::interrupt::interrupted;
 use crate::peer::time_limit::Urgency;
 use crate::wire::frame::set_size;
 
 /// How long to wait for a response before checking that the broker is still up.
 const TIMEOUT: Duration = Duration::from_millis(50);
-
-/// The expected result for each wire rule, by rule id.
-static RULES: LazyLock<BTreeMap<String, Expected>> = LazyLock::new(|| {
-    let rules: Vec<Rule> = serde_json::from_str(text("rules.json")).unwrap_or_default();
-    rules.into_iter().map(|rule| (rule.id, rule.result)).collect()
-});
 
 /// A request with one defect.
 struct Malformed {
@@ -55,7 +46,7 @@ fn requests(protocol: &Protocol, api: &str, version: ApiVersion, is_ours: bool) 
     let (header, rest) = whole.parts();
 
     let reads = facts.is_some_and(|facts| facts.access(None) == Access::Read);
-    let may_be_sent = |rule: &str| match RULES.get(rule) {
+    let may_be_sent = |rule: &str| match Rule::bundled(rule).map(|rule| rule.result) {
         Some(Expected::Invalid) => is_ours || reads || !rule.starts_with("null-"),
         Some(Expected::Acceptable) => is_ours || reads,
         _ => false,

@@ -1,6 +1,6 @@
 //! What the settings of a client's properties file mean.
 
-use super::{oauth, properties, providers};
+use super::{properties, providers};
 use crate::brokers::live::{MECHANISMS, Options};
 use crate::files;
 use std::collections::{BTreeMap, HashMap};
@@ -21,6 +21,8 @@ const FOLLOWED: [&str; 10] = [
 ];
 pub const CHECKS_CERTIFICATE: &str = "enable.ssl.certificate.verification";
 pub const CHECKS_NAME: &str = "ssl.endpoint.identification.algorithm";
+/// The start of the JAAS options for an unsecured token.
+pub const UNSECURED: &str = "unsecuredLogin";
 
 /// The settings of `--config`, or none.
 #[derive(Default)]
@@ -36,7 +38,7 @@ impl Config {
             properties::parse(&files::read(path, files::TEXT_LIMIT).map_err(|error| error.to_string())?)?;
         providers::fill(&mut settings)?;
         let mut jaas = properties::jaas_options(settings.get("sasl.jaas.config").map_or("", String::as_str))?;
-        jaas.extend(oauth::unsecured_options(&settings));
+        jaas.extend(unsecured_options(&settings));
         // Clients ignore such a key, and the suite would then connect without the security that the user meant.
         if let Some(key) =
             settings.keys().find(|key| *key != "security.protocol" && key.eq_ignore_ascii_case("security.protocol"))
@@ -91,11 +93,12 @@ impl Config {
         of_jaas.chain(listed).map(check).collect()
     }
 
-    /// The keys about security that have no effect on a connection with these options.
-    pub fn ignored(&self, options: &Options) -> Vec<&str> {
+    /// The keys about security that have no effect on a connection with these options. `for_token` holds for those
+    /// that say how to get a token.
+    pub fn ignored(&self, options: &Options, for_token: &dyn Fn(&str) -> bool) -> Vec<&str> {
         let mechanism = options.login.as_ref().map_or("", |login| &login.mechanism);
         let is_of_token =
-            |key: &str| options.login.as_ref().is_some_and(|login| login.renew.is_some()) && oauth::follows(self, key);
+            |key: &str| options.login.as_ref().is_some_and(|login| login.renew.is_some()) && for_token(key);
         let is_followed = |key: &str| {
             let is_used = if key.contains("sasl.") { options.login.is_some() } else { options.tls };
             let is_of_store = key.starts_with("ssl.truststore.") || key.starts_with("ssl.keystore.");
@@ -112,6 +115,26 @@ impl Config {
         ignored.sort_unstable();
         ignored
     }
+}
+
+/// Translates librdkafka's settings for an unsecured token into Java's JAAS options.
+fn unsecured_options(settings: &HashMap<String, String>) -> Vec<(String, String)> {
+    let text = settings
+        .get("sasl.oauthbearer.config")
+        .filter(|_| settings.contains_key("enable.sasl.oauthbearer.unsecure.jwt"));
+    let pairs: HashMap<&str, &str> =
+        text.into_iter().flat_map(|text| text.split_whitespace()).filter_map(|pair| pair.split_once('=')).collect();
+    let named = |name: &str, default| pairs.get(name).copied().unwrap_or(default);
+    let option = |(name, value): (&&str, &&str)| match *name {
+        "principal" => {
+            Some((format!("{UNSECURED}StringClaim_{}", named("principalClaimName", "sub")), (*value).to_owned()))
+        }
+        "scope" => Some((format!("{UNSECURED}ListClaim_{}", named("scopeClaimName", "scope")), format!(",{value}"))),
+        "lifeSeconds" => Some((format!("{UNSECURED}LifetimeSeconds"), (*value).to_owned())),
+        "principalClaimName" | "scopeClaimName" => None,
+        _ => Some(((*name).to_owned(), (*value).to_owned())),
+    };
+    pairs.iter().filter_map(option).collect()
 }
 
 /// The name of the SASL extension that a JAAS option sets, if it sets one.

@@ -1,13 +1,12 @@
 //! Gets the token for OAUTHBEARER as a client's file says: from an OIDC provider (KIP-768), from a file, or unsecured (KIP-255).
 
-use super::config::Config;
+use super::config::{Config, UNSECURED};
 use crate::files;
 use crate::parallel::locked;
 use crate::peer::Renew;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use serde_json::{Map, Value as Json, json};
-use std::collections::HashMap;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -28,7 +27,6 @@ const SCOPE: [&str; 3] = ["sasl.oauthbearer.scope", "scope", "oauth.scope"];
 const CA: [&str; 1] = ["https.ca.location"];
 const ENCODES: [&str; 1] = ["sasl.oauthbearer.header.urlencode"];
 const TOKEN: [&str; 1] = ["oauth.access.token"];
-const UNSECURED: &str = "unsecuredLogin";
 
 fn setting(config: &Config, names: &[&str]) -> Option<String> {
     names.iter().find_map(|name| config.get(name).or(config.jaas.get(*name).map(String::as_str))).map(str::to_owned)
@@ -44,26 +42,6 @@ pub fn follows(config: &Config, key: &str) -> bool {
     [&URL[..], &ID, &SECRET, &SCOPE, &CA, &ENCODES, &TOKEN, &others].concat().contains(&key)
         || key.starts_with(UNSECURED)
         || handler.is_some_and(is_usual)
-}
-
-/// Translates librdkafka's settings for an unsecured token into Java's JAAS options.
-pub fn unsecured_options(settings: &HashMap<String, String>) -> Vec<(String, String)> {
-    let text = settings
-        .get("sasl.oauthbearer.config")
-        .filter(|_| settings.contains_key("enable.sasl.oauthbearer.unsecure.jwt"));
-    let pairs: HashMap<&str, &str> =
-        text.into_iter().flat_map(|text| text.split_whitespace()).filter_map(|pair| pair.split_once('=')).collect();
-    let named = |name: &str, default| pairs.get(name).copied().unwrap_or(default);
-    let option = |(name, value): (&&str, &&str)| match *name {
-        "principal" => {
-            Some((format!("{UNSECURED}StringClaim_{}", named("principalClaimName", "sub")), (*value).to_owned()))
-        }
-        "scope" => Some((format!("{UNSECURED}ListClaim_{}", named("scopeClaimName", "scope")), format!(",{value}"))),
-        "lifeSeconds" => Some((format!("{UNSECURED}LifetimeSeconds"), (*value).to_owned())),
-        "principalClaimName" | "scopeClaimName" => None,
-        _ => Some(((*name).to_owned(), (*value).to_owned())),
-    };
-    pairs.iter().filter_map(option).collect()
 }
 
 /// Returns the file's way to get a token, if it has one. The provider's certificate may also come from `ca`.

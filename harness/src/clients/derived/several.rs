@@ -3,9 +3,9 @@
 
 use serde_json::{Value as Json, json};
 
-use super::derived::{Baseline, Call};
-use super::operation_facts;
+use super::{Baseline, Call};
 use crate::api::{self, OperationFacts};
+use crate::clients::operation_facts;
 
 /// The names of the resources. The call asks for the first [`ASKED`] of them.
 const NAMES: [&str; 4] = ["t", "u", "v", "other"];

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use codec::{ApiVersion, Protocol};
 
-use super::derived::{self, Baseline};
-use super::run::{Client, Drive, Record, run};
-use super::{ClientCase, judge};
+use super::{Client, Drive, Record, run};
+use crate::clients::derived::{self, Baseline};
+use crate::clients::{ClientCase, judge};
 use crate::parallel::locked;
 use crate::rows::{UNPASSED_BASE, Verdict};
 
@@ -20,7 +20,7 @@ type Blocked = Option<(Verdict, String)>;
 
 /// The baselines that a client has run, by case id. A clone starts empty, because it may drive another client.
 #[derive(Debug, Default)]
-pub(super) struct Baselines(Mutex<BTreeMap<String, Arc<OnceLock<Blocked>>>>);
+pub(crate) struct Baselines(Mutex<BTreeMap<String, Arc<OnceLock<Blocked>>>>);
 
 impl Clone for Baselines {
     fn clone(&self) -> Baselines {

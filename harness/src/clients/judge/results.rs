@@ -1,0 +1,407 @@
+//! Judges what a client returned to its caller, by what the broker sent.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+
+use codec::{DecodeErrorKind, MessageKind, decode_frame};
+use serde_json::{Value as Json, json};
+
+use super::{Judge, Shown};
+use crate::clients::compare::{
+    Deviation, Truth, deviation, differs, error_code, error_code_shown, in_fixed_order, is_failure, result_of,
+};
+use crate::clients::scripted_broker::ServedRequest;
+use crate::clients::tls::Certificate;
+use crate::clients::{self, Due, OPTIONS};
+use crate::rows::Class;
+use show::error_name;
+
+impl<'a> Judge<'a> {
+    /// Judges the records that the client read or wrote.
+    fn records(&self, shown: &Shown<'_>) -> Result<(), Box<Deviation>> {
+        let due = &self.case.expect.outcome;
+        let request = self.protocol.api(self.case.operation.api, MessageKind::Request);
+        let reads = !request.is_some_and(|request| records::are_in(request));
+        let called = self.called().next().is_some();
+        let (records, error) = match shown {
+            Shown::Results(results) => clients::records::shown(results),
+            Shown::Refused(text) | Shown::Failed { text, .. } if !called => return self.not_sent((*text).into()),
+            Shown::Refused(text) | Shown::Failed { text, .. } if !due.contains(&Due::Failed) => {
+                return Err(deviation(Class::TooStrict, "the call fails, but it should succeed").got((*text).into()));
+            }
+            Shown::Refused(_) | Shown::Failed { .. } => return Ok(()),
+        };
+        let may_fail = due.contains(&Due::Failed);
+        match error {
+            Some(error) if !called => return self.not_sent(error.clone()),
+            None if *due == [Due::Failed] => {
+                return Err(deviation(Class::ErrorHidden, "the call should fail, but the client reports no error"));
+            }
+            _ => {}
+        }
+        let judged = match reads {
+            true => clients::records::read(self.case, self.driven, &records, error.is_some() && may_fail),
+            false if error.is_some() && may_fail => Ok(()),
+            false => clients::records::written(self.protocol, self.case, self.driven),
+        };
+        match (judged, error) {
+            // A consumer may report an error and carry on. A producer must not report one for records that it wrote.
+            (Ok(()), Some(error)) if !reads && !may_fail => {
+                Err(deviation(Class::TooStrict, "the client reports a failure, but all records were written")
+                    .got(error.clone()))
+            }
+            (Err(_), Some(error)) if !may_fail => {
+                Err(deviation(Class::TooStrict, "the call fails, but it should succeed").got(error.clone()))
+            }
+            // A case that allows failure has malformed bytes.
+            (Err(shown), _) if may_fail && shown.class == Class::InventedValue => {
+                let detail = "the client returns records from malformed bytes".to_owned();
+                Err(Box::new(Deviation { class: Class::TooLenient, detail, ..*shown }))
+            }
+            (judged, _) => judged,
+        }
+    }
+
+    /// Judges the client's result.
+    pub(super) fn shown(&self, shown: &Shown<'_>) -> Result<(), Box<Deviation>> {
+        if self.case.operation.facts.records {
+            return self.records(shown);
+        }
+        let due = &self.case.expect.outcome;
+        let called = self.called().next().is_some();
+        match shown {
+            // It only matters that nothing was sent: a client may have no distinct error for a refusal.
+            Shown::Refused(text) | Shown::Failed { text, .. } if !called => self.not_sent((*text).into()),
+            Shown::Results(results) if !called && is_failure(results) => {
+                self.identities(results)?;
+                self.not_sent(results.iter().map(in_fixed_order).collect())
+            }
+            Shown::Refused(_) | Shown::Failed { .. } if due.contains(&Due::Failed) => Ok(()),
+            Shown::Refused(text) => self.failed(text, None),
+            Shown::Failed { text, code } => self.failed(text, *code),
+            Shown::Results(results) if due.contains(&Due::Answer) || due.contains(&Due::Partly) => {
+                match self.results(results) {
+                    Err(_) if due.contains(&Due::Failed) && self.all_failed(results) => self.only_failures(results),
+                    judged => judged,
+                }
+            }
+            Shown::Results(results) if self.all_failed(results) => self.only_failures(results),
+            Shown::Results(results) => {
+                let other = self.case.replies.iter().any(|reply| reply.wrong_correlation || reply.stray.is_some());
+                let (class, what) = if other {
+                    (Class::WrongValue, "the client accepts a response with the wrong correlation id")
+                } else {
+                    self.made_up("the client reports success without a complete response")
+                };
+                Err(deviation(class, what).got(results.iter().map(in_fixed_order).collect()))
+            }
+        }
+    }
+
+    /// Whether the client reports a failure for every requested resource.
+    fn all_failed(&self, shown: &[Json]) -> bool {
+        let asked = self.case.operation.resources().len();
+        is_failure(shown.get(..asked).filter(|asked| !asked.is_empty()).unwrap_or(shown))
+    }
+
+    /// Checks a result in which every resource failed. Each must be listed, and extra results must match the response.
+    fn only_failures(&self, shown: &[Json]) -> Result<(), Box<Deviation>> {
+        self.identities(shown)?;
+        if self.case.operation.is_asked() { self.unasked(shown) } else { Ok(()) }
+    }
+
+    /// Judges a client that refused the call or failed before it sent the request.
+    fn not_sent(&self, got: Json) -> Result<(), Box<Deviation>> {
+        let due = &self.case.expect.outcome;
+        if !due.contains(&Due::Refused) {
+            return Err(deviation(Class::TooStrict, "the client gives up before it sends the request").got(got));
+        }
+        // A client must ask the broker to learn which versions it supports. It may refuse an operation at once, but
+        // that proves nothing if it never sends this operation at all.
+        let of_the_broker = !self.case.caps.is_empty() || self.case.head.api != self.case.operation.api;
+        // A client must send nothing to a broker with an invalid certificate.
+        let is_impostor = self.case.tls.is_some_and(|certificate| certificate != Certificate::Right);
+        let asked_nothing = self.driven.exchanges.is_empty() && self.driven.before == 0 && !is_impostor;
+        if asked_nothing && (of_the_broker || !self.driven.sends) {
+            let what = "the client gives up without asking the broker which versions it supports";
+            return Err(deviation(Class::TooStrict, what).got(got));
+        }
+        Ok(())
+    }
+
+    /// Checks that there is one result per resource, in the requested order, and that each names its resource.
+    fn identities(&self, shown: &[Json]) -> Result<(), Box<Deviation>> {
+        for (index, resource) in self.case.operation.resources().iter().enumerate() {
+            let absent = Json::Null;
+            let result = shown.get(index).unwrap_or(&absent);
+            for name in &self.case.operation.facts.same_by {
+                let (path, want) = (format!("[{index}].{name}"), &resource[name]);
+                match result.get(name) {
+                    Some(got) if got == want => {}
+                    Some(got) => {
+                        let what = "the client attributes a result to the wrong resource";
+                        return Err(differs(Class::WrongValue, &path, want, got, what));
+                    }
+                    None => {
+                        let what = "a result is missing or does not name its resource";
+                        return Err(differs(Class::Lossy, &path, want, &Json::Null, what));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the client must return this field of a result that it received.
+    fn must_show(&self, field: &str) -> bool {
+        let operation = &self.case.operation;
+        // A client need not return a field that the operation did not request.
+        let option = OPTIONS.iter().find(|(option, _)| match field {
+            "Synonyms" => *option == "synonyms",
+            "Documentation" => *option == "documentation",
+            _ => false,
+        });
+        let asked = option.is_none_or(|(option, _)| operation.option(option));
+        // No client has to return unknown tagged fields.
+        let known = field != "_tags";
+        let of_kind = operation.facts.same_by.iter().chain(&operation.facts.entries).any(|always| always == field);
+        let always = field == "Name" || of_kind;
+        known && asked && (always || self.driven.shows.as_ref().is_none_or(|shows| shows.contains(field)))
+    }
+
+    /// Classifies a result that no valid response explains. The client accepted a malformed response or invented it.
+    fn made_up(&self, what: &'static str) -> (Class, &'static str) {
+        let errors = self.called().filter_map(|exchange| {
+            let (frame, (key, version)) = exchange.answer.as_deref().zip(exchange.api)?;
+            let spec = self.protocol.api_by_key(key, MessageKind::Response)?;
+            let layout = self.protocol.frame_layout(spec, version).ok()?;
+            decode_frame(&layout, frame).err()
+        });
+        let errors: Vec<_> = errors.collect();
+        let what = if errors.is_empty() { what } else { "the client returns values from a malformed response" };
+        let mut taken = errors.into_iter().filter_map(|error| match error.kind {
+            DecodeErrorKind::TagSectionMissing => Some("the client accepts a response that lacks its tag section"),
+            // The error is located after all results.
+            _ if error.path.is_empty() || error.path.starts_with("_tags") => {
+                Some("the client accepts a response whose last tagged fields are malformed")
+            }
+            DecodeErrorKind::NullNotAllowed | DecodeErrorKind::NegativeLength(_) => {
+                Some("the client accepts null in a non-nullable field")
+            }
+            // These values are negative as signed 32-bit integers.
+            DecodeErrorKind::LengthExceedsInput { claimed, .. }
+            | DecodeErrorKind::CountExceedsInput { claimed, .. }
+                if claimed > i32::MAX as u64 =>
+            {
+                Some("the client treats a negative length as null or empty")
+            }
+            DecodeErrorKind::VarintTooLong => Some("the client accepts a varint that is too long"),
+            _ => None,
+        });
+        taken.next().map_or((Class::InventedValue, what), |what| (Class::TooLenient, what))
+    }
+
+    /// Judges a call that failed when results were expected. It passes if the broker sent an error for every resource.
+    fn failed(&self, text: &str, code: Option<i64>) -> Result<(), Box<Deviation>> {
+        let truths = self.truths(|exchange| exchange.delivered);
+        let resources = self.case.operation.resources().iter();
+        let codes: Vec<i64> = match self.case.operation.is_asked() {
+            true => resources.filter_map(|r| self.find(&truths, r)).map(error_code).collect(),
+            false => self.list().as_ref().map(error_code_shown).into_iter().collect(),
+        };
+        let got = json!({ "error": text, "code": code });
+        if !self.case.operation.is_asked() && codes == [0] && code.is_some_and(|code| code > 0) {
+            let what = "an error in one entry fails the whole call, so the other entries are lost";
+            return Err(deviation(Class::Lossy, what).got(got));
+        }
+        if codes.is_empty() || codes.iter().all(|code| *code == 0) {
+            return Err(deviation(Class::TooStrict, "the call failed, but the response has no error").got(got));
+        }
+        if codes.contains(&0) {
+            let what = "the whole call failed, so the successful results are lost";
+            return Err(deviation(Class::Lossy, what).got(got));
+        }
+        // A client may map an unknown error code to any error.
+        let is_other = |code: &i64| !codes.contains(code) && codes.iter().all(|code| error_name(*code).is_some());
+        match code.filter(is_other) {
+            Some(_) => {
+                let what = "the call failed with an error code that differs from the broker's";
+                Err(differs(Class::WrongValue, "ErrorCode", &codes.into(), &got, what))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the broker's result for each resource in these exchanges, newest first.
+    pub(super) fn truths(&self, of: impl Fn(&ServedRequest) -> bool) -> Vec<Truth<'a>> {
+        let mut truths = Vec::new();
+        for exchange in self.called().filter(|exchange| of(exchange)) {
+            let Some((frame, (key, version))) = exchange.answer.as_deref().zip(exchange.api) else { continue };
+            let Some(spec) = self.protocol.api_by_key(key, MessageKind::Response) else { continue };
+            let Ok(layout) = self.protocol.frame_layout(spec, version) else { continue };
+            let Ok(decoded) = decode_frame(&layout, frame) else { continue };
+            let body = decoded.body().value().to_json();
+            let name = self.case.operation.results_in();
+            let kind = self.case.operation.facts;
+            for (index, element) in body.get(name).and_then(Json::as_array).into_iter().flatten().enumerate() {
+                for (inner, value) in kind.things(element).into_iter().enumerate() {
+                    let within = kind.within.as_ref().map_or(String::new(), |within| format!(".{within}[{inner}]"));
+                    let path = format!("{name}[{index}]{within}");
+                    truths.push(Truth { path, value, frame, layout: layout.clone() });
+                }
+            }
+        }
+        truths.reverse();
+        truths
+    }
+
+    /// The broker's result for a resource.
+    fn find<'t>(&self, truths: &'t [Truth<'a>], resource: &Json) -> Option<&'t Truth<'a>> {
+        let identity = |json| self.case.operation.identity(json);
+        truths.iter().find(|truth| identity(&truth.value) == identity(resource))
+    }
+
+    /// Returns the body of the last complete response. If several nodes answered, a response with an error is
+    /// preferred.
+    fn list(&self) -> Option<Json> {
+        let body = |exchange: &ServedRequest| {
+            let (frame, (key, version)) = exchange.answer.as_deref().zip(exchange.api)?;
+            let spec = self.protocol.api_by_key(key, MessageKind::Response)?;
+            let layout = self.protocol.frame_layout(spec, version).ok()?;
+            Some(decode_frame(&layout, frame).ok()?.body().value().to_json())
+        };
+        let delivered = self.called().filter(|exchange| exchange.delivered);
+        let last: BTreeMap<i32, &ServedRequest> = delivered.map(|exchange| (exchange.node, exchange)).collect();
+        let bodies: Vec<Json> = last.values().filter_map(|exchange| body(exchange)).collect();
+        bodies.iter().find(|body| error_code_shown(body) != 0).or(bodies.last()).cloned()
+    }
+
+    /// The identity of a result's resource, as a string.
+    fn key(&self, result: &Json) -> String {
+        Json::from(self.case.operation.identity(result)).to_string()
+    }
+
+    /// Compares the result of a list operation with the broker's list.
+    fn listed(&self, shown: &[Json]) -> Result<(), Box<Deviation>> {
+        let Some(list) = self.list() else {
+            let (class, what) = self.made_up("the client returns a list without a complete response");
+            return Err(deviation(class, what).got(shown.iter().map(in_fixed_order).collect()));
+        };
+        let code = error_code_shown(&list);
+        if code != 0 {
+            let what = "the client returns a list, but the broker answered with an error";
+            return Err(differs(Class::ErrorHidden, "ErrorCode", &code.into(), &0.into(), what));
+        }
+        let must_show = |field: &str| self.must_show(field);
+        // A client that lists only names returns no errors for individual entries.
+        let shows_errors = must_show("ErrorCode");
+        let mut truths = self.truths(|exchange| exchange.delivered);
+        for truth in truths.iter_mut().filter(|_| !shows_errors) {
+            truth.value["ErrorCode"] = 0.into();
+        }
+        let usual = self.case.operation.facts.usual.as_ref().and_then(Json::as_object);
+        let is_usual = |truth: &Truth<'_>| {
+            let mut usual = usual.into_iter().flatten();
+            usual.all(|(field, value)| {
+                ["", value.as_str().unwrap_or("")].contains(&truth.value[field].as_str().unwrap_or(""))
+            })
+        };
+        // Use hash maps, since a list can have tens of thousands of entries.
+        let (mut by_key, mut left): (HashMap<String, &Json>, HashMap<String, usize>) = Default::default();
+        shown.iter().for_each(|result| _ = by_key.entry(self.key(result)).or_insert(result));
+        for truth in &truths {
+            let key = self.key(&truth.value);
+            let result = by_key.get(&key).copied();
+            *left.entry(key).or_default() += 1;
+            if result.is_none() && !is_usual(truth) {
+                continue;
+            }
+            result_of(truth, result.unwrap_or(&Json::Null), &must_show, &|_| false)?;
+        }
+        let mut came = |result: &&Json| match left.get_mut(&self.key(result)) {
+            Some(left @ 1..) => {
+                *left -= 1;
+                true
+            }
+            _ => false,
+        };
+        match shown.iter().find(|result| !came(result)) {
+            Some(more) => {
+                let what = "the client lists an entry that the broker did not send, or duplicates one";
+                Err(deviation(Class::InventedValue, what).got(in_fixed_order(more)))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Whether a request asks only for more than the call needs, such as the other end of a partition.
+    fn is_extra(&self, exchange: &ServedRequest) -> bool {
+        let operation = &self.case.operation;
+        let request = exchange.decoded.as_ref().ok().filter(|_| operation.facts.may_ask_more);
+        let Some(sent) = request.and_then(|request| operation.api_facts.asked(&request.body)) else { return false };
+        let is_sent = |fields: &serde_json::Map<String, Json>| {
+            sent.iter().any(|sent| fields.iter().all(|(name, value)| sent[name] == *value))
+        };
+        !operation.resources().iter().filter_map(Json::as_object).any(is_sent)
+    }
+
+    /// Compares the client's results with the broker's.
+    fn results(&self, shown: &[Json]) -> Result<(), Box<Deviation>> {
+        if !self.case.operation.is_asked() {
+            return self.listed(shown);
+        }
+        let truths = self.truths(|exchange| exchange.delivered && !self.is_extra(exchange));
+        let must_show = |field: &str| self.must_show(field);
+        let is_identity = |field: &str| self.case.operation.facts.same_by.iter().any(|by| by == field);
+        let asked = self.case.operation.resources();
+        let may_fail = self.case.expect.outcome.contains(&Due::Failed);
+        for (index, resource) in asked.iter().enumerate() {
+            let absent = Json::Null;
+            let result = shown.get(index).unwrap_or(&absent);
+            match self.find(&truths, resource) {
+                // If the whole call may fail, the client may also give up halfway through the results.
+                Some(_) if may_fail && result.get("error").is_some() && is_failure(std::slice::from_ref(result)) => {}
+                Some(truth) => result_of(truth, result, &must_show, &is_identity)?,
+                None if is_failure(std::slice::from_ref(result)) && self.case.expect.outcome.contains(&Due::Partly) => {
+                }
+                None if is_failure(std::slice::from_ref(result)) => {
+                    let what = "the client reports a failure, but the broker answers every requested resource";
+                    return Err(deviation(Class::TooStrict, what).got(in_fixed_order(result)));
+                }
+                None => {
+                    let what = match shown.get(index) {
+                        Some(_) => "the client returns a result for a resource that is not in the response",
+                        None => "the client reports success without a complete response",
+                    };
+                    let (class, what) = self.made_up(what);
+                    return Err(deviation(class, what).got(in_fixed_order(result)));
+                }
+            }
+        }
+        self.identities(shown)?;
+        self.unasked(shown)
+    }
+
+    /// Checks that any results for unrequested resources match the broker's.
+    fn unasked(&self, shown: &[Json]) -> Result<(), Box<Deviation>> {
+        let truths = self.truths(|exchange| exchange.delivered);
+        let must_show = |field: &str| self.must_show(field);
+        let is_identity = |field: &str| self.case.operation.facts.same_by.iter().any(|by| by == field);
+        let mut by_key: HashMap<String, VecDeque<&Truth>> = HashMap::new();
+        truths.iter().for_each(|truth| by_key.entry(self.key(&truth.value)).or_default().push_back(truth));
+        for (index, result) in shown.iter().enumerate() {
+            let came = by_key.get_mut(&self.key(result)).and_then(VecDeque::pop_front);
+            if index < self.case.operation.resources().len() {
+                continue;
+            }
+            match came {
+                Some(truth) => result_of(truth, result, &must_show, &is_identity)?,
+                None => {
+                    let what = "the client returns an extra result that the broker did not send, or duplicates one";
+                    let (class, what) = self.made_up(what);
+                    return Err(deviation(class, what).got(in_fixed_order(result)));
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,118 @@
+//! Reads, sorts and writes a whole `results.jsonl`.
+
+use super::{Outcome, Peer, Row, Run};
+use crate::format;
+use std::borrow::Cow;
+use std::collections::HashSet;
+use std::io::{BufRead, Read as _};
+
+/// The size limit for a row of `results.jsonl`, in bytes. All evidence of an outcome stays far below it.
+const ROW_LIMIT: u64 = 8 << 20;
+/// The maximum number of JSON values in a row. Evidence with too many values is stored as a string.
+const ROW_VALUES: usize = 1 << 17;
+
+/// A whole `results.jsonl`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Results {
+    /// The first line.
+    pub run: Run,
+    /// The judged implementations, by name and role.
+    pub peers: Vec<Peer>,
+    /// The outcomes, in the order of `Results::sort`.
+    pub outcomes: Vec<Outcome>,
+}
+
+impl Results {
+    /// Sorts the rows into file order: peers by role and name, outcomes by role, peer, case, version and op.
+    pub fn sort(&mut self) {
+        self.peers.sort_by(|a, b| (a.role, &a.peer).cmp(&(b.role, &b.peer)));
+        self.outcomes.sort_by(|a, b| a.key().cmp(&b.key()));
+    }
+
+    /// Whether the rows are in file order.
+    fn is_sorted(&self) -> bool {
+        self.peers.is_sorted_by_key(|peer| (peer.role, &peer.peer)) && self.outcomes.is_sorted_by_key(Outcome::key)
+    }
+
+    /// Returns the results in file order.
+    pub fn sorted(&self) -> Cow<'_, Results> {
+        if self.is_sorted() {
+            return Cow::Borrowed(self);
+        }
+        let mut sorted = self.clone();
+        sorted.sort();
+        Cow::Owned(sorted)
+    }
+
+    /// The lines of `results.jsonl`, in the present order of the rows.
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        std::iter::once(Row::Run(self.run.clone()))
+            .chain(self.peers.iter().cloned().map(Row::Peer))
+            .chain(self.outcomes.iter().cloned().map(Row::Outcome))
+            .map(|row| row.to_line())
+    }
+
+    /// Reads `results.jsonl` row by row. A truncated last line, as after a kill or a full disk, is dropped and marks
+    /// the run as partial. An invalid row or a duplicate run, peer or outcome is an error with a line number.
+    pub fn from_jsonl(rows: impl BufRead) -> Result<Results, String> {
+        Results::from_jsonl_with(rows, &mut |_| Ok(()))
+    }
+
+    /// Like [`Results::from_jsonl`]. `admit` may shorten or reject each row before it is kept.
+    pub(crate) fn from_jsonl_with(
+        mut rows: impl BufRead,
+        admit: &mut dyn FnMut(&mut Row) -> Result<(), String>,
+    ) -> Result<Results, String> {
+        let mut run = None;
+        let (mut peers, mut outcomes): (Vec<Peer>, Vec<Outcome>) = (Vec::new(), Vec::new());
+        let (mut seen_peers, mut seen_outcomes, mut cut) = (HashSet::new(), HashSet::new(), false);
+        let mut line = Vec::new();
+        for number in 1.. {
+            let here = |what: String| format!("line {number}: {what}");
+            line.clear();
+            let read = rows.by_ref().take(ROW_LIMIT).read_until(b'\n', &mut line);
+            match read.map_err(|error| here(error.to_string()))? as u64 {
+                0 => break,
+                ROW_LIMIT => return Err(here(format!("a row must be smaller than {} MiB", ROW_LIMIT >> 20))),
+                _ => {}
+            }
+            // An editor on Windows may have added a byte order mark.
+            if number == 1 && line.starts_with("\u{feff}".as_bytes()) {
+                line.drain(..3);
+            }
+            if line.trim_ascii().is_empty() {
+                continue;
+            }
+            if std::str::from_utf8(&line).is_ok_and(|text| cases::count_values(text) > ROW_VALUES) {
+                return Err(here(format!("a row may have at most {ROW_VALUES} JSON values")));
+            }
+            let mut row = serde_json::from_slice(&line);
+            row.iter_mut().try_for_each(&mut *admit).map_err(here)?;
+            match row {
+                Ok(Row::Run(_)) if run.is_some() => {
+                    return Err(here("a second run: use `report merge` to combine runs".to_owned()));
+                }
+                Ok(Row::Run(row)) => run = Some(row),
+                Ok(Row::Peer(row)) => {
+                    if !seen_peers.insert((row.role, row.peer.clone())) {
+                        return Err(here(format!("duplicate peer {:?}", row.peer)));
+                    }
+                    peers.push(row);
+                }
+                Ok(Row::Outcome(row)) => {
+                    let (role, peer, case, version, op) = row.key();
+                    if !seen_outcomes.insert((role, peer.to_owned(), case.to_owned(), version, op)) {
+                        return Err(here(format!("duplicate outcome of {case:?} for {peer:?}")));
+                    }
+                    outcomes.push(row);
+                }
+                // A truncated row never parses, so a row that lacks only its newline was accepted above.
+                Err(_) if !line.ends_with(b"\n") => cut = true,
+                Err(error) => return Err(format::newer_json(&line).unwrap_or_else(|| here(error.to_string()))),
+            }
+        }
+        let mut run: Run = run.ok_or("no line of type \"run\": is this a results.jsonl?")?;
+        run.partial |= cut;
+        Ok(Results { run, peers, outcomes })
+    }
+}

@@ -8,6 +8,7 @@ use crate::codecs::{self, Files, Vector, Vectors};
 use crate::pattern::literal_start;
 use crate::rows::{CaseInfo, Level, Role};
 use crate::{api, files};
+use anyhow::anyhow;
 use cases::{
     HowMany, kebab,
     ledger::{self, Ledger},
@@ -82,7 +83,7 @@ impl<'t> Texts<'t> {
     }
 
     /// Adds the case files of a folder that is laid out like `vectors/`. The error names the folder or file.
-    fn add(&mut self, folder: &Path) -> Result<(), String> {
+    fn add(&mut self, folder: &Path) -> anyhow::Result<()> {
         let found = self.codec.len() + self.broker.len() + self.client.len();
         for (role, files) in [("codec", &mut self.codec), ("broker", &mut self.broker), ("client", &mut self.client)] {
             let mut paths: Vec<PathBuf> =
@@ -90,7 +91,7 @@ impl<'t> Texts<'t> {
             paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
             paths.sort();
             for path in paths {
-                let text = files::read_text(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+                let text = files::read_text(&path).map_err(|error| anyhow!("{}: {error}", path.display()))?;
                 let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
                 // Leaking is fine: a command loads its cases once and needs them until it exits.
                 files.push((name.leak(), text.leak()));
@@ -98,7 +99,7 @@ impl<'t> Texts<'t> {
         }
         match self.codec.len() + self.broker.len() + self.client.len() > found {
             true => Ok(()),
-            false => Err(format!("{}: found no codec/*.json, broker/*.json or client/*.json", folder.display())),
+            false => Err(anyhow!("{}: found no codec/*.json, broker/*.json or client/*.json", folder.display())),
         }
     }
 
@@ -138,8 +139,8 @@ impl<'t> Texts<'t> {
     }
 
     /// The codec cases.
-    fn files(&self) -> Result<Files<'t>, String> {
-        let ledger = Ledger::parse(&self.derived).map_err(|what| format!("{}: {what}", ledger::FILE))?;
+    fn files(&self) -> anyhow::Result<Files<'t>> {
+        let ledger = Ledger::parse(&self.derived).map_err(|what| anyhow!("{}: {what}", ledger::FILE))?;
         Ok(Files::read(&self.codec).with_derived(ledger))
     }
 
@@ -182,7 +183,10 @@ impl<'t> Texts<'t> {
         if !twice.is_empty() {
             return Err(twice);
         }
-        let files = self.files().map_err(|what| vec![what])?.with_unrecorded(&protocol.messages().collect::<Vec<_>>());
+        let files = self
+            .files()
+            .map_err(|error| vec![error.to_string()])?
+            .with_unrecorded(&protocol.messages().collect::<Vec<_>>());
         let sha256 = self.sha256();
         let cases = Cases::load(protocol, &self.clone().with_ids_like(&[]), &files, false, Box::new(|| sha256))?;
         let mut lints: Vec<String> = files.overlong().iter().map(ToString::to_string).collect();
@@ -239,11 +243,11 @@ impl Cases {
     ) -> Result<Cases, Vec<String>> {
         let mut texts = Texts::bundled();
         for folder in outside {
-            texts.add(folder).map_err(|error| vec![error])?;
+            texts.add(folder).map_err(|error| vec![error.to_string()])?;
         }
         let all = texts.clone();
         let texts = of(texts).with_ids_like(patterns);
-        let files = texts.files().map_err(|what| vec![what])?;
+        let files = texts.files().map_err(|error| vec![error.to_string()])?;
         // A test lints the bundled cases.
         Cases::load(protocol, &texts, &files, outside.is_empty(), Box::new(move || all.sha256()))
     }

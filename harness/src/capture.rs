@@ -1,6 +1,7 @@
 //! Extracts Kafka messages from a packet capture. It reassembles TCP streams and reads each response at the version of
 //! its request. [`Writer`] does the reverse and writes connections as a capture.
 
+use anyhow::anyhow;
 use codec::{ApiVersion, MessageSpec, Protocol};
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -159,7 +160,7 @@ impl Reader<'_> {
 
 /// Reads a whole capture into memory. If `ports` is not empty, connections on other ports are skipped.
 pub fn read(mut file: &[u8], ports: &[u16], protocol: &Protocol) -> Result<Capture, String> {
-    windows(&mut file, ports, protocol, usize::MAX, &mut |_| true)
+    windows(&mut file, ports, protocol, usize::MAX, &mut |_| true).map_err(|error| error.to_string())
 }
 
 /// Like [`read`], with bounded memory: `visit` gets the messages in several parts, and returns whether to read on.
@@ -169,7 +170,7 @@ pub fn stream(
     protocol: &Protocol,
     visit: &mut dyn FnMut(&Capture) -> bool,
 ) -> Result<LeftOut, String> {
-    windows(file, ports, protocol, WINDOW, visit).map(|last| last.left_out)
+    windows(file, ports, protocol, WINDOW, visit).map(|last| last.left_out).map_err(|error| error.to_string())
 }
 
 /// Visits each window, and returns the last one. An invalid packet ends the capture with an error, after those before it.
@@ -179,7 +180,7 @@ fn windows(
     protocol: &Protocol,
     size: usize,
     visit: &mut dyn FnMut(&Capture) -> bool,
-) -> Result<Capture, String> {
+) -> anyhow::Result<Capture> {
     let window = Window { protocol, capture: Capture::default(), is_pasted: false };
     let mut reader = Reader { window, number: 1, open: BTreeMap::new(), due: Vec::new() };
     let (mut number, mut filled, mut goes_on) = (0, 0_usize, true);
@@ -194,7 +195,7 @@ fn windows(
                 reader.add(&segment, number, packet.is_cut.then_some(packet.bytes.len()));
             }
             Ok(_) => {}
-            Err(why) => reader.window.leave_out(why, "packets", 1),
+            Err(why) => reader.window.leave_out(why.to_string(), "packets", 1),
         }
         if filled >= size {
             reader.end_window(false);
@@ -209,7 +210,7 @@ fn windows(
         reader.end_window(true);
         visit(&reader.window.capture);
     }
-    if is_truncated.map_err(|error| format!("invalid capture: {error}"))? {
+    if is_truncated.map_err(|error| anyhow!("invalid capture: {error}"))? {
         reader.window.leave_out("the last packet is truncated", "packets", 1);
     }
     Ok(reader.window.capture)

@@ -127,6 +127,25 @@ pub struct Peer {
     pub options: Vec<String>,
 }
 
+impl Peer {
+    /// A peer that ran, and of which nothing else is known.
+    pub(crate) fn that_ran(peer: String, role: Role) -> Peer {
+        Peer {
+            peer,
+            role,
+            language: String::new(),
+            status: Status::Ran,
+            why: None,
+            internal: false,
+            certified: false,
+            apache: false,
+            named: false,
+            required: false,
+            options: Vec::new(),
+        }
+    }
+}
+
 /// Whether a peer ran.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

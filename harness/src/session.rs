@@ -18,7 +18,7 @@ use crate::secrets::Secrets;
 use crate::{codecs::reference, files, output};
 use anyhow::Context as _;
 use codec::Protocol;
-use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
+use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Write as _;
@@ -139,19 +139,7 @@ impl Candidate {
             }
         };
         let apache = matches!(self, Candidate::Manifest(peer, Role::Broker) if peer.release().is_some());
-        Peer {
-            peer: self.name(),
-            role: self.role(),
-            language,
-            status,
-            why,
-            internal,
-            certified: false,
-            apache,
-            named: false,
-            required: false,
-            options,
-        }
+        Peer { language, status, why, internal, apache, options, ..Peer::that_ran(self.name(), self.role()) }
     }
 }
 
@@ -197,7 +185,19 @@ pub struct Session<'a> {
     pub waited_for: Mutex<BTreeSet<String>>,
 }
 
-impl Session<'_> {
+impl<'a> Session<'a> {
+    /// A run with the bundled definitions.
+    pub(crate) fn new(
+        cases: &'a Cases,
+        plan: &'a Plan,
+        selected: BTreeSet<String>,
+        recorder: Recorder,
+        bars: ProgressDrawTarget,
+    ) -> Session<'a> {
+        let (protocol, progress) = (definitions::bundled(), MultiProgress::with_draw_target(bars));
+        Session { protocol, cases, plan, selected, recorder, progress, waited_for: Mutex::default() }
+    }
+
     /// Judges each candidate as soon as it is built. Returns the results, with known deviations marked.
     pub fn run(self, candidates: &[Candidate]) -> anyhow::Result<Results> {
         let mut order: Vec<&Candidate> = candidates.iter().collect();
@@ -439,17 +439,11 @@ impl Session<'_> {
         let why = Schedule::new(&self, peer.clone(), consents, &bar).judge_external(&target, self.plan.jobs)?;
         bar.finish_and_clear();
         let peer = Peer {
-            peer,
-            role: Role::Broker,
             language: "unknown".to_owned(),
-            status: Status::Ran,
             why,
-            internal: false,
             certified: true,
-            apache: false,
-            named: false,
-            required: false,
             options,
+            ..Peer::that_ran(peer, Role::Broker)
         };
         self.recorder.peer(peer, self.stopped());
         let (results, trouble) = self.gathered();
@@ -601,15 +595,8 @@ mod tests {
             std::io::BufRead::lines(std::io::BufReader::with_capacity(64, reader)).take(100).for_each(drop);
         });
         let file = File::from(std::os::fd::OwnedFd::from(writer));
-        let session = Session {
-            protocol: definitions::bundled(),
-            cases,
-            plan: &plan,
-            selected,
-            recorder: Recorder::appending(move || Ok(file)),
-            progress: MultiProgress::with_draw_target(indicatif::ProgressDrawTarget::hidden()),
-            waited_for: Mutex::default(),
-        };
+        let session =
+            Session::new(cases, &plan, selected, Recorder::appending(move || Ok(file)), ProgressDrawTarget::hidden());
         let error = session.run(&[Candidate::Reference]).unwrap_err();
         assert!(error.to_string().contains("cannot write results.jsonl"), "{error}");
         let kept = error.downcast::<Unwritten>().unwrap().results;

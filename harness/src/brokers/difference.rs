@@ -150,7 +150,7 @@ fn shown(protocol: &Protocol, request: &Request, received: &Received) -> Json {
             let body = answer.body().json();
             records::unpacked(&request.response, body.clone()).unwrap_or(body)
         }
-        Err(what) => what.into(),
+        Err(error) => error.to_string().into(),
     }
 }
 

@@ -213,13 +213,16 @@ impl Judge<'_> {
         let Some(expect) = &step.expect else { return Ok(Taken::default()) };
         let received = &round_trip.received;
         let answer = match received {
-            Received::Frame(frame) if !request.is_bare => Some(Answer::read(self.protocol, request, frame)),
+            Received::Frame(frame) if !request.is_bare => {
+                Some(Answer::read(self.protocol, request, frame).map_err(String::from))
+            }
             Received::Unreadable(what, _) => Some(Err(what.clone())),
             _ => None,
         };
-        let readable = answer.as_ref().and_then(|answer| answer.as_ref().ok());
+        let answer = answer.as_ref().map(Result::as_ref);
+        let readable = answer.and_then(Result::ok);
         let variants = || self.case.variants.iter().filter(|variant| variant.step == index);
-        let judged = self.compare(expect, request, round_trip, answer.as_ref());
+        let judged = self.compare(expect, request, round_trip, answer);
         let judged = judged.and_then(|()| self.has_kept(step, request, readable));
         // An ACL, policy or quota error does not excuse a violation that is always a `must`.
         let breaks = judged.as_ref().is_err_and(|mismatch| mismatch.must);
@@ -265,7 +268,7 @@ impl Judge<'_> {
                 (Some(releases), Some(release)) => releases.contain(release),
                 _ => true,
             };
-            let compared = || self.compare(&variant.expect, request, round_trip, answer.as_ref());
+            let compared = || self.compare(&variant.expect, request, round_trip, answer);
             if applies && compared().and_then(|()| self.has_kept(step, request, readable)).is_ok() {
                 return Ok(taken(Some(variant.note.clone())));
             }
@@ -291,7 +294,7 @@ impl Judge<'_> {
         expect: &Expect,
         request: &Request,
         round_trip: &RoundTrip,
-        answer: Option<&Result<Answer, String>>,
+        answer: Option<Result<&Answer, &String>>,
     ) -> Result<(), Mismatch> {
         let plain = |class: Class, what: String| Err(Mismatch::at_case_level(class, what));
         if round_trip.shows_secret {
@@ -730,10 +733,10 @@ mod tests {
             (judge.version_of(&case.steps[1]), judge.lacks_id(&case.steps[0]))
         };
         // Fetch and Produce require topic ids from version 13.
-        assert_eq!(asked(Some("00000000-0000-0000-0000-000000000001"), 13), (Ok(ApiVersion(13)), false));
+        assert_eq!(asked(Some("00000000-0000-0000-0000-000000000001"), 13), (Some(ApiVersion(13)), false));
         for none in [None, Some("00000000-0000-0000-0000-000000000000")] {
-            assert_eq!(asked(none, 12), (Ok(ApiVersion(12)), false));
-            assert_eq!(asked(none, 13), (Ok(ApiVersion(12)), true));
+            assert_eq!(asked(none, 12), (Some(ApiVersion(12)), false));
+            assert_eq!(asked(none, 13), (Some(ApiVersion(12)), true));
         }
     }
 

@@ -4,11 +4,11 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use codec::{AbsentFields, MessageKind, MessageSpec, Protocol, Value, encode};
+use codec::{MessageKind, MessageSpec, Protocol};
 
 use super::judge::packed;
 use super::live::MECHANISMS;
-use super::message::Request;
+use super::message::{Request, encode_json};
 use super::{Case, Consent, Listener, Send, Step, VARIABLES, Wrong, consent};
 use crate::case::cite;
 use crate::case::expect::{Expect, Path, map_text};
@@ -151,12 +151,8 @@ impl Lint<'_> {
             match &step.send {
                 Send::Value(json) => {
                     let example = packed(self.protocol, &step.api, self.case.example(json));
-                    let encoded = self.protocol.layout(&request.name, version).map_err(|error| error.to_string());
-                    let encoded = encoded.and_then(|layout| {
-                        let example = example?;
-                        let value = Value::from_json(&layout, &example, AbsentFields::Keep);
-                        value.and_then(|value| encode(&layout, &value)).map_err(|error| error.to_string())
-                    });
+                    let encoded =
+                        example.and_then(|body| Ok(encode_json(self.protocol, &request.name, version, &body)?));
                     if let Err(what) = encoded {
                         self.wrong(send_place(), format!("version {version}: {what}"));
                     }

@@ -13,6 +13,30 @@ use crate::case::expect::Datum;
 use crate::wire::frame::{set_size, sized};
 use crate::wire::header::CLIENT_ID;
 
+/// Why a request has no bytes, or a response has no values.
+#[derive(Debug, thiserror::Error)]
+pub enum MessageError {
+    /// The API has no definition.
+    #[error("no definition of {0}")]
+    Undefined(String),
+    /// The definition lacks the version.
+    #[error(transparent)]
+    Version(#[from] codec::SpecError),
+    /// The request does not fit its definition.
+    #[error(transparent)]
+    Encode(#[from] codec::EncodeError),
+    /// The broker's bytes are invalid.
+    #[error("cannot decode the response: {0}")]
+    Decode(codec::DecodeError),
+}
+
+/// Transcripts and outcomes store an error as its text.
+impl From<MessageError> for String {
+    fn from(error: MessageError) -> String {
+        error.to_string()
+    }
+}
+
 /// The body of a request.
 pub enum Body<'b> {
     /// As JSON.
@@ -50,7 +74,7 @@ impl Request {
         version: ApiVersion,
         correlation: i32,
         body: &Json,
-    ) -> Result<Request, String> {
+    ) -> Result<Request, MessageError> {
         let (header, frame) = frame(protocol, api, version, correlation, &Map::new(), None, &Body::Value(body))?;
         Ok(Request { header: Some(header), ..Request::raw(protocol, api, version, correlation, frame)? })
     }
@@ -63,7 +87,7 @@ impl Request {
         correlation: i32,
         step: &Step,
         body: Body,
-    ) -> Result<Request, String> {
+    ) -> Result<Request, MessageError> {
         let (header, frame) = frame(protocol, api, version, correlation, &step.header, step.header_version, &body)?;
         let well_formed = step.header_version.is_none() && step.cut == 0;
         let chosen = step.header.get("CorrelationId").and_then(Json::as_i64);
@@ -85,8 +109,9 @@ impl Request {
         version: ApiVersion,
         correlation: i32,
         frame: Vec<u8>,
-    ) -> Result<Request, String> {
-        let response = protocol.api(api, MessageKind::Response).ok_or_else(|| format!("no definition of {api}"))?;
+    ) -> Result<Request, MessageError> {
+        let response =
+            protocol.api(api, MessageKind::Response).ok_or_else(|| MessageError::Undefined(api.to_owned()))?;
         let held = frame.get(8..12).and_then(|bytes| bytes.try_into().ok()).map(i32::from_be_bytes);
         Ok(Request {
             api: api.to_owned(),
@@ -108,7 +133,7 @@ impl Request {
         correlation: i32,
         step: &Step,
         (token, bytes): (&Token, &[u8]),
-    ) -> Result<Request, String> {
+    ) -> Result<Request, MessageError> {
         if token.bare {
             let frame = sized(&[bytes]);
             return Ok(Request { is_bare: true, ..Request::raw(protocol, api, version, correlation, frame)? });
@@ -152,8 +177,8 @@ fn frame(
     header_fields: &Map<String, Json>,
     version_of_header: Option<i16>,
     body: &Body,
-) -> Result<(usize, Vec<u8>), String> {
-    let request = protocol.api(api, MessageKind::Request).ok_or_else(|| format!("no definition of {api}"))?;
+) -> Result<(usize, Vec<u8>), MessageError> {
+    let request = protocol.api(api, MessageKind::Request).ok_or_else(|| MessageError::Undefined(api.to_owned()))?;
     // A version without a definition uses the header of the highest defined version.
     let header_version =
         version_of_header.map_or_else(|| header_version(request, nearest(request.valid_versions, version)), ApiVersion);
@@ -180,10 +205,10 @@ pub(super) fn encode_json(
     message: &str,
     version: ApiVersion,
     json: &Json,
-) -> Result<Vec<u8>, String> {
-    let layout = protocol.layout(message, version).map_err(|error| error.to_string())?;
-    let value = Value::from_json(&layout, json, AbsentFields::Keep).map_err(|error| error.to_string())?;
-    encode(&layout, &value).map_err(|error| error.to_string())
+) -> Result<Vec<u8>, MessageError> {
+    let layout = protocol.layout(message, version)?;
+    let value = Value::from_json(&layout, json, AbsentFields::Keep)?;
+    Ok(encode(&layout, &value)?)
 }
 
 /// Returns `version` if it is in the range, or else the range's highest version.
@@ -208,9 +233,9 @@ pub struct Answer<'f> {
 
 impl<'f> Answer<'f> {
     /// Decodes the response to `request`.
-    pub fn read(protocol: &Protocol, request: &Request, bytes: &'f [u8]) -> Result<Answer<'f>, String> {
+    pub fn read(protocol: &Protocol, request: &Request, bytes: &'f [u8]) -> Result<Answer<'f>, MessageError> {
         let layout = response_layout(protocol, request, bytes)?;
-        let frame = decode_frame(&layout, bytes).map_err(|error| format!("cannot decode the response: {error}"))?;
+        let frame = decode_frame(&layout, bytes).map_err(MessageError::Decode)?;
         let id = frame.header().get("CorrelationId").and_then(|node| node.integer()).unwrap_or_default();
         let anomalies = frame.header.anomalies().iter().chain(frame.body.anomalies());
         let left = bytes.len().checked_sub(frame.end).filter(|left| *left > 0);
@@ -271,10 +296,10 @@ impl<'f> Answer<'f> {
 }
 
 /// Returns the layout of a response. A broker always rejects an ApiVersions version in version 0 (KIP-511).
-fn response_layout(protocol: &Protocol, request: &Request, bytes: &[u8]) -> Result<FrameLayout, String> {
+fn response_layout(protocol: &Protocol, request: &Request, bytes: &[u8]) -> Result<FrameLayout, MessageError> {
     // Skip the size and correlation id: an ApiVersions response has header version 0.
     let body = bytes.get(8..).unwrap_or_default();
     let version = response_version(&request.response, request.version, body);
     let version = nearest(request.response.valid_versions, version);
-    protocol.frame_layout(&request.response, version).map_err(|error| error.to_string())
+    Ok(protocol.frame_layout(&request.response, version)?)
 }

@@ -19,6 +19,7 @@ pub mod transcript;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::{Context as _, anyhow};
 use cases::recipe;
 use codec::{ApiVersion, MessageSpec, Protocol, VersionRange, parse_hex};
 use serde::Deserialize;
@@ -290,11 +291,11 @@ pub struct Releases {
 }
 
 impl Releases {
-    fn parse(text: &str) -> Result<Releases, String> {
+    fn parse(text: &str) -> anyhow::Result<Releases> {
         let (first, last) = text.split_once('-').unwrap_or((text, text));
         match (numbers(first), numbers(last)) {
             (Some(first), Some(last)) => Ok(Releases { first, last }),
-            _ => Err(format!("releases {text:?} must look like \"2.4\" or \"1.1-3.9\"")),
+            _ => Err(anyhow!("releases {text:?} must look like \"2.4\" or \"1.1-3.9\"")),
         }
     }
 
@@ -502,24 +503,25 @@ fn read_step(case_api: &str, place: &str, json: &Json) -> Result<Step, Wrong> {
     })
 }
 
-fn read_send(json: Json) -> Result<Send, String> {
-    let Some(object) = json.as_object() else { return Err("`send` must be an object".to_owned()) };
+fn read_send(json: Json) -> anyhow::Result<Send> {
+    let object = json.as_object().context("`send` must be an object")?;
+    let bytes = |hex| parse_hex(hex).map_err(anyhow::Error::msg);
     if object.contains_key("token") {
-        return Token::deserialize(&json).map(Send::Token).map_err(|error| error.to_string());
+        return Ok(Send::Token(Token::deserialize(&json)?));
     }
     let mut entries = object.iter();
     match (entries.next(), entries.next()) {
         (Some((key, Json::Bool(true))), None) if key == "malformed" => Ok(Send::Malformed),
-        (Some((key, Json::String(hex))), None) if key == "frame" => Ok(Send::Frame(parse_hex(hex)?)),
+        (Some((key, Json::String(hex))), None) if key == "frame" => Ok(Send::Frame(bytes(hex)?)),
         (Some((key, Json::String(hex))), None) if key == "hex" => {
-            Ok(Send::Body(vec![(VersionRange::ALL, parse_hex(hex)?)]))
+            Ok(Send::Body(vec![(VersionRange::ALL, bytes(hex)?)]))
         }
         (Some((key, Json::Object(ranges))), None) if key == "hex" => {
-            let body = |(range, hex): (&String, &Json)| {
-                let range: VersionRange = range.parse().map_err(|error: codec::VersionRangeError| error.to_string())?;
-                Ok((range, parse_hex(hex.as_str().ok_or("hex must be a string")?)?))
-            };
-            ranges.iter().map(body).collect::<Result<_, String>>().map(Send::Body)
+            let mut bodies = Vec::new();
+            for (range, hex) in ranges {
+                bodies.push((range.parse()?, bytes(hex.as_str().context("hex must be a string")?)?));
+            }
+            Ok(Send::Body(bodies))
         }
         _ => Ok(Send::Value(json)),
     }

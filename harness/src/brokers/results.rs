@@ -1,6 +1,7 @@
 //! A response must answer exactly the resources of its request, at every level of nesting. `answers` in `apis.toml` says
 //! which lists belong together.
 
+use anyhow::bail;
 use codec::{AbsentFields, MessageKind, Protocol, Value};
 use serde_json::Value as Json;
 
@@ -36,7 +37,7 @@ struct Resource<'v> {
 
 /// Compares the outermost of `lists` in all `requests` and `responses`, which are about one resource. A broker may split
 /// or merge the entries of a resource.
-fn compare(lists: &[(&List, &List)], requests: &[&Json], responses: &[Datum], place: &str) -> Result<(), String> {
+fn compare(lists: &[(&List, &List)], requests: &[&Json], responses: &[Datum], place: &str) -> anyhow::Result<()> {
     let Some(((requested, returned), inner)) = lists.split_first() else { return Ok(()) };
     // A null list asks for everything, and a version may lack either list.
     let elements: Option<Vec<&Vec<Json>>> = requests.iter().map(|one| one[&requested.field].as_array()).collect();
@@ -55,11 +56,11 @@ fn compare(lists: &[(&List, &List)], requests: &[&Json], responses: &[Datum], pl
     for result in responses.iter().flat_map(|response| response.elements_of(&returned.field)) {
         let fitting = resources.iter_mut().filter(|one| is_about(&key(one.requested[0]), &returned.keys, result));
         let Some(resource) = fitting.min_by_key(|resource| resource.results.len()) else {
-            return Err(format!("{place} has a result that was not requested"));
+            bail!("{place} has a result that was not requested");
         };
         resource.results.push(result);
         if inner.is_empty() && resource.results.len() > resource.requested.len() {
-            return Err(format!("{place} has too many results for one resource"));
+            bail!("{place} has too many results for one resource");
         }
     }
     let has_error = |one: &Datum| one.number_of(ERROR_CODE).is_some_and(|code| code != 0);
@@ -72,7 +73,7 @@ fn compare(lists: &[(&List, &List)], requests: &[&Json], responses: &[Datum], pl
             |(list, _): &(&List, &List)| elements.iter().all(|one| one[&list.field] == Json::Array(Vec::new()));
         let due = if requested.keys.is_empty() { elements.len() } else { 1 };
         if results.len() < due && !may_omit && !inner.first().is_some_and(names_nothing) {
-            return Err(format!("{place} lacks a result"));
+            bail!("{place} lacks a result");
         }
         if !results.is_empty() {
             compare(inner, &elements, &results, &format!("{place}[]."))?;

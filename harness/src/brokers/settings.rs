@@ -31,20 +31,32 @@ pub enum Need {
 
 impl Need {
     /// Checks the broker's value of `config`. The error says what to change.
-    pub(super) fn check(&self, config: &str, value: &str) -> Result<(), String> {
+    pub(super) fn check(&self, config: &str, value: &str) -> Result<(), Unmet> {
         let number = value.parse::<i64>().ok();
         let (is_met, wanted) = match self {
             Need::AtLeast(least) => (number.is_none_or(|number| number >= *least), format!("{least} or more")),
             Need::AtMost(most) => (number.is_none_or(|number| number <= *most), format!("{most} or less")),
             Need::OneOf(values) => (values.iter().any(|one| one.eq_ignore_ascii_case(value)), values.join(" or ")),
             Need::Not(other) => (other != value, "another value".to_owned()),
-            Need::Unset => return Err(format!("the broker has {config}={value}: remove it to run this case")),
+            Need::Unset => (false, String::new()),
         };
-        if is_met {
-            Ok(())
-        } else {
-            Err(format!("the broker has {config}={value}: set it to {wanted} to run this case"))
-        }
+        let remedy = if matches!(self, Need::Unset) { "remove it".to_owned() } else { format!("set it to {wanted}") };
+        if is_met { Ok(()) } else { Err(Unmet { setting: format!("{config}={value}"), remedy }) }
+    }
+}
+
+/// A setting of the broker that keeps a case from running.
+#[derive(Debug, thiserror::Error)]
+#[error("the broker has {setting}: {remedy} to run this case")]
+pub(crate) struct Unmet {
+    setting: String,
+    remedy: String,
+}
+
+/// A transcript stores the reason for a skipped case as text.
+impl From<Unmet> for String {
+    fn from(unmet: Unmet) -> String {
+        unmet.to_string()
     }
 }
 
@@ -60,7 +72,7 @@ pub(super) fn fit(
     body: &mut Json,
     configs: &BTreeMap<String, i64>,
     expects: &dyn Fn(i16) -> bool,
-) -> Result<(), String> {
+) -> Result<(), Unmet> {
     limits_of(api).iter().try_for_each(|limit| {
         let bound = |name: &String| Some((name.clone(), *configs.get(name)?));
         let (min, max) = (limit.min.as_ref().and_then(bound), bound(&limit.max));
@@ -89,11 +101,11 @@ pub(super) fn place_on(node: i64, body: &mut Json) {
 /// The name and the value of a config.
 type Bound<'b> = Option<&'b (String, i64)>;
 
-fn require(bound: Bound, need: Need) -> Result<(), String> {
+fn require(bound: Bound, need: Need) -> Result<(), Unmet> {
     bound.map_or(Ok(()), |(config, value)| need.check(config, &value.to_string()))
 }
 
-fn stay_within(value: &mut Json, min: Bound, max: Bound) -> Result<(), String> {
+fn stay_within(value: &mut Json, min: Bound, max: Bound) -> Result<(), Unmet> {
     if let Some(text) = value.as_str() {
         // Later steps expect this text, so it cannot be shortened.
         return require(max, Need::AtLeast(text.len() as i64));
@@ -105,7 +117,7 @@ fn stay_within(value: &mut Json, min: Bound, max: Bound) -> Result<(), String> {
     Ok(())
 }
 
-fn exceed(value: &mut Json, min: Bound, max: Bound) -> Result<(), String> {
+fn exceed(value: &mut Json, min: Bound, max: Bound) -> Result<(), Unmet> {
     match value {
         Json::String(text) => {
             require(max, Need::AtMost(LONGEST_TEXT - 1))?;
@@ -125,8 +137,8 @@ fn exceed(value: &mut Json, min: Bound, max: Bound) -> Result<(), String> {
 fn each_field(
     json: &mut Json,
     name: &str,
-    change: &mut dyn FnMut(&mut Json) -> Result<(), String>,
-) -> Result<(), String> {
+    change: &mut dyn FnMut(&mut Json) -> Result<(), Unmet>,
+) -> Result<(), Unmet> {
     match json {
         Json::Object(fields) => fields
             .iter_mut()
@@ -142,7 +154,7 @@ mod tests {
 
     fn fitted(api: &str, mut body: Json, configs: &[(&str, i64)], is_rejected: bool) -> Result<Json, String> {
         let configs = configs.iter().map(|(name, value)| ((*name).to_owned(), *value)).collect();
-        fit(api, &mut body, &configs, &|_| is_rejected).map(|()| body)
+        fit(api, &mut body, &configs, &|_| is_rejected).map(|()| body).map_err(String::from)
     }
 
     #[test]

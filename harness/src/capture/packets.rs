@@ -1,5 +1,6 @@
 //! Reads the TCP segments of a pcap or pcapng file, one packet at a time.
 
+use anyhow::{Context as _, anyhow, bail};
 use etherparse::{EtherType, LaxNetSlice, LaxSlicedPacket, TransportSlice};
 use pcap_parser::Linktype;
 use pcap_parser::pcapng::Block;
@@ -59,10 +60,10 @@ pub fn payload(bytes: &[u8]) -> Option<&[u8]> {
 }
 
 /// Visits each packet. Returns true if the last packet is truncated.
-pub(super) fn each(file: &mut dyn Read, visit: Visit) -> Result<bool, String> {
+pub(super) fn each(file: &mut dyn Read, visit: Visit) -> anyhow::Result<bool> {
     let mut input = Input { file, bytes: Vec::new() };
     if !input.fill(12)? {
-        return Err("the header is truncated".to_owned());
+        bail!("the header is truncated");
     }
     if input.bytes.starts_with(&SECTION) { pcapng(input, visit) } else { pcap(input, visit) }
 }
@@ -75,9 +76,9 @@ struct Input<'f> {
 
 impl Input<'_> {
     /// Reads on until there are `length` bytes. Returns false if the file ends first.
-    fn fill(&mut self, length: usize) -> Result<bool, String> {
+    fn fill(&mut self, length: usize) -> anyhow::Result<bool> {
         if length > LARGEST {
-            return Err(format!("a packet claims to have {length} bytes"));
+            bail!("a packet claims to have {length} bytes");
         }
         let missing = length.saturating_sub(self.bytes.len());
         match self.file.take(missing as u64).read_to_end(&mut self.bytes) {
@@ -87,7 +88,7 @@ impl Input<'_> {
                 self.bytes.push(0);
                 Ok(false)
             }
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -97,14 +98,14 @@ impl Input<'_> {
     }
 }
 
-fn text(error: pcap_parser::nom::Err<pcap_parser::PcapError<&[u8]>>) -> String {
+fn text(error: pcap_parser::nom::Err<pcap_parser::PcapError<&[u8]>>) -> anyhow::Error {
     match error {
-        pcap_parser::nom::Err::Incomplete(_) => "a header is truncated".to_owned(),
-        pcap_parser::nom::Err::Error(error) | pcap_parser::nom::Err::Failure(error) => error.to_string(),
+        pcap_parser::nom::Err::Incomplete(_) => anyhow!("a header is truncated"),
+        pcap_parser::nom::Err::Error(error) | pcap_parser::nom::Err::Failure(error) => anyhow!("{error}"),
     }
 }
 
-fn pcap(mut input: Input, visit: Visit) -> Result<bool, String> {
+fn pcap(mut input: Input, visit: Visit) -> anyhow::Result<bool> {
     const HEADER: usize = 16;
     input.fill(24)?;
     let (_, file) = pcap_parser::parse_pcap_header(&input.bytes).map_err(text)?;
@@ -123,7 +124,7 @@ fn pcap(mut input: Input, visit: Visit) -> Result<bool, String> {
     }
 }
 
-fn pcapng(mut input: Input, visit: Visit) -> Result<bool, String> {
+fn pcapng(mut input: Input, visit: Visit) -> anyhow::Result<bool> {
     let (mut links, mut is_big_endian) = (Vec::new(), false);
     while input.fill(12)? {
         if input.bytes.starts_with(&SECTION) {
@@ -147,7 +148,7 @@ fn pcapng(mut input: Input, visit: Visit) -> Result<bool, String> {
             _ => None,
         };
         if let Some((interface, data, kept, whole)) = packet {
-            let link = *links.get(interface as usize).ok_or("a packet names an unknown interface")?;
+            let link = *links.get(interface as usize).context("a packet names an unknown interface")?;
             let bytes = data.get(..kept as usize).unwrap_or(data);
             if !visit(Packet { link, bytes, is_cut: bytes.len() < whole as usize }) {
                 return Ok(false);
@@ -159,7 +160,7 @@ fn pcapng(mut input: Input, visit: Visit) -> Result<bool, String> {
 }
 
 /// The TCP segment in a packet, if there is one; an error says why it cannot be read.
-pub(super) fn segment(link: Linktype, packet: &[u8]) -> Result<Option<Segment<'_>>, String> {
+pub(super) fn segment(link: Linktype, packet: &[u8]) -> anyhow::Result<Option<Segment<'_>>> {
     // `named` is the offset of the protocol field in a cooked capture header, and `end` is the header's length.
     let cooked = |named: usize, end: usize| {
         let protocol = packet.get(named..)?.first_chunk().map(|two| EtherType(u16::from_be_bytes(*two)))?;
@@ -174,7 +175,7 @@ pub(super) fn segment(link: Linktype, packet: &[u8]) -> Result<Option<Segment<'_
         Linktype::LINUX_SLL => cooked(14, 16),
         Linktype::LINUX_SLL2 => cooked(0, 20),
         Linktype(number) => {
-            return Err(format!("link type {number} is not supported; capture on an Ethernet or loopback interface"));
+            bail!("link type {number} is not supported; capture on an Ethernet or loopback interface");
         }
     };
     let Some(LaxSlicedPacket { net: Some(net), transport, .. }) = sliced else { return Ok(None) };
@@ -190,7 +191,7 @@ pub(super) fn segment(link: Linktype, packet: &[u8]) -> Result<Option<Segment<'_
         _ => return Ok(None),
     };
     if fragmented {
-        return Err("IP fragments".to_owned());
+        bail!("IP fragments");
     }
     let Some(TransportSlice::Tcp(tcp)) = transport else { return Ok(None) };
     Ok(Some(Segment {

@@ -10,6 +10,7 @@ mod types;
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 
+use anyhow::Context as _;
 use codec::{FieldSpec, FieldType, MessageSpec, VersionRange};
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -81,36 +82,38 @@ impl Path {
 
     /// The name of its last field.
     pub fn last_field(&self) -> &str {
-        let name = |part: &PathPart| if let PathPart::Field(name) = part { Some(name.len()) } else { None };
-        let last = self.0.iter().rposition(|part| name(part).is_some()).expect("a path begins with a field");
-        let PathPart::Field(name) = &self.0[last] else { unreachable!("rposition found a field") };
-        name
+        let mut names =
+            self.0.iter().filter_map(|part| if let PathPart::Field(name) = part { Some(name) } else { None });
+        names.next_back().expect("a path begins with a field")
     }
 
     /// Returns the versions of `spec` that have every field in the path. The error names the first unknown field.
     pub fn versions(&self, spec: &MessageSpec) -> Result<VersionRange, String> {
         let mut versions = spec.valid_versions;
         let mut fields: &[FieldSpec] = &spec.fields;
-        let no_field = |name: &str| format!("path {self}: {} has no field {name} there", spec.name);
-        let find = |fields: &[FieldSpec], name: &str| -> Result<usize, String> {
-            fields.iter().position(|field| &*field.name == name).ok_or_else(|| no_field(name))
-        };
         for part in &self.0 {
             match part {
                 PathPart::Field(name) => {
-                    let field = &fields[find(fields, name)?];
+                    let field = self.field(spec, fields, name).map_err(|error| error.to_string())?;
                     versions = versions.intersect(field.versions);
                     fields = struct_fields(spec, &field.field_type);
                 }
                 PathPart::Match(pairs) => {
                     for (name, _) in pairs {
-                        versions = versions.intersect(fields[find(fields, name)?].versions);
+                        versions = versions
+                            .intersect(self.field(spec, fields, name).map_err(|error| error.to_string())?.versions);
                     }
                 }
                 PathPart::Index(_) | PathPart::Every => {}
             }
         }
         Ok(versions)
+    }
+
+    /// Looks up one of the path's fields among `fields` of `spec`.
+    fn field<'s>(&self, spec: &MessageSpec, fields: &'s [FieldSpec], name: &str) -> anyhow::Result<&'s FieldSpec> {
+        let field = fields.iter().find(|field| &*field.name == name);
+        field.with_context(|| format!("path {self}: {} has no field {name} there", spec.name))
     }
 }
 
@@ -427,7 +430,7 @@ impl Expect {
                     let matcher = Matcher::parse(matcher).map_err(|what| format!("{path}: {what}"))?;
                     Ok((path.clone(), matcher))
                 };
-                paths.iter().map(entry).collect::<Result<_, String>>().map(Expect::Values)
+                paths.iter().map(entry).collect::<Result<_, _>>().map(Expect::Values)
             }
             _ => {
                 Err("expected \"closed\", \"silent\", \"nothing\", an error code, or paths and their values".to_owned())

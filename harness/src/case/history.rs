@@ -46,6 +46,11 @@ impl Release {
     }
 }
 
+/// Returns the id that a case has today, if it was retired, or corrected between these releases.
+pub(crate) fn changed(then: &Release, now: &Release, id: &str) -> Option<String> {
+    successor(id).or_else(|| then.differs_in(now, id).then(|| id.to_owned()))
+}
+
 /// Drops the version from a case id.
 fn key_of(id: &str) -> String {
     match id.split('/').collect::<Vec<_>>()[..] {

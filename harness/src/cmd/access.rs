@@ -10,6 +10,7 @@ use super::{Exit, Failure};
 use crate::brokers::live::{MECHANISMS, Options, Pem};
 use crate::peer::Login;
 use crate::{files, output};
+use anyhow::{Context as _, anyhow, bail};
 use config::{CHECKS_CERTIFICATE, CHECKS_NAME, Config};
 use show::text::visible_line;
 use std::io::ErrorKind;
@@ -61,28 +62,35 @@ pub struct AccessArgs {
 
 impl AccessArgs {
     /// Builds the connection options. Any error is a usage error.
-    pub fn options(&self) -> Result<Options, String> {
-        let in_file = |what: String| match &self.config {
-            Some(path) => format!("--config {}: {what}", path.display()),
+    pub fn options(&self) -> Result<Options, Failure> {
+        self.read().map_err(Failure::of_usage)
+    }
+
+    fn read(&self) -> anyhow::Result<Options> {
+        let pem = |path| Pem::read(path).map_err(anyhow::Error::msg);
+        let in_file = |what: anyhow::Error| match &self.config {
+            Some(path) => anyhow!("--config {}: {what}", path.display()),
             None => what,
         };
         let config = self.config.as_deref().map(Config::read).transpose().map_err(in_file)?.unwrap_or_default();
         let mut options = Options { tls: self.tls || config.protocol().ends_with("SSL"), ..Options::default() };
         if !options.tls && (self.ca.is_some() || self.cert.is_some()) {
-            return Err("--ca and --cert need a TLS connection: add --tls".to_owned());
+            bail!("--ca and --cert need a TLS connection: add --tls");
         }
         if options.tls {
             let stores = Stores(&config.settings);
             options.ca = match &self.ca {
-                Some(path) => Some(Pem::read(path)?),
-                None => stores.authorities().map_err(in_file)?,
+                Some(path) => Some(pem(path)?),
+                None => stores.authorities().map_err(anyhow::Error::msg).map_err(in_file)?,
             };
             let identity = match self.cert.as_ref().zip(self.key.as_ref()) {
-                Some((chain, key)) => Some((Pem::read(chain)?, Pem::read(key)?)),
-                None => stores.identity().map_err(in_file)?,
+                Some((chain, key)) => Some((pem(chain)?, pem(key)?)),
+                None => stores.identity().map_err(anyhow::Error::msg).map_err(in_file)?,
             };
-            options.identity =
-                identity.map(|(chain, key)| stores.decrypted(key).map(|key| (chain, key))).transpose()?;
+            options.identity = identity
+                .map(|(chain, key)| stores.decrypted(key).map(|key| (chain, key)))
+                .transpose()
+                .map_err(anyhow::Error::msg)?;
             let algorithm = config.settings.get(CHECKS_NAME);
             options.any_name = algorithm.is_some_and(|name| name.is_empty() || name.eq_ignore_ascii_case("none"));
             let is_off = |value: &str| ["false", "f", "0"].contains(&&*value.to_lowercase());
@@ -100,7 +108,7 @@ impl AccessArgs {
         match mechanism {
             Some(mechanism) => options.login = Some(self.login(mechanism, &config)?),
             None if self.user.is_some() || self.password_file.is_some() => {
-                return Err("--user and --password-file need a login: add --sasl MECHANISM".to_owned());
+                bail!("--user and --password-file need a login: add --sasl MECHANISM");
             }
             None => {}
         }
@@ -108,11 +116,11 @@ impl AccessArgs {
         if !ignored.is_empty() {
             output::tell(visible_line(&format!(
                 "warning: {}",
-                in_file(format!("these settings have no effect: {ignored}"))
+                in_file(anyhow!("these settings have no effect: {ignored}"))
             )));
         }
         if let Some(user) = &self.guest {
-            let login = options.login.as_ref().ok_or("--guest needs a SASL login: add --sasl MECHANISM")?;
+            let login = options.login.as_ref().context("--guest needs a SASL login: add --sasl MECHANISM")?;
             let secret = secret(self.guest_password_file.as_deref(), GUEST_PASSWORD, &login.mechanism, user)?;
             let extensions =
                 if login.mechanism == "OAUTHBEARER" { login.extensions.clone() } else { Default::default() };
@@ -122,10 +130,10 @@ impl AccessArgs {
     }
 
     /// Returns the credentials. Options complete or override those of the file.
-    fn login(&self, mechanism: String, config: &Config) -> Result<Login, String> {
+    fn login(&self, mechanism: String, config: &Config) -> anyhow::Result<Login> {
         let user = self.user.as_deref().or(config.credential("username")).unwrap_or_default().to_owned();
         if user.is_empty() && mechanism != "OAUTHBEARER" {
-            return Err(format!("--sasl {mechanism} needs --user NAME, or a user in the file of --config"));
+            bail!("--sasl {mechanism} needs --user NAME, or a user in the file of --config");
         }
         // The password of the file belongs to its user, and never goes out under another name.
         let is_overridden =
@@ -134,7 +142,7 @@ impl AccessArgs {
         let has_token = mechanism == "OAUTHBEARER" && !is_overridden;
         let renew = has_token.then(|| oauth::source(config, self.ca.as_deref())).transpose()?.flatten();
         let secret = match (config.credential("password").filter(|_| is_its_user && !is_overridden), &renew) {
-            (_, Some(renew)) => renew()?,
+            (_, Some(renew)) => renew().map_err(anyhow::Error::msg)?,
             (Some(password), _) => password.to_owned(),
             _ => secret(self.password_file.as_deref(), PASSWORD, &mechanism, &user)?,
         };
@@ -164,10 +172,10 @@ impl AccessArgs {
 }
 
 /// Reads a password. It is never passed as an argument, because every user on the machine can see arguments.
-fn secret(file: Option<&Path>, [variable, option]: [&str; 2], mechanism: &str, user: &str) -> Result<String, String> {
+fn secret(file: Option<&Path>, [variable, option]: [&str; 2], mechanism: &str, user: &str) -> anyhow::Result<String> {
     let secret = match (file, std::env::var(variable)) {
         (Some(path), _) => {
-            let text = files::read_text(path).map_err(|error| format!("{}: {error}", path.display()))?;
+            let text = files::read_text(path).map_err(|error| anyhow!("{}: {error}", path.display()))?;
             let line = text.split(['\r', '\n']).next().unwrap_or_default();
             if line != line.trim() {
                 output::tell(format_args!("warning: the password in {} starts or ends with a space", path.display()));
@@ -179,15 +187,15 @@ fn secret(file: Option<&Path>, [variable, option]: [&str; 2], mechanism: &str, u
             let what = if mechanism == "OAUTHBEARER" { "Token" } else { "Password" };
             let of = if user.is_empty() { String::new() } else { format!(" for {user}") };
             rpassword::prompt_password(format!("{what}{of}: "))
-                .map_err(|_| format!("no password{of}: set {variable}, or pass a password file with {option}"))?
+                .map_err(|_| anyhow!("no password{of}: set {variable}, or pass a password file with {option}"))?
         }
     };
-    if secret.is_empty() { Err(format!("the password for {user} is empty")) } else { Ok(secret) }
+    if secret.is_empty() { Err(anyhow!("the password for {user} is empty")) } else { Ok(secret) }
 }
 
 /// Resolves `HOST:PORT`. Returns the host name and all its addresses.
 pub fn resolved(address: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
-    let unresolved = |what: String| Failure { exit: Exit::Environment, error: anyhow::anyhow!("{address}: {what}") };
+    let unresolved = |what: String| Failure { exit: Exit::Environment, error: anyhow!("{address}: {what}") };
     let addresses = address.to_socket_addrs().map_err(|error| match error.kind() {
         ErrorKind::InvalidInput => {
             Failure::usage(format!("{address}: {error}: give HOST:PORT, such as 127.0.0.1:9092"))
@@ -206,12 +214,12 @@ pub fn resolved(address: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<Options, String> {
+    fn read(text: &str) -> anyhow::Result<Options> {
         with(text, &[])
     }
 
     /// `FILE` among the options is a file with the password `given`.
-    fn with(text: &str, options: &[&str]) -> Result<Options, String> {
+    fn with(text: &str, options: &[&str]) -> anyhow::Result<Options> {
         use clap::{Args as _, FromArgMatches as _};
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("client.properties");
@@ -221,7 +229,7 @@ mod tests {
         let options = options.iter().map(|word| if *word == "FILE" { password.to_str().unwrap() } else { word });
         let words = ["test", "--config", path.to_str().unwrap()].into_iter().chain(options);
         let matches = AccessArgs::augment_args(clap::Command::new("test")).get_matches_from(words);
-        AccessArgs::from_arg_matches(&matches).unwrap().options()
+        AccessArgs::from_arg_matches(&matches).unwrap().read()
     }
 
     #[test]
@@ -386,7 +394,7 @@ mod tests {
             ("security.protocol=SSL\nssl.truststore.location=a.pem", "ssl.truststore.type=PEM"),
             ("security.protocol=SSL\nssl.keystore.location=a.p12", "ssl.keystore.password is missing"),
         ] {
-            let what = read(text).err().unwrap();
+            let what = read(text).err().unwrap().to_string();
             assert!(what.contains(says), "{text}: {what}");
         }
     }

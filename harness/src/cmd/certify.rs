@@ -16,7 +16,7 @@ use crate::report::{findings, verdict};
 use crate::rows::{Results, Role, Verdict};
 use crate::session::Session;
 use crate::{api, files, output, report};
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow, bail};
 use cases::HowMany;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -139,7 +139,7 @@ impl FileArgs {
             }
         }
         let Some(path) = &self.known else { return Ok(Vec::new()) };
-        let wrong = |what: String| Failure::usage(format!("--known {}: {what}", path.display()));
+        let wrong = |what: anyhow::Error| Failure::usage(format!("--known {}: {what}", path.display()));
         let mut known = parse_known(path).map_err(wrong)?;
         known.iter_mut().flat_map(|entry| &mut entry.cases).for_each(|id| *id = crate::case::history::current(id));
         let named: Vec<String> = known.iter().flat_map(|entry| entry.cases.clone()).collect();
@@ -184,18 +184,17 @@ impl FileArgs {
 }
 
 /// Parses a file of known deviations.
-fn parse_known(path: &Path) -> Result<Vec<Known>, String> {
-    let text = files::read_text(path).map_err(|error| error.to_string())?;
-    let file: KnownFile =
-        toml::from_str(&text).map_err(|error| format::newer_toml(&text).unwrap_or_else(|| error.to_string()))?;
-    Ok(file.known)
+fn parse_known(path: &Path) -> anyhow::Result<Vec<Known>> {
+    let text = files::read_text(path)?;
+    let wrong = |error: toml::de::Error| anyhow!(format::newer_toml(&text).unwrap_or_else(|| error.to_string()));
+    Ok(toml::from_str::<KnownFile>(&text).map_err(wrong)?.known)
 }
 
 /// Checks that each entry is complete and refers to existing cases.
-fn check_known(known: &[Known], ids: &[String]) -> Result<(), String> {
+fn check_known(known: &[Known], ids: &[String]) -> anyhow::Result<()> {
     for (number, entry) in (1..).zip(known) {
         if let Some(what) = entry.lint(ids.iter().map(String::as_str)).first() {
-            return Err(format!("entry {number}: {what}"));
+            bail!("entry {number}: {what}");
         }
     }
     Ok(())
@@ -262,7 +261,7 @@ fn broker(args: BrokerArgs) -> CommandResult {
         return Err(Failure::usage(format!("--pid {pid}: no such process is visible in /proc")));
     }
     let (host, addresses) = resolved(&args.address)?;
-    let access = args.access.options().and_then(|options| Access::new(options, &host)).map_err(Failure::usage)?;
+    let access = Access::new(args.access.options()?, &host).map_err(Failure::usage)?;
     let excused = Excused { known: args.files.load(&args.select)?, baseline: args.select.baseline()? };
     let cases = args.select.cases(&[Role::Broker])?;
     let selected = select_cases(&cases, &[Role::Broker], &args.select)?;
@@ -367,7 +366,7 @@ fn end(
             false => success::of(&Matrix::of(&results)).incomplete.unwrap_or_default(),
         };
         let why = why.strip_prefix(success::NOTHING_JUDGED).unwrap_or(&why);
-        return Err(Failure { exit, error: anyhow::anyhow!("{}{why}", success::NOTHING_JUDGED) });
+        return Err(Failure { exit, error: anyhow!("{}{why}", success::NOTHING_JUDGED) });
     }
     for row in Matrix::of(&results).rows() {
         let (sentence, next) = (verdict::sentence(row), verdict::next(row, lacking.first().copied()));
@@ -379,7 +378,7 @@ fn end(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rows::{Class, Level, Op, Run};
+    use crate::rows::{Class, Run};
 
     #[test]
     fn deviations_that_were_written_are_read_again_whatever_they_say() {
@@ -388,38 +387,17 @@ mod tests {
         let files = FileArgs { known: None, write_known: Some(file.clone()), bundle: None };
         let run = Run::default();
         let details = ["plain", "\u{0}\u{1b}[2J\u{7f}\u{9b}\r\n\t", "\"\"\" ''' \\ # [[known]]", "\u{fffe}\u{1f980}"];
-        let outcome = |(number, detail): (usize, &&str)| crate::rows::Outcome {
-            peer: format!("peer@1\u{1b}{number}"),
-            role: Role::Codec,
-            message: String::new(),
-            api: String::new(),
-            version: 0,
-            case: format!("codec/m/v0/\"{number}\u{7}"),
-            op: Op::Decode,
-            level: Level::Must,
-            verdict: Verdict::Fail,
-            class: Some(Class::WrongValue),
-            severity: Some(2),
-            at: None,
-            sent: None,
-            given: None,
-            want: None,
-            got: None,
-            detail: Some((*detail).to_owned()),
-            blocked_by: None,
-            known: None,
-            declared: None,
-            always_must: false,
-            in_baseline: false,
-            frames: Vec::new(),
-            first: None,
-            elapsed_ms: 0,
+        let outcome = |(number, detail): (usize, &&str)| {
+            let row = serde_json::json!({ "peer": format!("peer@1\u{1b}{number}"), "role": "codec", "message": "", "api": "",
+                "version": 0, "case": format!("codec/m/v0/\"{number}\u{7}"), "op": "decode", "level": "must",
+                "verdict": "fail", "class": "wrong-value", "severity": 2, "detail": detail, "elapsed_ms": 0 });
+            serde_json::from_value(row).unwrap()
         };
         let results = Results { run, peers: Vec::new(), outcomes: details.iter().enumerate().map(outcome).collect() };
         files.write(&results).expect("the folder is writable");
         let read = parse_known(&file).unwrap_or_else(|what| panic!("{what}"));
         let ids: Vec<String> = results.outcomes.iter().map(|outcome| outcome.case.clone()).collect();
-        assert_eq!(check_known(&read, &ids), Ok(()));
+        check_known(&read, &ids).unwrap();
         let told: Vec<_> = read.iter().map(|known| (known.why.as_str(), known.class, known.count)).collect();
         assert_eq!(told, details.map(|detail| (detail, Class::WrongValue, 1)));
         let places: Vec<_> = read.iter().map(|known| (known.version.clone(), known.cases.clone())).collect();
@@ -458,7 +436,7 @@ mod tests {
             ("never", "2026-11-30"),
             ("never", "https://example.org/issues/1"),
         ] {
-            assert_eq!(read(from, to), Ok(1), "{to}");
+            assert_eq!(read(from, to).ok(), Some(1), "{to}");
         }
         let refused = [
             ("v0/a", "v0/c", "no case has an id like \"codec/m/v0/c\""),
@@ -475,7 +453,7 @@ mod tests {
             ("\"bad\"", "\"\"", "proof is not filled in"),
         ];
         for (from, to, says) in refused {
-            let what = read(from, to).expect_err(to);
+            let what = read(from, to).expect_err(to).to_string();
             assert!(what.contains(says), "{to}: {what}");
         }
     }

@@ -15,6 +15,7 @@ use crate::report::evidence::{brief, value_differences};
 use crate::rows::{Op, Role, kept};
 use crate::secrets::Secrets;
 use crate::session::Candidate;
+use anyhow::{anyhow, bail};
 use codec::{AbsentFields, ApiVersion, Value};
 use serde_json::json;
 use show::text::visible;
@@ -84,16 +85,10 @@ pub fn run(args: Args) -> CommandResult {
     let mut readings: Vec<(Reading, Vec<String>, String)> = Vec::new();
     let mut lacking = Vec::new();
     for (peer, seen) in seen.into_iter().flatten() {
-        let (reading, why) = match seen {
-            Ok(seen) => match reading(&case, seen) {
-                Ok(read) => read,
-                Err(why) => {
-                    lacking.push(format!("{peer}: {why}"));
-                    continue;
-                }
-            },
+        let (reading, why) = match seen.and_then(|seen| reading(&case, seen)) {
+            Ok(read) => read,
             Err(why) => {
-                lacking.push(format!("{peer}: {why}"));
+                lacking.push(format!("{peer}: {why:#}"));
                 continue;
             }
         };
@@ -115,11 +110,11 @@ pub fn run(args: Args) -> CommandResult {
     })?;
     match readings.len() {
         _ if interrupted() => Ok(Exit::Environment),
-        0 => Err(anyhow::anyhow!("no codec could run: build one with `kafka-conform peers build NAME`").into()),
+        0 => Err(anyhow!("no codec could run: build one with `kafka-conform peers build NAME`").into()),
         1 if matches!(readings[0].0, Reading::Failed(_)) => Ok(Exit::Failed),
         // One codec agrees with nobody, unless the user asked for it alone.
         1 if readings[0].1.len() == 1 && (args.peer.is_empty() || !lacking.is_empty()) => {
-            Err(anyhow::anyhow!("nothing was compared: only one codec could read this message").into())
+            Err(anyhow!("nothing was compared: only one codec could read this message").into())
         }
         1 => Ok(Exit::Expected),
         _ => Ok(Exit::Failed),
@@ -146,23 +141,23 @@ fn codecs(args: &Args) -> Result<(Vec<Candidate>, Vec<String>), Failure> {
 }
 
 /// Decodes the bytes with one codec. The error explains why the codec could not be run.
-fn ask(candidate: &Candidate, case: &Vector) -> Result<Observation, String> {
+fn ask(candidate: &Candidate, case: &Vector) -> anyhow::Result<Observation> {
     let request = request(case, Op::Decode);
     let has = |handshake: &Handshake| match declared(case, Op::Decode, handshake) {
         true => Ok(()),
-        false => Err(format!("it does not decode {} version {}", case.spec.name, case.version)),
+        false => Err(anyhow!("it does not decode {} version {}", case.spec.name, case.version)),
     };
     let Candidate::Manifest(peer, _) = candidate else {
         return Ok(Answer::Line(reference::answer(definitions::bundled(), &request)).into());
     };
-    let mut adapter = peer.launch().and_then(Adapter::start).map_err(|error| format!("{error:#}"))?;
+    let mut adapter = peer.launch().and_then(Adapter::start)?;
     let answer = has(adapter.handshake()).map(|()| adapter.ask(request, DEADLINE).into());
     adapter.stop();
     answer
 }
 
 /// Converts an observation to a reading and its reason. Fails if the observation says nothing about the bytes.
-fn reading(case: &Vector, seen: Observation) -> Result<(Reading, String), String> {
+fn reading(case: &Vector, seen: Observation) -> anyhow::Result<(Reading, String)> {
     let failed = |what: String| Ok((Reading::Failed(what.clone()), what));
     match seen {
         Observation::Value(json, left) => match case.layout.from_json(&json, AbsentFields::Drop) {
@@ -174,12 +169,12 @@ fn reading(case: &Vector, seen: Observation) -> Result<(Reading, String), String
         Observation::Crashed(how) => failed(format!("crashes: {how}")),
         Observation::Hung(limit) => failed(format!("does not reply within {} ms", limit.as_millis())),
         Observation::Memory | Observation::Reserved { .. } => failed("uses too much memory".to_owned()),
-        Observation::Bytes(_) => Err("its adapter broke the protocol".to_owned()),
+        Observation::Bytes(_) => Err(anyhow!("its adapter broke the protocol")),
         Observation::Unsupported(why)
         | Observation::Undeclared(why)
         | Observation::Gap(why)
         | Observation::Broken(why)
-        | Observation::Gone(why) => Err(why),
+        | Observation::Gone(why) => bail!(why),
     }
 }
 

@@ -8,6 +8,7 @@ mod traffic;
 use super::layout::{check_version, messages, unknown_api, version};
 use super::{CommandResult, Exit, Failure};
 use crate::{capture, files, output};
+use anyhow::anyhow;
 use codec::{ApiKey, ApiVersion, MessageKind, MessageSpec, Protocol, hex};
 use input::{Content, Expected};
 use print::{Output, Screen};
@@ -133,7 +134,7 @@ pub fn run(args: Args) -> CommandResult {
     let (spec, message, unknown) = match wanted.or_frame(&bytes, parts, protocol) {
         Named::Message(spec, version) => {
             check_version(&spec, version)?;
-            let message = read(protocol, &spec, version, parts, &bytes).map_err(Failure::usage)?;
+            let message = read(protocol, &spec, version, parts, &bytes).map_err(Failure::of_usage)?;
             (Some((spec, version)), message, None)
         }
         Named::Unknown(unknown) => (None, Message::read_request_start(protocol, parts.size, &bytes)?, unknown),
@@ -167,13 +168,13 @@ fn read<'b>(
     version: ApiVersion,
     parts: Parts,
     bytes: &'b [u8],
-) -> Result<Message<'b>, String> {
+) -> anyhow::Result<Message<'b>> {
     // Counting takes as long as decoding, and a small message cannot have too many values.
     match if bytes.len() < 1024 { 0 } else { show::count_values(protocol, spec, version, parts, bytes) } {
         count if count > show::MAX_VALUES => {
-            Err(format!("the {} has {count} values; the limit is {}", spec.name, show::MAX_VALUES))
+            Err(anyhow!("the {} has {count} values; the limit is {}", spec.name, show::MAX_VALUES))
         }
-        _ => Message::read(protocol, spec, version, parts, bytes).map_err(|error| error.to_string()),
+        _ => Ok(Message::read(protocol, spec, version, parts, bytes)?),
     }
 }
 

@@ -4,7 +4,7 @@ use super::access::{AccessArgs, resolved};
 use super::matrix::{Select, select_cases};
 use super::peers::build_one;
 use super::selection::cases_like;
-use super::{Adapters, CommandResult, Exit, Failure};
+use super::{Adapters, CommandResult, Exit, Failure, globs};
 use crate::brokers::difference::{Difference, Found, advertised, in_case, of_versions};
 use crate::brokers::judge::Judge;
 use crate::brokers::live::{Access, LiveBroker, Options, Pair, Settings, Target, new_run_id, persistent};
@@ -14,7 +14,6 @@ use crate::brokers::transcript::{Facts, Transcript};
 use crate::brokers::{Case, Consent};
 use crate::interrupt::{self, interrupted};
 use crate::output;
-use crate::pattern::Globs;
 use crate::peer::{self, PeerVersion};
 use crate::record::{self, Line};
 use crate::rows::{Done, Level, Role, kept};
@@ -110,7 +109,7 @@ pub fn run(args: Args) -> CommandResult {
         return compare_with_record(&args, &cases.brokers, &selected);
     }
     interrupt::catch_interrupts()?;
-    let options = args.access.options().map_err(Failure::usage)?;
+    let options = args.access.options()?;
     let mut sides = [side(&args.one, &options, &args.adapters)?, side(&args.other, &options, &args.adapters)?];
     let is_ours = sides.iter().all(|side| side.started.is_some());
     if !is_ours {
@@ -365,7 +364,7 @@ fn compare_with_record(args: &Args, cases: &[Case], selected: &BTreeSet<String>)
     let [one, other] = given.map(Path::new).map(|folder| folder.is_dir().then(|| Kept::read(folder)).transpose());
     let records = [one?, other?];
     interrupt::catch_interrupts()?;
-    let start = |at: usize| side(given[at], &args.access.options().map_err(Failure::usage)?, &args.adapters);
+    let start = |at: usize| side(given[at], &args.access.options()?, &args.adapters);
     let side = records.iter().position(Option::is_none).map(start).transpose()?;
     let connect =
         |side: &Side| LiveBroker::connect(side.target.clone(), protocol, args.settings(side.started.is_some()));
@@ -472,7 +471,7 @@ pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result
         })
         .collect();
     let names: Vec<String> = peers.iter().map(PeerVersion::name).collect();
-    let meant = Globs::new(&[text.to_owned()]).map_err(|error| Failure::usage(format!("{error:#}")))?;
+    let meant = globs(&[text.to_owned()])?;
     let named: Vec<&PeerVersion> = peers.iter().filter(|peer| meant.matches(&peer.name())).collect();
     let [peer] = named.as_slice() else {
         return Err(match named.is_empty() {

@@ -90,12 +90,14 @@ type Messages<'t> = Box<dyn Iterator<Item = Result<Wanted, Failure>> + 't>;
 
 /// Reads one value, or the lines that `decode` printed.
 fn wanted<'t>(args: &'t Args, text: &'t str) -> Result<Messages<'t>, Failure> {
-    let first = text.lines().next().and_then(|line| parse(line, "the value").ok());
-    if first.as_ref().is_some_and(decoded::is_one) {
-        let lines = text.lines().filter(|line| !line.trim().is_empty());
-        return Ok(Box::new(lines.map(|line| with_options(args, parse(line, "a line")?))));
-    }
-    Ok(Box::new(std::iter::once(with_options(args, parse(text, "the value")?))))
+    let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
+    let rest = rest.lines().filter(|line| !line.trim().is_empty());
+    let first = parse(first, "the value").ok().filter(|first| decoded::is_one(first) || rest.clone().next().is_none());
+    let Some(first) = first else {
+        return Ok(Box::new(std::iter::once(with_options(args, parse(text, "the value")?))));
+    };
+    let lines = std::iter::once(Ok(first)).chain(rest.map(|line| parse(line, "a line")));
+    Ok(Box::new(lines.map(|json| with_options(args, json?))))
 }
 
 /// Applies the options to a value, or to a message that `decode` printed. They override what it says.
@@ -140,8 +142,8 @@ fn with_options(args: &Args, json: Json) -> Result<Wanted, Failure> {
 fn encoded(Wanted { spec, version, mut body, header, has_size }: Wanted) -> Result<Vec<u8>, Failure> {
     let protocol = definitions::bundled();
     let layout = protocol.layout(&spec.name, version)?;
-    let json = decoded::close(&mut body).and_then(|()| records::packed(spec, body));
-    let body = value(&layout, &json.map_err(|why| Failure { exit: Exit::Failed, error: anyhow::Error::msg(why) })?)?;
+    let json = decoded::close(&mut body).and_then(|()| records::packed(spec, body).map_err(anyhow::Error::msg));
+    let body = value(&layout, &json.map_err(|error| Failure { exit: Exit::Failed, error })?)?;
     let Some(mut json) = header else { return encode(&layout, &body).map_err(rejected) };
     let frame = protocol.frame_layout(spec, version)?;
     let in_header = |error: EncodeError| {

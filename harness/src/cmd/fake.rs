@@ -100,14 +100,16 @@ fn list(faults: impl Iterator<Item = (String, &'static str, &'static [&'static s
     Ok(Exit::Expected)
 }
 
+/// Looks up the fault that the user named, if any.
+fn named<'f, F>(name: Option<&str>, faults: &'f [F], name_of: fn(&F) -> &str) -> Result<Option<&'f F>, Failure> {
+    let Some(name) = name else { return Ok(None) };
+    let fault = faults.iter().find(|fault| name_of(fault) == name);
+    fault.map(Some).ok_or_else(|| Failure::unknown("fault", name, faults.iter().map(name_of)))
+}
+
 /// Serves until the process is terminated.
 fn serve_broker(fault: Option<&str>, port: u16) -> CommandResult {
-    let faults = fake_broker::FAULTS;
-    let found = fault.map(|name| {
-        let fault = faults.iter().find(|fault| fault.name == name);
-        fault.ok_or_else(|| Failure::unknown("fault", name, faults.iter().map(|fault| fault.name)))
-    });
-    let (address, _) = fake_broker::start(port, found.transpose()?)?;
+    let (address, _) = fake_broker::start(port, named(fault, fake_broker::FAULTS, |fault| fault.name)?)?;
     output::print(&format!("{address}\n"))?;
     loop {
         std::thread::park();
@@ -141,12 +143,13 @@ fn summary(text: String, caught: usize, faults: usize, is_clean: bool) -> Comman
 fn check_client() -> CommandResult {
     let checked = fake_client::check(&cases_like(&["client/**".to_owned()], &[])?)?;
     let faults = fake_client::FAULTS;
-    let line = |(fault, found): (&fake_client::Fault, &Result<String, String>)| match (found, fault.class) {
+    let line = |fault: &fake_client::Fault, found: Result<&String, &String>| match (found, fault.class) {
         (Ok(cases), None) => format!("{} left alone by {cases}\n", fault.name),
         (Ok(case), Some(class)) => format!("{} caught-by {case} ({})\n", fault.name, kebab(&format!("{class:?}"))),
         (Err(other), _) => format!("{} NOT AS EXPECTED: {other}\n", fault.name),
     };
-    let mut text: String = faults.iter().zip(&checked.found).map(line).collect();
+    let mut text: String =
+        faults.iter().zip(&checked.found).map(|(fault, found)| line(fault, found.as_ref())).collect();
     checked.control.iter().for_each(|bad| text += &format!("control: {bad}\n"));
     let caught = checked.found.iter().filter(|found| found.is_ok()).count();
     summary(text, caught, faults.len(), checked.control.is_empty())
@@ -154,12 +157,8 @@ fn check_client() -> CommandResult {
 
 /// Speaks the adapter protocol as a client.
 fn serve_client(fault: Option<&str>) -> CommandResult {
-    let faults = fake_client::FAULTS;
-    let found = fault.map(|name| {
-        let fault = faults.iter().find(|fault| fault.name == name);
-        fault.ok_or_else(|| Failure::unknown("fault", name, faults.iter().map(|fault| fault.name)))
-    });
-    let mut client = FakeClient::new(found.transpose()?.map_or("", |fault| fault.name));
+    let mut client =
+        FakeClient::new(named(fault, fake_client::FAULTS, |fault| fault.name)?.map_or("", |fault| fault.name));
     serve(&client.handshake(), |request, _| match client.drive(&request) {
         Answer::Line(mut answer) => {
             answer["id"] = request["id"].clone();

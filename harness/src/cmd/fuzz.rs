@@ -95,7 +95,7 @@ pub fn run(args: Args) -> CommandResult {
 
 fn run_broker(args: BrokerArgs) -> CommandResult {
     interrupt::catch_interrupts()?;
-    let options = args.access.options().map_err(Failure::usage)?;
+    let options = args.access.options()?;
     let mut side = side(&args.broker, &options, &args.adapters)?;
     let is_ours = side.started.is_some();
     if !is_ours && !args.allow_hostile {

@@ -105,7 +105,7 @@ pub fn run(args: Args) -> CommandResult {
         let advice = "run this command in a checkout of kafka-conform, or add --adapters DIR";
         return Err(anyhow::anyhow!("nothing was judged: there is no {missing} to test; {advice}").into());
     }
-    let options = args.access.options().map_err(Failure::usage)?;
+    let options = args.access.options()?;
     interrupt::catch_interrupts()?;
     fs::create_dir_all(&args.out)?;
     output::keep_asides(&args.out, false);

@@ -3,6 +3,7 @@
 //! Java's `keytool` converts JKS and PKCS12 stores, because it reads every variant that Kafka's own tools read.
 
 use crate::brokers::live::Pem;
+use anyhow::{Context as _, anyhow, bail};
 use std::collections::HashMap;
 use std::path::Path;
 use std::process::Command;
@@ -26,15 +27,15 @@ impl Stores<'_> {
     }
 
     /// Reads the file of `store`. `convert` returns the PEM text of a Java store.
-    fn file(&self, store: &str, convert: impl Fn(&str) -> Result<Vec<u8>, String>) -> Result<Option<Pem>, String> {
+    fn file(&self, store: &str, convert: impl Fn(&str) -> anyhow::Result<Vec<u8>>) -> anyhow::Result<Option<Pem>> {
         let Some(path) = self.get(&format!("{store}.location")) else { return Ok(None) };
         if self.get(&format!("{store}.type")).is_some_and(|kind| kind.eq_ignore_ascii_case("PEM")) {
-            return Pem::read(Path::new(path)).map(Some);
+            return Pem::read(Path::new(path)).map(Some).map_err(anyhow::Error::msg);
         }
         if path.ends_with(".pem") {
-            return Err(format!("{path} is a PEM file: set {store}.type=PEM"));
+            bail!("{path} is a PEM file: set {store}.type=PEM");
         }
-        Ok(Some(Pem { source: path.to_owned(), text: convert(path).map_err(|what| format!("{path}: {what}"))? }))
+        Ok(Some(Pem { source: path.to_owned(), text: convert(path).map_err(|what| anyhow!("{path}: {what}"))? }))
     }
 
     /// The trusted certificates, if the file names any.
@@ -61,8 +62,9 @@ impl Stores<'_> {
             if let Some(password) = self.get("ssl.truststore.password") {
                 list.args(["-storepass:env", "STORE"]).env("STORE", password);
             }
-            output(&mut list).map_err(|what| format!("{what}. Alternatively, pass a PEM file with --ca"))
+            output(&mut list).map_err(|what| anyhow!("{what}. Alternatively, pass a PEM file with --ca"))
         })
+        .map_err(|error| error.to_string())
     }
 
     /// The client's certificate chain and key, if the file names them.
@@ -79,9 +81,12 @@ impl Stores<'_> {
         if let Some(both) = part(chain[0], chain[1])?.zip(part(key[0], key[1])?) {
             return Ok(Some(both));
         }
-        let both = self.file("ssl.keystore", |path| {
-            self.export_key(path).map_err(|what| format!("{what}. Alternatively, pass PEM files with --cert and --key"))
-        })?;
+        let both = self
+            .file("ssl.keystore", |path| {
+                self.export_key(path)
+                    .map_err(|what| anyhow!("{what}. Alternatively, pass PEM files with --cert and --key"))
+            })
+            .map_err(|error| error.to_string())?;
         Ok(both.clone().zip(both))
     }
 
@@ -112,8 +117,8 @@ impl Stores<'_> {
     }
 
     /// `keytool` cannot print a key, so OpenSSL reads a PKCS12 copy. The key is never on disk without its password.
-    fn export_key(&self, path: &str) -> Result<Vec<u8>, String> {
-        let password = self.get("ssl.keystore.password").ok_or("ssl.keystore.password is missing")?;
+    fn export_key(&self, path: &str) -> anyhow::Result<Vec<u8>> {
+        let password = self.get("ssl.keystore.password").context("ssl.keystore.password is missing")?;
         let keytool = || {
             let mut keytool = Command::new("keytool");
             keytool.env("STORE", password).env("KEY", self.get("ssl.key.password").unwrap_or(password));
@@ -122,8 +127,8 @@ impl Stores<'_> {
         let entries = output(keytool().args(["-list", "-storepass:env", "STORE", "-keystore", path]))?;
         let entries = String::from_utf8_lossy(&entries);
         let key = entries.lines().find(|entry| entry.contains("PrivateKeyEntry"));
-        let (alias, _) = key.and_then(|entry| entry.split_once(", ")).ok_or("the keystore has no private key")?;
-        let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
+        let (alias, _) = key.and_then(|entry| entry.split_once(", ")).context("the keystore has no private key")?;
+        let folder = tempfile::tempdir()?;
         let copy = folder.path().join("copy.p12");
         let options = "-importkeystore -noprompt -srcstorepass:env STORE -srckeypass:env KEY -deststoretype PKCS12 \
                        -deststorepass:env STORE -destkeypass:env STORE -destkeystore";
@@ -134,13 +139,13 @@ impl Stores<'_> {
 }
 
 /// Runs a tool and returns its stdout. An error has the last line of its output.
-fn output(command: &mut Command) -> Result<Vec<u8>, String> {
+fn output(command: &mut Command) -> anyhow::Result<Vec<u8>> {
     let tool = command.get_program().to_string_lossy().into_owned();
     let output =
-        command.output().map_err(|error| format!("a Java keystore needs {tool}, which did not start: {error}"))?;
+        command.output().map_err(|error| anyhow!("a Java keystore needs {tool}, which did not start: {error}"))?;
     if output.status.success() {
         return Ok(output.stdout);
     }
     let text = [output.stderr, output.stdout].concat();
-    Err(format!("{tool} failed: {}", String::from_utf8_lossy(&text).trim().lines().last().unwrap_or_default()))
+    Err(anyhow!("{tool} failed: {}", String::from_utf8_lossy(&text).trim().lines().last().unwrap_or_default()))
 }

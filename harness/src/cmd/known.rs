@@ -1,8 +1,7 @@
 //! `known`: runs the proofs of known deviations, and groups the failures of a run by cause.
 
-use super::{Adapters, CommandResult, Exit, Failure};
+use super::{Adapters, CommandResult, Exit, Failure, globs};
 use crate::output;
-use crate::pattern::Globs;
 use crate::peer::{PeerVersion, cause_of, manifests};
 use crate::rows::{Outcome, Verdict, word};
 use serde_json::json;
@@ -81,7 +80,7 @@ fn causes(path: &Path) -> CommandResult {
 }
 
 fn verify(adapters: &Adapters, named: &[String], all: bool) -> CommandResult {
-    let globs = Globs::new(named).map_err(|error| Failure::usage(format!("{error:#}")))?;
+    let globs = globs(named)?;
     let (mut entries, mut reproduced, mut not_run, mut withheld) = (0, 0, 0, 0);
     for manifest in manifests(&adapters.outside)? {
         let pairs =

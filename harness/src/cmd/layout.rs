@@ -3,6 +3,7 @@
 use super::{CommandResult, Exit, Failure};
 use crate::explorer::{self, Form};
 use crate::output;
+use anyhow::anyhow;
 use codec::{ApiVersion, MessageKind, MessageSpec, Protocol};
 use show::Message;
 use std::fmt::Write as _;
@@ -82,9 +83,9 @@ fn site(args: &Args) -> CommandResult {
 }
 
 /// Parses a version such as `4` or `v4`.
-pub(super) fn version(text: &str) -> Result<ApiVersion, String> {
+pub(super) fn version(text: &str) -> anyhow::Result<ApiVersion> {
     let number = text.strip_prefix('v').unwrap_or(text).parse();
-    number.map(ApiVersion).map_err(|_| format!("{text:?} is not a version such as 4"))
+    number.map(ApiVersion).map_err(|_| anyhow!("{text:?} is not a version such as 4"))
 }
 
 /// Looks up a single message, or the request and response of an API, by name or key. `only` filters by kind.

@@ -1,21 +1,20 @@
 //! `matrix`: judge every peer and write the report.
 
 use super::selection::{cases_like, loaded, unknown_case};
-use super::{Adapters, CommandResult, Exit, Failure};
+use super::{Adapters, CommandResult, Exit, Failure, globs, unknown_peer};
 use crate::all_cases::{Cases, Listed};
 use crate::interrupt;
-use crate::pattern::{Globs, is_glob};
+use crate::pattern::is_glob;
 use crate::record::{Recorder, paths};
 use crate::report::{matrix::Matrix, success};
 use crate::rows::{Level, Peer, Results, Role, Status};
 use crate::session::{Candidate, Plan, Session, Unwritten, check_folder, open_results};
 use crate::{output, report};
-use anyhow::Context as _;
-use indicatif::{MultiProgress, ProgressDrawTarget};
+use anyhow::{Context as _, anyhow};
+use indicatif::ProgressDrawTarget;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::Duration;
 
 /// Judge codecs, brokers and clients, and write a report.
@@ -93,15 +92,14 @@ pub struct Select {
 impl Default for Select {
     /// Selects all cases, for a run without a report.
     fn default() -> Select {
-        let (case, skip, vectors) = (Vec::new(), Vec::new(), Vec::new());
         Select {
             out: None,
             record: None,
             baseline: None,
-            case,
-            skip,
+            case: Vec::new(),
+            skip: Vec::new(),
             level: Level::Must,
-            vectors,
+            vectors: Vec::new(),
             seed: 1,
             time_limit: None,
             output: Default::default(),
@@ -188,17 +186,17 @@ fn link_latest_files(reports: &Path, run: &str) {
     }
 }
 
-fn minutes(text: &str) -> Result<Duration, String> {
-    let minutes = text.parse::<f64>().map_err(|_| "give a number of minutes".to_owned())?;
-    Duration::try_from_secs_f64(minutes * 60.0).map_err(|error| error.to_string())
+fn minutes(text: &str) -> anyhow::Result<Duration> {
+    let minutes = text.parse::<f64>().map_err(|_| anyhow!("give a number of minutes"))?;
+    Ok(Duration::try_from_secs_f64(minutes * 60.0)?)
 }
 
-fn role(text: &str) -> Result<Role, String> {
-    serde_json::from_value(text.into()).map_err(|_| "a role is codec, broker or client".to_owned())
+fn role(text: &str) -> anyhow::Result<Role> {
+    serde_json::from_value(text.into()).map_err(|_| anyhow!("a role is codec, broker or client"))
 }
 
-fn level(text: &str) -> Result<Level, String> {
-    serde_json::from_value(text.into()).map_err(|_| "a level is must, should or observed".to_owned())
+fn level(text: &str) -> anyhow::Result<Level> {
+    serde_json::from_value(text.into()).map_err(|_| anyhow!("a level is must, should or observed"))
 }
 
 /// Ids of the cases that `--case` and `--skip` select.
@@ -211,7 +209,6 @@ pub fn select_cases(cases: &Cases, roles: &[Role], select: &Select) -> Result<BT
             return Err(unknown_case(text));
         }
     }
-    let globs = |texts: &[String]| Globs::new(texts).map_err(|error| Failure::usage(format!("{error:#}")));
     let (wanted, skipped) = (globs(&select.case)?, globs(&select.skip)?);
     let selected: BTreeSet<String> = list
         .into_iter()
@@ -232,11 +229,9 @@ fn select_peers(args: &Args) -> Result<Vec<Candidate>, Failure> {
         |texts: &[String], name: &str| texts.iter().any(|text| text == name || name.split('@').next() == Some(text));
     for text in args.peer.iter().chain(&args.require).filter(|text| !is_glob(text)) {
         if !all.iter().any(|candidate| is_named(std::slice::from_ref(text), &candidate.name())) {
-            let names: Vec<String> = all.iter().map(Candidate::name).collect();
-            return Err(Failure::unknown("peer", text, names.iter().map(String::as_str)));
+            return Err(unknown_peer(text, &all));
         }
     }
-    let globs = |texts: &[String]| Globs::new(texts).map_err(|error| Failure::usage(format!("{error:#}")));
     let (wanted, required) = (globs(&args.peer)?, globs(&args.require)?);
     for (texts, globs) in [(&args.peer, &wanted), (&args.require, &required)] {
         if !texts.is_empty() && !all.iter().any(|candidate| globs.matches(&candidate.name())) {
@@ -289,12 +284,12 @@ pub fn run(args: Args) -> CommandResult {
         return Ok(exit);
     }
     if results.run.partial {
-        let error = anyhow::anyhow!("the run was interrupted before a peer was judged");
+        let error = anyhow!("the run was interrupted before a peer was judged");
         return Err(Failure { exit: Exit::Environment, error });
     }
     let why = |peer: &Peer| format!("  {}: {}", peer.peer, peer.why.as_deref().unwrap_or_default());
     let lines: Vec<String> = results.peers.iter().map(why).collect();
-    let error = anyhow::anyhow!("no peer could run; see the README for the prerequisites:\n{}", lines.join("\n"));
+    let error = anyhow!("no peer could run; see the README for the prerequisites:\n{}", lines.join("\n"));
     Err(Failure { exit: Exit::Environment, error })
 }
 
@@ -302,7 +297,7 @@ pub fn run(args: Args) -> CommandResult {
 /// such as a dissector, always have gaps.
 fn mark_required(results: &mut Results, required: &[String]) -> Result<(), Failure> {
     let named: Vec<String> = required.iter().filter(|name| !is_glob(name)).cloned().collect();
-    let required = Globs::new(&named).map_err(|error| Failure::usage(format!("{error:#}")))?;
+    let required = globs(&named)?;
     results.peers.iter_mut().for_each(|peer| peer.required = required.matches(&peer.peer));
     Ok(())
 }
@@ -337,16 +332,7 @@ pub fn judged(
         std::fs::create_dir(folder).with_context(|| format!("--record {}: give a new folder", folder.display()))?;
         recorder = recorder.keeping(folder.clone(), first, plan.all_cases);
     }
-    let progress = MultiProgress::with_draw_target(ProgressDrawTarget::stderr());
-    let session = Session {
-        protocol: definitions::bundled(),
-        cases,
-        plan,
-        selected,
-        recorder,
-        progress,
-        waited_for: Mutex::default(),
-    };
+    let session = Session::new(cases, plan, selected, recorder, ProgressDrawTarget::stderr());
     let error = match run(session) {
         Ok(mut results) => {
             // The command that reproduces a case needs these options.
@@ -362,16 +348,15 @@ pub fn judged(
         }
         Err(error) => error,
     };
-    let failed = |error: anyhow::Error| Failure { exit: Exit::Environment, error };
     match error.downcast::<Unwritten>() {
-        Err(error) => Err(failed(error)),
+        Err(error) => Err(error.into()),
         Ok(unwritten) => {
             // Try to save the results so far. Each file is replaced atomically, so a full disk cannot corrupt it.
             let told = match report::write(&folder, &unwritten.results, &cases.infos()) {
                 Ok(()) => format!("a partial report is in {}", folder.display()),
                 Err(error) => format!("writing a partial report also failed: {error}"),
             };
-            Err(failed(anyhow::anyhow!("{unwritten}; {told}")))
+            Err(anyhow!("{unwritten}; {told}").into())
         }
     }
 }
@@ -386,7 +371,7 @@ pub fn finish(
 ) -> CommandResult {
     let mut results = Cow::Borrowed(results);
     if !named.is_empty() {
-        let globs = Globs::new(named).map_err(|error| Failure::usage(format!("{error:#}")))?;
+        let globs = globs(named)?;
         results.to_mut().peers.iter_mut().for_each(|peer| peer.named = globs.matches(&peer.peer));
     }
     if let Some(baseline) = baseline {

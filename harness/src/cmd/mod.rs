@@ -1,6 +1,6 @@
 //! The subcommands of `kafka-conform`, one file each.
 
-use crate::pattern::nearest;
+use crate::pattern::{Globs, nearest};
 use crate::report::success::{State, Success};
 use crate::session::{Candidate, candidates};
 use clap::{Parser, Subcommand};
@@ -109,6 +109,11 @@ impl Failure {
         Failure { exit: Exit::Usage, error: anyhow::Error::msg(text.into()) }
     }
 
+    /// Makes any error a usage error.
+    fn of_usage(error: anyhow::Error) -> Failure {
+        Failure { exit: Exit::Usage, error }
+    }
+
     /// Creates the error for an empty selection.
     pub fn nothing_selected(text: impl Into<String>) -> Failure {
         Failure { exit: Exit::NothingSelected, error: anyhow::Error::msg(text.into()) }
@@ -133,6 +138,17 @@ fn message<'p>(protocol: &'p Protocol, name: &str) -> Result<&'p Arc<MessageSpec
     }
 }
 
+/// Compiles the globs that the user gave.
+fn globs(texts: &[String]) -> Result<Globs, Failure> {
+    Globs::new(texts).map_err(Failure::of_usage)
+}
+
+/// Creates the error for an unknown peer, and suggests the most similar of `all`.
+fn unknown_peer(name: &str, all: &[Candidate]) -> Failure {
+    let names: Vec<String> = all.iter().map(Candidate::name).collect();
+    Failure::unknown("peer", name, names.iter().map(String::as_str))
+}
+
 impl<E: Into<anyhow::Error>> From<E> for Failure {
     fn from(error: E) -> Failure {
         Failure { exit: Exit::Environment, error: error.into() }
@@ -150,7 +166,7 @@ pub struct Adapters {
 impl Adapters {
     /// Returns every peer in each of its roles. An invalid manifest is a usage error.
     fn candidates(&self) -> Result<Vec<Candidate>, Failure> {
-        candidates(&self.outside).map_err(|error| Failure { exit: Exit::Usage, error })
+        candidates(&self.outside).map_err(Failure::of_usage)
     }
 }
 

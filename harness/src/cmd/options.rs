@@ -1,6 +1,7 @@
 //! Options that several commands share.
 
 use crate::output;
+use anyhow::anyhow;
 use std::net::{Ipv4Addr, SocketAddr};
 
 /// The form of a command's results.
@@ -29,17 +30,14 @@ impl Output {
 }
 
 /// Parses `IP:PORT`, or a port on 127.0.0.1.
-pub(super) fn listen(text: &str) -> Result<SocketAddr, String> {
+pub(super) fn listen(text: &str) -> anyhow::Result<SocketAddr> {
     let port = text.strip_prefix("localhost:").unwrap_or(text).parse().map(|port| (Ipv4Addr::LOCALHOST, port).into());
-    port.or_else(|_| text.parse()).map_err(|_| "give a port, or an address such as 127.0.0.1:9092".to_owned())
+    port.or_else(|_| text.parse()).map_err(|_| anyhow!("give a port, or an address such as 127.0.0.1:9092"))
 }
 
 /// Like [`listen`], for a server that listens only on 127.0.0.1.
-pub(super) fn local_port(text: &str) -> Result<u16, String> {
+pub(super) fn local_port(text: &str) -> anyhow::Result<u16> {
     let address = listen(text)?;
-    if address.ip() == Ipv4Addr::LOCALHOST {
-        Ok(address.port())
-    } else {
-        Err("this broker listens only on 127.0.0.1".to_owned())
-    }
+    anyhow::ensure!(address.ip() == Ipv4Addr::LOCALHOST, "this broker listens only on 127.0.0.1");
+    Ok(address.port())
 }

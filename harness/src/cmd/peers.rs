@@ -1,8 +1,8 @@
 //! `peers`: lists and builds peers.
 
-use super::{Adapters, CommandResult, Exit, Failure};
+use super::{Adapters, CommandResult, Exit, Failure, globs, unknown_peer};
 use crate::output;
-use crate::pattern::{Globs, is_glob};
+use crate::pattern::is_glob;
 use crate::peer::PeerVersion;
 use crate::session::Candidate;
 use comfy_table::{Table, presets};
@@ -73,15 +73,13 @@ fn list(all: &[Candidate]) -> CommandResult {
 
 /// Returns the peers that match the names or globs. An unknown literal name is an error.
 pub fn selected(names: &[String], all: Vec<Candidate>) -> Result<Vec<Candidate>, Failure> {
-    let compiled = |names: &[String]| Globs::new(names).map_err(|error| Failure::usage(format!("{error:#}")));
     for name in names.iter().filter(|name| !is_glob(name)) {
-        let one = compiled(std::slice::from_ref(name))?;
+        let one = globs(std::slice::from_ref(name))?;
         if !all.iter().any(|candidate| one.matches(&candidate.name())) {
-            let known: Vec<String> = all.iter().map(Candidate::name).collect();
-            return Err(Failure::unknown("peer", name, known.iter().map(String::as_str)));
+            return Err(unknown_peer(name, &all));
         }
     }
-    let globs = compiled(names)?;
+    let globs = globs(names)?;
     let selected: Vec<_> = all.into_iter().filter(|candidate| globs.matches(&candidate.name())).collect();
     match selected.is_empty() {
         true => Err(Failure::nothing_selected("no peer is selected: `kafka-conform peers list` shows all peers")),

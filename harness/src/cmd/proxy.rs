@@ -72,7 +72,7 @@ pub fn run(args: Args) -> CommandResult {
     args.output.apply();
     let (host, addresses) = resolved(&args.upstream)?;
     let port = addresses.first().map_or(0, SocketAddr::port);
-    let access = args.access.options().and_then(|options| Access::new(options, &host)).map_err(Failure::usage)?;
+    let access = Access::new(args.access.options()?, &host).map_err(Failure::usage)?;
     if !access.is_open() {
         if !args.listen.ip().is_loopback() {
             return Err(Failure::usage(

@@ -203,7 +203,7 @@ impl<'c> Judge<'c> {
         match role {
             Role::Codec => {
                 let case = self.vectors[&*done.case];
-                read(done, &ids::hash(codecs::judge::request(case, done.op)), |answer: Result<_, String>| {
+                read(done, &ids::hash(codecs::judge::request(case, done.op)), |answer: Result<_, _>| {
                     codecs::judge::judgement(case, done.op, &Observation::from(answer))
                 })
             }

@@ -2,19 +2,17 @@
 
 use super::matrix::{Select, select_cases};
 use super::options::Format;
-use super::{Adapters, CommandResult, Exit, Failure};
+use super::{Adapters, CommandResult, Exit, Failure, globs, unknown_peer};
 use crate::interrupt;
 use crate::output;
-use crate::pattern::Globs;
 use crate::record::Recorder;
 use crate::report::{failure, matrix::Matrix, success, words};
 use crate::rows::Status;
 use crate::session::{Candidate, Session};
-use indicatif::{MultiProgress, ProgressDrawTarget};
+use indicatif::ProgressDrawTarget;
 use show::text::visible_json;
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
-use std::sync::Mutex;
 
 /// Run one case against one peer, and show the input, the expected result and the actual result.
 #[derive(clap::Args)]
@@ -54,14 +52,13 @@ pub fn run(args: Args) -> CommandResult {
     let select = Select { case: vec![args.case], vectors: args.vectors, seed: args.seed, ..Select::default() };
     let cases = select.cases(&[])?;
     let selected = select_cases(&cases, &[], &select)?;
-    let globs = Globs::new(std::slice::from_ref(&args.peer)).map_err(|error| Failure::usage(format!("{error:#}")))?;
+    let globs = globs(std::slice::from_ref(&args.peer))?;
     let all = args.adapters.candidates()?;
     let roles: Vec<_> =
         cases.list().into_iter().filter(|case| selected.contains(&case.id)).map(|case| case.role).collect();
     let named: Vec<Candidate> = all.iter().filter(|candidate| globs.matches(&candidate.name())).cloned().collect();
     if named.is_empty() {
-        let names: Vec<String> = all.iter().map(Candidate::name).collect();
-        return Err(Failure::unknown("peer", &args.peer, names.iter().map(String::as_str)));
+        return Err(unknown_peer(&args.peer, &all));
     }
     let peers: Vec<Candidate> = named.into_iter().filter(|candidate| roles.contains(&candidate.role())).collect();
     if peers.is_empty() {
@@ -69,15 +66,7 @@ pub fn run(args: Args) -> CommandResult {
     }
     interrupt::catch_interrupts()?;
     let plan = select.plan(1, false);
-    let session = Session {
-        protocol: definitions::bundled(),
-        cases: &cases,
-        plan: &plan,
-        selected,
-        recorder: Recorder::in_memory(),
-        progress: MultiProgress::with_draw_target(ProgressDrawTarget::stderr()),
-        waited_for: Mutex::default(),
-    };
+    let session = Session::new(&cases, &plan, selected, Recorder::in_memory(), ProgressDrawTarget::stderr());
     let results = session.run(&peers)?;
     let (infos, program) = (cases.infos(), results.run.program());
     let is_text = args.format.map_or(!args.json && std::io::stdout().is_terminal(), |format| format == Format::Text);

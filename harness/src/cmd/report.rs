@@ -1,8 +1,7 @@
 //! `report`: compare, merge and render runs.
 
 use super::selection::{cases_of, infos_of, tell_changes};
-use super::{CommandResult, Exit, Failure};
-use crate::pattern::Globs;
+use super::{CommandResult, Exit, Failure, globs};
 use crate::peer::{Manifest, manifests};
 use crate::report::history::{self, Past};
 use crate::report::interop;
@@ -158,16 +157,20 @@ pub fn run(args: Args) -> CommandResult {
         }
         What::Findings { peer, private, run } => {
             let mut results = load(&run)?;
-            let globs = Globs::new(&peer).map_err(|error| Failure::usage(format!("{error:#}")))?;
+            let globs = globs(&peer)?;
             results.outcomes.retain(|outcome| peer.is_empty() || globs.matches(&outcome.peer));
             results.peers.retain(|row| peer.is_empty() || globs.matches(&row.peer));
             if !peer.is_empty() && results.peers.is_empty() && results.outcomes.is_empty() {
                 return Err(Failure::nothing_selected("--peer selects no peer of this run"));
             }
-            let manifests = manifests(&[])?;
-            let manifests: Vec<&Manifest> = manifests.iter().map(|manifest| &**manifest).collect();
-            let cases = infos_of(&results, &cases_of(&results)?);
-            output::result(&report::issues::render_with_cases(&results, &cases, &manifests, private), || {
+            let mut text = String::new();
+            if !output::is_json() {
+                let manifests = manifests(&[])?;
+                let manifests: Vec<&Manifest> = manifests.iter().map(|manifest| &**manifest).collect();
+                let cases = infos_of(&results, &cases_of(&results)?);
+                text = report::issues::render_with_cases(&results, &cases, &manifests, private);
+            }
+            output::result(&text, || {
                 let matrix = Matrix::of(&results);
                 let finding = |finding: report::findings::Finding| {
                     let one = finding.one();

@@ -62,7 +62,7 @@ pub fn infos_of(results: &Results, cases: &Cases) -> BTreeMap<String, CaseInfo> 
 pub fn tell_changes(results: &Results) {
     let (then, now) = (Release::of(&results.run), Release::current());
     let ids: BTreeSet<&str> = results.outcomes.iter().map(|outcome| &*outcome.case).collect();
-    let mut changed = ids.into_iter().filter(|id| then.differs_in(&now, id) || history::successor(id).is_some());
+    let mut changed = ids.into_iter().filter(|id| history::changed(&then, &now, id).is_some());
     if let Some(first) = changed.next() {
         let count = counted(1 + changed.count(), "case");
         output::tell(format_args!("note: {count} changed since this run, such as {}", show::text::visible_line(first)));

@@ -7,6 +7,7 @@ use crate::pattern::is_glob;
 use crate::report::matrix::Matrix;
 use crate::report::{self, bundle, success, terminal, words};
 use crate::rows::{Outcome, PROGRAM, Peer, Results, Role, Run, Verdict};
+use anyhow::anyhow;
 use clap::Parser as _;
 use show::text::{counted, visible_line};
 use std::collections::BTreeSet;
@@ -45,8 +46,8 @@ pub struct Args {
 /// The longest command that a user is asked to confirm, in bytes. A longer one could scroll its start off the screen.
 const CONFIRMED: usize = 1000;
 
-fn sample(text: &str) -> Result<usize, String> {
-    if text == "all" { Ok(usize::MAX) } else { text.parse().map_err(|_| "give a number of cases, or all".to_owned()) }
+fn sample(text: &str) -> anyhow::Result<usize> {
+    if text == "all" { Ok(usize::MAX) } else { text.parse().map_err(|_| anyhow!("give a number of cases, or all")) }
 }
 
 /// Runs the command.
@@ -83,7 +84,7 @@ pub fn run(args: Args) -> CommandResult {
             output::print(&format!("judged by: {}\n", visible_line(&words::certify(PROGRAM, &peer, ""))))?;
             Ok(exit)
         }
-        (None, Some(_)) => Err(anyhow::anyhow!("nothing was judged: the bundle names no peer").into()),
+        (None, Some(_)) => Err(anyhow!("nothing was judged: the bundle names no peer").into()),
         (None, None) => Ok(exit),
     }
 }

@@ -8,6 +8,7 @@ use crate::api;
 use crate::case::Lint;
 use crate::case::cite::{About, Authority};
 use crate::rows::{Basis, CaseInfo};
+use anyhow::{Context as _, bail};
 use cases::ledger::{self, Entry, Ledger};
 use cases::{JsonText, Part, PartLayout, kebab, recipe};
 use codec::{AbsentFields, ApiVersion, MessageKind, MessageSpec, Protocol, VersionRange};
@@ -25,35 +26,30 @@ struct SourcesFile {
 impl Vectors {
     /// Loads and lints `rules.json`, `sources.json` and the case files.
     pub fn load(protocol: &Protocol, rules: &str, sources: &str, files: &Files) -> Result<Vectors, Vec<Lint>> {
-        let lint = |file: &str, case: &str, what: String| Lint {
-            file: file.to_owned(),
-            case: case.to_owned(),
-            place: String::new(),
-            what,
-        };
-        let rules: Vec<Rule> =
-            serde_json::from_str(rules).map_err(|error| vec![lint("rules.json", "", error.to_string())])?;
+        let rules: Vec<Rule> = serde_json::from_str(rules).map_err(|error| vec![Lint::of("rules.json", "", error)])?;
         let sources: SourcesFile =
-            serde_json::from_str(sources).map_err(|error| vec![lint("sources.json", "", error.to_string())])?;
+            serde_json::from_str(sources).map_err(|error| vec![Lint::of("sources.json", "", error)])?;
         let mut lints = Vec::new();
         let ids = rules.iter().map(|rule| rule.id.as_str());
-        lints.extend(twice(ids).map(|id| lint("rules.json", id, "duplicate id".to_owned())));
+        lints.extend(twice(ids).map(|id| Lint::of("rules.json", id, "duplicate id")));
         let names = sources.sources.iter().map(|source| source.name.as_str());
-        lints.extend(twice(names).map(|name| lint("sources.json", name, "duplicate name".to_owned())));
+        lints.extend(twice(names).map(|name| Lint::of("sources.json", name, "duplicate name")));
         for rule in &rules {
             if let Err((key, what)) = Basis::of_keys(rule.stated, rule.harm.as_deref()) {
-                lints.push(lint("rules.json", &rule.id, format!("{key}: {what}")));
+                lints.push(Lint::of("rules.json", &rule.id, format!("{key}: {what}")));
             }
             let outcomes: Vec<String> = rule.outcomes.iter().map(|outcome| json!(outcome).to_string()).collect();
             let again = twice(outcomes.iter().map(String::as_str));
             lints.extend(
-                again.map(|outcome| lint("rules.json", &rule.id, format!("outcomes: {outcome} is listed twice"))),
+                again.map(|outcome| Lint::of("rules.json", &rule.id, format!("outcomes: {outcome} is listed twice"))),
             );
         }
         for source in &sources.sources {
             let again = twice(source.versions.iter().map(String::as_str));
             lints.extend(
-                again.map(|version| lint("sources.json", &source.name, format!("version {version} is listed twice"))),
+                again.map(|version| {
+                    Lint::of("sources.json", &source.name, format!("version {version} is listed twice"))
+                }),
             );
         }
         if !lints.is_empty() {
@@ -113,7 +109,7 @@ impl Loading<'_> {
     }
 
     fn file(&mut self, file: &str, raw: &RawFile) {
-        let lint = |what: String| Lint { file: file.to_owned(), case: String::new(), place: String::new(), what };
+        let lint = |what: String| Lint::of(file, "", what);
         let Some(spec) = self.protocol.message(&raw.message).cloned() else {
             return self.lints.push(lint(format!("unknown message {:?}", raw.message)));
         };
@@ -129,12 +125,7 @@ impl Loading<'_> {
                 whats.push("duplicate id".to_owned());
             }
             self.case(&spec, &slug, case, &mut whats);
-            self.lints.extend(whats.into_iter().map(|what| Lint {
-                file: file.to_owned(),
-                case: case.id.clone(),
-                place: String::new(),
-                what,
-            }));
+            self.lints.extend(whats.into_iter().map(|what| Lint::of(file, &case.id, what)));
         }
     }
 
@@ -243,12 +234,7 @@ impl Loading<'_> {
         for (message, section) in &files.ledger.sections {
             let Some(spec) = self.protocol.message(message).cloned() else {
                 let what = format!("unknown message {message:?}");
-                self.lints.push(Lint {
-                    file: ledger::FILE.to_owned(),
-                    case: String::new(),
-                    place: String::new(),
-                    what,
-                });
+                self.lints.push(Lint::of(ledger::FILE, "", what));
                 continue;
             };
             for version in spec.valid_versions.iter() {
@@ -262,12 +248,7 @@ impl Loading<'_> {
                 let known = known.remove(&(spec.name.clone(), version.0)).unwrap_or_default();
                 let from = self.vectors.cases.len();
                 if let Err(error) = self.derived_at(&spec, version, &files.ledger, lines, known) {
-                    self.lints.push(Lint {
-                        file: ledger::FILE.to_owned(),
-                        case: message.clone(),
-                        place: String::new(),
-                        what: error.to_string(),
-                    });
+                    self.lints.push(Lint::of(ledger::FILE, message, error));
                 }
                 if files.whole {
                     self.lint_derived(&spec, version, from);
@@ -284,12 +265,7 @@ impl Loading<'_> {
             let mut whats = Vec::new();
             self.citations(spec, versions, &case.rule, case.part, &case.info, &mut whats);
             shape(case, &mut whats);
-            lints.extend(whats.into_iter().map(|what| Lint {
-                file: ledger::FILE.to_owned(),
-                case: case.id.clone(),
-                place: String::new(),
-                what,
-            }));
+            lints.extend(whats.into_iter().map(|what| Lint::of(ledger::FILE, &case.id, what)));
         }
         self.lints.extend(lints);
     }
@@ -459,12 +435,11 @@ impl Loading<'_> {
             };
             let key = (&*case.spec.name, case.version.0, case.part.name(), content);
             if let Some(first) = seen.insert(key, &case.id) {
-                lints.push(Lint {
-                    file: format!("{}.json", kebab(&case.spec.name)),
-                    case: case.id.clone(),
-                    place: String::new(),
-                    what: format!("the same {what} as {first}"),
-                });
+                lints.push(Lint::of(
+                    &format!("{}.json", kebab(&case.spec.name)),
+                    &case.id,
+                    format!("the same {what} as {first}"),
+                ));
             }
         }
         self.lints.extend(lints);
@@ -487,7 +462,7 @@ impl Loading<'_> {
             } else {
                 continue;
             };
-            lints.push(Lint { file: file.clone(), case: case.clone(), place: String::new(), what });
+            lints.push(Lint::of(file, case, what));
         }
         self.lints.extend(lints);
     }
@@ -511,17 +486,17 @@ impl Loading<'_> {
 }
 
 /// Builds one case for each prefix length in `cuts`, such as `0-12,14`. The case `ID-N` has the first N bytes.
-fn prefixes(whole: &Vector, cuts: &str) -> Result<Vec<Vector>, String> {
-    let bytes = whole.bytes.as_deref().ok_or("the case has no bytes to cut")?;
+fn prefixes(whole: &Vector, cuts: &str) -> anyhow::Result<Vec<Vector>> {
+    let bytes = whole.bytes.as_deref().context("the case has no bytes to cut")?;
     let (mut prefixes, mut made) = (Vec::new(), 0);
-    for range in recipe::lengths(cuts)? {
+    for range in recipe::lengths(cuts).map_err(anyhow::Error::msg)? {
         let (lowest, highest) = range.into_inner();
         if highest >= bytes.len() {
-            return Err(format!("cannot cut at {highest}: a prefix must be shorter than {} bytes", bytes.len()));
+            bail!("cannot cut at {highest}: a prefix must be shorter than {} bytes", bytes.len());
         }
         made = (lowest..=highest).fold(made, usize::saturating_add);
         if made > recipe::EXPANDED_LIMIT {
-            return Err(recipe::too_large());
+            bail!(recipe::too_large());
         }
         prefixes.extend((lowest..=highest).filter_map(|length| prefix(whole, length)));
     }

@@ -89,22 +89,24 @@ struct RawCase {
 impl RawCase {
     /// Hashes the content that identifies this case, with recipes expanded. Notation, authors, citations and wording do
     /// not affect the hash.
-    fn content(&self) -> Result<String, String> {
-        let bytes =
-            |(version, bytes): (&String, &recipe::Bytes)| Ok((version.clone(), codec::hex(&bytes.expand()?).into()));
-        let cuts = |(version, cuts): (&String, &String)| {
-            let lengths: BTreeSet<usize> = recipe::lengths(cuts)?.into_iter().flatten().collect();
-            Ok((version.clone(), recipe::of_lengths(&lengths).into()))
-        };
+    fn content(&self) -> anyhow::Result<String> {
+        let expand = |value| recipe::expand(value).map_err(anyhow::Error::msg);
         let mut content = json!({
             "rule": self.rule,
             "part": self.part.name(),
-            "versions": self.versions.parse::<VersionRange>().map_err(|error| error.to_string())?.to_string(),
-            "bytes": self.bytes.iter().map(bytes).collect::<Result<serde_json::Map<_, _>, String>>()?,
-            "cuts": self.cuts.iter().map(cuts).collect::<Result<serde_json::Map<_, _>, String>>()?,
-            "value": self.value.as_ref().map(recipe::expand).transpose()?,
-            "values": self.values.iter().map(recipe::expand).collect::<Result<Vec<_>, _>>()?,
+            "versions": self.versions.parse::<VersionRange>()?.to_string(),
+            "bytes": {},
+            "cuts": {},
+            "value": self.value.as_ref().map(expand).transpose()?,
+            "values": self.values.iter().map(expand).collect::<Result<Vec<_>, _>>()?,
         });
+        for (version, bytes) in &self.bytes {
+            content["bytes"][version] = codec::hex(&bytes.expand().map_err(anyhow::Error::msg)?).into();
+        }
+        for (version, cuts) in &self.cuts {
+            let lengths = recipe::lengths(cuts).map_err(anyhow::Error::msg)?.into_iter().flatten().collect();
+            content["cuts"][version] = recipe::of_lengths(&lengths).into();
+        }
         // The level counts only if the case overrides its rule's level.
         if let Some(level) = self.level {
             content["level"] = json!(level);
@@ -240,12 +242,7 @@ impl<'t> Files<'t> {
                         serde_path_to_error::deserialize::<_, RawFile>(&mut serde_json::Deserializer::from_str(text));
                     let what = again.err().map_or(error.to_string(), |error| error.to_string());
                     let what = crate::format::newer_json(text).unwrap_or(what);
-                    read.unread.push(Lint {
-                        file: (*file).to_owned(),
-                        case: String::new(),
-                        place: String::new(),
-                        what,
-                    });
+                    read.unread.push(Lint::of(file, "", what));
                 }
             }
         }
@@ -273,7 +270,7 @@ impl<'t> Files<'t> {
         for (_, raw) in &self.files {
             let slug = kebab(&raw.message);
             for case in &raw.cases {
-                contents.insert(format!("{slug}/{}", case.id), case.content()?);
+                contents.insert(format!("{slug}/{}", case.id), case.content().map_err(|error| error.to_string())?);
             }
         }
         Ok(contents)
@@ -285,11 +282,12 @@ impl<'t> Files<'t> {
         for (file, raw) in &self.files {
             for case in &raw.cases {
                 let overlong = case.bytes.iter().filter(|(_, bytes)| bytes.is_longer_than_needed());
-                lints.extend(overlong.map(|(version, _)| Lint {
-                    file: (*file).to_owned(),
-                    case: case.id.clone(),
-                    place: String::new(),
-                    what: format!("bytes of version {version}: use a recipe for repeating or incrementing bytes"),
+                lints.extend(overlong.map(|(version, _)| {
+                    Lint::of(
+                        file,
+                        &case.id,
+                        format!("bytes of version {version}: use a recipe for repeating or incrementing bytes"),
+                    )
                 }));
             }
         }

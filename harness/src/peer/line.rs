@@ -1,6 +1,7 @@
 //! Parses a line from an adapter, within size limits, and interprets it as a reply.
 
 use crate::output::cut;
+use anyhow::{anyhow, bail};
 use cases::count_values;
 use serde_json::Value as Json;
 
@@ -20,12 +21,12 @@ pub fn longest_line(roles: &[Role]) -> usize {
 pub const VALUES_LIMIT: usize = 1 << 16;
 
 /// Parses a line. The error says what is wrong with it.
-pub fn parse(line: &str) -> Result<Json, String> {
+pub fn parse(line: &str) -> anyhow::Result<Json> {
     let values = count_values(line);
     if values > VALUES_LIMIT {
-        return Err(format!("a line with {values} JSON values; the limit is {VALUES_LIMIT}: {}", cut(line)));
+        bail!("a line with {values} JSON values; the limit is {VALUES_LIMIT}: {}", cut(line));
     }
-    serde_json::from_str(line).map_err(|error| format!("a line that is not JSON ({error}): {}", cut(line)))
+    serde_json::from_str(line).map_err(|error| anyhow!("a line that is not JSON ({error}): {}", cut(line)))
 }
 
 /// The content of a reply. Exactly one of the corresponding keys must be set.
@@ -117,7 +118,7 @@ mod tests {
         let nested = "[".repeat(depth) + &"]".repeat(depth);
         let line = format!("[{}]", vec![nested; VALUES_LIMIT / 10].join(","));
         assert!(line.len() < LINE_LIMIT);
-        assert!(parse(&line).is_err_and(|what| what.contains("JSON values")));
+        assert!(parse(&line).is_err_and(|what| what.to_string().contains("JSON values")));
         let most = format!("[{}]", vec!["0"; VALUES_LIMIT - 1].join(","));
         assert!(parse(&most).is_ok());
     }

@@ -26,7 +26,7 @@ use crate::peer::process::Guarded;
 use crate::peer::time_limit::WaitsLeft;
 use crate::rows::Role;
 use crate::secrets::Secrets;
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use codec::VersionRange;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -213,14 +213,14 @@ impl Handshake {
     /// Parses the reply to `start`. An error names the invalid member.
     pub fn read(answer: Json) -> anyhow::Result<Handshake> {
         let mut handshake: Handshake =
-            serde_path_to_error::deserialize(answer).map_err(|error| anyhow::anyhow!("invalid handshake: {error}"))?;
+            serde_path_to_error::deserialize(answer).map_err(|error| anyhow!("invalid handshake: {error}"))?;
         for name in [&mut handshake.peer, &mut handshake.version, &mut handshake.language] {
             *name = Secrets::of_environment().blanked_text(name);
         }
         anyhow::ensure!(handshake.protocol == 1, "the adapter speaks protocol {}, not 1", handshake.protocol);
         let members = [("peer", &handshake.peer), ("version", &handshake.version), ("language", &handshake.language)];
         for (what, text) in members {
-            check_name(text).map_err(|why| anyhow::anyhow!("the handshake's {what} {why}"))?;
+            check_name(text).map_err(|why| anyhow!("the handshake's {what} {why}"))?;
         }
         Ok(handshake)
     }
@@ -306,7 +306,7 @@ struct Running {
     process: Guarded,
     /// The channel to the writer thread. A peer that does not read must not block the suite.
     requests: SyncSender<String>,
-    lines: Receiver<Result<String, String>>,
+    lines: Receiver<anyhow::Result<String>>,
     /// [`Launch::reserves`].
     reserves: Option<u64>,
     /// Whether the user was warned about stray text on the adapter's standard output.
@@ -359,7 +359,7 @@ impl Adapter {
         }
         let mut running = match time_limit::holding_back(|| self.running()) {
             Ok(running) => running,
-            Err(why) => return Answer::Gone(why),
+            Err(why) => return Answer::Gone(why.to_string()),
         };
         let id = self.next_id;
         self.next_id += 1;
@@ -395,12 +395,12 @@ impl Adapter {
     }
 
     /// Returns the running peer, restarting it if necessary. The error is the reason for giving up on it.
-    fn running(&mut self) -> Result<Running, String> {
+    fn running(&mut self) -> anyhow::Result<Running> {
         if self.given_up.is_none() {
             self.given_up = self.waits_left.at_end();
         }
         if let Some(why) = &self.given_up {
-            return Err(why.clone());
+            bail!(why.clone());
         }
         if let Some(running) = self.running.take() {
             return Ok(running);
@@ -417,7 +417,7 @@ impl Adapter {
             }
         };
         self.given_up = Some(why.clone());
-        Err(why)
+        bail!(why)
     }
 
     /// Asks the peer to stop. Returns whether it exited by itself with status 0.
@@ -457,9 +457,9 @@ impl Running {
                 let line = match read {
                     Ok(0) | Err(_) => return,
                     Ok(_) if line.last() != Some(&b'\n') && line.len() >= longest => {
-                        Err(format!("a line of over {} MiB", longest >> 20))
+                        Err(anyhow!("a line of over {} MiB", longest >> 20))
                     }
-                    Ok(_) => String::from_utf8(line).map_err(|_| "a line that is not UTF-8".to_owned()),
+                    Ok(_) => String::from_utf8(line).map_err(|_| anyhow!("a line that is not UTF-8")),
                 };
                 let broken = line.is_err();
                 if sender.send(line).is_err() || broken {
@@ -551,12 +551,11 @@ impl Running {
                             let why = "the adapter prints to standard output, which is reserved for replies";
                             output::tell(visible_line(&format!("{why}; send such text to standard error: {text}")));
                         }
-                        meant = Some(what.clone());
-                        what
+                        meant.insert(what.to_string()).clone()
                     }
-                    Err(what) => return Answer::Garbage(what),
+                    Err(what) => return Answer::Garbage(what.to_string()),
                 },
-                Ok(Err(what)) => return Answer::Garbage(what),
+                Ok(Err(what)) => return Answer::Garbage(what.to_string()),
                 Err(RecvTimeoutError::Disconnected) => return self.crashed(),
                 Err(RecvTimeoutError::Timeout) => {
                     // If the supervisor was killed, the peer's output stays open until this call notices.

@@ -130,7 +130,7 @@ fn changed_cases(a: &Results, b: &Results) -> BTreeSet<String> {
     let ids: BTreeSet<&String> = a.outcomes.iter().chain(&b.outcomes).map(|outcome| &outcome.case).collect();
     let changed = |id: &String| {
         let has_other_level = before.get(id).zip(after.get(id)).is_some_and(|(before, after)| before != after);
-        history::successor(id).or_else(|| (has_other_level || then.differs_in(&now, id)).then(|| id.clone()))
+        history::changed(&then, &now, id).or_else(|| has_other_level.then(|| id.clone()))
     };
     ids.into_iter().filter_map(changed).collect()
 }

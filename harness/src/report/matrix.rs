@@ -78,7 +78,7 @@ impl<'a> Matrix<'a> {
     /// The peer of an outcome.
     pub fn peer_of(&self, outcome: &Outcome) -> Cow<'a, Peer> {
         let row = self.rows().find(|row| row.peer.role == outcome.role && row.peer.peer == outcome.peer);
-        row.map_or_else(|| Cow::Owned(Row::made_up(outcome)), |row| row.peer.clone())
+        row.map_or_else(|| Cow::Owned(Peer::that_ran(outcome.peer.clone(), outcome.role)), |row| row.peer.clone())
     }
 
     /// The verdicts of the whole run.
@@ -105,25 +105,8 @@ impl RoleMatrix<'_> {
 }
 
 impl<'a> Row<'a> {
-    /// Reconstructs a peer whose row is missing.
-    fn made_up(outcome: &Outcome) -> Peer {
-        Peer {
-            peer: outcome.peer.clone(),
-            role: outcome.role,
-            language: String::new(),
-            status: Status::Ran,
-            why: None,
-            internal: false,
-            certified: false,
-            apache: false,
-            named: false,
-            required: false,
-            options: Vec::new(),
-        }
-    }
-
     fn without_peer(run: &'a Run, outcome: &Outcome) -> Row<'a> {
-        Row { peer: Cow::Owned(Row::made_up(outcome)), run, cells: BTreeMap::new() }
+        Row { peer: Cow::Owned(Peer::that_ran(outcome.peer.clone(), outcome.role)), run, cells: BTreeMap::new() }
     }
 
     /// The command that repeats the case of one of its outcomes.

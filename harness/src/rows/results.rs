@@ -2,6 +2,7 @@
 
 use super::{Outcome, Peer, Row, Run};
 use crate::format;
+use anyhow::{Context as _, anyhow};
 use std::borrow::Cow;
 use std::collections::HashSet;
 use std::io::{BufRead, Read as _};
@@ -55,20 +56,20 @@ impl Results {
     /// Reads `results.jsonl` row by row. A truncated last line, as after a kill or a full disk, is dropped and marks
     /// the run as partial. An invalid row or a duplicate run, peer or outcome is an error with a line number.
     pub fn from_jsonl(rows: impl BufRead) -> Result<Results, String> {
-        Results::from_jsonl_with(rows, &mut |_| Ok(()))
+        Results::from_jsonl_with(rows, &mut |_| Ok(())).map_err(|error| error.to_string())
     }
 
     /// Like [`Results::from_jsonl`]. `admit` may shorten or reject each row before it is kept.
     pub(crate) fn from_jsonl_with(
         mut rows: impl BufRead,
-        admit: &mut dyn FnMut(&mut Row) -> Result<(), String>,
-    ) -> Result<Results, String> {
+        admit: &mut dyn FnMut(&mut Row) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Results> {
         let mut run = None;
         let (mut peers, mut outcomes): (Vec<Peer>, Vec<Outcome>) = (Vec::new(), Vec::new());
         let (mut seen_peers, mut seen_outcomes, mut cut) = (HashSet::new(), HashSet::new(), false);
         let mut line = Vec::new();
         for number in 1.. {
-            let here = |what: String| format!("line {number}: {what}");
+            let here = |what: String| anyhow!("line {number}: {what}");
             line.clear();
             let read = rows.by_ref().take(ROW_LIMIT).read_until(b'\n', &mut line);
             match read.map_err(|error| here(error.to_string()))? as u64 {
@@ -87,7 +88,7 @@ impl Results {
                 return Err(here(format!("a row may have at most {ROW_VALUES} JSON values")));
             }
             let mut row = serde_json::from_slice(&line);
-            row.iter_mut().try_for_each(&mut *admit).map_err(here)?;
+            row.iter_mut().try_for_each(&mut *admit).map_err(|error| here(error.to_string()))?;
             match row {
                 Ok(Row::Run(_)) if run.is_some() => {
                     return Err(here("a second run: use `report merge` to combine runs".to_owned()));
@@ -108,10 +109,12 @@ impl Results {
                 }
                 // A truncated row never parses, so a row that lacks only its newline was accepted above.
                 Err(_) if !line.ends_with(b"\n") => cut = true,
-                Err(error) => return Err(format::newer_json(&line).unwrap_or_else(|| here(error.to_string()))),
+                Err(error) => {
+                    return Err(format::newer_json(&line).map_or_else(|| here(error.to_string()), anyhow::Error::msg));
+                }
             }
         }
-        let mut run: Run = run.ok_or("no line of type \"run\": is this a results.jsonl?")?;
+        let mut run: Run = run.context("no line of type \"run\": is this a results.jsonl?")?;
         run.partial |= cut;
         Ok(Results { run, peers, outcomes })
     }

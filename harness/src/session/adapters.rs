@@ -49,9 +49,7 @@ impl Session<'_> {
         let processes = processes.min(1 + self.vectors().count() / WORTH_A_PROCESS);
         let name = &candidate.name();
         let given_up = in_parts(processes, |part| -> anyhow::Result<Option<String>> {
-            let mut adapter = Adapter::start(launch.clone())?;
-            peer::check_adapter(self.protocol, &mut adapter)?;
-            adapter.limit(self.time_limit(Role::Codec));
+            let mut adapter = self.start(&launch, Role::Codec)?;
             let handshake = adapter.handshake().clone();
             let cases = self.vectors().skip(part).step_by(processes);
             let mut ask = |request| self.ask(name, &mut adapter, request, CASE_DEADLINE);
@@ -61,6 +59,13 @@ impl Session<'_> {
             Ok(given_up)
         });
         Ok(given_up.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
+    }
+
+    fn start(&self, launch: &Launch, role: Role) -> anyhow::Result<Adapter> {
+        let mut adapter = Adapter::start(launch.clone())?;
+        peer::check_adapter(self.protocol, &mut adapter)?;
+        adapter.limit(self.time_limit(role));
+        Ok(adapter)
     }
 
     fn ask(&self, peer: &str, adapter: &mut Adapter, request: Json, deadline: Duration) -> Answer {
@@ -124,12 +129,7 @@ impl Session<'_> {
         const PROCESSES: usize = 4;
         const WORTH_A_PROCESS: usize = 30;
         let name = &candidate.name();
-        let start = || -> anyhow::Result<Adapter> {
-            let mut adapter = Adapter::start(launch.clone())?;
-            peer::check_adapter(self.protocol, &mut adapter)?;
-            adapter.limit(self.time_limit(Role::Client));
-            Ok(adapter)
-        };
+        let start = || self.start(&launch, Role::Client);
         let mut first = start()?;
         let cases: Vec<(&ClientCase, codec::ApiVersion)> = self.client_cases().collect();
         if cases.is_empty() {

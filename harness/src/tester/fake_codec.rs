@@ -17,12 +17,11 @@ use crate::rows::{Class, Level, Outcome, Role, Verdict};
 use crate::session::{Plan, Session};
 use cases::{Part, kebab};
 use codec::{AbsentFields, ApiVersion, Protocol};
-use indicatif::{MultiProgress, ProgressDrawTarget};
+use indicatif::ProgressDrawTarget;
 use plain::Stop;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::Mutex;
 use std::time::Duration;
 
 /// A fault and how the suite must detect it.
@@ -291,15 +290,7 @@ const ANY: Due = Due::Case { rule: "well-formed", cases: "codec/describe-configs
 
 fn certify(fault: &str, selected: BTreeSet<String>, cases: &Cases, program: &str) -> anyhow::Result<Vec<Outcome>> {
     let plan = Plan { level: Level::Must, jobs: 1, seed: 1, publish: false, time_limit: None, all_cases: false };
-    let session = Session {
-        protocol: definitions::bundled(),
-        cases,
-        plan: &plan,
-        selected,
-        recorder: Recorder::in_memory(),
-        progress: MultiProgress::with_draw_target(ProgressDrawTarget::hidden()),
-        waited_for: Mutex::default(),
-    };
+    let session = Session::new(cases, &plan, selected, Recorder::in_memory(), ProgressDrawTarget::hidden());
     let command = [program, "fake", "codec", "--fault", fault].map(str::to_owned).to_vec();
     let launch = Launch { command, env: BTreeMap::new(), reserves: None, longest_line: LINE_LIMIT };
     Ok(session.certify(Role::Codec, launch)?.outcomes)

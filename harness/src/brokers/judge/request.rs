@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 
 use super::Judge;
 use crate::brokers::message::{Body, Request};
-use crate::brokers::settings::{fit, place_on};
+use crate::brokers::settings::{Unmet, fit, place_on};
 use crate::brokers::{Send, Step, StepVersion};
 use crate::case::expect::Expect;
 
@@ -15,22 +15,22 @@ const TOKEN_SHOWN: &[u8] = b"********";
 impl Judge<'_> {
     /// The version of a step's request. If the topic has no id, `max` falls back to a version that uses topic names, as
     /// clients do (KIP-516).
-    pub(super) fn version_of(&self, step: &Step) -> Result<ApiVersion, String> {
+    pub(super) fn version_of(&self, step: &Step) -> Option<ApiVersion> {
         match step.version {
-            StepVersion::Case => Ok(self.version),
-            StepVersion::Exact(version) => Ok(version),
+            StepVersion::Case => Some(self.version),
+            StepVersion::Exact(version) => Some(version),
             StepVersion::Max => {
-                let highest = self.facts.highest(self.protocol, &step.api).ok_or("no common version")?;
+                let highest = self.facts.highest(self.protocol, &step.api)?;
                 let highest = self.variables.sound_versions.get(&step.api).copied().map_or(highest, ApiVersion);
                 let by_id = self.by_missing_id(step);
-                Ok((0..=highest.0).rev().map(ApiVersion).find(|&version| !by_id.contains(version)).unwrap_or(highest))
+                Some((0..=highest.0).rev().map(ApiVersion).find(|&version| !by_id.contains(version)).unwrap_or(highest))
             }
         }
     }
 
     /// Whether a step requires a topic id although the topic has no id.
     pub fn lacks_id(&self, step: &Step) -> bool {
-        self.version_of(step).is_ok_and(|version| self.by_missing_id(step).contains(version))
+        self.version_of(step).is_some_and(|version| self.by_missing_id(step).contains(version))
     }
 
     /// The versions at which a step requires a topic id that is missing.
@@ -58,7 +58,7 @@ impl Judge<'_> {
             }
             _ => step,
         };
-        let version = self.version_of(step)?;
+        let version = self.version_of(step).ok_or("no common version")?;
         let correlation =
             i32::try_from(index).map_or(self.variables.correlation, |index| self.variables.correlation ^ index);
         let protocol = self.protocol;
@@ -89,7 +89,7 @@ impl Judge<'_> {
 
     /// The body of a step, with its variables replaced and fitted to the broker's limits. The error names the setting to
     /// change.
-    pub(crate) fn fitted(&self, index: usize, json: &Json) -> Result<Json, String> {
+    pub(crate) fn fitted(&self, index: usize, json: &Json) -> Result<Json, Unmet> {
         let mut body = self.variables.value(json);
         fit(&self.case.steps[index].api, &mut body, &self.variables.limits, &|code| self.case.expects(index, code))?;
         if let Some(node) = self.variables.leader.filter(|_| self.case.steps[index].api != self.case.head.api) {

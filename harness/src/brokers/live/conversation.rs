@@ -326,7 +326,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             match self.broker.send_malformed_requests(&id, &group[0].api, self.version) {
                 Ok(presence) => self.presence = presence,
                 Err(what) => {
-                    self.stop(Verdict::NotRun, what);
+                    self.stop(Verdict::NotRun, what.to_string());
                     return false;
                 }
             }
@@ -537,7 +537,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         if let (Send::Token(token), Received::Frame(frame)) = (&step.send, &mut received)
             && let Err(what) = self.read_token(token, request, frame)
         {
-            received = Received::Unreadable(what, unreadable(frame, request, &self.broker.secrets.borrow()));
+            received = Received::Unreadable(what.into(), unreadable(frame, request, &self.broker.secrets.borrow()));
         }
         if let Received::Frame(frame) = &received
             && let Some(whole) = self.broker.read_on(request, frame)
@@ -557,7 +557,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                     }
                 }
                 Err(what) => {
-                    received = Received::Unreadable(what, unreadable(frame, request, &self.broker.secrets.borrow()));
+                    received =
+                        Received::Unreadable(what.into(), unreadable(frame, request, &self.broker.secrets.borrow()));
                 }
             }
         }

@@ -107,10 +107,12 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
 
     fn well_formed(&mut self, request: Request) -> Option<Fault> {
         let timeout = timeout_for(&request.api);
-        let mut what = String::new();
+        let (mut what, mut is_silent) = (String::new(), false);
         for wait in [Duration::ZERO].into_iter().chain(AGAIN) {
             pause(wait);
-            what = match answered(self.broker, &mut self.connection, &request, timeout) {
+            let reaction = answered(self.broker, &mut self.connection, &request, timeout);
+            is_silent = matches!(reaction, Reaction::Silent);
+            what = match reaction {
                 Reaction::Wrong(what) if self.known.contains(&(request.api.clone(), what.clone())) => return None,
                 Reaction::Wrong(what) => what,
                 Reaction::Silent => format!("does not answer within {} s", timeout.as_secs()),
@@ -127,7 +129,6 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
                 return Some(fault);
             }
         }
-        let is_silent = what.starts_with("does not answer");
         let timeout = if is_silent { SILENT } else { timeout };
         let (broker, mut connection) = (self.broker, None);
         let request =
@@ -221,7 +222,7 @@ fn answered(broker: &LiveBroker, kept: &mut Option<Connection>, request: &Reques
         other => return Reaction::Wrong(other.describe()),
     };
     match Answer::read(broker.protocol, request, &frame) {
-        Err(what) => Reaction::Wrong(what),
+        Err(error) => Reaction::Wrong(error.into()),
         Ok(answer) if answer.correlation_id != request.correlation_id => {
             Reaction::Wrong("the response has the wrong correlation id".to_owned())
         }

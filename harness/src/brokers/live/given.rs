@@ -135,7 +135,7 @@ impl LiveBroker<'_> {
             "ProtocolType": "consumer", "Protocols": [{ "Name": "range", "Metadata": { "hex": "000000000000ffffffff" } }],
         });
         fit(JOIN_GROUP, &mut join, &self.limits([JOIN_GROUP].into_iter()), &|_| false)
-            .map_err(FailedRequest::unsent)?;
+            .map_err(|unmet| FailedRequest::unsent(unmet.into()))?;
         let (joined, id) = loop {
             let joined = self.ask_fitting(JOIN_GROUP, &join)?.body;
             let id = joined["MemberId"].as_str().unwrap_or_default().to_owned();

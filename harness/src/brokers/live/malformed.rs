@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use anyhow::Context as _;
 use cases::changes;
 use codec::{AbsentFields, ApiVersion, MessageKind, MessageSpec, Protocol, StructValue, Value, header_version};
 
@@ -32,10 +33,10 @@ struct Malformed {
 /// Generates requests for an API, each with one defect in the header or body. `is_ours` means that the broker has no
 /// data to lose. Otherwise, a writing API gets nothing that a lenient broker could read as "everything", such as a null
 /// list.
-fn requests(protocol: &Protocol, api: &str, version: ApiVersion, is_ours: bool) -> Result<Vec<Malformed>, String> {
+fn requests(protocol: &Protocol, api: &str, version: ApiVersion, is_ours: bool) -> anyhow::Result<Vec<Malformed>> {
     let unknown = || format!("no definition of {api}");
-    let (facts, request) = (api::named(api), protocol.api(api, MessageKind::Request).ok_or_else(unknown)?);
-    let layout = protocol.layout(&request.name, version).map_err(|error| error.to_string())?;
+    let (facts, request) = (api::named(api), protocol.api(api, MessageKind::Request).with_context(unknown)?);
+    let layout = protocol.layout(&request.name, version)?;
     // Use one element in each list, and the numbers from the harmless request in `apis.toml`.
     let mut body = named(layout.smallest_instance()).to_json();
     for (name, field) in body.as_object_mut().into_iter().flatten() {
@@ -52,11 +53,9 @@ fn requests(protocol: &Protocol, api: &str, version: ApiVersion, is_ours: bool) 
         _ => false,
     };
     // Append `rest` to each mutation, except to truncations.
-    let changed = |spec: &MessageSpec, version, value: &Value, rest: &[u8]| -> Result<Vec<(Vec<u8>, String)>, String> {
+    let changed = |spec: &MessageSpec, version, value: &Value, rest: &[u8]| -> anyhow::Result<Vec<(Vec<u8>, String)>> {
         let mut all = Vec::new();
-        for case in
-            changes(protocol, spec, version, api::codec_cases(&spec.name), value).map_err(|error| error.to_string())?
-        {
+        for case in changes(protocol, spec, version, api::codec_cases(&spec.name), value)? {
             let Some(bytes) = case.bytes.filter(|_| may_be_sent(case.rule)) else { continue };
             let cut = |&at: &usize| Some((bytes.get(..at)?.to_vec(), format!("truncated at byte {at}")));
             // Truncating at every third position still hits most fields.
@@ -67,16 +66,15 @@ fn requests(protocol: &Protocol, api: &str, version: ApiVersion, is_ours: bool) 
         }
         Ok(all)
     };
-    let body_value = Value::from_json(&layout, &body, AbsentFields::Keep).map_err(|error| error.to_string())?;
+    let body_value = Value::from_json(&layout, &body, AbsentFields::Keep)?;
     let bodies = changed(request, version, &body_value, &[])?;
     let bodies = bodies.into_iter().map(|(bytes, wrong)| ([header, &bytes].concat(), format!("in the body, {wrong}")));
     // A broker parses the header before it dispatches by API, so testing the bootstrap APIs is enough.
     let headers = match facts.is_some_and(|facts| facts.bootstrap.is_some()) {
         true => {
-            let spec = protocol.message("RequestHeader").ok_or_else(unknown)?;
-            let layout = protocol.layout(&spec.name, header_version(request, version));
-            let layout = layout.map_err(|error| error.to_string())?;
-            let value = codec::decode(&layout, header).map_err(|error| error.to_string())?.view().value();
+            let spec = protocol.message("RequestHeader").with_context(unknown)?;
+            let layout = protocol.layout(&spec.name, header_version(request, version))?;
+            let value = codec::decode(&layout, header)?.view().value();
             changed(spec, layout.version(), &value, rest)?
         }
         false => Vec::new(),
@@ -111,7 +109,7 @@ impl LiveBroker<'_> {
         case: &str,
         api: &str,
         version: ApiVersion,
-    ) -> Result<Option<Presence>, String> {
+    ) -> anyhow::Result<Option<Presence>> {
         let mut worst = (0, LastSent::default());
         for request in requests(self.protocol, api, version, !self.is_external())? {
             if self.permit(&request.frame).is_err() {

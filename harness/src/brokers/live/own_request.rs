@@ -159,7 +159,7 @@ impl LiveBroker<'_> {
         let cleans_up = self.urgency.get() == Urgency::CleaningUp;
         for attempt in 1.. {
             let request = Request::new(self.protocol, api, version, CORRELATION_OF_OUR_OWN, body)
-                .map_err(FailedRequest::unsent)?;
+                .map_err(|error| FailedRequest::unsent(error.into()))?;
             self.remember(|| format!("the suite's own request, {api} version {version}"), &[&request.frame]);
             // An earlier request may have broken the connection. The report must blame a request that fails alone.
             self.own_connection.borrow_mut().idle.take_if(|idle| idle.receive(QUIET) != Received::Silent);
@@ -221,8 +221,10 @@ impl LiveBroker<'_> {
                         let has_trailing_bytes = answer.left.is_some();
                         return Ok(Asked { request, frame, body, has_trailing_bytes });
                     }
-                    Err(what) if frame.get(4..8) == Some(&request.correlation_id.to_be_bytes()) => (Why::Misread, what),
-                    Err(what) => (Why::Unreadable(Class::WrongBytes), what),
+                    Err(what) if frame.get(4..8) == Some(&request.correlation_id.to_be_bytes()) => {
+                        (Why::Misread, what.into())
+                    }
+                    Err(what) => (Why::Unreadable(Class::WrongBytes), what.into()),
                 };
                 return Err(answered(self, &request, &frame, why, format!("{asked}: {what}")));
             }

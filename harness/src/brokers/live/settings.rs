@@ -93,6 +93,8 @@ impl CaseRun<'_, '_> {
         let mut limited = bodies
             .filter(|(_, step, body)| !limits_of(&step.api).is_empty() && has_field(&step.api, &body.to_string()));
         self.transcript.variables.limits = self.broker.limits(limited.clone().map(|(_, step, _)| &*step.api));
-        limited.try_for_each(|(index, _, body)| self.judge(&self.broker.secrets.borrow()).fitted(index, body).map(drop))
+        limited
+            .try_for_each(|(index, _, body)| self.judge(&self.broker.secrets.borrow()).fitted(index, body).map(drop))
+            .map_err(String::from)
     }
 }

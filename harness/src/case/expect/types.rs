@@ -1,6 +1,7 @@
 //! Type-checks expectations against the definition to find those that can never hold. For example, a string never
 //! equals a number, and a path that omits an array's brackets selects nothing.
 
+use anyhow::anyhow;
 use codec::{FieldSpec, FieldType, Fixed, MessageSpec, parse_uuid, uuid_text};
 use serde_json::Value as Json;
 
@@ -20,7 +21,7 @@ struct Place<'s> {
 impl Path {
     /// Returns an example value of the type at this path. Fails if the path is invalid or does not select a scalar.
     pub fn example(&self, spec: &MessageSpec) -> Result<Json, String> {
-        Ok(match self.place(spec)?.field_type {
+        Ok(match self.place(spec).map_err(|error| error.to_string())?.field_type {
             FieldType::Fixed(Fixed::Bool) => true.into(),
             FieldType::String => "example".into(),
             FieldType::Fixed(Fixed::Uuid) => "00000000-0000-0000-0000-000000000001".into(),
@@ -32,11 +33,10 @@ impl Path {
         })
     }
 
-    fn place<'s>(&self, spec: &'s MessageSpec) -> Result<Place<'s>, String> {
-        let wrong = |what: String| Err(format!("path {self}: {what}"));
-        let find = |fields: &'s [FieldSpec], name: &str| -> Result<Place<'s>, String> {
-            let field = fields.iter().find(|field| &*field.name == name);
-            let field = field.ok_or_else(|| format!("path {self}: {} has no field {name} there", spec.name))?;
+    fn place<'s>(&self, spec: &'s MessageSpec) -> anyhow::Result<Place<'s>> {
+        let wrong = |what: String| Err(anyhow!("path {self}: {what}"));
+        let find = |fields: &'s [FieldSpec], name: &str| -> anyhow::Result<Place<'s>> {
+            let field = self.field(spec, fields, name)?;
             let field_type = records::opened(&field.field_type);
             Ok(Place { spec, field_type, nullable: !field.nullable_versions.is_none() })
         };
@@ -129,8 +129,12 @@ impl Place<'_> {
 impl Matcher {
     /// Verifies that some message of `spec` could satisfy the matcher at `path`. The error says why none can.
     pub fn can_hold(&self, path: &Path, spec: &MessageSpec) -> Result<(), String> {
+        self.can_hold_of_all(path, spec).map_err(|error| error.to_string())
+    }
+
+    fn can_hold_of_all(&self, path: &Path, spec: &MessageSpec) -> anyhow::Result<()> {
         let place = path.place(spec)?;
-        let never = |value: &Json| format!("path {path}: {value} cannot occur here according to the definition");
+        let never = |value: &Json| anyhow!("path {path}: {value} cannot occur here according to the definition");
         let all_fit = |values: &[Json]| match values.iter().find(|value| !place.fits(value)) {
             Some(value) => Err(never(value)),
             None => Ok(()),
@@ -139,7 +143,7 @@ impl Matcher {
             Matcher::Is(Json::String(text)) if text.strip_prefix('$') == Some(ADVERTISED) => Ok(()),
             Matcher::Is(Json::Array(values)) if path.is_plural() => all_fit(values),
             Matcher::Among(other) if other.place(spec)?.field_type != place.field_type => {
-                Err(format!("path {path}: {other} has a different type"))
+                Err(anyhow!("path {path}: {other} has a different type"))
             }
             Matcher::OneOf(values)
             | Matcher::Includes(values)
@@ -153,11 +157,11 @@ impl Matcher {
     }
 
     /// Like `can_hold`, for a single value.
-    fn can_hold_of_one(&self, path: &Path, place: Place) -> Result<(), String> {
+    fn can_hold_of_one(&self, path: &Path, place: Place) -> anyhow::Result<()> {
         let is_integer = |field_type: &FieldType| field_type.integer_range().is_some();
         let fields = struct_fields(place.spec, place.field_type);
         let never = |what: &dyn std::fmt::Display| {
-            Err(format!("path {path}: {what} cannot occur here according to the definition"))
+            Err(anyhow!("path {path}: {what} cannot occur here according to the definition"))
         };
         match self {
             Matcher::Is(value) if !place.fits(value) => never(value),
@@ -185,7 +189,7 @@ impl Matcher {
             | Matcher::InOrder(_)
             | Matcher::Distinct
             | Matcher::Absent
-            | Matcher::Among(_) => Err(format!("path {path}: \"not\" and \"all\" accept only single-value matchers")),
+            | Matcher::Among(_) => Err(anyhow!("path {path}: \"not\" and \"all\" accept only single-value matchers")),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use codec::{DecodeErrorKind, MessageKind, decode_frame};
+use codec::{DecodeErrorKind, FrameLayout, MessageKind, decode_frame};
 use serde_json::{Value as Json, json};
 
 use super::{Judge, Shown};
@@ -170,13 +170,8 @@ impl<'a> Judge<'a> {
 
     /// Classifies a result that no valid response explains. The client accepted a malformed response or invented it.
     fn made_up(&self, what: &'static str) -> (Class, &'static str) {
-        let errors = self.called().filter_map(|exchange| {
-            let (frame, (key, version)) = exchange.answer.as_deref().zip(exchange.api)?;
-            let spec = self.protocol.api_by_key(key, MessageKind::Response)?;
-            let layout = self.protocol.frame_layout(spec, version).ok()?;
-            decode_frame(&layout, frame).err()
-        });
-        let errors: Vec<_> = errors.collect();
+        let responses = self.called().filter_map(|exchange| self.response(exchange));
+        let errors: Vec<_> = responses.filter_map(|(layout, frame)| decode_frame(&layout, frame).err()).collect();
         let what = if errors.is_empty() { what } else { "the client returns values from a malformed response" };
         let mut taken = errors.into_iter().filter_map(|error| match error.kind {
             DecodeErrorKind::TagSectionMissing => Some("the client accepts a response that lacks its tag section"),
@@ -231,13 +226,18 @@ impl<'a> Judge<'a> {
         }
     }
 
+    /// Returns the response of an exchange, with its layout.
+    fn response<'e>(&self, exchange: &'e ServedRequest) -> Option<(FrameLayout, &'e [u8])> {
+        let (frame, (key, version)) = exchange.answer.as_deref().zip(exchange.api)?;
+        let spec = self.protocol.api_by_key(key, MessageKind::Response)?;
+        Some((self.protocol.frame_layout(spec, version).ok()?, frame))
+    }
+
     /// Returns the broker's result for each resource in these exchanges, newest first.
     pub(super) fn truths(&self, of: impl Fn(&ServedRequest) -> bool) -> Vec<Truth<'a>> {
         let mut truths = Vec::new();
         for exchange in self.called().filter(|exchange| of(exchange)) {
-            let Some((frame, (key, version))) = exchange.answer.as_deref().zip(exchange.api) else { continue };
-            let Some(spec) = self.protocol.api_by_key(key, MessageKind::Response) else { continue };
-            let Ok(layout) = self.protocol.frame_layout(spec, version) else { continue };
+            let Some((layout, frame)) = self.response(exchange) else { continue };
             let Ok(decoded) = decode_frame(&layout, frame) else { continue };
             let body = decoded.body().value().to_json();
             let name = self.case.operation.results_in();
@@ -264,9 +264,7 @@ impl<'a> Judge<'a> {
     /// preferred.
     fn list(&self) -> Option<Json> {
         let body = |exchange: &ServedRequest| {
-            let (frame, (key, version)) = exchange.answer.as_deref().zip(exchange.api)?;
-            let spec = self.protocol.api_by_key(key, MessageKind::Response)?;
-            let layout = self.protocol.frame_layout(spec, version).ok()?;
+            let (layout, frame) = self.response(exchange)?;
             Some(decode_frame(&layout, frame).ok()?.body().value().to_json())
         };
         let delivered = self.called().filter(|exchange| exchange.delivered);

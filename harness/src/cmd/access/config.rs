@@ -3,6 +3,7 @@
 use super::{properties, providers};
 use crate::brokers::live::{MECHANISMS, Options};
 use crate::files;
+use anyhow::{Context as _, anyhow, bail};
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
@@ -33,9 +34,8 @@ pub struct Config {
 }
 
 impl Config {
-    pub fn read(path: &Path) -> Result<Config, String> {
-        let mut settings =
-            properties::parse(&files::read(path, files::TEXT_LIMIT).map_err(|error| error.to_string())?)?;
+    pub fn read(path: &Path) -> anyhow::Result<Config> {
+        let mut settings = properties::parse(&files::read(path, files::TEXT_LIMIT)?)?;
         providers::fill(&mut settings)?;
         let mut jaas = properties::jaas_options(settings.get("sasl.jaas.config").map_or("", String::as_str))?;
         jaas.extend(unsecured_options(&settings));
@@ -43,12 +43,12 @@ impl Config {
         if let Some(key) =
             settings.keys().find(|key| *key != "security.protocol" && key.eq_ignore_ascii_case("security.protocol"))
         {
-            return Err(format!("write {key} in lower case"));
+            bail!("write {key} in lower case");
         }
         let config = Config { settings, jaas };
         match config.protocol().as_str() {
             "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL" => Ok(config),
-            protocol => Err(format!("security.protocol is {protocol}, which does not exist")),
+            protocol => Err(anyhow!("security.protocol is {protocol}, which does not exist")),
         }
     }
 
@@ -66,18 +66,18 @@ impl Config {
     }
 
     /// The SASL mechanism, if the protocol has a login.
-    pub fn mechanism(&self) -> Result<Option<String>, String> {
+    pub fn mechanism(&self) -> anyhow::Result<Option<String>> {
         let supported = MECHANISMS.join(", ");
         match self.get("sasl.mechanism").map(str::to_uppercase) {
             _ if !self.protocol().starts_with("SASL") => Ok(None),
             Some(mechanism) if MECHANISMS.contains(&mechanism.as_str()) => Ok(Some(mechanism)),
-            Some(mechanism) => Err(format!("sasl.mechanism is {mechanism}, but the suite supports only {supported}")),
-            None => Err(format!("sasl.mechanism is missing, which means GSSAPI; the suite supports only {supported}")),
+            Some(mechanism) => Err(anyhow!("sasl.mechanism is {mechanism}, but the suite supports only {supported}")),
+            None => Err(anyhow!("sasl.mechanism is missing, which means GSSAPI; the suite supports only {supported}")),
         }
     }
 
     /// The SASL extensions of a mechanism.
-    pub fn extensions(&self, mechanism: &str) -> Result<BTreeMap<String, String>, String> {
+    pub fn extensions(&self, mechanism: &str) -> anyhow::Result<BTreeMap<String, String>> {
         let of_jaas = self.jaas.iter().filter_map(|(name, value)| Some((extension(name, mechanism)?, value.as_str())));
         let listed = self.get("sasl.oauthbearer.extensions").filter(|_| mechanism == "OAUTHBEARER");
         let listed =
@@ -88,7 +88,7 @@ impl Config {
                 !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphabetic()) && !value.is_empty();
             is_valid
                 .then(|| (name.to_owned(), value.to_owned()))
-                .ok_or(format!("the SASL extension {name:?} needs a name of letters, and a value"))
+                .with_context(|| format!("the SASL extension {name:?} needs a name of letters, and a value"))
         };
         of_jaas.chain(listed).map(check).collect()
     }

@@ -4,6 +4,7 @@ use super::config::{Config, UNSECURED};
 use crate::files;
 use crate::parallel::locked;
 use crate::peer::Renew;
+use anyhow::{Context as _, anyhow};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use serde_json::{Map, Value as Json, json};
@@ -45,9 +46,9 @@ pub fn follows(config: &Config, key: &str) -> bool {
 }
 
 /// Returns the file's way to get a token, if it has one. The provider's certificate may also come from `ca`.
-pub fn source(config: &Config, ca: Option<&Path>) -> Result<Option<Renew>, String> {
+pub fn source(config: &Config, ca: Option<&Path>) -> anyhow::Result<Option<Renew>> {
     if let Some(token) = setting(config, &TOKEN) {
-        return Ok(Some(Arc::new(move || Ok(token.clone()))));
+        return Ok(Some(renewing(move || Ok(token.clone()))));
     }
     let Some(url) = setting(config, &URL) else {
         let options: Vec<_> = config
@@ -55,18 +56,19 @@ pub fn source(config: &Config, ca: Option<&Path>) -> Result<Option<Renew>, Strin
             .iter()
             .filter_map(|(name, value)| Some((name.strip_prefix(UNSECURED)?.to_owned(), value.clone())))
             .collect();
-        return Ok((!options.is_empty()).then(|| Arc::new(move || unsecured(&options)) as Renew));
+        return Ok((!options.is_empty()).then(|| renewing(move || unsecured(&options))));
     };
     if let Some(path) = url.strip_prefix("file://").or(url.strip_prefix("file:")).map(str::to_owned) {
         let read = move || {
             files::read_text(Path::new(&path))
                 .map(|text| text.trim().to_owned())
-                .map_err(|error| format!("{path}: {error}"))
+                .map_err(|error| anyhow!("{path}: {error}"))
         };
-        return Ok(Some(Arc::new(read)));
+        return Ok(Some(renewing(read)));
     }
     let missing = || format!("{} needs a client id and a client secret", URL[0]);
-    let mut credentials = [setting(config, &ID).ok_or_else(missing)?, setting(config, &SECRET).ok_or_else(missing)?];
+    let mut credentials =
+        [setting(config, &ID).with_context(missing)?, setting(config, &SECRET).with_context(missing)?];
     if setting(config, &ENCODES).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
         credentials = credentials.map(|text| url_encoded(&text));
     }
@@ -80,7 +82,7 @@ pub fn source(config: &Config, ca: Option<&Path>) -> Result<Option<Renew>, Strin
     let (own, latest) = (setting(config, &CA), Mutex::new(None));
     let ca = ca.map(|path| path.display().to_string()).filter(|_| own.is_none());
     request.extend(own.map(|path| ("cacert", path)));
-    Ok(Some(Arc::new(move || {
+    Ok(Some(renewing(move || {
         let mut latest = locked(&latest);
         let (token, stale_at) = match latest.take().filter(|(_, stale_at)| Instant::now() < *stale_at) {
             Some(fresh) => fresh,
@@ -91,6 +93,10 @@ pub fn source(config: &Config, ca: Option<&Path>) -> Result<Option<Renew>, Strin
         };
         Ok(latest.insert((token, stale_at)).0.clone())
     })))
+}
+
+fn renewing(get: impl Fn() -> anyhow::Result<String> + Send + Sync + std::panic::RefUnwindSafe + 'static) -> Renew {
+    Arc::new(move || get().map_err(|error| error.to_string()))
 }
 
 fn url_encoded(text: &str) -> String {
@@ -105,8 +111,8 @@ fn url_encoded(text: &str) -> String {
 }
 
 /// Requests a token with curl, which knows the machine's proxies. Also returns when half of its lifetime is over.
-fn fetch(request: &[(&str, String)]) -> Result<(String, Instant), String> {
-    let failed = |why: &str| format!("cannot get a token from {}: {}", request[0].1, crate::peer::cut(why.trim()));
+fn fetch(request: &[(&str, String)]) -> anyhow::Result<(String, Instant)> {
+    let failed = |why: &str| anyhow!("cannot get a token from {}: {}", request[0].1, crate::peer::cut(why.trim()));
     let run = || {
         let mut curl = Command::new("curl");
         curl.args([
@@ -148,11 +154,11 @@ pub fn claims(token: &str) -> Option<Map<String, Json>> {
 }
 
 /// Makes a token without a signature, which only a test broker accepts.
-fn unsecured(options: &[(String, String)]) -> Result<String, String> {
+fn unsecured(options: &[(String, String)]) -> anyhow::Result<String> {
     let now = chrono::Utc::now().timestamp();
     let mut claims = json!({ "iat": now, "exp": now + 3600 });
     for (name, value) in options {
-        let number = || value.parse::<f64>().map_err(|_| format!("{UNSECURED}{name} is not a number"));
+        let number = || value.parse::<f64>().map_err(|_| anyhow!("{UNSECURED}{name} is not a number"));
         match name.split_once("Claim_") {
             Some(("String", claim)) => claims[claim] = json!(value),
             Some(("Number", claim)) => claims[claim] = json!(number()?),

@@ -1,5 +1,6 @@
 //! Parses a client's configuration file, in the format of Java or of librdkafka, and the JAAS entry in it.
 
+use anyhow::Context as _;
 use std::collections::HashMap;
 
 /// The keys of librdkafka, each with the Java key of the same meaning, or with itself. Its files have no escapes.
@@ -17,7 +18,7 @@ const LIBRDKAFKA: [(&str, &str); 10] = [
 ];
 
 /// Returns the settings of a file, as `Properties.load` and Kafka read them. Values are trimmed.
-pub fn parse(content: &[u8]) -> Result<HashMap<String, String>, String> {
+pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
     // Java's own encoding for these files is ISO 8859-1.
     let text = show::text::decoded(content).unwrap_or_else(|| content.iter().map(|byte| char::from(*byte)).collect());
     let text = text.replace("\r\n", "\n");
@@ -43,7 +44,7 @@ pub fn parse(content: &[u8]) -> Result<HashMap<String, String>, String> {
         let (key, value) = split(&line);
         let unescaped = |text| {
             unescaped(text)
-                .ok_or_else(|| format!("line {number}: \\u needs four hex digits; write \\\\ for a backslash"))
+                .with_context(|| format!("line {number}: \\u needs four hex digits; write \\\\ for a backslash"))
         };
         settings.insert(unescaped(key)?, unescaped(value)?.trim().to_owned());
     }
@@ -92,7 +93,7 @@ fn control(escape: char) -> char {
 }
 
 /// Returns the options of a JAAS entry, such as `MODULE required name="value" other='value' third=word;`.
-pub fn jaas_options(entry: &str) -> Result<HashMap<String, String>, String> {
+pub fn jaas_options(entry: &str) -> anyhow::Result<HashMap<String, String>> {
     let (mut options, mut name, mut is_value) = (HashMap::new(), String::new(), false);
     let mut rest = entry.trim_start();
     while let Some(first) = rest.chars().next().filter(|first| *first != ';') {
@@ -105,7 +106,7 @@ pub fn jaas_options(entry: &str) -> Result<HashMap<String, String>, String> {
             }
             '"' | '\'' => {
                 let (word, after) =
-                    quoted(&rest[1..], first).ok_or("sasl.jaas.config has a quote that is not closed")?;
+                    quoted(&rest[1..], first).context("sasl.jaas.config has a quote that is not closed")?;
                 (Some(word), after)
             }
             _ => {
@@ -159,7 +160,7 @@ mod tests {
         ] {
             assert_eq!(parse(text).unwrap()["a"], value, "{}", text.escape_ascii());
         }
-        assert!(parse(b"\na=C:\\users").unwrap_err().starts_with("line 2"));
+        assert!(parse(b"\na=C:\\users").unwrap_err().to_string().starts_with("line 2"));
     }
 
     #[test]
@@ -183,6 +184,6 @@ mod tests {
                 "{options}"
             );
         }
-        assert!(jaas_options("a.Module required password=\"a;").unwrap_err().contains("not closed"));
+        assert!(jaas_options("a.Module required password=\"a;").unwrap_err().to_string().contains("not closed"));
     }
 }

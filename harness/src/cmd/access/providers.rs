@@ -2,12 +2,13 @@
 
 use super::properties;
 use crate::files;
+use anyhow::{Context as _, anyhow};
 use std::collections::HashMap;
 use std::path::Path;
 
 /// Replaces each `${PROVIDER:[PATH:]KEY}` in the settings about security. As in Java, only the providers in
 /// `config.providers` count, and other text stays.
-pub fn fill(settings: &mut HashMap<String, String>) -> Result<(), String> {
+pub fn fill(settings: &mut HashMap<String, String>) -> anyhow::Result<()> {
     let names = settings.get("config.providers").into_iter().flat_map(|names| names.split(',')).map(str::trim);
     let class = |name| settings.get(&format!("config.providers.{name}.class")).cloned().unwrap_or_default();
     let classes: HashMap<String, String> = names.map(|name| (name.to_owned(), class(name))).collect();
@@ -18,7 +19,7 @@ pub fn fill(settings: &mut HashMap<String, String>) -> Result<(), String> {
         for part in parts {
             let reference = part.split_once('}').and_then(|(reference, rest)| Some((reference.split_once(':')?, rest)));
             filled += &match reference.and_then(|((name, place), rest)| Some((classes.get(name)?, place, rest))) {
-                Some((class, place, rest)) => provided(class, place).map_err(|why| format!("{key}: {why}"))? + rest,
+                Some((class, place, rest)) => provided(class, place).map_err(|why| anyhow!("{key}: {why}"))? + rest,
                 None => format!("${{{part}"),
             };
         }
@@ -27,17 +28,17 @@ pub fn fill(settings: &mut HashMap<String, String>) -> Result<(), String> {
     Ok(())
 }
 
-fn provided(class: &str, place: &str) -> Result<String, String> {
+fn provided(class: &str, place: &str) -> anyhow::Result<String> {
     let (path, key) = place.split_once(':').unwrap_or(("", place));
-    let unreadable = |error: std::io::Error| format!("{path}: {error}");
+    let unreadable = |error: std::io::Error| anyhow!("{path}: {error}");
     match class.strip_prefix("org.apache.kafka.common.config.provider.") {
-        Some("EnvVarConfigProvider") => std::env::var(key).map_err(|_| format!("the variable {key} is not set")),
+        Some("EnvVarConfigProvider") => std::env::var(key).map_err(|_| anyhow!("the variable {key} is not set")),
         Some("DirectoryConfigProvider") => files::read_text(&Path::new(path).join(key)).map_err(unreadable),
         Some("FileConfigProvider") => {
             let content = files::read(Path::new(path), files::TEXT_LIMIT).map_err(unreadable)?;
-            properties::parse(&content)?.remove(key).ok_or(format!("{path} has no {key}"))
+            properties::parse(&content)?.remove(key).with_context(|| format!("{path} has no {key}"))
         }
-        _ => Err(format!("the suite cannot run the config provider {class:?}: write the value into the file")),
+        _ => Err(anyhow!("the suite cannot run the config provider {class:?}: write the value into the file")),
     }
 }
 
@@ -66,7 +67,7 @@ mod tests {
         for (value, why) in
             [("${f:DIR/secrets:none}", "has no none"), ("${e:NOT SET}", "not set"), ("${vault:a:b}", "cannot run")]
         {
-            assert!(filled(value).unwrap_err().contains(why), "{value}");
+            assert!(filled(value).unwrap_err().to_string().contains(why), "{value}");
         }
     }
 }

@@ -29,8 +29,7 @@ pub(super) fn print(mut file: impl Read, format: Format) -> CommandResult {
         loop {
             let read = match next(&mut file, &mut bytes) {
                 Ok(None) => return Ok(()),
-                Ok(Some(Ok(()))) => records::try_read(&bytes, &mut Budget::default()),
-                Ok(Some(Err(why))) => Err(ReadError::Malformed(why)),
+                Ok(Some(whole)) => whole.and_then(|()| records::try_read(&bytes, &mut Budget::default())),
                 Err(error) => {
                     unreadable = Some(error);
                     return Ok(());
@@ -49,18 +48,15 @@ pub(super) fn print(mut file: impl Read, format: Format) -> CommandResult {
 }
 
 /// Reads the next batch into `bytes`. The inner error says why it is not whole, and nothing follows it.
-fn next(file: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<Option<Result<(), String>>> {
+fn next(file: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<Option<Result<(), ReadError>>> {
     bytes.clear();
     file.by_ref().take(BEFORE).read_to_end(bytes)?;
     let length =
         bytes.get(8..).and_then(|length| length.first_chunk()).map(|length| u64::from(u32::from_be_bytes(*length)));
     if let Some(length @ 1..=files::MESSAGE_LIMIT) = length {
         let count = file.by_ref().take(length).read_to_end(bytes)? as u64;
-        return Ok(Some(if count == length {
-            Ok(())
-        } else {
-            Err(format!("the file ends {} bytes early", length - count))
-        }));
+        let early = || ReadError::Malformed(format!("the file ends {} bytes early", length - count));
+        return Ok(Some(if count == length { Ok(()) } else { Err(early()) }));
     }
     // With `log.preallocate`, zeros fill the rest of the file.
     let (mut is_zero, mut piece) = (bytes.iter().all(|byte| *byte == 0), vec![0; 64 << 10]);
@@ -68,7 +64,7 @@ fn next(file: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<Option<Result<(
         is_zero &= piece[..count].iter().all(|byte| *byte == 0);
     }
     let why = length.map_or("the file ends inside its header".to_owned(), |length| format!("its length is {length}"));
-    Ok((!is_zero).then_some(Err(why)))
+    Ok((!is_zero).then_some(Err(ReadError::Malformed(why))))
 }
 
 fn one(

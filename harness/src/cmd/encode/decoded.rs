@@ -3,6 +3,7 @@
 use super::Wanted;
 use crate::cmd::Failure;
 use crate::output;
+use anyhow::bail;
 use codec::{ApiVersion, MessageSpec, hex, parse_hex};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
@@ -34,7 +35,7 @@ pub(super) fn wanted(
 }
 
 /// Reduces each field that `decode` opened to its bytes. An edit of only one of its two forms is an error.
-pub(super) fn close(json: &mut Json) -> Result<(), String> {
+pub(super) fn close(json: &mut Json) -> anyhow::Result<()> {
     let Json::Object(object) = json else { return json.as_array_mut().into_iter().flatten().try_for_each(close) };
     let Some(key) =
         ["batches", "subscription", "assignment", "error"].into_iter().find(|key| object.contains_key(*key))
@@ -45,14 +46,14 @@ pub(super) fn close(json: &mut Json) -> Result<(), String> {
         "batches" => records::read(bytes, &mut records::Budget::default()).ok(),
         _ => show::consumer::to_json(key, bytes),
     };
-    let bytes = match object.get("hex").and_then(Json::as_str).map(parse_hex).transpose()? {
+    let bytes = match object.get("hex").and_then(Json::as_str).map(parse_hex).transpose().map_err(anyhow::Error::msg)? {
         Some(bytes) if key == "error" || opened(&bytes).as_ref() == Some(&object[key]) => bytes,
         Some(_) => {
             let more = if key == "batches" { ". Also remove Crc and BatchLength from an edited batch" } else { "" };
-            return Err(format!("`hex` and `{key}` of a field disagree: remove the one that you did not edit{more}"));
+            bail!("`hex` and `{key}` of a field disagree: remove the one that you did not edit{more}");
         }
-        None if key == "batches" => records::write(&object[key])?,
-        None => show::consumer::from_json(key, &object[key])?,
+        None if key == "batches" => records::write(&object[key]).map_err(anyhow::Error::msg)?,
+        None => show::consumer::from_json(key, &object[key]).map_err(anyhow::Error::msg)?,
     };
     *json = json!({ "hex": hex(&bytes) });
     Ok(())

@@ -2,6 +2,7 @@
 
 use crate::codecs::{Expected, Vector, Vectors};
 use crate::mutation::{each_shorter, smallest};
+use anyhow::bail;
 use cases::{Part, PartLayout, fields_of, kebab, recipe};
 use codec::{
     AnomalyKind, ApiVersion, DecodeError, DecodeErrorKind, Element, Layout, MessageKind, MessageSpec, Protocol, Tree,
@@ -140,7 +141,7 @@ impl<'p> Find<'p> {
         if let Some(case) = known.iter().find(|case| case.bytes.as_deref() == Some(&self.bytes)) {
             return Err(format!("{} has these very bytes", case.id));
         }
-        let (rule, Place { header, path, .. }) = self.rule()?;
+        let (rule, Place { header, path, .. }) = self.rule().map_err(|error| error.to_string())?;
         let rule = all.rules.get(rule).ok_or_else(|| format!("there is no rule {rule}"))?;
         let message = match (header || self.part == Part::Header, self.spec.kind == MessageKind::Request) {
             (false, _) => &self.spec.name,
@@ -177,7 +178,7 @@ impl<'p> Find<'p> {
     }
 
     /// The rule that the bytes fall under, and the field where they are refused.
-    fn rule(&self) -> Result<(&'static str, Place), String> {
+    fn rule(&self) -> anyhow::Result<(&'static str, Place)> {
         Ok(match self.read(&self.bytes) {
             Reading::Refused(kind, place) => (self.refusal(kind, &place)?, place),
             Reading::Liberties(kinds) => {
@@ -185,7 +186,7 @@ impl<'p> Find<'p> {
                 match rules.collect::<Vec<_>>().as_slice() {
                     [rule] => (rule, Place::default()),
                     rules => {
-                        return Err(format!("a case is about one rule; these fall under {}", rules.join(", ")));
+                        bail!("a case is about one rule; these fall under {}", rules.join(", "));
                     }
                 }
             }
@@ -200,7 +201,7 @@ impl<'p> Find<'p> {
     }
 
     /// The rule of what is refused.
-    fn refusal(&self, kind: DecodeErrorKind, place: &Place) -> Result<&'static str, String> {
+    fn refusal(&self, kind: DecodeErrorKind, place: &Place) -> anyhow::Result<&'static str> {
         use DecodeErrorKind::*;
         let layout = match &self.layout {
             PartLayout::Single(layout) => layout,
@@ -243,7 +244,7 @@ impl<'p> Find<'p> {
             VarintTooLong => "uvarint-overlong",
             NegativeLength(_) | NullNotAllowed => no_null,
             TagSectionMissing => "missing-tag-section",
-            InputTooLarge => return Err("no rule is about inputs of 4 GiB".into()),
+            InputTooLarge => bail!("no rule is about inputs of 4 GiB"),
         })
     }
 }
@@ -376,7 +377,7 @@ mod tests {
         let mut rules = BTreeSet::new();
         for (case, bytes) in cases.filter_map(|case| Some((case, case.bytes.as_ref()?))) {
             let find = Find::new(bundled(), &case.spec, case.version, case.part, bytes).unwrap();
-            assert_eq!(find.rule().map(|(rule, _)| rule), Ok(&*case.rule.id), "{}", case.id);
+            assert_eq!(find.rule().expect(&case.id).0, case.rule.id, "{}", case.id);
             rules.insert(&case.rule.id);
         }
         assert!(rules.len() > 15, "{rules:?}");
@@ -389,7 +390,7 @@ mod tests {
         let spec = bundled().message("DescribeConfigsRequest").unwrap();
         let mut find = Find::new(bundled(), spec, ApiVersion(1), Part::Frame, &frame).unwrap();
         find.shrink();
-        assert_eq!(find.rule().map(|(rule, _)| rule), Ok("bool-other"));
+        assert_eq!(find.rule().unwrap().0, "bool-other");
         assert_eq!(size(find.bytes()), Some(find.bytes().len() - 4));
         assert!(find.bytes().len() < frame.len() && !find.bytes().iter().any(u8::is_ascii_lowercase));
     }

@@ -2,6 +2,7 @@
 
 use crate::report::words::deviates;
 use crate::rows::{Outcome, Results, Role, Row};
+use anyhow::{Context as _, anyhow, bail};
 use std::collections::HashSet;
 use std::io::BufRead;
 
@@ -21,14 +22,14 @@ const FINDINGS: usize = 10_000;
 const VALUE: usize = 400;
 
 /// Returns the results of a bundle's only peer. They have every verdict, but only enough evidence for a summary.
-pub fn read(rows: impl BufRead) -> Result<Results, String> {
+pub fn read(rows: impl BufRead) -> anyhow::Result<Results> {
     let (mut outcomes_left, mut evidence_left) = (OUTCOMES, EVIDENCE);
     let mut causes = HashSet::new();
     let mut only: Option<(Role, String)> = None;
     Results::from_jsonl_with(rows, &mut |row| {
         let mut is_only = |role, name: &str| {
             let (first_role, first) = only.get_or_insert_with(|| (role, name.to_owned()));
-            if (*first_role, &**first) == (role, name) { Ok(()) } else { Err("a bundle has only one peer".to_owned()) }
+            if (*first_role, &**first) == (role, name) { Ok(()) } else { Err(anyhow!("a bundle has only one peer")) }
         };
         match row {
             // It may list thousands of cases, and nothing that a bundle names is ever started.
@@ -43,20 +44,20 @@ pub fn read(rows: impl BufRead) -> Result<Results, String> {
                 }
                 let text = text_length(outcome);
                 if text > TEXT {
-                    return Err(format!("the text of this outcome exceeds {} KiB", TEXT >> 10));
+                    bail!("the text of this outcome exceeds {} KiB", TEXT >> 10);
                 }
                 causes.extend(deviates(outcome.verdict).then(|| outcome.cause()));
                 if causes.len() > FINDINGS {
-                    return Err(format!("there are more than {FINDINGS} findings"));
+                    bail!("there are more than {FINDINGS} findings");
                 }
                 // The estimate includes the copies that a summary makes.
                 let takes = 1400 + 4 * text;
                 let too_many = || format!("the outcomes need more than {} MiB of memory", OUTCOMES >> 20);
-                outcomes_left = outcomes_left.checked_sub(takes).ok_or_else(too_many)?;
+                outcomes_left = outcomes_left.checked_sub(takes).with_context(too_many)?;
                 return Ok(());
             }
         }
-        if row.to_line().len() > HEAD { Err(format!("this row exceeds {} KiB", HEAD >> 10)) } else { Ok(()) }
+        if row.to_line().len() > HEAD { Err(anyhow!("this row exceeds {} KiB", HEAD >> 10)) } else { Ok(()) }
     })
 }
 

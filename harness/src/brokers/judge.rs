@@ -392,7 +392,7 @@ impl Judge<'_> {
                         (listed, Datum::from(&declared))
                     }
                 }
-                other => (other.map(&|text| self.variables.in_text(text)), body),
+                other => (other.map(&|text| self.filled(text)), body),
             };
             if let Err(found) = matcher.check(&path, body) {
                 wrong.push(WrongValue { path, matcher, found });
@@ -402,9 +402,14 @@ impl Judge<'_> {
         if wrong.is_empty() { Ok(()) } else { Err(Mismatch { lacking, ..Mismatch::of_values(wrong) }) }
     }
 
+    /// A string of the case with its variables replaced.
+    fn filled(&self, text: &str) -> Json {
+        self.case.template(text).value(&self.variables.kept, &|name| self.variables.built_in(name))
+    }
+
     /// A path of the case with its variables replaced.
     fn path(&self, text: &str) -> Path {
-        let text = self.variables.in_text(text);
+        let text = self.filled(text);
         Path::parse(text.as_str().unwrap_or_default()).expect("paths are linted")
     }
 

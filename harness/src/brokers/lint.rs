@@ -1,7 +1,6 @@
 //! Semantic checks for a broker case: it must be possible to send, judge and trace it, and it must declare the consent
 //! it needs.
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use codec::{MessageKind, MessageSpec, Protocol};
@@ -9,9 +8,9 @@ use codec::{MessageKind, MessageSpec, Protocol};
 use super::judge::packed;
 use super::live::MECHANISMS;
 use super::message::{Request, encode_json};
-use super::{Case, Consent, Listener, Send, Step, VARIABLES, Wrong, consent};
+use super::{Case, Consent, Listener, Part, Send, Step, VARIABLES, Wrong, consent};
 use crate::case::cite;
-use crate::case::expect::{Expect, Path, map_text};
+use crate::case::expect::{Expect, Path};
 use crate::case::file::LONGEST_MS;
 
 /// The highest connection index.
@@ -129,23 +128,18 @@ impl Lint<'_> {
         if step.deadline_ms == Some(0) {
             self.wrong(format!("{place}.deadline_ms"), "the timeout must be greater than 0");
         }
-        for variable in variables_in(step) {
-            let kept = self.case.examples.keys().map(String::as_str);
-            let known = VARIABLES.into_iter().chain(kept).find(|known| variable.starts_with(*known));
-            match known {
-                None => self.wrong(
-                    place,
-                    format!(
-                        "unknown variable ${variable}: no step keeps it, and it is not one of ${}",
-                        VARIABLES.join(" $")
-                    ),
-                ),
-                Some("topic" | "topic_id") if self.case.topic.is_none() => {
-                    self.wrong(place, "$topic without a topic in `given`")
-                }
-                Some(_) => {}
+        let wrong = |part| match part {
+            Part::Unknown(word) => {
+                let built_in = VARIABLES.join(" $");
+                Some(format!("unknown variable ${word}: no step keeps it, and it is not one of ${built_in}"))
             }
-        }
+            Part::Variable(name) if ["topic", "topic_id"].contains(&&*name) && self.case.topic.is_none() => {
+                Some("$topic without a topic in `given`".to_owned())
+            }
+            _ => None,
+        };
+        let wrong: BTreeSet<String> = self.case.parts_in(step).into_iter().filter_map(wrong).collect();
+        wrong.into_iter().for_each(|what| self.wrong(place, what));
         for version in self.case.versions_of(step, request) {
             let send_place = || format!("{place}.send");
             match &step.send {
@@ -215,25 +209,6 @@ impl Lint<'_> {
     }
 }
 
-/// The variable names, without `$`, in a step's payload and expectation.
-fn variables_in(step: &Step) -> BTreeSet<String> {
-    let found = RefCell::new(BTreeSet::new());
-    let note = |text: &str| {
-        for word in text.split('$').skip(1) {
-            let name: String = word.chars().take_while(|c| c.is_ascii_lowercase() || *c == '_').collect();
-            found.borrow_mut().insert(name);
-        }
-        String::new()
-    };
-    if let Send::Value(json) = &step.send {
-        map_text(json, &note);
-    }
-    if let Some(expect) = &step.expect {
-        note(&expect.to_json().to_string());
-    }
-    found.into_inner()
-}
-
 #[cfg(test)]
 mod tests {
     use crate::all_cases::Cases;
@@ -272,6 +247,16 @@ mod tests {
     #[test]
     fn good_case_has_no_errors() {
         assert_eq!(lint(good()), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_kept_name_may_begin_like_another_name() {
+        let mut case = good();
+        let mut second = case["steps"][0].clone();
+        second["send"]["Resources"][0] = json!({ "ResourceType": "$pre", "ResourceName": "$prefix-$nodes" });
+        case["steps"][0]["keep"] = json!({ "pre": "Results[0].ResourceType", "nodes": "ThrottleTimeMs" });
+        case["steps"] = json!([case["steps"][0], second]);
+        assert_eq!(lint(case), Vec::<String>::new());
     }
 
     #[test]
@@ -328,7 +313,7 @@ mod tests {
             ("/steps/0/needs", json!(true), "cannot be the last step"),
             ("/steps/0/connection", json!(8), "`connection` must be at most 7"),
             ("/steps/0/keep", json!({ "results": "Results" }), "a single value can be kept"),
-            ("/steps/0/keep", json!({ "top": "ThrottleTimeMs" }), "a prefix of another"),
+            ("/steps/0/keep", json!({ "topic": "ThrottleTimeMs" }), "the name of another variable"),
             ("/given", json!({ "records": [{ "Records": [] }] }), "records without a topic"),
             ("/given", json!({ "topic": {}, "records": [{ "Record": [] }] }), "unknown field `Record`"),
             ("/steps/0/send", json!({ "Resources": [{ "ResourceName": "$tpoic" }] }), "unknown variable"),

@@ -15,8 +15,10 @@ mod mismatch;
 pub mod releases;
 mod results;
 pub mod settings;
+mod template;
 pub mod transcript;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, anyhow};
@@ -26,12 +28,14 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
 use crate::case::Lint;
-use crate::case::expect::{ADVERTISED, Expect, Path, map};
+use crate::case::expect::{Expect, Path, map};
 use crate::case::file::{self, Head, Wrong, at};
 use crate::rows::Role;
 
 pub use environment::blocked;
 pub(crate) use evidence::each_leaf;
+use template::{Part, Template, is_of_name, texts_in};
+pub use template::{VARIABLES, substitute, with_kept};
 
 /// A permission that the broker's owner must give before a case runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -93,6 +97,8 @@ pub struct Case {
     pub variants: Vec<Variant>,
     /// An example value for each variable that is set from an earlier response.
     pub examples: BTreeMap<String, Json>,
+    /// Each string of the case that contains a `$`, parsed.
+    templates: BTreeMap<String, Template>,
 }
 
 impl Case {
@@ -109,7 +115,20 @@ impl Case {
             "topic_id" => "00000000-0000-0000-0000-000000000001",
             _ => "example",
         };
-        map(json, &|text| with_kept(text, &self.examples, &|text| substitute(text, &|name| example(name).to_owned())))
+        map(json, &|text| self.template(text).value(&self.examples, &|name| example(name).to_owned()))
+    }
+
+    /// Returns a string of the case as it was parsed at load. Any other string is parsed now.
+    fn template(&self, text: &str) -> Cow<'_, Template> {
+        self.templates.get(text).map_or_else(|| Cow::Owned(Template::parse(text, &self.examples)), Cow::Borrowed)
+    }
+
+    /// The parts of all templates in a step's payload and expectation.
+    fn parts_in(&self, step: &Step) -> Vec<Part> {
+        let expected = step.expect.as_ref().map(Expect::to_json);
+        let sent = if let Send::Value(json) = &step.send { Some(json) } else { None };
+        let texts = sent.into_iter().chain(&expected).flat_map(texts_in);
+        texts.flat_map(|text| self.template(text).into_owned().0).collect()
     }
 
     /// Whether the case sends a series of generated malformed requests.
@@ -128,13 +147,10 @@ impl Case {
         self.steps[index].expect.iter().chain(variants).any(|expect| environment::names(expect, code.into()))
     }
 
-    /// Whether a step or a cleanup step uses a variable.
+    /// Whether a step or a cleanup step uses a variable, such as `$node`.
     fn uses(&self, variable: &str) -> bool {
-        self.steps.iter().chain(&self.finally).any(|step| {
-            let expected = step.expect.as_ref().map(|expect| expect.to_json().to_string()).unwrap_or_default();
-            matches!(&step.send, Send::Value(json) if json.to_string().contains(variable))
-                || expected.contains(variable)
-        })
+        let mut parts = self.steps.iter().chain(&self.finally).flat_map(|step| self.parts_in(step));
+        parts.any(|part| matches!(&part, Part::Variable(name) if variable.strip_prefix('$') == Some(name)))
     }
 
     /// The versions that a step's request can have according to the definitions.
@@ -398,6 +414,8 @@ fn read(files: &[(&str, &str)], protocol: &Protocol, lint: file::Check<Case>) ->
     let read = |file: &str, api: &str, json: &Json| {
         let mut case = read_case(file, api, json)?;
         case.examples = examples(protocol, &case)?;
+        let parsed = |text: &str| (text.to_owned(), Template::parse(text, &case.examples));
+        case.templates = texts_in(json).into_iter().map(parsed).collect();
         let steps = case.steps.iter().chain(&case.finally);
         case.needed = steps.flat_map(|step| consent::of_step(protocol, &case, step)).collect();
         Ok(case)
@@ -434,31 +452,35 @@ fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
         variants: raw.variants.iter().enumerate().map(variant).collect::<Result<_, _>>()?,
         steps,
         examples: BTreeMap::new(),
+        templates: BTreeMap::new(),
     })
 }
 
 /// Returns an example value for each variable that steps keep, with the type of its response field.
 fn examples(protocol: &Protocol, case: &Case) -> Result<BTreeMap<String, Json>, Wrong> {
     let Coordinated { group, member, transaction } = case.coordinated;
+    // Only a case that names a second group or transaction gets one.
+    let names = |name: &str| {
+        let mut parts = case.steps.iter().chain(&case.finally).flat_map(|step| case.parts_in(step));
+        parts.any(|part| matches!(part, Part::Unknown(word) if word.starts_with(name)))
+    };
     let given = [
         (case.guest.is_some(), GUEST, "example".into()),
         (group || member, GROUP, "example".into()),
         (member, MEMBER, "example".into()),
         (member, GENERATION, 1.into()),
         (transaction, TRANSACTION, "example".into()),
-        ((group || member) && case.uses(&format!("${OTHER_GROUP}")), OTHER_GROUP, "example".into()),
-        (transaction && case.uses(&format!("${OTHER_TRANSACTION}")), OTHER_TRANSACTION, "example".into()),
+        ((group || member) && names(OTHER_GROUP), OTHER_GROUP, "example".into()),
+        (transaction && names(OTHER_TRANSACTION), OTHER_TRANSACTION, "example".into()),
     ];
     let given = given.into_iter().filter(|(is_given, ..)| *is_given);
     let mut examples: BTreeMap<String, Json> = given.map(|(_, name, example)| (name.to_owned(), example)).collect();
     for (index, step) in case.steps.iter().enumerate() {
         let place = || format!("steps[{index}].keep");
         for (name, path) in &step.keep {
-            let taken = |other: &str| other.starts_with(name.as_str()) || name.starts_with(other);
-            let legal = !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
-            if !legal || VARIABLES.iter().copied().chain(examples.keys().map(String::as_str)).any(taken) {
-                let what = format!("{name:?}: use only a-z and _; no variable name may be a prefix of another");
-                return Err((place(), what));
+            let is_taken = VARIABLES.contains(&name.as_str()) || examples.contains_key(name);
+            if name.is_empty() || !name.chars().all(is_of_name) || is_taken {
+                return Err((place(), format!("{name:?}: use only a-z and _, and not the name of another variable")));
             }
             let response = protocol.api(&step.api, codec::MessageKind::Response);
             let example = response.map(|response| path.example(response)).transpose();
@@ -537,9 +559,6 @@ fn read_variant(place: &str, json: &Json, steps: usize) -> Result<Variant, Wrong
     })
 }
 
-/// The built-in variables that a case's strings may contain.
-pub const VARIABLES: [&str; 7] = ["topic_id", "topic", "other_node", "node", "prefix", "longest_name", ADVERTISED];
-
 /// The variable for the name of the unprivileged user.
 const GUEST: &str = "guest";
 
@@ -550,27 +569,6 @@ const GENERATION: &str = "generation";
 const TRANSACTION: &str = "transaction";
 const OTHER_GROUP: &str = "other_group";
 const OTHER_TRANSACTION: &str = "other_transaction";
-
-/// Replaces each `$name` in a string with `value(name)`.
-pub fn substitute(text: &str, value: &dyn Fn(&str) -> String) -> String {
-    // If one name is a prefix of another, VARIABLES lists the longer one first.
-    VARIABLES.iter().fold(text.to_owned(), |text, name| {
-        let variable = format!("${name}");
-        if text.contains(&variable) { text.replace(&variable, &value(name)) } else { text }
-    })
-}
-
-/// Substitutes kept variables in a string. A string that is exactly one variable becomes its value, of any type.
-/// `other` substitutes the remaining variables.
-pub fn with_kept(text: &str, kept: &BTreeMap<String, Json>, other: &dyn Fn(&str) -> String) -> Json {
-    if let Some(value) = text.strip_prefix('$').and_then(|name| kept.get(name)) {
-        return value.clone();
-    }
-    let replaced = kept.iter().filter(|_| text.contains('$')).fold(text.to_owned(), |text, (name, value)| {
-        text.replace(&format!("${name}"), &value.as_str().map_or_else(|| value.to_string(), str::to_owned))
-    });
-    other(&replaced).into()
-}
 
 #[cfg(test)]
 mod tests {
@@ -583,11 +581,6 @@ mod tests {
         assert!(["1.1.0", "2.4.1", "3.9.2"].iter().all(|release| releases.contain(release)));
         assert!(["1.0.9", "3.10.0", "4.0.0", "4"].iter().all(|release| !releases.contain(release)));
         assert!(Releases::parse("2.4").unwrap().contain("2.4.1"));
-    }
-
-    #[test]
-    fn longer_variable_names_are_replaced_first() {
-        assert_eq!(substitute("$other_node/$node/$prefix-x", &|name| name.to_uppercase()), "OTHER_NODE/NODE/PREFIX-x");
     }
 
     #[test]

@@ -7,7 +7,7 @@ use codec::{ApiKey, ApiVersion, MessageKind, Protocol, VersionRange};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::{substitute, with_kept};
+use super::{Template, substitute};
 use crate::api::Blocker;
 use crate::api::NO_ID;
 use crate::case::expect::map;
@@ -127,8 +127,13 @@ impl Variables {
 
     /// Substitutes the built-in variables in a string.
     pub fn text(&self, text: &str) -> String {
+        substitute(text, &|name| self.built_in(name))
+    }
+
+    /// The value of a built-in variable. One without a value stands for itself.
+    pub(super) fn built_in(&self, name: &str) -> String {
         let id = |name: &str, id: Option<i64>| id.map_or_else(|| format!("${name}"), |id| id.to_string());
-        substitute(text, &|name| match name {
+        match name {
             "topic" => self.topic(),
             "topic_id" => self.topic_id.clone().unwrap_or_else(|| NO_ID.to_owned()),
             "prefix" => self.prefix.clone(),
@@ -136,7 +141,7 @@ impl Variables {
             "node" => id(name, self.node),
             "other_node" => id(name, self.other_node),
             name => format!("${name}"),
-        })
+        }
     }
 
     /// Substitutes the variables in all strings of a value.
@@ -146,7 +151,7 @@ impl Variables {
 
     /// Substitutes all variables in a string. A string that is exactly one variable may become a value of any type.
     pub fn in_text(&self, text: &str) -> Json {
-        with_kept(text, &self.kept, &|text| self.text(text))
+        Template::parse(text, &self.kept).value(&self.kept, &|name| self.built_in(name))
     }
 }
 

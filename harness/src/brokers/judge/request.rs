@@ -7,7 +7,7 @@ use super::Judge;
 use crate::brokers::message::{Body, Request};
 use crate::brokers::settings::{Unmet, fit, place_on};
 use crate::brokers::{Send, Step, StepVersion};
-use crate::case::expect::Expect;
+use crate::case::expect::{Expect, map};
 
 /// The placeholder for a login token in reports.
 const TOKEN_SHOWN: &[u8] = b"********";
@@ -51,7 +51,7 @@ impl Judge<'_> {
     /// Encodes a step's request, with `sent_token` if the step sends a token.
     pub fn request_with(&self, index: usize, step: &Step, sent_token: Option<&[u8]>) -> Result<Request, String> {
         let named;
-        let step = match self.variables.value(&step.header.clone().into()) {
+        let step = match map(&step.header.clone().into(), &|text| self.filled(text)) {
             Json::Object(header) if header != step.header => {
                 named = Step { header, ..step.clone() };
                 &named
@@ -90,7 +90,7 @@ impl Judge<'_> {
     /// The body of a step, with its variables replaced and fitted to the broker's limits. The error names the setting to
     /// change.
     pub(crate) fn fitted(&self, index: usize, json: &Json) -> Result<Json, Unmet> {
-        let mut body = self.variables.value(json);
+        let mut body = map(json, &|text| self.filled(text));
         fit(&self.case.steps[index].api, &mut body, &self.variables.limits, &|code| self.case.expects(index, code))?;
         if let Some(node) = self.variables.leader.filter(|_| self.case.steps[index].api != self.case.head.api) {
             place_on(node, &mut body);

@@ -1,6 +1,6 @@
 //! Turns a judgement into an outcome. Each role determines what a peer did, but only [`outcome_of`] applies the level.
 
-use crate::rows::{At, Class, Frame, Level, Op, Outcome, Role, Verdict};
+use crate::rows::{At, Class, Frame, Level, Op, Outcome, Reason, Role, Verdict};
 use codec::ApiVersion;
 use serde_json::Value as Json;
 use std::time::Duration;
@@ -45,6 +45,8 @@ pub struct Judgement {
     pub got: Option<Json>,
     /// A one-sentence explanation.
     pub detail: Option<String>,
+    /// What `detail` says, if reports have to tell it from other details.
+    pub reason: Option<Reason>,
     /// The error code with which a broker's environment blocked the request.
     pub blocked_by: Option<i16>,
     /// The redacted conversation behind a broker's deviation.
@@ -64,6 +66,7 @@ impl Judgement {
             want: None,
             got: None,
             detail: None,
+            reason: None,
             blocked_by: None,
             frames: Vec::new(),
         }
@@ -129,6 +132,7 @@ pub fn outcome_of(subject: Subject, peer: &str, judgement: Judgement, fails: Lev
         want: judgement.want,
         got: judgement.got,
         detail: judgement.detail,
+        reason: judgement.reason,
         blocked_by: judgement.blocked_by,
         known: None,
         declared: None,

@@ -2,9 +2,11 @@
 
 mod basis;
 mod blocked_by;
+mod reason;
 mod results;
 
 pub use self::basis::Basis;
+pub use self::reason::Reason;
 pub use self::results::Results;
 use crate::format::Format;
 use crate::interrupt::interrupted;
@@ -106,6 +108,9 @@ pub struct Peer {
     pub status: Status,
     /// Why it did not run and what to do, in one sentence. If it ran: why the suite gave up on it.
     pub why: Option<String>,
+    /// True if the suite could not restore what the owner of the broker had set.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unrestored: bool,
     /// True if the adapter uses library internals that the library's users cannot call.
     #[serde(default)]
     pub internal: bool,
@@ -136,6 +141,7 @@ impl Peer {
             language: String::new(),
             status: Status::Ran,
             why: None,
+            unrestored: false,
             internal: false,
             certified: false,
             apache: false,
@@ -343,6 +349,9 @@ pub struct Outcome {
     /// A one-sentence explanation. It contains no port, process id, path or time of day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
+    /// What `detail` says, if reports have to tell it from other details.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Reason>,
     /// The matching known deviation, in one sentence. Each known deviation is one fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known: Option<String>,
@@ -468,6 +477,7 @@ impl Outcome {
             given: second.given.or(self.given),
             want: second.want.or(self.want),
             detail: Some(format!("a retry had a different result{detail}")),
+            reason: None,
             first: Some(Box::new(first)),
             ..second
         }
@@ -528,7 +538,7 @@ impl Outcome {
         let detail = self.detail.as_deref().unwrap_or_default();
         let detail = match self.role {
             // The rest of the detail is our decoder's error.
-            Role::Codec if detail.starts_with(UNREADABLE) => UNREADABLE,
+            Role::Codec if self.reason() == Some(Reason::MalformedOutput) => UNREADABLE,
             Role::Codec => detail.split(" at ").next().unwrap_or(detail),
             // A malformed response of the case's own API is the same fault at any step.
             Role::Broker if self.class == Some(Class::WrongBytes) => {

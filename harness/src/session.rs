@@ -433,18 +433,11 @@ impl<'a> Session<'a> {
     ) -> anyhow::Result<Results> {
         let bar = self.spinner(format!("judging {}", target.peer));
         bar.set_length(self.count(Role::Broker) as u64);
-        let peer = target.peer.clone();
         let allowed = consents.iter().filter_map(|consent| consent.option()).map(str::to_owned);
         let options = reached.into_iter().chain(self.plan.options()).chain(allowed).collect();
-        let why = Schedule::new(&self, peer.clone(), consents, &bar).judge_external(&target, self.plan.jobs)?;
+        let row = Schedule::new(&self, target.peer.clone(), consents, &bar).judge_external(&target, self.plan.jobs)?;
         bar.finish_and_clear();
-        let peer = Peer {
-            language: "unknown".to_owned(),
-            why,
-            certified: true,
-            options,
-            ..Peer::that_ran(peer, Role::Broker)
-        };
+        let peer = Peer { language: "unknown".to_owned(), certified: true, options, ..row };
         self.recorder.peer(peer, self.stopped());
         let (results, trouble) = self.gathered();
         written(results, trouble)

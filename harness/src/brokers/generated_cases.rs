@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use cases::kebab;
-use codec::{AbsentFields, ApiVersion, MessageKind, Protocol, Value, VersionRange};
+use codec::{AbsentFields, ApiVersion, ErrorCode, MessageKind, Protocol, Value, VersionRange};
 use serde_json::{Value as Json, json};
 
 use super::Consent;
@@ -62,7 +62,7 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
             "requires": format!("A broker rejects {name} requests that lack their last byte, \
                 and does not read past their end."),
             "steps": [{ "send": body, "cut": 1, "expect": "closed" }],
-            "variants": [{ "expect": 42, "note": "rejected with an error response" }],
+            "variants": [{ "expect": ErrorCode::INVALID_REQUEST.0, "note": "rejected with an error response" }],
         });
         // The last byte is the root's empty tag section. Replace it with one field, tag 10000, whose payload is
         // missing.
@@ -76,7 +76,7 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
             "requires": format!("A broker rejects {name} requests with a tagged field that claims 2 GiB, \
                 and does not allocate that memory."),
             "steps": [{ "send": body, "cut": 1, "append": "01 904e ffffffff07", "expect": "closed" }],
-            "variants": [{ "expect": 42, "note": "rejected with an error response" }],
+            "variants": [{ "expect": ErrorCode::INVALID_REQUEST.0, "note": "rejected with an error response" }],
         });
         let has_tags = flexible.highest().is_some();
         // One widely supported version is enough, because the broker checks the login before anything version-specific.
@@ -91,7 +91,7 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
             "requires": format!("On a SASL listener, a broker rejects {name} before the login."),
             "given": { "listener": "sasl" },
             "steps": [{ "send": body, "expect": "closed" }],
-            "variants": [{ "expect": 34, "note": "rejected with ILLEGAL_SASL_STATE" }],
+            "variants": [{ "expect": ErrorCode::ILLEGAL_SASL_STATE.0, "note": "rejected with ILLEGAL_SASL_STATE" }],
         });
         let wants_login = versions.contains(common) && !facts.before_login;
         [answered, cut].into_iter().chain(has_tags.then_some(claim)).chain(wants_login.then_some(stranger))

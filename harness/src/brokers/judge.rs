@@ -88,7 +88,9 @@ impl Judge<'_> {
     /// Judges a transcript, including the broker's state after the case.
     pub fn judge(&self, transcript: &Transcript) -> Judgement {
         let judgement = match &transcript.stopped {
-            Some(Stopped::Unasked(verdict, why)) => self.judgement(*verdict, why),
+            Some(Stopped::Unasked(verdict, why)) => {
+                Judgement { reason: transcript.reason, ..self.judgement(*verdict, why) }
+            }
             Some(Stopped::Unprepared(lack, failed)) => self.unprepared(lack, failed),
             None => self.conversation(transcript),
         };

@@ -55,7 +55,7 @@ use crate::interrupt::interrupted;
 use crate::judge::{Judgement, outcome_of};
 use crate::peer::time_limit::{Urgency, WaitsLeft};
 use crate::peer::{Broker, Login, PeerVersion};
-use crate::rows::{BROKER_GONE, Class, Done, Level, Op, Outcome, Verdict, with_retries};
+use crate::rows::{BROKER_GONE, Class, Done, Level, Op, Outcome, Reason, Verdict, with_retries};
 use crate::secrets::Secrets;
 use crate::wire::ANSWER;
 use crate::wire::connection::Connection;
@@ -473,8 +473,13 @@ impl<'p> LiveBroker<'p> {
         let mut run = CaseRun::new(self, case, version);
         let gone = || Some((Verdict::NotRun, format!("{BROKER_GONE}: {}", self.gone.get()?)));
         let given_up = || Some((Verdict::NotRun, self.given_up()?));
-        if let Some((verdict, why)) = run.obstacle().or_else(gone).or_else(given_up) {
+        if let Some((verdict, why)) = run
+            .obstacle()
+            .or_else(|| gone().inspect(|_| run.transcript.reason = Some(Reason::BrokerGone)))
+            .or_else(given_up)
+        {
             run.stop(verdict, why);
+            run.transcript.note_lack(case, version, self.advertised(&case.head.api));
             let judgement = run.judged();
             return (run.transcript, judgement);
         }

@@ -7,11 +7,11 @@ use codec::{ApiKey, ApiVersion, MessageKind, Protocol, VersionRange};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::{Template, substitute};
+use super::{Case, Template, substitute};
 use crate::api::Blocker;
 use crate::api::NO_ID;
 use crate::case::expect::map;
-use crate::rows::{Class, Verdict};
+use crate::rows::{Class, Reason, Verdict};
 use crate::secrets::Secrets;
 pub use crate::wire::connection::Received;
 
@@ -49,6 +49,9 @@ pub struct Transcript {
     /// Why the conversation did not take place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Stopped>,
+    /// The reason in `stopped`, if reports have to tell it from others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Reason>,
     /// The values of the case's variables.
     pub variables: Variables,
     /// The steps that ran, in order. For a retried step, only the last attempt is kept.
@@ -66,6 +69,14 @@ impl Transcript {
     pub fn withheld() -> Transcript {
         let why = "the transcript cannot be judged with its secrets redacted";
         Transcript { stopped: Some(Stopped::Unasked(Verdict::NotRun, why.to_owned())), ..Transcript::default() }
+    }
+
+    /// Records the reason if the case was skipped as `unsupported` at a version that is not `advertised`.
+    pub(super) fn note_lack(&mut self, case: &Case, version: ApiVersion, advertised: VersionRange) {
+        let is_unsupported = matches!(self.stopped, Some(Stopped::Unasked(Verdict::Unsupported, _)));
+        if is_unsupported && !case.unadvertised && !advertised.contains(version) {
+            self.reason = Some(if advertised.is_none() { Reason::LacksApi } else { Reason::LacksVersion });
+        }
     }
 
     /// Whether any response contains one of these secrets.

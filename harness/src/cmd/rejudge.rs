@@ -10,7 +10,7 @@ use crate::codecs::{self, Vector, judge::Observation};
 use crate::judge::{Judgement, outcome_of};
 use crate::record::{self, Line, Recorder};
 use crate::rows::Done;
-use crate::rows::{Outcome, Peer, Results, Role, Run, Verdict, with_retries};
+use crate::rows::{Peer, Results, Role, Run, Verdict, with_retries};
 use crate::secrets::Secrets;
 use crate::session::mark;
 use crate::{brokers, clients, output};
@@ -45,10 +45,6 @@ pub struct Args {
     #[command(flatten)]
     adapters: Adapters,
 }
-
-/// The reasons why a recorded check cannot be judged again.
-const CHANGED: &str = "the case's input has changed since it was recorded";
-const UNREADABLE: &str = "the record cannot be read";
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
@@ -129,21 +125,31 @@ impl<'c> Judge<'c> {
         };
         let (mut facts, mut secrets) = (Facts::default(), Secrets::of_broker());
         let (mut repeated, mut gone, mut ended): (Vec<Done>, usize, bool) = (Vec::new(), 0, false);
-        let mut row = None;
+        let (mut row, mut stale) = (None, 0);
         let mut judge = |repeated: &mut Vec<Done>, facts: &Facts| {
             let mut runs = repeated.drain(..).peekable();
             let Some(subject) = runs.peek().and_then(|done| self.subject(role, done)) else {
                 gone += usize::from(runs.peek().is_some());
                 return;
             };
+            let mut is_stale = false;
             recorder.outcome(with_retries(&mut || {
                 let (judgement, elapsed_ms, lost) = match runs.next() {
-                    Some(done) => (self.judge(role, &done, facts, &mut secrets), done.elapsed_ms, done.lost),
+                    Some(done) => {
+                        let judged = self.judge(role, &done, facts, &mut secrets);
+                        is_stale |= judged.is_err();
+                        (
+                            judged.unwrap_or_else(|why| Judgement::of(Verdict::NotRun, format!("{why}"))),
+                            done.elapsed_ms,
+                            done.lost,
+                        )
+                    }
                     None => (Judgement::of(Verdict::NotRun, "the recorded run did not retry this check"), 0, true),
                 };
                 let elapsed = Duration::from_millis(elapsed_ms);
                 (outcome_of(subject.clone(), &peer, judgement, run.level, elapsed), lost)
             }));
+            stale += usize::from(is_stale);
         };
         for line in lines {
             // Only the last line can be truncated, which happens if the run was killed.
@@ -171,11 +177,7 @@ impl<'c> Judge<'c> {
             output::tell(format_args!("{}: {gone} cases are skipped because their ids are unknown", path.display()));
         }
         if let Some((row, partial)) = row {
-            let is_stale = |outcome: &&Outcome| {
-                let detail = outcome.detail.as_deref().unwrap_or_default();
-                (outcome.role, &outcome.peer) == (role, &peer) && (detail == CHANGED || detail.starts_with(UNREADABLE))
-            };
-            let lost = gone + recorder.rows().outcomes.iter().filter(is_stale).count();
+            let lost = gone + stale;
             let why = (lost > 0).then(|| {
                 format!("this suite cannot judge {} again: record a new run", counted(lost, "recorded check"))
             });
@@ -197,8 +199,8 @@ impl<'c> Judge<'c> {
         }
     }
 
-    /// Judges one recorded check. The case must exist.
-    fn judge(&self, role: Role, done: &Done, facts: &Facts, secrets: &mut Secrets) -> Judgement {
+    /// Judges one recorded check. The case must exist. The error says why the record is of no use.
+    fn judge(&self, role: Role, done: &Done, facts: &Facts, secrets: &mut Secrets) -> anyhow::Result<Judgement> {
         let protocol = definitions::bundled();
         match role {
             Role::Codec => {
@@ -223,12 +225,11 @@ impl<'c> Judge<'c> {
 }
 
 /// Judges a record, unless the case's input has changed.
-fn read<R: DeserializeOwned>(done: &Done, sends: &str, judge: impl FnOnce(R) -> Judgement) -> Judgement {
-    if done.sends != sends {
-        return Judgement::of(Verdict::NotRun, CHANGED);
-    }
-    match R::deserialize(&done.record) {
-        Ok(record) => judge(record),
-        Err(error) => Judgement::of(Verdict::NotRun, format!("{UNREADABLE}: {error}")),
-    }
+fn read<R: DeserializeOwned>(
+    done: &Done,
+    sends: &str,
+    judge: impl FnOnce(R) -> Judgement,
+) -> anyhow::Result<Judgement> {
+    anyhow::ensure!(done.sends == sends, "the case's input has changed since it was recorded");
+    R::deserialize(&done.record).map(judge).map_err(|error| anyhow::anyhow!("the record cannot be read: {error}"))
 }

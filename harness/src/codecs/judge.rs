@@ -4,7 +4,7 @@ use crate::case::expect::Path;
 use crate::codecs::{Allowed, Expected, Vector};
 use crate::judge::{Judgement, Subject, outcome_of};
 use crate::peer::{self, Answer, Said};
-use crate::rows::{At, Class, Level, Op, Outcome, Role, UNREADABLE, Verdict, word};
+use crate::rows::{At, Class, Level, Op, Outcome, Reason, Role, UNREADABLE, Verdict, word};
 use cases::Part;
 use codec::{AbsentFields, EncodeErrorKind, Value};
 use serde_json::{Value as Json, json};
@@ -398,12 +398,14 @@ fn encoded(case: &Vector, op: Op, bytes: &[u8]) -> Judgement {
         return Judgement::pass();
     }
     let (Ok(ours), Ok(theirs)) = (case.layout.decode(want), case.layout.decode(bytes)) else {
-        return wrong_bytes(case, want, bytes, UNREADABLE);
+        return malformed(wrong_bytes(case, want, bytes, UNREADABLE));
     };
     if theirs.left > 0 {
         // If the value differs too, the rest is only a symptom, for example of a wrong length.
-        let what = if ours.value == theirs.value { "bytes after the end of the message" } else { UNREADABLE };
-        return wrong_bytes(case, want, bytes, what);
+        return match ours.value == theirs.value {
+            true => wrong_bytes(case, want, bytes, "bytes after the end of the message"),
+            false => malformed(wrong_bytes(case, want, bytes, UNREADABLE)),
+        };
     }
     if ours.value == theirs.value && theirs.valid {
         // Only a tagged field with its default value has two valid encodings.
@@ -421,6 +423,10 @@ fn encoded(case: &Vector, op: Op, bytes: &[u8]) -> Judgement {
         };
     }
     wrong_bytes(case, want, bytes, "wrong bytes")
+}
+
+fn malformed(judgement: Judgement) -> Judgement {
+    Judgement { reason: Some(Reason::MalformedOutput), ..judgement }
 }
 
 /// Like [`at_difference`], but does not blame unknown tags that the codec was allowed to drop.
@@ -445,7 +451,7 @@ fn recoded(case: &Vector, bytes: &[u8]) -> Judgement {
         return Judgement::pass();
     }
     match case.layout.decode(bytes) {
-        Err(error) => Judgement::against(Class::WrongBytes, format!("{UNREADABLE}: {error}")),
+        Err(error) => malformed(Judgement::against(Class::WrongBytes, format!("{UNREADABLE}: {error}"))),
         Ok(theirs) if theirs.left > 0 => Judgement::against(Class::WrongBytes, "bytes after the end of the message"),
         Ok(theirs) => match read(case, &by_tag(theirs.value)) {
             Judgement { class: Some(_), at, detail, .. } => {

@@ -295,6 +295,7 @@ mod tests {
             want: None,
             got: None,
             detail: Some("seen".to_owned()),
+            reason: None,
             blocked_by: None,
             known: None,
             declared: None,

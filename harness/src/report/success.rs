@@ -10,7 +10,7 @@ use super::matrix::{Counts, Matrix, Row};
 pub(crate) use super::state::is_judged;
 pub use super::state::{State, Success};
 use crate::api;
-use crate::rows::{BROKER_GONE, NOT_RESTORED, Outcome, Role, UNPASSED_BASE, Verdict, kept};
+use crate::rows::{Outcome, Reason, Role, Verdict, kept};
 use show::text::{counted, visible_line};
 
 /// The start of the reason why a run without any verdict is incomplete.
@@ -77,7 +77,7 @@ fn state<'o>(mut outcomes: impl Iterator<Item = &'o Outcome>, is_incomplete: boo
 }
 
 fn is_unrestored(row: &Row) -> bool {
-    row.given_up().is_some_and(|why| why.contains(NOT_RESTORED))
+    row.ran() && row.peer.is_unrestored()
 }
 
 fn interrupted() -> String {
@@ -107,12 +107,11 @@ fn why_incomplete(row: &Row) -> Option<String> {
 /// Whether a check did not run because the suite lost the peer. A broker's checks may also lack consent or a setting,
 /// and a client's check may depend on another that it fails.
 fn is_abandoned(outcome: &Outcome) -> bool {
-    let detail = outcome.detail.as_deref().unwrap_or_default();
     outcome.verdict == Verdict::NotRun
         && match outcome.role {
             Role::Codec => true,
-            Role::Broker => detail.starts_with(BROKER_GONE),
-            Role::Client => !detail.starts_with(UNPASSED_BASE),
+            Role::Broker => outcome.reason() == Some(Reason::BrokerGone),
+            Role::Client => outcome.reason() != Some(Reason::BaseFailed),
         }
 }
 

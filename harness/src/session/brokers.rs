@@ -8,7 +8,7 @@ use crate::brokers::live::{LiveBroker, Settings, Target};
 use crate::brokers::{Case, Consent};
 use crate::parallel::{in_parts, locked};
 use crate::peer::{self, PeerVersion};
-use crate::rows::{Done, Outcome, Role, with_retries};
+use crate::rows::{Done, Outcome, Peer, Role, with_retries};
 use crate::secrets::Secrets;
 use codec::ApiVersion;
 use indicatif::ProgressBar;
@@ -140,8 +140,8 @@ impl<'s> Schedule<'s> {
         Ok(given_up.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
     }
 
-    /// Judges a broker that somebody else runs, with up to `jobs` cases at once. Returns the reason if the suite gave up.
-    pub fn judge_external(&self, target: &Target, jobs: usize) -> anyhow::Result<Option<String>> {
+    /// Judges a broker that somebody else runs, with up to `jobs` cases at once. Returns its row.
+    pub fn judge_external(&self, target: &Target, jobs: usize) -> anyhow::Result<Peer> {
         let broker = self.connect(target, self.session.plan.seed)?;
         let print = |line| self.session.warn(&format!("{}: {line}", self.peer));
         broker.clean_up_after_killed_runs().into_iter().for_each(print);
@@ -164,7 +164,8 @@ impl<'s> Schedule<'s> {
         broker.clean_up().into_iter().for_each(print);
         self.redact_earlier_rows(&locked(&self.secrets));
         let gone = broker.why_gone().map(|why| format!("it is gone: {why}"));
-        Ok(broker.unrestored().or(crashed).or(given_up).or(gone))
+        let (unrestored, why) = (broker.unrestored().is_some(), broker.unrestored().or(crashed).or(given_up).or(gone));
+        Ok(Peer { why, unrestored, ..Peer::that_ran(self.peer.clone(), Role::Broker) })
     }
 
     fn connect(&self, target: &Target, seed: u64) -> anyhow::Result<LiveBroker<'static>> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use codec::{ApiVersion, MessageKind, VersionRange};
+use codec::{ApiVersion, MessageKind};
 
 use super::{id_text, peer_id};
 use crate::api::areas;
@@ -10,7 +10,7 @@ use crate::report::markdown::ranges;
 use crate::report::matrix::{Column, Counts, RoleMatrix, Row};
 use crate::report::success::{self, Success, is_judged};
 use crate::report::words::{sign, word};
-use crate::rows::{Outcome, Verdict};
+use crate::rows::{Outcome, Reason, Verdict};
 
 /// With more peers, their names stand upright and a cell has no word.
 const ROOMY: usize = 8;
@@ -100,17 +100,6 @@ fn head<'a>(row: &'a Row) -> Head<'a> {
     Head { id: peer_id(row), name, about: known.collect::<Vec<_>>().join(", ") }
 }
 
-/// Whether the outcome says that the peer lacks its version of its API.
-fn lacks_version(outcome: &Outcome) -> bool {
-    let (api, version) = (&outcome.api, outcome.version);
-    let Some(why) = outcome.detail.as_deref().filter(|_| outcome.verdict == Verdict::Unsupported) else { return false };
-    let advertised =
-        why.strip_prefix(&format!("the broker advertises {api} ")).and_then(|range| range.parse::<VersionRange>().ok());
-    advertised.is_some_and(|range| !range.contains(ApiVersion(version)))
-        || why == format!("the broker does not advertise {api}")
-        || why == format!("the client does not support version {version} of {api}")
-}
-
 fn cell(row: &Row, success: &Success, api: &str) -> Option<Cell> {
     let of_api = || row.cells.iter().filter(|((own, _), _)| *own == api);
     let counts = Counts::of(of_api().flat_map(|(_, outcomes)| outcomes).copied());
@@ -118,7 +107,7 @@ fn cell(row: &Row, success: &Success, api: &str) -> Option<Cell> {
     let defined = definitions::bundled().api(api, MessageKind::Request).map(|spec| spec.valid_versions);
     let is_own = |((_, version), outcomes): &(&Column, &Vec<&Outcome>)| {
         defined.is_none_or(|defined| defined.contains(ApiVersion(*version)))
-            && !outcomes.iter().copied().any(lacks_version)
+            && !outcomes.iter().any(|outcome| matches!(outcome.reason(), Some(Reason::LacksApi | Reason::LacksVersion)))
     };
     let own = || of_api().filter(is_own).flat_map(|(_, outcomes)| outcomes).copied();
     let has = |verdict| counts.present().any(|(found, _)| plain(found) == verdict);

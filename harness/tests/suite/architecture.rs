@@ -1,5 +1,6 @@
 //! Invariants of ARCHITECTURE.md that are about the sources themselves.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -25,7 +26,10 @@ fn files(folder: &str, ends: &[&str]) -> Vec<(PathBuf, String)> {
 
 /// The part of a source before its tests.
 fn without_tests(text: &str) -> &str {
-    text.split("#[cfg(test)]\nmod ").next().unwrap_or(text)
+    // `mod tests;` only names a file of tests, and more code follows it.
+    let mut starts = text.match_indices("#[cfg(test)]\nmod ").map(|(at, _)| at);
+    let start = starts.find(|at| text[*at..].lines().nth(1).is_some_and(|line| line.ends_with('{')));
+    &text[..start.unwrap_or(text.len())]
 }
 
 /// Each source of the harness, by its path below `src`, without tests and comment lines.
@@ -53,6 +57,153 @@ fn a_module_uses_only_the_modules_before_it() {
             }
         }
     }
+}
+
+/// The module of a source, such as `["brokers", "judge"]`.
+fn module_of(path: &str) -> Vec<String> {
+    path.trim_end_matches(".rs").trim_end_matches("/mod").split('/').map(str::to_owned).collect()
+}
+
+/// The paths in a source, with the groups of `use` expanded: `a::{b, c}` gives `a::b` and `a::c`.
+fn paths_in(code: &str) -> Vec<String> {
+    let (mut paths, mut groups, mut path) = (Vec::new(), Vec::<String>::new(), String::new());
+    for letter in code.chars() {
+        if letter.is_alphanumeric() || "_:".contains(letter) {
+            path.push(letter);
+        } else if letter == '{' && path.ends_with("::") {
+            groups.push(std::mem::take(&mut path));
+        } else {
+            let is_path = !path.is_empty() && (path.contains("::") || !groups.is_empty());
+            paths.extend(is_path.then(|| groups.concat() + &path));
+            path.clear();
+            groups.pop_if(|_| letter == '}');
+        }
+    }
+    paths
+}
+
+/// Each module of the harness with each other module that it names.
+fn imports() -> BTreeSet<(Vec<String>, Vec<String>)> {
+    let sources: Vec<_> = harness_code().map(|(path, code)| (module_of(&path), code)).collect();
+    let modules: BTreeSet<&Vec<String>> = sources.iter().map(|(module, _)| module).collect();
+    let mut imports = BTreeSet::new();
+    for (own, code) in &sources {
+        for path in paths_in(code) {
+            let mut target = own.clone();
+            for name in path.split("::") {
+                match name {
+                    "crate" => target.clear(),
+                    "super" => drop(target.pop()),
+                    "self" => {}
+                    _ if modules.contains(&[&target[..], &[name.to_owned()]].concat()) => target.push(name.to_owned()),
+                    _ => break,
+                }
+            }
+            imports.extend((!target.is_empty() && target != *own).then(|| (own.clone(), target)));
+        }
+    }
+    imports
+}
+
+/// Requires that `count` finds at most `most` places in the harness. A failure lists them by file.
+fn assert_at_most(most: usize, what: &str, count: fn(&str) -> usize) {
+    let found: Vec<_> =
+        harness_code().map(|(path, code)| (path, count(&code))).filter(|(_, count)| *count > 0).collect();
+    let total: usize = found.iter().map(|(_, count)| count).sum();
+    assert!(total <= most, "{total} {what}, but at most {most} are allowed: {found:?}");
+}
+
+/// Counts the look-ups of a message's field in JSON. Only such fields start with a capital letter.
+fn field_lookups(code: &str) -> usize {
+    let is_field = |name: &str| name.starts_with(char::is_uppercase) && name.chars().all(char::is_alphanumeric);
+    code.split("[\"").skip(1).filter(|rest| rest.split_once("\"]").is_some_and(|(name, _)| is_field(name))).count()
+}
+
+/// Counts the types `Result<_, String>`.
+fn string_errors(code: &str) -> usize {
+    let code: String = code.replace("->", "").split_whitespace().collect();
+    let has_string_error = |(at, start): &(usize, &str)| {
+        let (rest, mut depth) = (&code[at + start.len()..], 1);
+        let end = rest.find(|letter| {
+            depth += i32::from(letter == '<') - i32::from(letter == '>');
+            depth == 0
+        });
+        end.is_some_and(|end| rest[..end].trim_end_matches(',').ends_with(",String"))
+    };
+    code.match_indices("Result<").filter(has_string_error).count()
+}
+
+/// Counts the error codes that are written as a number other than 0, or named again by a constant.
+fn bare_error_numbers(code: &str) -> usize {
+    const BEFORE: [&str; 9] = [
+        "Err(",
+        "ErrorCode(",
+        "ErrorCode\": ",
+        "ErrorCode\"] = ",
+        "ErrorCode\"] == ",
+        "ErrorCode\"] != ",
+        "error_code: ",
+        "error_code == ",
+        "error_code != ",
+    ];
+    let is_number = |rest: &&str| rest.trim_start_matches('-').starts_with(|digit| ('1'..='9').contains(&digit));
+    let names: Vec<&str> = (1..200).filter_map(|number| codec::ErrorCode(number).name()).collect();
+    let constants = names.iter().flat_map(|name| ["i16", "i64"].map(|kind| format!("const {name}: {kind} = ")));
+    let before = BEFORE.map(str::to_owned).into_iter().chain(constants);
+    before.map(|before| code.split(&before).skip(1).filter(is_number).count()).sum()
+}
+
+#[test]
+fn the_scans_find_what_they_look_for() {
+    assert_eq!(paths_in("use a::{b, c::{d, e}}; fn f() { g::h(i) }"), ["a::b", "a::c::d", "a::c::e", "g::h"]);
+    assert_eq!(field_lookups(r#"a["Topics"][0]["Name"]; b["id"]; ["A", "B"]"#), 2);
+    assert_eq!(string_errors("Result<Vec<u8>, String>; Result<Map<u8, String>>; Result<fn() -> u8,\n String,\n>"), 2);
+    assert_eq!(
+        bare_error_numbers(r#"Err(42) Err(code) "ErrorCode": -1, "ErrorCode": 0 const NOT_CONTROLLER: i64 = 41"#),
+        3
+    );
+    assert!(imports().contains(&(module_of("brokers/judge.rs"), module_of("brokers/evidence.rs"))));
+}
+
+#[test]
+fn no_file_has_more_than_700_lines_before_its_tests() {
+    let sources = files("harness/src", &[".rs"]).into_iter().filter(|(path, _)| !path.ends_with("tests.rs"));
+    let lengths = sources.map(|(path, text)| (path, without_tests(&text).lines().count()));
+    let long: Vec<_> = lengths.filter(|(_, lines)| *lines > 700).collect();
+    assert!(long.is_empty(), "split these files by job: {long:?}");
+}
+
+#[test]
+fn no_role_imports_another() {
+    let is_role = |module: &[String]| ["codecs", "brokers", "clients"].contains(&&*module[0]);
+    let mut across = imports();
+    across.retain(|(from, to)| is_role(from) && is_role(to) && from[0] != to[0]);
+    assert!(across.is_empty(), "move what two roles share below them: {across:?}");
+}
+
+#[test]
+fn no_two_files_import_each_other() {
+    let imports = imports();
+    // A parent declares its children, and they use its types.
+    let pairs = imports.iter().filter(|(from, to)| from < to && !to.starts_with(from));
+    let mutual: Vec<_> = pairs.filter(|(from, to)| imports.contains(&(to.clone(), from.clone()))).collect();
+    assert!(mutual.is_empty(), "{mutual:?}");
+}
+
+#[test]
+fn few_fields_are_looked_up_in_json() {
+    assert_at_most(150, "look-ups of a field in JSON", field_lookups);
+}
+
+#[test]
+fn few_errors_are_strings() {
+    // Nearly all of these are public, and keep their signatures (docs/promises.md).
+    assert_at_most(40, "types `Result<_, String>`", string_errors);
+}
+
+#[test]
+fn error_codes_have_names() {
+    assert_at_most(0, "bare error numbers", bare_error_numbers);
 }
 
 #[test]

@@ -11,13 +11,13 @@ use codec::{AbsentFields, ApiVersion, MessageKind, MessageSpec, Protocol, Value,
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::changes::{is_long, known};
 use super::fillers::realistic;
 use super::scripted_broker::{Reply, Script, honest};
 use super::{ClientCase, advertised_always, bootstrap, has_any_version, operation_facts, operations};
 use super::{read_case, read_drive};
 use crate::api;
 use crate::case::rule::{Expected, Rule};
+use crate::server::changes::{is_long, known};
 
 /// The unchanged response from which a case is derived. The case counts only if the client passes that response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]

@@ -8,12 +8,12 @@ use codec::{AbsentFields, ApiVersion, Layout, MessageKind, Protocol, Value, deco
 use serde_json::json;
 
 use super::derived::{self, Call};
-use super::scripted_broker::{behind_addresses, honest};
 use super::{Client, ClientCase, bootstrap, judge, operations, read_case, run};
 use crate::judge::outcome_of;
 use crate::mutation::{self, Ask, Cause, Fault, Input, mutate, one_of, shorter};
 use crate::rows::{Class, Level, Op, Outcome, Verdict};
 use crate::secrets::Secrets;
+use crate::server::{behind_addresses, honest};
 
 /// Generates responses and judges how a client handles them. An input is the part of a response after its last address,
 /// so that the client is never sent to another machine.

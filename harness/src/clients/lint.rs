@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use super::{ClientCase, Due, Wrong};
 use crate::case::cite;
 use crate::case::file::LONGEST_MS;
-use crate::clients::scripted_broker::fitting_value;
-use crate::model;
+use crate::server::fitting_value;
+use crate::server::model;
 
 /// Returns every error in a case, with its location. `request` is the request definition of the API under test.
 pub(super) fn check(protocol: &Protocol, request: &MessageSpec, case: &ClientCase) -> Vec<Wrong> {

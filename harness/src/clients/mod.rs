@@ -3,7 +3,6 @@
 //! A case states the operation that the client runs, how the scripted broker answers, and the expected result. [`run`]
 //! drives a client through a case and records its behaviour for the judge.
 
-mod changes;
 mod compare;
 pub mod derived;
 mod fillers;
@@ -32,9 +31,9 @@ use crate::case::expect::{Matcher, Path};
 use crate::case::file::{self, Head, Wrong, at};
 use crate::clients::scripted_broker::{Reply, Script};
 use crate::clients::tls::Certificate;
-use crate::model::{self, login::Sasl};
 use crate::peer;
 use crate::rows::Role;
+use crate::server::model::{self, login::Sasl};
 
 /// Returns every client operation with the API that it calls. An operation that can use either of two APIs is listed
 /// once for each.

@@ -9,7 +9,6 @@ use serde_json::{Value as Json, json};
 use super::ClientCase;
 use super::compare::{Deviation, deviation, differs};
 use super::run::Driven;
-use crate::model::elements;
 use crate::rows::Class;
 
 /// Records by partition.
@@ -17,6 +16,10 @@ type ByPartition = BTreeMap<i64, Vec<Json>>;
 
 /// The fields that every record has, even if a case or an adapter omits them.
 const FIELDS: [(&str, Json); 2] = [("Key", Json::Null), ("Value", Json::Null)];
+
+fn elements<'j>(json: &'j Json, field: &str) -> &'j [Json] {
+    json[field].as_array().map_or(&[], Vec::as_slice)
+}
 
 fn number(json: &Json) -> i64 {
     records::number(json).unwrap_or(-1)

@@ -13,12 +13,13 @@ use serde_json::{Value as Json, json};
 use self::baseline::Baselines;
 use super::compare::is_failure;
 use super::tls::AUTHORITY;
-use super::{ClientCase, Operation, bootstrap, changes, derived, names, operation_facts, operations as all_operations};
+use super::{ClientCase, Operation, bootstrap, derived, names, operation_facts, operations as all_operations};
 use crate::api;
 use crate::case::expect::map_text;
-use crate::clients::scripted_broker::{Reply, Script, ScriptedBroker, ServedRequest};
+use crate::clients::scripted_broker::ScriptedBroker;
 use crate::peer::{self, Answer, CLOSE, OperationSupport, Said};
 use crate::rows::Verdict;
+use crate::server::{Reply, Script, ServedRequest, changes};
 
 /// A client counts as hung after three times its own timeout plus this grace period.
 const HANG_GRACE: Duration = Duration::from_secs(5);

@@ -1,88 +1,53 @@
 //! Deliberately faulty brokers that test the suite itself. The model broker passes every case, and a fault alters the
 //! requests or responses of one API. [`check`] verifies that the case written for that fault catches it.
 
-mod faults;
-mod script;
+#[macro_use]
+mod fault;
+mod access;
+mod cluster;
+mod configs;
+mod groups;
+mod records;
+mod topics;
+mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::io::{self, Write};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::{Duration, Instant};
 
-use codec::{AbsentFields, ApiKey, ApiVersion, MessageKind, Value, decode_frame, encode_frame};
-use rustls::{ServerConnection, StreamOwned};
-use serde_json::{Value as Json, json};
 use tempfile::NamedTempFile;
 
-pub use faults::FAULTS;
-pub use script::Script;
+pub use crate::server::ScriptFile as Script;
+pub use fault::Fault;
 
-use crate::model::login::{GUEST, Heard, MECHANISMS, PASSWORD, Sasl, Stage, USER};
-use crate::parallel::locked;
-
-use crate::api;
 use crate::brokers::live::{Access, LiveBroker, Settings, Target};
 use crate::brokers::{Case, Consent};
-use crate::clients::scripted_broker::{Reply, replied};
-use crate::clients::tls::{AUTHORITY, Certificate};
-use crate::model::{self, Model};
 use crate::peer::{Listeners, Login};
 use crate::rows::{Level, Outcome, Verdict};
-
-/// The maximum request size, which is Apache Kafka's default.
-const FRAME_LIMIT: i32 = 100 << 20;
-
-/// A TLS listener's response to plaintext: a fatal `internal_error` alert (RFC 8446, 6).
-const ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 80];
-
-/// The first byte of a TLS handshake (RFC 8446, 5.1).
-const HANDSHAKE: u8 = 22;
-
-/// The client's certificate, its key and its CA.
-const CLIENT: &str = include_str!("../../bundled/adapters/apache-kafka/client.pem");
+use crate::server::Server;
+use crate::server::model::login::{GUEST, MECHANISMS, PASSWORD, Stage, USER};
+use crate::server::tls::{AUTHORITY, CLIENT};
 
 /// Number of brokers tested concurrently. Most of the time is spent waiting to confirm that nothing arrives.
 const PARTS: usize = 32;
 
-/// A fault and the case that must catch it.
-#[derive(Clone, Copy, Debug)]
-pub struct Fault {
-    /// The fault's name on the command line.
-    pub name: &'static str,
-    /// A short description of the fault.
-    pub what: &'static str,
-    /// Public reports of such a fault.
-    pub reports: &'static [&'static str],
-    /// The case, such as `metadata/missing-topic`.
-    case: &'static str,
-    /// The affected API.
-    api: &'static str,
-    wrong: Wrong,
-}
-
-/// How a fault is injected.
-#[derive(Clone, Copy, Debug)]
-enum Wrong {
-    /// Modify the request before it is handled.
-    Asked(fn(&mut Json)),
-    /// Modify the response body.
-    Answer(fn(&mut Json)),
-    /// Replace the request handler.
-    Instead(fn(&mut Model, ApiVersion, &Json) -> Json),
-    /// Modify the response bytes. An empty response closes the connection.
-    Bytes(fn(&mut Vec<u8>)),
-    /// Serve the request without the login or TLS that the listener requires.
-    Served,
-    /// Verify client certificates with this CA, or not at all.
-    Trusts(Option<&'static str>),
-    /// Run this function on a malformed request.
-    Unreadable(fn(&mut Model, &[u8])),
-    /// Modify the response to a raw SASL token.
-    Token(fn(&mut Vec<u8>)),
-}
+/// Every fault.
+pub const FAULTS: &[Fault] = all_of![
+    records::LOGS,
+    transactions::TRANSACTIONS,
+    records::OFFSETS,
+    access::ACLS,
+    transactions::PRODUCER_IDS,
+    groups::GROUPS,
+    topics::PARTITIONS,
+    cluster::VERSIONS,
+    access::LOGINS,
+    cluster::NODES,
+    topics::TOPICS,
+    configs::CONFIGS
+];
 
 /// Starts a broker with an optional fault on 127.0.0.1. Port 0 selects a free port. The other listeners always use free
 /// ports. The broker runs until the process exits.
@@ -92,32 +57,10 @@ pub fn start(port: u16, fault: Option<&'static Fault>) -> io::Result<(SocketAddr
 
 /// Like [`start`], with a script that overrides the broker's behavior.
 pub fn play(port: u16, fault: Option<&'static Fault>, script: Script) -> io::Result<(SocketAddr, Listeners)> {
-    let bind = |port| {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
-        Ok::<_, io::Error>((listener.local_addr()?, listener))
-    };
-    let [(address, open), (sasl, login), (tls, secure)] = [bind(port)?, bind(0)?, bind(0)?];
-    let mut model = Model::new(address.port());
-    // Apache Kafka's default.
-    model.session_slots = 1000;
-    script.topics.iter().for_each(|topic| model.add_topic(topic, 1));
-    let (model, script) = (Arc::new(Mutex::new(model)), Arc::new(script));
-    for (listener, stage) in [(open, Stage::Open), (login, Stage::Stranger), (secure, Stage::Tls)] {
-        let (model, script) = (model.clone(), script.clone());
-        thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let (model, script, stage) = (model.clone(), script.clone(), stage.clone());
-                if has_ended(&model) {
-                    return;
-                }
-                thread::spawn(move || {
-                    accept(&stream, stage, &model, fault, &script);
-                    // Simulate a process exit: the listener must be gone before this connection closes.
-                    while has_ended(&model) && TcpStream::connect(address).is_ok() {}
-                });
-            }
-        });
-    }
+    let mut server = Server::model(&script, port, fault.map(|fault| fault.hook))?;
+    let (address, sasl, tls) =
+        (server.address(), server.add_listener(Stage::Stranger)?, server.add_listener(Stage::Tls)?);
+    std::mem::forget(server);
     let login = |mechanism: &str, user: &str| Login {
         mechanism: mechanism.to_owned(),
         user: user.to_owned(),
@@ -132,175 +75,6 @@ pub fn play(port: u16, fault: Option<&'static Fault>, script: Script) -> io::Res
         ..Listeners::default()
     };
     Ok((address, listeners))
-}
-
-/// The SASL listener offers every mechanism. Sessions are short, because some cases wait for them to expire.
-fn sasl() -> Sasl {
-    Sasl {
-        mechanisms: MECHANISMS.map(str::to_owned).to_vec(),
-        wrong: None,
-        binary_salt: false,
-        session: Some(Duration::from_secs(3)),
-    }
-}
-
-fn has_ended(model: &Mutex<Model>) -> bool {
-    locked(model).has_ended
-}
-
-/// Serves a connection, over TLS if the client starts a handshake on the TLS listener.
-fn accept(
-    stream: &TcpStream,
-    stage: Stage,
-    model: &Mutex<Model>,
-    fault: Option<&Fault>,
-    script: &Script,
-) -> Option<()> {
-    stream.set_nodelay(true).ok()?;
-    let mut first = [0];
-    if stage != Stage::Tls || stream.peek(&mut first).is_err() || first != [HANDSHAKE] {
-        return serve(stream, stage, model, fault, script);
-    }
-    let clients = match fault.map(|fault| fault.wrong) {
-        Some(Wrong::Trusts(other)) => other,
-        _ => Some(CLIENT),
-    };
-    let connection = ServerConnection::new(Certificate::Right.listener(clients).ok()?).ok()?;
-    serve(StreamOwned::new(connection, stream), Stage::Open, model, fault, script)
-}
-
-/// Answers requests in order until the client disconnects or a request closes the connection.
-fn serve(
-    mut stream: impl Read + Write,
-    mut stage: Stage,
-    model: &Mutex<Model>,
-    fault: Option<&Fault>,
-    script: &Script,
-) -> Option<()> {
-    loop {
-        let mut size = [0; 4];
-        stream.read_exact(&mut size).ok()?;
-        let length = Some(i32::from_be_bytes(size)).filter(|length| (1..=FRAME_LIMIT).contains(length))?;
-        let length = u64::try_from(length).ok()?;
-        // Grow the buffer as bytes arrive, instead of trusting the size prefix.
-        let mut frame = size.to_vec();
-        let read = (&mut stream).take(length).read_to_end(&mut frame).ok()?;
-        let whole = u64::try_from(read).ok()? == length;
-        if !whole {
-            return None;
-        }
-        let (started, request) = (Instant::now(), model::next_request());
-        let reply = script.reply(&frame);
-        let answer = loop {
-            let mut model = locked(model);
-            model.request = request;
-            let answer = answer(&mut model, &mut stage, fault, (script, reply.as_ref()), &frame)?;
-            if started.elapsed() >= Duration::from_millis(model.waits_ms) {
-                break answer;
-            }
-            drop(model);
-            thread::sleep(Duration::from_millis(2));
-        };
-        match (answer, reply) {
-            (answer, Some(reply)) => script::send(&mut stream, &answer.unwrap_or_default(), &reply)?,
-            (Some(answer), None) => stream.write_all(&answer).ok().filter(|()| !answer.is_empty())?,
-            (None, None) => {}
-        }
-    }
-}
-
-/// Returns the response frame, `Some(None)` if there is no response, or `None` to close the connection.
-fn answer(
-    model: &mut Model,
-    stage: &mut Stage,
-    fault: Option<&Fault>,
-    (script, reply): (&Script, Option<&Reply>),
-    frame: &[u8],
-) -> Option<Option<Vec<u8>>> {
-    model.waits_ms = 0;
-    if stage.takes_bare_token() {
-        let mut bytes = stage.hear_token(&sasl(), &frame[4..])?;
-        if let Some(Wrong::Token(change)) = fault.map(|fault| fault.wrong) {
-            change(&mut bytes);
-        }
-        return Some(Some(bytes));
-    }
-    let number = |at: usize| Some(i16::from_be_bytes(*frame.get(at..)?.first_chunk()?));
-    let (key, version) = (number(4)?, ApiVersion(number(6)?));
-    let correlation = i32::from_be_bytes(*frame.get(8..)?.first_chunk()?);
-    let (_, lowest, highest) = *model::APIS.iter().find(|(api, ..)| *api == key)?;
-    let protocol = definitions::bundled();
-    let request = protocol.api_by_key(ApiKey(key), MessageKind::Request)?;
-    let api = request.api_name();
-    let is_advertised = script.has(api, version).unwrap_or((lowest..=highest).contains(&version.0));
-    let wrong = fault.filter(|fault| fault.api == api).map(|fault| fault.wrong);
-    let mut asked = match is_advertised {
-        true => {
-            let layout = protocol.frame_layout(request, version).ok()?;
-            match (decode_frame(&layout, frame), wrong) {
-                (Ok(frame), _) => frame.body().value().to_json(),
-                (Err(_), Some(Wrong::Unreadable(act))) => {
-                    act(model, frame);
-                    return None;
-                }
-                (Err(_), _) => return None,
-            }
-        }
-        false if api == "ApiVersions" => json!({}),
-        false => return None,
-    };
-    if let Some(Wrong::Asked(change)) = wrong {
-        change(&mut asked);
-    }
-    let heard = match stage.hear(&sasl(), api, version, &asked) {
-        Heard::Closed if matches!(wrong, Some(Wrong::Served)) => Heard::Served,
-        heard => heard,
-    };
-    (model.client, model.is_guest) = (client_of(frame), stage.is_guest());
-    if model.is_muted() {
-        model.waits_ms = u64::MAX;
-        return Some(None);
-    }
-    let mut body = match (heard, wrong) {
-        (Heard::Closed, _) if *stage == Stage::Tls => return Some(Some(ALERT.to_vec())),
-        (Heard::Closed, _) => return None,
-        (Heard::Answered(body), _) => body,
-        // A request with a scripted response has no effect. For bootstrap APIs, the script only overrides some fields.
-        _ if reply.is_some_and(Reply::has_body) && api::named(api).is_some_and(|facts| facts.bootstrap.is_none()) => {
-            json!({})
-        }
-        (_, Some(Wrong::Instead(other))) => other(model, version, &asked),
-        _ => model.answer(api, version, &asked),
-    };
-    if let Some(Wrong::Answer(change)) = wrong {
-        change(&mut body);
-    }
-    if body.is_null() {
-        return Some(None);
-    }
-    if api == "ApiVersions" {
-        body = script.advertised(body);
-    }
-    let version = if is_advertised { version } else { ApiVersion(0) };
-    let response = protocol.api_by_key(ApiKey(key), MessageKind::Response)?;
-    let body = records::packed(response, body).ok()?;
-    if let Some(reply) = reply {
-        return Some(replied(protocol, response, (version, correlation), asked, &body, reply));
-    }
-    let layout = protocol.frame_layout(response, version).ok()?;
-    let header = Value::from_json(&layout.header, &json!({ "CorrelationId": correlation }), AbsentFields::Drop).ok()?;
-    let mut bytes =
-        encode_frame(&layout, &header, &Value::from_json(&layout.body, &body, AbsentFields::Drop).ok()?).ok()?;
-    if let Some(Wrong::Bytes(change)) = wrong {
-        change(&mut bytes);
-    }
-    Some(Some(bytes))
-}
-
-/// Returns the client id, which follows the correlation id in the request header.
-fn client_of(frame: &[u8]) -> String {
-    let length = frame.get(12..14).map_or(0, |length| usize::from(u16::from_be_bytes([length[0], length[1]])));
-    String::from_utf8_lossy(frame.get(14..14 + length).unwrap_or_default()).into_owned()
 }
 
 /// Returns the id of the case that caught each fault, or `None` if the designated case missed it.
@@ -377,7 +151,7 @@ fn meet(fault: Option<&'static Fault>) -> anyhow::Result<(LiveBroker<'static>, N
     write!(identity, "{CLIENT}{AUTHORITY}")?;
     let target = Target {
         access: Access::from(Listeners { identity: Some(identity.path().to_owned()), ..listeners }),
-        pid: fault.filter(|fault| matches!(fault.wrong, Wrong::Unreadable(_))).map(|_| std::process::id()),
+        pid: fault.filter(|fault| fault.case.ends_with("/malformed-requests")).map(|_| std::process::id()),
         ..Target::new(vec![address], "fake")
     };
     let consents = BTreeSet::from([Consent::Describe, Consent::Writes, Consent::BrokerWrites, Consent::Hostile]);
@@ -387,12 +161,18 @@ fn meet(fault: Option<&'static Fault>) -> anyhow::Result<(LiveBroker<'static>, N
 
 #[cfg(test)]
 mod tests {
+    use codec::{ApiVersion, ErrorCode};
+    use messages::owned::*;
+
+    use super::fault::Wrong;
     use super::*;
     use crate::all_cases::Cases;
+    use crate::server::model::Api;
 
-    /// Runs a case at version 1 on a broker whose responses to `api` are changed.
-    fn verdict(slug: &str, api: &'static str, change: fn(&mut Json)) -> Verdict {
-        let fault = Fault { name: "", what: "", reports: &[], case: "", api, wrong: Wrong::Answer(change) };
+    /// Runs a case at version 1 on a broker whose responses to one API are changed.
+    fn verdict<R: Api>(slug: &str, change: fn(&mut R::Response)) -> Verdict {
+        let hook = Box::leak(Box::new(Wrong::<R>::Answer(change)));
+        let fault = Fault { name: "", what: "", reports: &[], case: "", hook };
         let (broker, _identity) = meet(Some(Box::leak(Box::new(fault)))).unwrap();
         let case = Cases::shared().brokers.iter().find(|case| case.head.slug == slug).unwrap();
         broker.run_case(case, ApiVersion(1)).verdict
@@ -400,20 +180,19 @@ mod tests {
 
     #[test]
     fn a_broker_may_report_a_wrong_password_in_its_scram_token() {
-        let in_token = |answer: &mut Json| {
-            if answer["ErrorCode"] == 58 {
-                *answer = json!({ "AuthBytes": { "hex": codec::hex(b"e=invalid-proof") } });
+        let verdict = verdict::<SaslAuthenticateRequest>("scram-sha-256-with-wrong-proof", |answer| {
+            if answer.error_code == ErrorCode::SASL_AUTHENTICATION_FAILED {
+                *answer = SaslAuthenticateResponse { auth_bytes: b"e=invalid-proof".into(), ..Default::default() };
             }
-        };
-        assert_eq!(verdict("scram-sha-256-with-wrong-proof", "SaslAuthenticate", in_token), Verdict::Variant);
+        });
+        assert_eq!(verdict, Verdict::Variant);
     }
 
     #[test]
     fn the_version_of_a_cleanup_step_does_not_skip_a_case() {
-        let old_delete_topics = |answer: &mut Json| {
-            let apis = answer["ApiKeys"].as_array_mut().unwrap();
-            apis.iter_mut().find(|api| api["ApiKey"] == 20).unwrap()["MaxVersion"] = 3.into();
-        };
-        assert_eq!(verdict("old-versions-create-a-topic", "ApiVersions", old_delete_topics), Verdict::Pass);
+        let verdict = verdict::<ApiVersionsRequest>("old-versions-create-a-topic", |answer| {
+            answer.api_keys.iter_mut().find(|api| api.api_key == DeleteTopicsRequest::KEY.0).unwrap().max_version = 3;
+        });
+        assert_eq!(verdict, Verdict::Pass);
     }
 }

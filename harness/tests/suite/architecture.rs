@@ -43,7 +43,7 @@ fn harness_code() -> impl Iterator<Item = (String, String)> {
 #[test]
 fn a_module_uses_only_the_modules_before_it() {
     const ORDER: &str = "as_hex files format parallel pattern procfs secrets capture output progress interrupt wire rows judge case api peer \
-                         mutation driver server model application codecs clients brokers all_cases proxy interop report record session explorer \
+                         mutation driver server compat model application codecs clients brokers all_cases proxy interop report record session explorer \
                          tester cmd lib main";
     let rank = |name: &str| ORDER.split(' ').position(|module| module == name);
     let ends_name = |letter: char| !letter.is_alphanumeric() && letter != '_';
@@ -251,8 +251,8 @@ fn version_arithmetic_is_in_layouts_and_the_header_exceptions_only() {
 fn only_the_listed_places_name_an_api() {
     const EXEMPT: [&str; 6] = [
         // The suite itself as a broker, as a client, and as a peer that is wrong on purpose.
-        "model.rs",
-        "model/",
+        "server/model/",
+        "compat/",
         "application.rs",
         "tester/",
         // The requests that set up a case and clean up after it.

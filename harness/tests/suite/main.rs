@@ -28,6 +28,7 @@ mod runs;
 #[cfg(feature = "schemas")]
 mod schemas;
 mod scripted_broker;
+mod server;
 mod stored_files;
 mod stranger;
 mod success;

@@ -1,11 +1,13 @@
 //! A subset of Apache Kafka's configs for each resource type, with their types, defaults and valid values.
 
+use codec::ErrorCode;
+
 /// Resource types.
-pub(super) const TOPIC: i64 = 2;
-pub(super) const BROKER: i64 = 4;
-pub(super) const LOGGER: i64 = 8;
-pub(super) const CLIENT_METRICS: i64 = 16;
-pub(super) const GROUP: i64 = 32;
+pub(super) const TOPIC: i8 = 2;
+pub(super) const BROKER: i8 = 4;
+pub(super) const LOGGER: i8 = 8;
+pub(super) const CLIENT_METRICS: i8 = 16;
+pub(super) const GROUP: i8 = 32;
 
 /// The type of a config and its valid values.
 #[derive(Clone, Copy, Debug)]
@@ -45,7 +47,7 @@ impl Kind {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Config<'n> {
     /// Type of its resource.
-    pub of: i64,
+    pub of: i8,
     pub name: &'n str,
     pub kind: Kind,
     pub default: Option<&'static str>,
@@ -65,8 +67,8 @@ impl Config<'_> {
         matches!(self.kind, Kind::List(_))
     }
 
-    /// Returns INVALID_CONFIG (40) if the value is invalid.
-    pub(super) fn check(&self, value: &str) -> Result<(), i16> {
+    /// Returns INVALID_CONFIG if the value is invalid.
+    pub(super) fn check(&self, value: &str) -> Result<(), ErrorCode> {
         let number = value.trim().parse::<i64>();
         let good = match self.kind {
             Kind::Bool => ["true", "false"].contains(&value),
@@ -77,7 +79,7 @@ impl Config<'_> {
             Kind::List(legal) => legal.is_empty() || value.split(',').all(|one| legal.contains(&one)),
             Kind::Unknown | Kind::Text | Kind::Password => true,
         };
-        if good { Ok(()) } else { Err(40) }
+        if good { Ok(()) } else { Err(ErrorCode::INVALID_CONFIG) }
     }
 }
 
@@ -96,7 +98,7 @@ pub(super) fn unknown(name: &str) -> Config<'_> {
 }
 
 /// Returns the `ConfigSource` of a config set directly on a resource of this type.
-pub(super) fn source(of: i64) -> i64 {
+pub(super) fn source(of: i8) -> i8 {
     match of {
         TOPIC => 1,
         BROKER => 2,
@@ -106,16 +108,16 @@ pub(super) fn source(of: i64) -> i64 {
     }
 }
 
-pub(super) fn of(kind: i64) -> impl Iterator<Item = &'static Config<'static>> {
+pub(super) fn of(kind: i8) -> impl Iterator<Item = &'static Config<'static>> {
     CONFIGS.iter().filter(move |config| config.of == kind)
 }
 
-pub(super) fn find(kind: i64, name: &str) -> Option<&'static Config<'static>> {
+pub(super) fn find(kind: i8, name: &str) -> Option<&'static Config<'static>> {
     of(kind).find(|config| config.name == name)
 }
 
 const fn config(
-    of: i64,
+    of: i8,
     name: &'static str,
     kind: Kind,
     default: &'static str,

@@ -3,7 +3,7 @@
 use crate::api;
 use crate::parallel::locked;
 use cases::{Derived, changes};
-use codec::{AbsentFields, ApiVersion, Layout, MessageSpec, Protocol, Value};
+use codec::{AbsentFields, ApiVersion, ErrorCode, Layout, MessageSpec, Protocol, Value};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -43,8 +43,6 @@ const CUTS: usize = 8;
 pub const LONG: usize = 10_000_000;
 /// The name suffix of the changes that make a string [`LONG`].
 const LONG_SUFFIX: &str = "-10-mb";
-/// An error code that no client retries.
-const INVALID_REQUEST: i16 = 42;
 
 /// Whether a change makes a string [`LONG`].
 pub fn is_long(change: &str) -> bool {
@@ -85,9 +83,9 @@ fn lengthened(layout: &Layout, bytes: &[u8], field: &str) -> Option<Vec<u8>> {
     let (holder, name) = field.rsplit_once('.')?;
     let holder = holder.split('.').skip(1).try_fold(&mut message, |json, step| first(json.get_mut(step)?))?;
     *first(holder.get_mut(name)?)? = "a".repeat(LONG).into();
-    // A client may ignore the message of a success.
+    // A client may ignore the message of a success. No client retries this error.
     if name == "ErrorMessage" {
-        holder["ErrorCode"] = INVALID_REQUEST.into();
+        holder["ErrorCode"] = ErrorCode::INVALID_REQUEST.0.into();
     }
     codec::encode(layout, &Value::from_json(layout, &message, AbsentFields::Drop).ok()?).ok()
 }

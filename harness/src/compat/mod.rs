@@ -1,0 +1,3 @@
+//! Public paths of items that have moved. The crate itself does not use them.
+
+pub mod model;

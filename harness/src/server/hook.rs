@@ -1,0 +1,40 @@
+//! The points at which scripts and deliberate faults change what the server does.
+
+use std::fmt::Debug;
+use std::panic::RefUnwindSafe;
+
+use codec::ApiKey;
+
+use super::model::{AnyRequest, AnyResponse, Call, Model};
+use super::reply::Reply;
+
+/// Each method does nothing by default. A request meets them in this order.
+#[allow(unused_variables, reason = "the names are for those who implement it")]
+pub trait Hook: Debug + Sync + RefUnwindSafe {
+    /// Replaces the CA that the TLS listener trusts to sign clients. `None` lets in every client.
+    fn trust(&self, authority: &mut Option<&'static str>) {}
+
+    /// Changes the response to a raw SASL token.
+    fn token(&self, frame: &mut Vec<u8>) {}
+
+    /// Sees each request once, when it arrives. Returns how to answer it, unless that is as usual.
+    fn reply(&self, model: &mut Model, call: &Call) -> Option<Reply> {
+        None
+    }
+
+    /// Whether to serve a request without the login or the TLS that the listener requires.
+    fn admits(&self, key: ApiKey) -> bool {
+        false
+    }
+
+    /// Sees a malformed request, before its connection is closed.
+    fn malformed(&self, model: &mut Model, key: ApiKey, frame: &[u8]) {}
+
+    /// Answers in place of the model, which it may call. It runs again for a request that waits.
+    fn answer(&self, model: &mut Model, call: &mut Call, request: &dyn AnyRequest) -> Option<Box<dyn AnyResponse>> {
+        None
+    }
+
+    /// Changes the frame of a response that no reply describes. An empty frame closes the connection.
+    fn frame(&self, key: ApiKey, frame: &mut Vec<u8>) {}
+}

@@ -1,0 +1,180 @@
+//! Listens on 127.0.0.1, and gives each connection a thread.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use codec::Protocol;
+use rustix::net;
+use rustls::{ServerConnection, StreamOwned};
+
+use super::connection::{self, Close, Origin};
+use super::hook::Hook;
+use super::model::login::Stage;
+use super::record::ServedRequest;
+use super::script::{Script, ScriptFile};
+use super::shared::{Purpose, Shared};
+use super::tls::{CLIENT, Certificate};
+use crate::output;
+use crate::parallel::locked;
+
+/// The maximum number of concurrent connections in a client case.
+const CONNECTION_LIMIT: usize = 64;
+/// The first byte of a TLS handshake (RFC 8446, 5.1).
+const HANDSHAKE: u8 = 22;
+
+/// A running broker or cluster. Dropping it stops it and closes all connections.
+#[derive(Debug)]
+pub struct Server {
+    shared: Arc<Shared>,
+    acceptors: Vec<(SocketAddr, JoinHandle<()>)>,
+    /// Holds the ports of nodes that are down, so that nothing else can listen on them.
+    _reserved: Vec<OwnedFd>,
+}
+
+impl Server {
+    /// Starts a broker on free ports of 127.0.0.1. It records every request, and answers only what the script provides for.
+    pub fn start(protocol: &'static Protocol, script: Script) -> io::Result<Server> {
+        Server::bind(protocol, script, 0, Purpose::Case)
+    }
+
+    /// Starts a cluster that answers with the whole model, and records nothing. The first node that is up listens on
+    /// `port`, unless that is 0.
+    pub(crate) fn model(script: &ScriptFile, port: u16, fault: Option<&'static dyn Hook>) -> io::Result<Server> {
+        Server::bind(definitions::bundled(), script.resolve().map_err(io::Error::other)?, port, Purpose::Broker(fault))
+    }
+
+    fn bind(protocol: &'static Protocol, script: Script, mut port: u16, purpose: Purpose) -> io::Result<Server> {
+        let (mut addresses, mut listeners, mut reserved) = (BTreeMap::new(), Vec::new(), Vec::new());
+        for node in script.all_nodes() {
+            if script.down.contains(&node) {
+                // Bound without a listener: connections are refused.
+                let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
+                net::bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
+                addresses.insert(node, SocketAddr::try_from(net::getsockname(&socket)?)?);
+                reserved.push(socket);
+            } else {
+                let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, std::mem::take(&mut port)))?;
+                addresses.insert(node, listener.local_addr()?);
+                listeners.push((node, listener));
+            }
+        }
+        let shared = Arc::new(Shared::new(protocol, script, addresses, purpose));
+        let mut server = Server { shared, acceptors: Vec::new(), _reserved: reserved };
+        for (node, listener) in listeners {
+            server.listen(node, listener, server.shared.script.stage())?;
+        }
+        Ok(server)
+    }
+
+    /// Gives the first node another listener, which requires a login (`Stranger`) or a client certificate (`Tls`).
+    pub(crate) fn add_listener(&mut self, stage: Stage) -> io::Result<SocketAddr> {
+        self.listen(self.shared.script.up()[0], TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?, stage)
+    }
+
+    fn listen(&mut self, node: i32, listener: TcpListener, stage: Stage) -> io::Result<SocketAddr> {
+        let (address, shared) = (listener.local_addr()?, self.shared.clone());
+        self.acceptors.push((address, thread::spawn(move || accept(node, listener, &stage, &shared))));
+        Ok(address)
+    }
+
+    /// The address of the first node that is up.
+    pub fn address(&self) -> SocketAddr {
+        self.acceptors.first().map_or_else(|| SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), |(address, _)| *address)
+    }
+
+    /// The address of every node, including those that are down.
+    pub fn addresses(&self) -> &BTreeMap<i32, SocketAddr> {
+        &self.shared.addresses
+    }
+
+    /// The exchanges so far, in order of arrival.
+    pub fn exchanges(&self) -> Vec<ServedRequest> {
+        self.shared.record.iter().flat_map(|record| locked(record).exchanges.clone()).collect()
+    }
+
+    /// Whether a client was disconnected for exceeding a recording limit: 1,000 requests, 1 MiB including responses, or
+    /// 20,000 values in one request.
+    pub fn is_flooded(&self) -> bool {
+        self.shared.record.as_ref().is_some_and(|record| locked(record).is_full)
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        {
+            let mut state = self.shared.state();
+            state.stop = true;
+            for socket in state.sockets.values() {
+                let _ = socket.shutdown(Shutdown::Both);
+            }
+            self.shared.changed.notify_all();
+        }
+        for (address, acceptor) in self.acceptors.drain(..) {
+            // The acceptor is blocked in accept(), so connect to wake it. If that fails, detach the thread.
+            if TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_ok() {
+                let _ = acceptor.join();
+            }
+        }
+    }
+}
+
+fn accept(node: i32, listener: TcpListener, stage: &Stage, shared: &Shared) {
+    thread::scope(|scope| {
+        for socket in listener.incoming() {
+            let Ok(socket) = socket.map(Arc::new) else {
+                // The process is probably out of file descriptors, so retry after a pause.
+                if shared.pause(Duration::from_millis(20)) { continue } else { break }
+            };
+            let mut state = shared.state();
+            if state.stop || state.model.has_ended {
+                break;
+            } else if shared.record.is_some() && state.sockets.len() >= CONNECTION_LIMIT {
+                continue;
+            }
+            let number = state.connections;
+            state.connections += 1;
+            state.sockets.insert(number, socket.clone());
+            drop(state);
+            scope.spawn(move || {
+                let port = socket.local_addr().map_or(0, |address| address.port());
+                output::verbose(format_args!("node {node} on port {port} accepted connection {number}"));
+                let why = serve(shared, &socket, Origin { node, number }, stage).unwrap_or_else(Close::Io);
+                output::verbose(format_args!("node {node} on port {port} closed connection {number}: {why}"));
+                // As when a process exits, the listener must be gone before this connection closes.
+                while shared.state().model.has_ended && TcpStream::connect(shared.addresses[&node]).is_ok() {}
+                let _ = socket.shutdown(Shutdown::Both);
+                shared.state().sockets.remove(&number);
+            });
+        }
+        drop(listener);
+    });
+}
+
+/// Serves a connection, over TLS if the listener has it.
+fn serve(shared: &Shared, mut socket: &TcpStream, origin: Origin, stage: &Stage) -> io::Result<Close> {
+    socket.set_nodelay(true)?;
+    let (mut first, mut clients, timed) = ([0], None, Some(socket));
+    let (certificate, stage) = match stage {
+        Stage::Tls if socket.peek(&mut first)? > 0 && first == [HANDSHAKE] => {
+            clients = Some(CLIENT);
+            shared.hooks().for_each(|hook| hook.trust(&mut clients));
+            (Some(Certificate::Right), Stage::Open)
+        }
+        Stage::Tls => (None, Stage::Tls),
+        stage => (shared.script.tls, stage.clone()),
+    };
+    let Some(certificate) = certificate else {
+        return Ok(connection::serve(shared, &mut socket, timed, origin, stage));
+    };
+    let config = certificate.listener(clients).map_err(io::Error::other)?;
+    let mut stream = StreamOwned::new(ServerConnection::new(config).map_err(io::Error::other)?, socket);
+    let ended = connection::serve(shared, &mut stream, timed, origin, stage);
+    stream.conn.send_close_notify();
+    let _ = stream.conn.write_tls(&mut stream.sock);
+    Ok(ended)
+}

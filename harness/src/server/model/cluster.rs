@@ -1,0 +1,174 @@
+//! Which node does what, and the APIs that tell a client so.
+
+use codec::{ErrorCode, VersionRange};
+use messages::owned::{api_versions_response::*, find_coordinator_response::*, metadata_response::*, *};
+use serde::Deserialize;
+
+use super::log::Log;
+use super::{Call, Done, Model, access, default, each, require, topics};
+
+const CLUSTER: &str = "fake-cluster";
+/// The key types of FindCoordinator.
+pub(super) const GROUP: i8 = 0;
+pub(super) const TRANSACTION: i8 = 1;
+const SHARE: i8 = 2;
+/// The bit mask of all operations on a topic (KIP-430).
+pub const TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
+
+/// Gives a role to another node.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(untagged, deny_unknown_fields, expecting = "`to`, with `topic` and `partition`, `group` or `transaction`")]
+#[allow(missing_docs, reason = "each field is the key of that name in a script")]
+pub enum Move {
+    /// The leader of a partition. Its epoch grows by one.
+    Leader { topic: String, partition: i32, to: i32 },
+    /// The coordinator of a group.
+    Group { group: String, to: i32 },
+    /// The coordinator of a transactional id.
+    Transaction { transaction: String, to: i32 },
+}
+
+impl Move {
+    pub(crate) fn node(&self) -> i32 {
+        let (Move::Leader { to, .. } | Move::Group { to, .. } | Move::Transaction { to, .. }) = self;
+        *to
+    }
+}
+
+impl Model {
+    /// Moves a role. Nothing happens if the partition or the node does not exist.
+    pub fn apply(&mut self, change: &Move) {
+        let now = self.clock.now();
+        match change.clone() {
+            _ if !self.addresses.contains_key(&change.node()) => {}
+            Move::Leader { topic, partition, to } => {
+                self.log(&topic, partition).into_iter().for_each(|log| log.elect(to))
+            }
+            Move::Group { group, to } => {
+                self.groups.get_mut(&group).into_iter().for_each(|group| group.renew_sessions(now));
+                self.coordinators.insert((GROUP, group), to);
+            }
+            Move::Transaction { transaction, to } => drop(self.coordinators.insert((TRANSACTION, transaction), to)),
+        }
+    }
+
+    /// Returns a partition if the called node leads it in the client's epoch. A negative epoch is not checked.
+    pub(super) fn led(&mut self, call: &Call, topic: &Done<String>, index: i32, epoch: i32) -> Done<&mut Log> {
+        let log = self.log(&topic.clone()?, index)?;
+        require(!(0..log.epoch()).contains(&epoch), ErrorCode::FENCED_LEADER_EPOCH)?;
+        require(epoch <= log.epoch(), ErrorCode::UNKNOWN_LEADER_EPOCH)?;
+        require(log.leader() == call.node, ErrorCode::NOT_LEADER_OR_FOLLOWER).map(|()| log)
+    }
+
+    /// The sum of a key's bytes picks its coordinator, until that is moved.
+    fn coordinator(&self, kind: i8, key: &str) -> i32 {
+        let usual = self.up[key.bytes().map(usize::from).sum::<usize>() % self.up.len()];
+        self.coordinators.get(&(kind, key.to_owned())).copied().unwrap_or(usual)
+    }
+
+    pub(super) fn coordinates(&self, call: &Call, kind: i8, key: &str) -> Done {
+        require(self.coordinator(kind, key) == call.node, ErrorCode::NOT_COORDINATOR)
+    }
+
+    fn broker(&self, node_id: i32) -> MetadataResponseBroker {
+        let address = self.addresses[&node_id];
+        MetadataResponseBroker { node_id, host: address.ip().to_string(), port: address.port().into(), rack: None }
+    }
+
+    pub(super) fn find_coordinator(&self, _: &Call, asked: &FindCoordinatorRequest) -> FindCoordinatorResponse {
+        let find = |key: &String| {
+            let none = Coordinator { key: key.clone(), node_id: -1, port: -1, ..default() };
+            if !(GROUP..=SHARE).contains(&asked.key_type) {
+                return Coordinator { error_code: ErrorCode::INVALID_REQUEST, ..none };
+            }
+            let MetadataResponseBroker { node_id, host, port, .. } = self.broker(self.coordinator(asked.key_type, key));
+            Coordinator { node_id, host, port, ..none }
+        };
+        let Coordinator { error_code, node_id, host, port, .. } = find(&asked.key);
+        let coordinators = each(&asked.coordinator_keys, find);
+        FindCoordinatorResponse { error_code, node_id, host, port, coordinators, ..default() }
+    }
+
+    pub(super) fn metadata(&mut self, call: &Call, asked: &MetadataRequest) -> MetadataResponse {
+        // Version 0 has no null, so an empty list means all topics.
+        let wanted = match asked.topics.as_ref().filter(|topics| call.version.0 > 0 || !topics.is_empty()) {
+            Some(topics) => each(topics, |topic| (topic.name.clone(), topic.topic_id)),
+            None => {
+                let seen = self.topics.iter().filter(|(name, _)| self.may(call, access::TOPIC, name).is_ok());
+                seen.map(|(name, topic)| (Some(name.clone()), topic.id)).collect()
+            }
+        };
+        let topics = each(&wanted, |(name, id)| {
+            let name = name.clone().or_else(|| self.name_of_id(*id).ok());
+            let mut topic = match &name {
+                Some(name) => self.topic_metadata(call, name, asked.allow_auto_topic_creation),
+                None => {
+                    Ok(MetadataResponseTopic { error_code: ErrorCode::UNKNOWN_TOPIC_ID, topic_id: *id, ..default() })
+                }
+            }
+            .unwrap_or_else(|error_code| MetadataResponseTopic { error_code, ..default() });
+            if asked.include_topic_authorized_operations {
+                topic.topic_authorized_operations = TOPIC_OPERATIONS;
+            }
+            MetadataResponseTopic { name, ..topic }
+        });
+        let brokers = self.addresses.keys().map(|node| self.broker(*node)).collect();
+        MetadataResponse { brokers, cluster_id: Some(CLUSTER.into()), controller_id: self.up[0], topics, ..default() }
+    }
+
+    fn topic_metadata(&mut self, call: &Call, name: &str, may_create: bool) -> Done<MetadataResponseTopic> {
+        topics::check_name(name)?;
+        self.may(call, access::TOPIC, name)?;
+        if !self.topics.contains_key(name) && may_create {
+            self.allows(call, access::CREATE, access::TOPIC, name)?;
+            self.add_topic(name, self.spread(0..1, 1));
+        }
+        let topic = self.topics.get(name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
+        let partitions = (0..).zip(&topic.logs).map(|(partition_index, log)| MetadataResponsePartition {
+            partition_index,
+            leader_id: log.leader(),
+            leader_epoch: log.epoch(),
+            replica_nodes: log.replicas.clone(),
+            isr_nodes: log.replicas.clone(),
+            ..default()
+        });
+        Ok(MetadataResponseTopic { topic_id: topic.id, partitions: partitions.collect(), ..default() })
+    }
+
+    /// Whether the cluster advertises this version of an API.
+    pub fn advertises(&self, call: &Call) -> bool {
+        self.caps.get(&call.key.0).is_some_and(|range| range.contains(call.version))
+    }
+
+    pub(super) fn api_versions(&self, call: &Call, asked: &ApiVersionsRequest) -> ApiVersionsResponse {
+        let entry = |(key, range): (&i16, &VersionRange)| {
+            Some(ApiVersion { api_key: *key, min_version: range.lowest()?.0, max_version: range.highest()?.0 })
+        };
+        let mut api_keys: Vec<ApiVersion> = self.caps.iter().filter_map(entry).collect();
+        if !self.advertises(call) {
+            api_keys.retain(|api| api.api_key == call.key.0);
+            return ApiVersionsResponse { error_code: ErrorCode::UNSUPPORTED_VERSION, api_keys, ..default() };
+        }
+        // KIP-511: letters and digits, and dots and dashes between them.
+        let is_legal = |text: &str| {
+            let inner = |c: char| c.is_ascii_alphanumeric() || ".-".contains(c);
+            !text.is_empty() && text.chars().all(inner) && !text.starts_with(['.', '-']) && !text.ends_with(['.', '-'])
+        };
+        let is_named = is_legal(&asked.client_software_name) && is_legal(&asked.client_software_version);
+        let done = match (asked.cluster_id.as_deref(), asked.node_id) {
+            _ if call.version.0 >= 3 && !is_named => Err(ErrorCode::INVALID_REQUEST),
+            (None, -1) => Ok(()),
+            (None, _) | (_, -1) => Err(ErrorCode::INVALID_REQUEST),
+            expected => require(expected == (Some(CLUSTER), call.node), ErrorCode::REBOOTSTRAP_REQUIRED),
+        };
+        if let Err(error_code) = done {
+            return ApiVersionsResponse { error_code, ..default() };
+        }
+        let feature =
+            |name: &str, min_version, max_version| SupportedFeatureKey { name: name.into(), min_version, max_version };
+        let mut supported_features = vec![feature("kraft.version", 0, 1), feature("metadata.version", 7, 29)];
+        // KAFKA-17492: older clients cannot read a feature whose minimum is 0.
+        supported_features.retain(|feature| call.version.0 > 3 || feature.min_version > 0);
+        ApiVersionsResponse { api_keys, supported_features, ..default() }
+    }
+}

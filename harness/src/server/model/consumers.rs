@@ -1,0 +1,87 @@
+//! Consumer groups with broker-side assignment (KIP-848). The model assigns partitions round-robin.
+
+use std::collections::BTreeSet;
+
+use codec::ErrorCode;
+use messages::owned::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
+use messages::owned::{ConsumerGroupHeartbeatRequest as Asked, ConsumerGroupHeartbeatResponse as Answer};
+
+use super::{Call, Done, Model, TopicId, cluster, default, require};
+
+/// The member epochs with which a member joins and leaves.
+const JOINS: i32 = 0;
+const LEAVES: i32 = -1;
+
+/// A member of such a group.
+#[derive(Debug, Default)]
+pub(super) struct Consumer {
+    group: String,
+    id: String,
+    epoch: i32,
+    topics: Vec<String>,
+    /// The partitions that the member was assigned and has not released.
+    held: BTreeSet<(TopicId, i32)>,
+}
+
+impl Model {
+    /// Whether a member of either protocol may commit offsets.
+    pub(super) fn check_member(&mut self, call: &Call, group: &str, id: &str, epoch: i32) -> Done {
+        self.coordinates(call, cluster::GROUP, group)?;
+        match (self.clock.now(), self.consumers.iter().find(|one| one.group == group && one.id == id)) {
+            (_, Some(member)) => require(epoch == member.epoch, ErrorCode::STALE_MEMBER_EPOCH),
+            (now, None) => self.group(call, group)?.check(id, epoch, now),
+        }
+    }
+
+    pub(super) fn consumer_heartbeat(&mut self, call: &Call, asked: &Asked) -> Answer {
+        self.hear_consumer(call, asked).unwrap_or_else(|error_code| Answer { error_code, ..default() })
+    }
+
+    fn hear_consumer(&mut self, call: &Call, asked: &Asked) -> Done<Answer> {
+        let (group, epoch) = (&asked.group_id, asked.member_epoch);
+        self.coordinates(call, cluster::GROUP, group)?;
+        let id = if asked.member_id.is_empty() { call.member_id() } else { asked.member_id.clone() };
+        let own = self.consumers.iter().position(|one| one.group == *group && one.id == id);
+        let at = own.unwrap_or(self.consumers.len());
+        if own.is_none() {
+            require(epoch == JOINS, ErrorCode::UNKNOWN_MEMBER_ID)?;
+            self.consumers.push(Consumer { group: group.clone(), id: id.clone(), ..default() });
+        }
+        let member = &mut self.consumers[at];
+        match epoch {
+            LEAVES => {
+                self.consumers.remove(at);
+                return Ok(Answer { member_id: Some(id), member_epoch: LEAVES, ..default() });
+            }
+            JOINS => {
+                member.epoch += 1;
+                member.topics = asked.subscribed_topic_names.clone().unwrap_or_default();
+            }
+            _ => require(epoch == member.epoch, ErrorCode::FENCED_MEMBER_EPOCH)?,
+        }
+        if let Some(kept) = &asked.topic_partitions {
+            member
+                .held
+                .retain(|(id, index)| kept.iter().any(|one| one.topic_id == *id && one.partitions.contains(index)));
+        }
+        let (member_epoch, mut topic_partitions) = (member.epoch, Vec::new());
+        for name in member.topics.clone() {
+            let Some(topic) = self.topics.get(&name) else { continue };
+            let members = self.consumers.iter().enumerate();
+            let members: Vec<_> =
+                members.filter(|(_, one)| one.group == *group && one.topics.contains(&name)).collect();
+            let is_due = |index: &i32| {
+                let is_free =
+                    members.iter().all(|(other, one)| *other == at || !one.held.contains(&(topic.id, *index)));
+                is_free && members[*index as usize % members.len()].0 == at
+            };
+            let partitions: Vec<i32> = (0..topic.logs.len() as i32).filter(is_due).collect();
+            self.consumers[at].held.extend(partitions.iter().map(|index| (topic.id, *index)));
+            if !partitions.is_empty() {
+                topic_partitions.push(TopicPartitions { topic_id: topic.id, partitions });
+            }
+        }
+        let assignment = Some(Assignment { topic_partitions });
+        Ok(Answer { member_id: Some(id), member_epoch, heartbeat_interval_ms: 5000, assignment, ..default() })
+    }
+}

@@ -1,0 +1,263 @@
+//! Groups of the classic protocol, in which the leader assigns partitions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use codec::ErrorCode;
+use messages::owned::{delete_groups_response::*, join_group_request::*, join_group_response::*};
+use messages::owned::{leave_group_response::*, *};
+
+use super::{Call, Done, Model, Place, access, cluster, default, each, millis, require};
+
+/// An upper bound on the wait for other members.
+const WAITS: Duration = Duration::from_secs(1_800);
+
+/// An offset, and the metadata that came with it.
+pub(super) type Committed = (i64, Option<String>);
+
+/// A group. Its first member leads it.
+#[derive(Debug, Default)]
+pub(super) struct Group {
+    generation: i32,
+    members: Vec<Member>,
+    /// The start time of the rebalance in progress, if any.
+    rebalance: Option<Instant>,
+    /// Whether the leader has sent the assignments of this generation.
+    is_assigned: bool,
+    /// Member ids that were issued but not yet used to join.
+    promised: BTreeSet<String>,
+    pub(super) offsets: BTreeMap<Place, Committed>,
+}
+
+#[derive(Debug)]
+struct Member {
+    id: String,
+    /// The instance id that identifies a static member across restarts.
+    instance: Option<String>,
+    protocols: Vec<JoinGroupRequestProtocol>,
+    assignment: Vec<u8>,
+    /// The number of its JoinGroup request. Cleared by the next rebalance.
+    joined: Option<u64>,
+    session: Duration,
+    rebalance_timeout: Duration,
+    /// The time of its last request. While a request waits, this is the end of the wait.
+    heard: Instant,
+}
+
+impl Member {
+    fn metadata(&self, protocol: &str) -> Option<&Vec<u8>> {
+        self.protocols.iter().find(|own| own.name == protocol).map(|own| &own.metadata)
+    }
+
+    fn is_instance(&self, instance: &Option<String>) -> bool {
+        instance.is_some() && self.instance == *instance
+    }
+}
+
+impl Group {
+    pub(super) fn is_empty(&self) -> bool {
+        self.members.is_empty()
+    }
+
+    fn member(&mut self, id: &str) -> Done<&mut Member> {
+        self.members.iter_mut().find(|member| member.id == id).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)
+    }
+
+    /// Validates the member id and generation, and renews the member's session.
+    pub(super) fn check(&mut self, id: &str, generation: i32, now: Instant) -> Done {
+        self.expire(now);
+        self.member(id)?.heard = now;
+        require(generation == self.generation, ErrorCode::ILLEGAL_GENERATION)
+    }
+
+    pub(super) fn renew_sessions(&mut self, now: Instant) {
+        self.members.iter_mut().for_each(|member| member.heard = now);
+    }
+
+    /// The ends of the sessions and of the rebalance.
+    pub(super) fn timeouts(&self) -> impl Iterator<Item = Instant> {
+        self.members.iter().map(|member| member.heard + member.session).chain(self.end_of_rebalance())
+    }
+
+    fn end_of_rebalance(&self) -> Option<Instant> {
+        Some(self.rebalance? + self.members.iter().map(|member| member.rebalance_timeout).max()?)
+    }
+
+    /// Asks all members to join again.
+    fn rebalance(&mut self, now: Instant) {
+        self.members.iter_mut().for_each(|member| member.joined = None);
+        self.rebalance = (!self.is_empty()).then_some(now);
+    }
+
+    /// Removes members whose session has timed out.
+    fn expire(&mut self, now: Instant) {
+        if self.members.extract_if(.., |member| member.heard + member.session <= now).count() > 0 {
+            self.rebalance(now);
+        }
+    }
+
+    /// Starts the next generation once all members have joined or the rebalance has timed out.
+    fn settle(&mut self, now: Instant) {
+        let Some(end) = self.end_of_rebalance() else { return };
+        if self.members.iter().all(|member| member.joined.is_some()) || now >= end {
+            self.members.retain(|member| member.joined.is_some());
+            self.members.iter_mut().for_each(|member| member.assignment.clear());
+            self.generation += 1;
+            (self.rebalance, self.is_assigned) = (None, false);
+        }
+    }
+
+    /// Enters a member and returns its id. It is called again while the request waits.
+    fn join(&mut self, call: &Call, asked: &JoinGroupRequest, now: Instant) -> Done<String> {
+        if let Some(waiting) = self.members.iter().find(|member| member.joined == Some(call.number)) {
+            return Ok(waiting.id.clone());
+        }
+        self.expire(now);
+        let agrees = |member: &Member| asked.protocols.iter().any(|own| member.metadata(&own.name).is_some());
+        require(self.members.iter().all(agrees), ErrorCode::INCONSISTENT_GROUP_PROTOCOL)?;
+        let (new, instance) = (call.member_id(), &asked.group_instance_id);
+        if let Some(member) = self.members.iter_mut().find(|member| member.is_instance(instance)) {
+            // A restarted static member keeps its partitions.
+            (member.id, member.joined) = (new.clone(), Some(call.number));
+            return Ok(new);
+        }
+        if asked.member_id.is_empty() && call.version.0 >= 4 && instance.is_none() {
+            self.promised.insert(new);
+            return Err(ErrorCode::MEMBER_ID_REQUIRED);
+        }
+        let id = if asked.member_id.is_empty() { new } else { asked.member_id.clone() };
+        if self.member(&id).is_err() {
+            require(asked.member_id.is_empty() || self.promised.remove(&id), ErrorCode::UNKNOWN_MEMBER_ID)?;
+            self.members.push(Member {
+                id: id.clone(),
+                instance: instance.clone(),
+                protocols: Vec::new(),
+                assignment: Vec::new(),
+                joined: None,
+                session: millis(asked.session_timeout_ms),
+                rebalance_timeout: millis(asked.rebalance_timeout_ms.max(1)),
+                heard: now,
+            });
+        }
+        if self.rebalance.is_none() {
+            self.rebalance(now);
+        }
+        let member = self.member(&id)?;
+        (member.joined, member.protocols) = (Some(call.number), asked.protocols.clone());
+        Ok(id)
+    }
+
+    /// Removes a member by its id, or a static one by its instance.
+    fn leave(&mut self, id: &str, instance: &Option<String>, now: Instant) -> Done {
+        let is_it = |member: &Member| if id.is_empty() { member.is_instance(instance) } else { member.id == id };
+        self.members.remove(self.members.iter().position(is_it).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)?);
+        self.rebalance(now);
+        Ok(())
+    }
+}
+
+impl Call {
+    /// The id for a member that joins with this request.
+    pub(super) fn member_id(&self) -> String {
+        format!("member-{}", self.number)
+    }
+}
+
+impl Model {
+    /// Returns a group, which may be new, if the called node coordinates it.
+    pub(super) fn group(&mut self, call: &Call, id: &str) -> Done<&mut Group> {
+        self.coordinates(call, cluster::GROUP, id)?;
+        Ok(self.groups.entry(id.to_owned()).or_default())
+    }
+
+    pub(super) fn join_group(&mut self, call: &mut Call, asked: &JoinGroupRequest) -> JoinGroupResponse {
+        self.join(call, asked).unwrap_or_else(|error_code| {
+            let member_id = if error_code == ErrorCode::MEMBER_ID_REQUIRED { call.member_id() } else { String::new() };
+            JoinGroupResponse { error_code, member_id, ..default() }
+        })
+    }
+
+    fn join(&mut self, call: &mut Call, asked: &JoinGroupRequest) -> Done<JoinGroupResponse> {
+        self.may(call, access::GROUP, &asked.group_id)?;
+        require(!asked.group_id.is_empty(), ErrorCode::INVALID_GROUP_ID)?;
+        require((6_000..=1_800_000).contains(&asked.session_timeout_ms), ErrorCode::INVALID_SESSION_TIMEOUT)?;
+        let (now, group) = (self.clock.now(), self.group(call, &asked.group_id)?);
+        let member_id = group.join(call, asked, now)?;
+        group.settle(now);
+        call.waits = if group.rebalance.is_some() { WAITS } else { Duration::ZERO };
+        group.member(&member_id)?.heard = now + call.waits;
+        // The group's protocol is the leader's first that all members support.
+        let leader = &group.members[0];
+        let is_shared = |name: &&String| group.members.iter().all(|member| member.metadata(name).is_some());
+        let protocol = leader.protocols.iter().map(|own| &own.name).find(is_shared).cloned().unwrap_or_default();
+        let members = group.members.iter().filter(|_| leader.id == member_id).map(|member| {
+            let metadata = member.metadata(&protocol).cloned().unwrap_or_default();
+            JoinGroupResponseMember { member_id: member.id.clone(), metadata, ..default() }
+        });
+        Ok(JoinGroupResponse {
+            generation_id: group.generation,
+            leader: leader.id.clone(),
+            members: members.collect(),
+            protocol_type: Some("consumer".into()),
+            protocol_name: Some(protocol),
+            member_id,
+            ..default()
+        })
+    }
+
+    pub(super) fn sync_group(&mut self, call: &mut Call, asked: &SyncGroupRequest) -> SyncGroupResponse {
+        let now = self.clock.now();
+        let synced = self.group(call, &asked.group_id).and_then(|group| {
+            group.check(&asked.member_id, asked.generation_id, now)?;
+            if group.members[0].id == asked.member_id {
+                group.is_assigned = true;
+                for one in &asked.assignments {
+                    _ = group.member(&one.member_id).map(|member| member.assignment.clone_from(&one.assignment));
+                }
+            }
+            call.waits = if group.is_assigned { Duration::ZERO } else { WAITS };
+            let member = group.member(&asked.member_id)?;
+            member.heard = now + call.waits;
+            let (protocol_type, protocol_name) = (asked.protocol_type.clone(), asked.protocol_name.clone());
+            Ok(SyncGroupResponse { assignment: member.assignment.clone(), protocol_type, protocol_name, ..default() })
+        });
+        synced.unwrap_or_else(|error_code| SyncGroupResponse { error_code, ..default() })
+    }
+
+    pub(super) fn heartbeat(&mut self, call: &Call, asked: &HeartbeatRequest) -> HeartbeatResponse {
+        let now = self.clock.now();
+        let done = self.group(call, &asked.group_id).and_then(|group| {
+            let checked = group.check(&asked.member_id, asked.generation_id, now);
+            let has_instance = group.members.iter().any(|member| member.is_instance(&asked.group_instance_id));
+            require(checked != Err(ErrorCode::UNKNOWN_MEMBER_ID) || !has_instance, ErrorCode::FENCED_INSTANCE_ID)?;
+            checked.and(require(group.rebalance.is_none(), ErrorCode::REBALANCE_IN_PROGRESS))
+        });
+        HeartbeatResponse { error_code: ErrorCode::of(&done), ..default() }
+    }
+
+    pub(super) fn leave_group(&mut self, call: &Call, asked: &LeaveGroupRequest) -> LeaveGroupResponse {
+        let now = self.clock.now();
+        let left = self.group(call, &asked.group_id).and_then(|group| {
+            if call.version.0 < 3 {
+                group.leave(&asked.member_id, &None, now)?;
+            }
+            Ok(each(&asked.members, |member| MemberResponse {
+                member_id: member.member_id.clone(),
+                group_instance_id: member.group_instance_id.clone(),
+                error_code: ErrorCode::of(&group.leave(&member.member_id, &member.group_instance_id, now)),
+            }))
+        });
+        LeaveGroupResponse { error_code: ErrorCode::of(&left), members: left.unwrap_or_default(), ..default() }
+    }
+
+    pub(super) fn delete_groups(&mut self, call: &Call, asked: &DeleteGroupsRequest) -> DeleteGroupsResponse {
+        let results = each(&asked.groups_names, |id| {
+            let done = self.coordinates(call, cluster::GROUP, id).and_then(|()| {
+                let group = self.groups.get(id).ok_or(ErrorCode::GROUP_ID_NOT_FOUND)?;
+                require(group.is_empty(), ErrorCode::NON_EMPTY_GROUP).map(|()| self.groups.remove(id))
+            });
+            DeletableGroupResult { group_id: id.clone(), error_code: ErrorCode::of(&done), ..default() }
+        });
+        DeleteGroupsResponse { results, ..default() }
+    }
+}

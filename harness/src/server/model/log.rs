@@ -1,0 +1,197 @@
+//! The log of a partition, with its leader and its producers.
+
+use std::collections::BTreeMap;
+
+use codec::ErrorCode;
+use records::{OwnedBatch, OwnedRecord};
+use serde_json::Value as Json;
+
+use super::{Done, Settings, default, require};
+
+/// A partition.
+#[derive(Debug, Default)]
+pub struct Log {
+    /// The leader comes first.
+    pub(super) replicas: Vec<i32>,
+    /// The end offset of each earlier leader epoch.
+    epochs: Vec<i64>,
+    pub(super) start: i64,
+    pub(super) end: i64,
+    /// Each batch with its bytes, which a script may have made wrong.
+    batches: Vec<(OwnedBatch, Vec<u8>)>,
+    producers: BTreeMap<i64, Producer>,
+    /// The first offset of each open transaction, by producer id.
+    open: BTreeMap<i64, i64>,
+    /// The producer id, first offset and marker offset of each aborted transaction.
+    pub(super) aborted: Vec<(i64, i64, i64)>,
+}
+
+/// The state of an idempotent producer.
+#[derive(Debug, Default)]
+struct Producer {
+    epoch: i16,
+    /// The next expected sequence number.
+    next: i32,
+    /// The first offset of each batch in this epoch, by its sequence number and count.
+    written: BTreeMap<(i32, i32), i64>,
+}
+
+fn encoded(batch: &OwnedBatch) -> Vec<u8> {
+    batch.encode().unwrap_or_default()
+}
+
+/// The offset after a batch. A legacy message has no offset delta.
+fn end_of(batch: &OwnedBatch) -> i64 {
+    let last = batch.records.last().filter(|_| batch.magic < 2);
+    last.map_or(batch.next_offset(), |record| record.offset.saturating_add(1))
+}
+
+impl Log {
+    pub(super) fn new(replicas: Vec<i32>) -> Log {
+        Log { replicas, ..default() }
+    }
+
+    pub(super) fn leader(&self) -> i32 {
+        self.replicas[0]
+    }
+
+    pub(super) fn epoch(&self) -> i32 {
+        self.epochs.len() as i32
+    }
+
+    /// Starts a new epoch. A leader that was no replica takes the place of the old one.
+    pub(super) fn elect(&mut self, leader: i32) {
+        let at = self.replicas.iter().position(|node| *node == leader).unwrap_or(0);
+        self.replicas.swap(0, at);
+        self.replicas[0] = leader;
+        self.epochs.push(self.end);
+    }
+
+    /// Returns the offset at which an epoch ends, if the partition has had that epoch.
+    pub(super) fn end_of_epoch(&self, epoch: i32) -> Option<i64> {
+        self.epochs.iter().chain([&self.end]).nth(epoch.try_into().ok()?).copied()
+    }
+
+    /// Appends a producer's batch, unless it is a duplicate. Returns its offset.
+    pub(super) fn write(&mut self, batch: OwnedBatch) -> Done<i64> {
+        let (offset, epoch) = (self.end, batch.producer_epoch);
+        let (sequence, count) = (batch.base_sequence, batch.last_offset_delta + 1);
+        if batch.producer_id >= 0 {
+            let new = || Producer { epoch, next: sequence, ..default() };
+            let producer = self.producers.entry(batch.producer_id).or_insert_with(new);
+            if epoch > producer.epoch {
+                *producer = new();
+            }
+            require(epoch == producer.epoch, ErrorCode::INVALID_PRODUCER_EPOCH)?;
+            if let Some(earlier) = producer.written.get(&(sequence, count)) {
+                return Ok(*earlier);
+            }
+            require(sequence == producer.next, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER)?;
+            // Sequence numbers wrap around to 0.
+            producer.next = sequence.wrapping_add(count) & i32::MAX;
+            producer.written.insert((sequence, count), offset);
+        }
+        self.append(batch);
+        Ok(offset)
+    }
+
+    fn append(&mut self, mut batch: OwnedBatch) {
+        (self.end..).zip(&mut batch.records).for_each(|(offset, record)| record.offset = offset);
+        (batch.base_offset, batch.partition_leader_epoch) = (self.end, self.epoch());
+        self.keep(encoded(&batch), batch);
+    }
+
+    /// Stores a batch as a case states it. A batch or a record without an offset follows the one before it.
+    pub(super) fn keep_stated(&mut self, mut batch: Json) -> Option<()> {
+        let fields = batch.as_object_mut()?;
+        let mut next = records::number(fields.entry("BaseOffset").or_insert(self.end.into()))?;
+        for record in fields.get_mut("Records").and_then(Json::as_array_mut).into_iter().flatten() {
+            next = records::number(record.as_object_mut()?.entry("Offset").or_insert(next.into()))?.saturating_add(1);
+        }
+        let owned = OwnedBatch::from_json(&batch).ok()?;
+        self.keep(records::write(&vec![batch].into()).ok()?, owned);
+        Some(())
+    }
+
+    fn keep(&mut self, bytes: Vec<u8>, batch: OwnedBatch) {
+        if batch.is_control {
+            if let Some(first) = self.open.remove(&batch.producer_id)
+                && batch.records.iter().any(|record| batch.control_type(record) == Some(0))
+            {
+                self.aborted.push((batch.producer_id, first, batch.base_offset));
+            }
+        } else if batch.is_transactional {
+            self.open.entry(batch.producer_id).or_insert(batch.base_offset);
+        }
+        self.end = end_of(&batch);
+        self.batches.push((batch, bytes));
+    }
+
+    /// Appends the marker that ends a producer's transaction.
+    pub(super) fn mark_end(&mut self, producer_id: i64, producer_epoch: i16, commit: bool, timestamp: i64) {
+        // Both start with version 0. The key has the type, and the value has the epoch of the coordinator.
+        let (key, value) = (Some(vec![0, 0, 0, commit.into()]), Some(vec![0; 6]));
+        let batch = OwnedBatch::new(vec![OwnedRecord { key, value, timestamp, ..default() }]);
+        self.append(OwnedBatch { is_transactional: true, is_control: true, producer_id, producer_epoch, ..batch });
+        // Fence producers with an older epoch.
+        let known = self.producers.entry(producer_id).or_default();
+        if producer_epoch > known.epoch {
+            *known = Producer { epoch: producer_epoch, ..default() };
+        }
+    }
+
+    /// Returns the last stable offset: the start of the oldest open transaction, or else the end of the log.
+    pub(super) fn stable_end(&self) -> i64 {
+        self.open.values().copied().min().unwrap_or(self.end)
+    }
+
+    /// Applies the topic's retention and compaction settings.
+    pub(super) fn tidy(&mut self, settings: &Settings, now: i64) {
+        let set = |name: &str| settings.get(name)?.parse().ok().filter(|value: &i64| *value >= 0);
+        if let Some(age) = set("retention.ms") {
+            let kept = self.batches.iter().find(|(batch, _)| batch.max_timestamp >= now.saturating_sub(age));
+            self.start = self.start.max(kept.map_or(self.end, |(batch, _)| batch.base_offset));
+        }
+        if let Some(most) = set("retention.bytes") {
+            let mut left: usize = self.batches.iter().map(|(_, bytes)| bytes.len()).sum();
+            for [(_, bytes), (next, _)] in self.batches.array_windows() {
+                left -= bytes.len();
+                if left as i64 >= most {
+                    self.start = self.start.max(next.base_offset);
+                }
+            }
+        }
+        if settings.get("cleanup.policy").is_some_and(|policy| policy.contains("compact")) {
+            let last: BTreeMap<_, _> = self.records().map(|record| (record.key.clone(), record.offset)).collect();
+            self.batches.retain_mut(|(batch, bytes)| {
+                if batch.records.extract_if(.., |record| last.get(&record.key) != Some(&record.offset)).count() > 0 {
+                    *bytes = encoded(batch);
+                }
+                !batch.records.is_empty()
+            });
+        }
+    }
+
+    pub(super) fn records(&self) -> impl Iterator<Item = &OwnedRecord> {
+        self.batches.iter().flat_map(|(batch, _)| &batch.records).filter(|record| record.offset >= self.start)
+    }
+
+    /// Returns the batches in `offset..before` that fit in `most` bytes. The first batch is always included. The legacy
+    /// format has no compression, headers, markers or records before `offset`.
+    pub(super) fn read(&self, offset: i64, before: i64, most: i64, is_legacy: bool) -> Vec<u8> {
+        let (mut found, mut taken) = (Vec::new(), 0);
+        let asked = self.batches.iter().filter(|(batch, _)| end_of(batch) > offset && batch.base_offset < before);
+        for (index, (batch, bytes)) in asked.enumerate() {
+            taken += bytes.len() as i64;
+            if index > 0 && taken > most {
+                break;
+            } else if !is_legacy {
+                found.extend_from_slice(bytes);
+            } else if !batch.is_control {
+                let records = batch.records.iter().filter(|record| record.offset >= offset).cloned().collect();
+                found.extend(encoded(&OwnedBatch { magic: 1, records, ..OwnedBatch::new(Vec::new()) }));
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,270 @@
+//! A small in-memory cluster that behaves like Apache Kafka 4.4. It does no I/O and never blocks.
+//!
+//! To add an API, write its handler in the file of its family, and give it a line in `apis!` below.
+
+mod access;
+mod catalog;
+mod cluster;
+mod configs;
+mod consumers;
+mod fetch;
+mod groups;
+mod log;
+pub mod login;
+mod offsets;
+mod produce;
+mod topics;
+mod transactions;
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use codec::{ApiKey, ApiVersion, EncodeErrorKind, ErrorCode, MessageKind, Protocol, VersionRange};
+use messages::owned::*;
+
+pub use cluster::{Move, TOPIC_OPERATIONS};
+
+macro_rules! apis {
+    ($($request:ident $lowest:literal..=$highest:literal => $handler:ident,)*) => {
+        /// Returns the versions that the model advertises, by API key.
+        pub fn versions() -> BTreeMap<i16, VersionRange> {
+            BTreeMap::from([$(($request::KEY.0, VersionRange::new(ApiVersion($lowest), ApiVersion($highest))),)*])
+        }
+
+        /// Decodes the body of a request. The model also answers valid versions that it does not advertise.
+        pub fn decode(key: ApiKey, version: ApiVersion, body: &[u8]) -> Result<Box<dyn AnyRequest>, Rejected> {
+            match key {
+                $($request::KEY if $request::VERSIONS.contains(&version.0) => {
+                    Ok(Box::new($request::decode(version, body).or(Err(Rejected::Malformed))?))
+                })*
+                _ => Err(Rejected::Lacks),
+            }
+        }
+
+        $(impl Api for $request {
+            fn answer(&self, model: &mut Model, call: &mut Call) -> Self::Response {
+                call.waits = Duration::ZERO;
+                model.abort_overdue();
+                model.$handler(call, self)
+            }
+        })*
+    };
+}
+
+apis! {
+    ProduceRequest 3..=13 => produce,
+    FetchRequest 4..=18 => fetch,
+    ListOffsetsRequest 1..=11 => list_offsets,
+    MetadataRequest 0..=13 => metadata,
+    OffsetCommitRequest 1..=10 => commit_offsets,
+    OffsetFetchRequest 1..=10 => fetch_offsets,
+    FindCoordinatorRequest 0..=6 => find_coordinator,
+    JoinGroupRequest 0..=9 => join_group,
+    HeartbeatRequest 0..=4 => heartbeat,
+    LeaveGroupRequest 0..=5 => leave_group,
+    SyncGroupRequest 0..=5 => sync_group,
+    SaslHandshakeRequest 0..=1 => sasl_handshake,
+    ApiVersionsRequest 0..=5 => api_versions,
+    CreateTopicsRequest 0..=7 => create_topics,
+    DeleteTopicsRequest 0..=6 => delete_topics,
+    DeleteRecordsRequest 0..=2 => delete_records,
+    InitProducerIdRequest 0..=5 => init_producer_id,
+    OffsetForLeaderEpochRequest 2..=4 => end_of_epoch,
+    AddPartitionsToTxnRequest 0..=3 => add_partitions,
+    AddOffsetsToTxnRequest 0..=3 => add_offsets,
+    EndTxnRequest 0..=4 => end_transaction,
+    TxnOffsetCommitRequest 0..=5 => commit_in_transaction,
+    DescribeAclsRequest 1..=3 => describe_acls,
+    CreateAclsRequest 1..=3 => create_acls,
+    DeleteAclsRequest 1..=3 => delete_acls,
+    DescribeConfigsRequest 0..=4 => describe_configs,
+    AlterConfigsRequest 0..=2 => replace_configs,
+    SaslAuthenticateRequest 0..=2 => sasl_authenticate,
+    CreatePartitionsRequest 0..=3 => create_partitions,
+    DeleteGroupsRequest 0..=2 => delete_groups,
+    IncrementalAlterConfigsRequest 0..=1 => alter_configs,
+    DescribeClientQuotasRequest 0..=1 => describe_quotas,
+    AlterClientQuotasRequest 0..=1 => alter_quotas,
+    DescribeTransactionsRequest 0..=0 => describe_transactions,
+    ConsumerGroupHeartbeatRequest 0..=1 => consumer_heartbeat,
+}
+
+/// Returns the names and versions of the supported APIs.
+pub fn advertised(protocol: &Protocol) -> impl Iterator<Item = (String, VersionRange)> {
+    let name = |key| Some(protocol.api_by_key(ApiKey(key), MessageKind::Request)?.api_name().to_owned());
+    versions().into_iter().filter_map(move |(key, range)| Some((name(key)?, range)))
+}
+
+/// Why the model does not answer a request.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub enum Rejected {
+    #[error("the API or its version is not supported")]
+    Lacks,
+    #[error("the request is malformed")]
+    Malformed,
+}
+
+/// A request that the model answers.
+pub trait Api: Request {
+    fn answer(&self, model: &mut Model, call: &mut Call) -> Self::Response;
+}
+
+/// A request of any [`Api`].
+pub trait AnyRequest: Any {
+    fn respond(&self, model: &mut Model, call: &mut Call) -> Box<dyn AnyResponse>;
+}
+
+impl<R: Api> AnyRequest for R {
+    fn respond(&self, model: &mut Model, call: &mut Call) -> Box<dyn AnyResponse> {
+        Box::new(self.answer(model, call))
+    }
+}
+
+/// A response of any [`Api`].
+pub trait AnyResponse {
+    fn bytes(&self, version: ApiVersion) -> Result<Vec<u8>, EncodeErrorKind>;
+}
+
+impl<M: Message> AnyResponse for M {
+    fn bytes(&self, version: ApiVersion) -> Result<Vec<u8>, EncodeErrorKind> {
+        self.encode(version)
+    }
+}
+
+/// The circumstances of a request, and what its handler says about the response.
+#[derive(Debug)]
+pub struct Call {
+    pub api: &'static str,
+    pub key: ApiKey,
+    pub version: ApiVersion,
+    /// The node that received the request.
+    pub node: i32,
+    /// Identifies the request. A request that waits is handled again under the same number.
+    pub number: u64,
+    pub client: String,
+    /// The login of the connection.
+    pub stage: login::Stage,
+    /// Whether ACLs apply.
+    pub is_guest: bool,
+    /// How long after its arrival the request may wait for a better response, such as one with new records.
+    pub waits: Duration,
+    /// Whether the client expects no response.
+    pub is_silent: bool,
+}
+
+impl Call {
+    /// Returns a call without a client id, on a listener without a login.
+    pub fn new(api: &'static str, key: ApiKey, version: ApiVersion, node: i32) -> Call {
+        let (client, stage, waits) = (String::new(), login::Stage::Open, Duration::ZERO);
+        Call { api, key, version, node, number: 0, client, stage, is_guest: false, waits, is_silent: false }
+    }
+
+    /// Returns the id of a topic if this version names topics by id.
+    fn id_since(&self, version: i16, id: TopicId) -> Option<TopicId> {
+        (self.version.0 >= version).then_some(id)
+    }
+}
+
+/// The model's only source of time. It runs with the real clock, and can jump ahead.
+#[derive(Debug, Default)]
+pub struct Clock {
+    ahead: Duration,
+}
+
+impl Clock {
+    pub fn advance(&mut self, time: Duration) {
+        self.ahead += time;
+    }
+
+    pub fn now(&self) -> Instant {
+        Instant::now() + self.ahead
+    }
+
+    fn unix_ms(&self) -> i64 {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default() + self.ahead;
+        i64::try_from(now.as_millis()).unwrap_or(i64::MAX)
+    }
+}
+
+/// The state of the cluster. All nodes share it, so replicas never lag.
+#[derive(Debug, Default)]
+pub struct Model {
+    pub clock: Clock,
+    /// The advertised versions, by API key.
+    pub caps: BTreeMap<i16, VersionRange>,
+    /// What a listener with a login offers.
+    pub sasl: Option<login::Sasl>,
+    addresses: Addresses,
+    /// The nodes that get leaders and coordinators. The first is the controller.
+    up: Vec<i32>,
+    /// The coordinators that were moved, by key type and key.
+    coordinators: BTreeMap<(i8, String), i32>,
+    pub topics: BTreeMap<String, topics::Topic>,
+    /// Configs by resource type and name.
+    pub settings: BTreeMap<(i8, String), Settings>,
+    /// The number of topics created so far.
+    created: u64,
+    groups: BTreeMap<String, groups::Group>,
+    consumers: Vec<consumers::Consumer>,
+    /// The number of producer ids assigned so far.
+    producers: i64,
+    /// By transactional id.
+    transactions: BTreeMap<String, transactions::Transaction>,
+    /// Fetch sessions by node and id.
+    sessions: BTreeMap<(i32, i32), fetch::Session>,
+    /// The maximum number of fetch sessions. Further clients get full responses without a session.
+    pub session_slots: usize,
+    pub acls: Vec<create_acls_request::AclCreation>,
+    pub quotas: access::Quotas,
+    /// Whether the cluster accepts no more connections.
+    pub has_ended: bool,
+}
+
+impl Model {
+    /// Creates a cluster without topics. At least one node must be up.
+    pub fn new(addresses: Addresses, up: Vec<i32>) -> Model {
+        Model { caps: versions(), addresses, up, ..default() }
+    }
+
+    /// Returns the first time after `now` at which a timeout can change the response to a waiting request.
+    pub fn next_timeout(&self, now: Instant) -> Option<Instant> {
+        let of_groups = self.groups.values().flat_map(groups::Group::timeouts);
+        let of_transactions = self.transactions.values().filter_map(|known| known.deadline);
+        of_groups.chain(of_transactions).filter(|time| *time > now).min()
+    }
+}
+
+/// The address of each node.
+pub type Addresses = BTreeMap<i32, SocketAddr>;
+/// Settings of one resource.
+type Settings = BTreeMap<String, String>;
+/// The result of one part of a request, or its error code.
+type Done<T = ()> = Result<T, ErrorCode>;
+type TopicId = [u8; 16];
+/// A topic and a partition of it.
+type Place = (String, i32);
+
+fn default<T: Default>() -> T {
+    T::default()
+}
+
+/// Returns a result for each part of a request.
+fn each<'p, P, R>(parts: &'p [P], result: impl FnMut(&'p P) -> R) -> Vec<R> {
+    parts.iter().map(result).collect()
+}
+
+fn require(condition: bool, otherwise: ErrorCode) -> Done {
+    if condition { Ok(()) } else { Err(otherwise) }
+}
+
+/// Rejects a part of a request if several are the same.
+fn only_once<P>(parts: &[P], is_same: impl Fn(&P) -> bool) -> Done {
+    require(parts.iter().filter(|part| is_same(part)).count() == 1, ErrorCode::INVALID_REQUEST)
+}
+
+/// A negative time counts as none.
+fn millis(number: i32) -> Duration {
+    Duration::from_millis(number.try_into().unwrap_or_default())
+}

@@ -1,0 +1,90 @@
+//! The APIs that change a log: Produce and DeleteRecords.
+
+use codec::ErrorCode;
+use messages::owned::{delete_records_response::*, produce_request::*, produce_response::*, *};
+use records::{Budget, Codec, OwnedBatch, ReadError};
+
+use super::catalog::TOPIC;
+use super::{Call, Done, Model, default, each, require};
+
+impl Model {
+    pub(super) fn produce(&mut self, call: &mut Call, asked: &ProduceRequest) -> ProduceResponse {
+        let mut bytes = 0;
+        let responses = each(&asked.topic_data, |topic| {
+            let name = self.name_of(call, &topic.name, call.id_since(13, topic.topic_id));
+            let name = require((-1..=1).contains(&asked.acks), ErrorCode::INVALID_REQUIRED_ACKS).and(name);
+            let partition_responses = each(&topic.partition_data, |PartitionProduceData { index, records }| {
+                let records = records.as_deref().unwrap_or_default();
+                bytes += records.len();
+                let written = self.write(call, &name, *index, records);
+                let (base_offset, log_append_time_ms) = written.unwrap_or((-1, -1));
+                let result = PartitionProduceResponse { index: *index, log_start_offset: 0, ..default() };
+                PartitionProduceResponse {
+                    error_code: ErrorCode::of(&written),
+                    base_offset,
+                    log_append_time_ms,
+                    ..result
+                }
+            });
+            TopicProduceResponse { name: topic.name.clone(), topic_id: topic.topic_id, partition_responses }
+        });
+        call.is_silent = asked.acks == 0;
+        ProduceResponse { responses, throttle_time_ms: self.throttle(call, "producer_byte_rate", bytes), ..default() }
+    }
+
+    /// Writes a batch. Returns its offset and its log append time, which is -1 unless the topic uses `LogAppendTime`.
+    fn write(&mut self, call: &Call, topic: &Done<String>, index: i32, bytes: &[u8]) -> Done<(i64, i64)> {
+        self.led(call, topic, index, -1)?;
+        let (place, now) = ((topic.clone()?, index), self.clock.unix_ms());
+        let settings = self.own(TOPIC, &place.0);
+        let set = |name: &str| settings.get(name).map(String::as_str).unwrap_or_default();
+        let batches = OwnedBatch::read_all(bytes, &mut Budget::default()).map_err(|error| match error {
+            ReadError::OverBudget(_) => ErrorCode::MESSAGE_TOO_LARGE,
+            ReadError::Malformed(_) => ErrorCode::CORRUPT_MESSAGE,
+        })?;
+        let mut batch = match call.version.0 {
+            // In these versions, each record is a separate message.
+            ..3 => OwnedBatch::new(batches.into_iter().flat_map(|message| message.records).collect()),
+            _ => batches.into_iter().next().ok_or(ErrorCode::INVALID_RECORD)?,
+        };
+        let is_whole = batch.records.len() as i64 == i64::from(batch.last_offset_delta) + 1;
+        require(batch.magic == 2 && is_whole, ErrorCode::INVALID_RECORD)?;
+        require(batch.codec != Codec::Zstd || call.version.0 >= 7, ErrorCode::UNSUPPORTED_COMPRESSION_TYPE)?;
+        require(bytes.len() <= set("max.message.bytes").parse().unwrap_or(1_048_588), ErrorCode::MESSAGE_TOO_LARGE)?;
+        let has_keys = batch.records.iter().all(|record| record.key.is_some());
+        require(has_keys || !set("cleanup.policy").contains("compact"), ErrorCode::INVALID_RECORD)?;
+        let newest = now.saturating_add(set("message.timestamp.after.max.ms").parse().unwrap_or(3_600_000));
+        let oldest = now - set("message.timestamp.before.max.ms").parse().unwrap_or(i64::MAX);
+        // A record without a timestamp has -1.
+        let is_old = batch.records.iter().any(|record| (0..oldest).contains(&record.timestamp));
+        require(batch.max_timestamp <= newest && !is_old, ErrorCode::INVALID_TIMESTAMP)?;
+        let mut time = -1;
+        if set("message.timestamp.type") == "LogAppendTime" {
+            (time, batch.has_log_append_time, batch.max_timestamp) = (now, true, now);
+        }
+        if !["", "producer"].contains(&set("compression.type")) {
+            batch.codec = serde_json::from_value(set("compression.type").into()).unwrap_or(Codec::None);
+        }
+        let is_expected = !batch.is_transactional || self.is_in_transaction(batch.producer_id, &place);
+        require(is_expected, ErrorCode::INVALID_TXN_STATE)?;
+        Ok((self.log(&place.0, index)?.write(batch)?, time))
+    }
+
+    pub(super) fn delete_records(&mut self, call: &Call, asked: &DeleteRecordsRequest) -> DeleteRecordsResponse {
+        let topics = each(&asked.topics, |topic| {
+            let name = self.name_of(call, &topic.name, None);
+            let partitions = each(&topic.partitions, |one| {
+                let start = self.led(call, &name, one.partition_index, -1).and_then(|log| {
+                    let offset = if one.offset == -1 { log.end } else { one.offset };
+                    require(offset <= log.end, ErrorCode::OFFSET_OUT_OF_RANGE)?;
+                    log.start = log.start.max(offset);
+                    Ok(log.start)
+                });
+                let (low_watermark, error_code) = (start.unwrap_or(-1), ErrorCode::of(&start));
+                DeleteRecordsPartitionResult { partition_index: one.partition_index, low_watermark, error_code }
+            });
+            DeleteRecordsTopicResult { name: topic.name.clone(), partitions }
+        });
+        DeleteRecordsResponse { topics, ..default() }
+    }
+}

@@ -1,0 +1,172 @@
+//! Creates, grows, finds and deletes topics.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use codec::ErrorCode;
+use messages::owned::{create_partitions_response::*, create_topics_request::*, create_topics_response::*};
+use messages::owned::{delete_topics_response::*, *};
+use serde_json::Value as Json;
+
+use super::catalog::{self, TOPIC};
+use super::log::Log;
+use super::{Call, Done, Model, Settings, TopicId, access, default, each, only_once, require};
+
+#[derive(Debug)]
+pub struct Topic {
+    pub(super) id: TopicId,
+    pub(super) logs: Vec<Log>,
+}
+
+pub(super) fn check_name(name: &str) -> Done {
+    let legal = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    let good = !name.is_empty() && name != "." && name != ".." && name.len() <= 249 && name.chars().all(legal);
+    require(good, ErrorCode::INVALID_TOPIC_EXCEPTION)
+}
+
+/// Validates a partition count. As in Apache Kafka, there is a limit, because each partition uses memory.
+fn number_of_partitions(asked: i32) -> Done<usize> {
+    match usize::try_from(asked) {
+        Ok(count @ 1..=10_000) => Ok(count),
+        Ok(10_001..) => Err(ErrorCode::POLICY_VIOLATION),
+        _ => Err(ErrorCode::INVALID_PARTITIONS),
+    }
+}
+
+impl Model {
+    /// Returns empty partitions. The nodes take turns to lead them, and the next nodes hold the other replicas.
+    pub fn spread(&self, partitions: Range<usize>, replicas: usize) -> Vec<Log> {
+        let nodes = |index| {
+            self.up.iter().copied().cycle().skip(index % self.up.len()).take(replicas.min(self.up.len())).collect()
+        };
+        partitions.map(|index| Log::new(nodes(index))).collect()
+    }
+
+    pub fn add_topic(&mut self, name: &str, logs: Vec<Log>) {
+        self.created += 1;
+        let id = (0x4000_8000_0000_0000_0000 | u128::from(self.created)).to_be_bytes();
+        self.topics.insert(name.to_owned(), Topic { id, logs });
+    }
+
+    /// Stores batches in the JSON form of cases, without validating them.
+    pub fn fill(&mut self, topic: &str, records: &BTreeMap<i64, Vec<Json>>) {
+        for (partition, batches) in records {
+            let Ok(log) = self.log(topic, (*partition).try_into().unwrap_or(-1)) else { continue };
+            batches.iter().for_each(|batch| _ = log.keep_stated(batch.clone()));
+        }
+    }
+
+    pub(super) fn log(&mut self, topic: &str, index: i32) -> Done<&mut Log> {
+        let log = self.topics.get_mut(topic).and_then(|topic| topic.logs.get_mut(usize::try_from(index).ok()?));
+        log.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
+    }
+
+    pub(super) fn name_of_id(&self, id: TopicId) -> Done<String> {
+        let found = self.topics.iter().find(|(_, topic)| topic.id == id);
+        found.map(|(name, _)| name.clone()).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)
+    }
+
+    /// Looks up a topic by its id, or else by its name. Returns its name if the user is authorized.
+    pub(super) fn name_of(&self, call: &Call, name: &str, id: Option<TopicId>) -> Done<String> {
+        let name = id.map_or_else(|| Ok(name.to_owned()), |id| self.name_of_id(id))?;
+        require(self.topics.contains_key(&name), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
+        self.may(call, access::TOPIC, &name).map(|()| name)
+    }
+
+    pub(super) fn create_topics(&mut self, call: &Call, asked: &CreateTopicsRequest) -> CreateTopicsResponse {
+        let topics = each(&asked.topics, |topic| {
+            let mut result = CreatableTopicResult { name: topic.name.clone(), ..default() };
+            if let Err(error_code) = self.allows(call, access::CREATE, access::TOPIC, &topic.name) {
+                return CreatableTopicResult { error_code, ..result };
+            }
+            let (logs, own) = match self.check_topic(topic, &asked.topics) {
+                Ok(checked) => checked,
+                Err(error_code) => {
+                    return CreatableTopicResult { error_code, error_message: Some("no".into()), ..result };
+                }
+            };
+            let entries = catalog::of(TOPIC).map(|config| self.entry(config, &own));
+            let configs = entries.map(|entry| CreatableTopicConfigs {
+                name: entry.name,
+                value: entry.value,
+                read_only: entry.read_only,
+                config_source: entry.config_source,
+                is_sensitive: entry.is_sensitive,
+            });
+            result.configs = Some(configs.collect());
+            (result.num_partitions, result.replication_factor) = (logs.len() as i32, logs[0].replicas.len() as i16);
+            if !asked.validate_only {
+                self.add_topic(&topic.name, logs);
+                self.settings.insert((TOPIC, topic.name.clone()), own);
+                result.topic_id = self.topics[&topic.name].id;
+            }
+            result
+        });
+        CreateTopicsResponse { topics, ..default() }
+    }
+
+    /// Validates a topic to be created. Returns its partitions and settings.
+    fn check_topic(&self, topic: &CreatableTopic, all: &[CreatableTopic]) -> Done<(Vec<Log>, Settings)> {
+        let metric = |name: &str| name.replace('.', "_");
+        only_once(all, |other| other.name == topic.name)?;
+        check_name(&topic.name)?;
+        require(!self.topics.contains_key(&topic.name), ErrorCode::TOPIC_ALREADY_EXISTS)?;
+        let collides = self.topics.keys().any(|other| metric(other) == metric(&topic.name));
+        require(!collides, ErrorCode::INVALID_TOPIC_EXCEPTION)?;
+        let mut own = Settings::new();
+        for CreatableTopicConfig { name, value } in &topic.configs {
+            let (config, value) = catalog::find(TOPIC, name).zip(value.clone()).ok_or(ErrorCode::INVALID_CONFIG)?;
+            config.check(&value)?;
+            own.insert(name.clone(), value);
+        }
+        if !topic.assignments.is_empty() {
+            require((topic.num_partitions, topic.replication_factor) == (-1, -1), ErrorCode::INVALID_REQUEST)?;
+            let is_right = |(index, one): (i32, &CreatableReplicaAssignment)| {
+                let known = self.up.iter().filter(|node| one.broker_ids.contains(node)).count();
+                one.partition_index == index && known > 0 && known == one.broker_ids.len()
+            };
+            require((0..).zip(&topic.assignments).all(is_right), ErrorCode::INVALID_REPLICA_ASSIGNMENT)?;
+            return Ok((each(&topic.assignments, |one| Log::new(one.broker_ids.clone())), own));
+        }
+        let or_one = |count: i32| if count == -1 { 1 } else { count };
+        let replicas = usize::try_from(or_one(topic.replication_factor.into())).unwrap_or_default();
+        require((1..=self.up.len()).contains(&replicas), ErrorCode::INVALID_REPLICATION_FACTOR)?;
+        Ok((self.spread(0..number_of_partitions(or_one(topic.num_partitions))?, replicas), own))
+    }
+
+    pub(super) fn create_partitions(&mut self, _: &Call, asked: &CreatePartitionsRequest) -> CreatePartitionsResponse {
+        let mut grow = |name: &str, count: i32| {
+            let logs = &self.topics.get(name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?.logs;
+            let mut new = self.spread(logs.len()..number_of_partitions(count)?, logs[0].replicas.len());
+            require(!new.is_empty(), ErrorCode::INVALID_PARTITIONS)?;
+            if let Some(topic) = self.topics.get_mut(name).filter(|_| !asked.validate_only) {
+                topic.logs.append(&mut new);
+            }
+            Ok(())
+        };
+        let results = each(&asked.topics, |topic| {
+            let error_code = ErrorCode::of(&grow(&topic.name, topic.count));
+            CreatePartitionsTopicResult { name: topic.name.clone(), error_code, ..default() }
+        });
+        CreatePartitionsResponse { results, ..default() }
+    }
+
+    pub(super) fn delete_topics(&mut self, call: &Call, asked: &DeleteTopicsRequest) -> DeleteTopicsResponse {
+        let mut wanted = each(&asked.topic_names, |name| (Some(name.clone()), TopicId::default()));
+        wanted.extend(asked.topics.iter().map(|topic| (topic.name.clone(), topic.topic_id)));
+        let responses = each(&wanted, |topic @ (name, topic_id)| {
+            let id = Some(*topic_id).filter(|id| *id != TopicId::default());
+            let found = only_once(&wanted, |other| other == topic)
+                .and(require(id.is_some() == name.is_none(), ErrorCode::INVALID_REQUEST))
+                .and_then(|()| self.name_of(call, name.as_deref().unwrap_or_default(), id));
+            if let Ok(name) = &found {
+                self.topics.remove(name);
+                self.settings.remove(&(TOPIC, name.clone()));
+                self.groups.values_mut().for_each(|group| group.offsets.retain(|(topic, _), _| topic != name));
+            }
+            let (error_code, name) = (ErrorCode::of(&found), found.ok().or(name.clone()));
+            DeletableTopicResult { name, topic_id: *topic_id, error_code, ..default() }
+        });
+        DeleteTopicsResponse { responses, ..default() }
+    }
+}

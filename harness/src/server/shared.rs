@@ -1,0 +1,154 @@
+//! What the connections of one server share.
+
+use std::collections::BTreeMap;
+use std::net::TcpStream;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use codec::Protocol;
+
+use super::hook::Hook;
+use super::model::login::{MECHANISMS, Sasl};
+use super::model::{Addresses, AnyRequest, AnyResponse, Call, Model};
+use super::record::Record;
+use super::script::{Replies, Script};
+use crate::parallel::locked;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Purpose {
+    /// A client case. The server records and limits requests, and uses the model only if the script has records.
+    Case,
+    /// A stand-in for Apache Kafka, which may have a deliberate fault.
+    Broker(Option<&'static dyn Hook>),
+}
+
+#[derive(Debug)]
+pub(super) struct Shared {
+    pub protocol: &'static Protocol,
+    pub script: Script,
+    pub started: Instant,
+    pub addresses: Addresses,
+    /// Only the server of a client case has one.
+    pub record: Option<Mutex<Record>>,
+    /// The login of the listeners that have one.
+    pub sasl: Sasl,
+    purpose: Purpose,
+    replies: Replies,
+    state: Mutex<State>,
+    /// Signals that the model may have changed, or that the server stops.
+    pub changed: Condvar,
+}
+
+#[derive(Debug)]
+pub(super) struct State {
+    pub model: Model,
+    pub stop: bool,
+    /// How many connections were accepted.
+    pub connections: usize,
+    /// How many requests have arrived.
+    pub requests: u64,
+    /// The open connections, kept so that they can be closed on shutdown.
+    pub sockets: BTreeMap<usize, Arc<TcpStream>>,
+}
+
+impl Shared {
+    pub fn new(protocol: &'static Protocol, script: Script, addresses: Addresses, purpose: Purpose) -> Shared {
+        let is_case = matches!(purpose, Purpose::Case);
+        // Sessions are short, because some broker cases wait for them to expire.
+        let (mechanisms, session) = (MECHANISMS.map(str::to_owned).to_vec(), Some(Duration::from_secs(3)));
+        let sasl = script.sasl.clone().unwrap_or(Sasl { mechanisms, wrong: None, binary_salt: false, session });
+        let mut model = Model::new(addresses.clone(), script.up());
+        // 1,000 is Apache Kafka's default. A client case has no fetch sessions, so that each request stands for itself.
+        model.session_slots = if is_case { 0 } else { 1000 };
+        (model.caps, model.sasl) = (script.caps.clone(), Some(sasl.clone()));
+        if let Some(records) = &script.records {
+            let partitions = records.keys().last().map_or(1, |last| usize::try_from(*last).map_or(1, |last| last + 1));
+            script.topics.iter().for_each(|topic| model.add_topic(topic, model.spread(0..partitions, usize::MAX)));
+            script.topics.first().into_iter().for_each(|topic| model.fill(topic, records));
+        }
+        Shared {
+            protocol,
+            replies: Replies::new(&script),
+            script,
+            started: Instant::now(),
+            addresses,
+            record: is_case.then(Mutex::default),
+            sasl,
+            purpose,
+            state: Mutex::new(State { model, stop: false, connections: 0, requests: 0, sockets: BTreeMap::new() }),
+            changed: Condvar::new(),
+        }
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        locked(&self.state)
+    }
+
+    pub fn hooks(&self) -> impl Iterator<Item = &dyn Hook> {
+        let fault = if let Purpose::Broker(fault) = self.purpose { fault } else { None };
+        [&self.replies as &dyn Hook].into_iter().chain(fault)
+    }
+
+    /// Sleeps for `time`. Returns `false` if the server stops first.
+    pub fn pause(&self, time: Duration) -> bool {
+        let waited = self.changed.wait_timeout_while(self.state(), time, |state| !state.stop);
+        !waited.unwrap_or_else(PoisonError::into_inner).0.stop
+    }
+
+    /// Returns the model's response, or `None` if the server stops first. Where a real broker would wait, this sleeps
+    /// until another request or a timeout may have changed the response, and asks again.
+    pub fn answer(&self, call: &mut Call, request: &dyn AnyRequest) -> Option<Box<dyn AnyResponse>> {
+        let mut state = self.state();
+        let (arrived, mut is_first) = (state.model.clock.now(), true);
+        while !state.stop {
+            let (now, model) = (state.model.clock.now(), &mut state.model);
+            let mut until = model.muted_until(&call.client);
+            if until.is_none() {
+                let hooked = self.hooks().find_map(|hook| hook.answer(model, call, request));
+                let (response, end) = (hooked.unwrap_or_else(|| request.respond(model, call)), arrived + call.waits);
+                // A request that goes on waiting wakes nobody, or two of them would wake each other forever.
+                if std::mem::take(&mut is_first) || end <= now {
+                    self.changed.notify_all();
+                }
+                if end <= now {
+                    return Some(response);
+                }
+                until = model.next_timeout(now).into_iter().chain([end]).min();
+            }
+            let left = until?.saturating_duration_since(model.clock.now());
+            (state, _) = self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner);
+        }
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use messages::owned::{FetchRequest, Request as _};
+
+    use super::*;
+
+    #[derive(Debug)]
+    struct Count(AtomicUsize);
+
+    impl Hook for Count {
+        fn answer(&self, _: &mut Model, _: &mut Call, _: &dyn AnyRequest) -> Option<Box<dyn AnyResponse>> {
+            self.0.fetch_add(1, Ordering::Relaxed);
+            None
+        }
+    }
+
+    #[test]
+    fn two_waiting_requests_neither_poll_nor_wake_each_other_forever() {
+        static COUNT: Count = Count(AtomicUsize::new(0));
+        let shared = Shared::new(definitions::bundled(), Script::default(), [].into(), Purpose::Broker(Some(&COUNT)));
+        let fetch = FetchRequest { min_bytes: 1, max_wait_ms: 200, ..Default::default() };
+        let call = || Call::new(FetchRequest::API, FetchRequest::KEY, codec::ApiVersion(11), 1);
+        crate::parallel::in_parts(2, |_| assert!(shared.answer(&mut call(), &fetch).is_some()));
+        assert!(shared.started.elapsed() >= Duration::from_millis(200));
+        // Each runs at its own start and end, and at most at those of the other.
+        assert!((4..=8).contains(&COUNT.0.load(Ordering::Relaxed)), "{COUNT:?}");
+    }
+}

@@ -33,7 +33,9 @@ fn main() {
     println!("cargo::rerun-if-changed={TEST_DEFINITIONS}");
     let all = std::env::var_os("CARGO_FEATURE_ALL").is_some();
     let bundled: Vec<String> = definitions::bundled_texts().map(|(_, text)| text.to_owned()).collect();
-    for (texts, all, file) in [(&bundled, all, "owned.rs"), (&test_definitions(), true, "owned_tests.rs")] {
+    let consumer = [include_str!("subscription.json"), include_str!("assignment.json")].map(str::to_owned);
+    let owned = [&bundled[..], &consumer].concat();
+    for (texts, all, file) in [(&owned, all, "owned.rs"), (&test_definitions(), true, "owned_tests.rs")] {
         std::fs::write(Path::new(&out).join(file), generate_owned::code(texts, all)).expect("OUT_DIR is writable");
     }
     // Test definitions go to a separate file that only the tests include.

@@ -15,14 +15,20 @@ const SPOKEN: &str = "AddOffsetsToTxn AddPartitionsToTxn AlterClientQuotas Alter
 /// Returns the code for the spoken APIs, or for all. It ends with a macro that lists the messages.
 pub fn code(texts: &[String], all: bool) -> String {
     let specs = texts.iter().map(|text| MessageSpec::parse(text).unwrap_or_else(|error| panic!("{error}")));
-    let specs: Vec<MessageSpec> =
-        specs.filter(|spec| all || SPOKEN.split(' ').any(|api| api == spec.api_name())).collect();
+    let specs: Vec<MessageSpec> = specs
+        .filter(|spec| all || spec.kind == MessageKind::Data || SPOKEN.split(' ').any(|api| api == spec.api_name()))
+        .collect();
     let mut code: String = specs.iter().map(|spec| Generator { spec }.owned_module()).collect();
     if specs.iter().any(|spec| spec.api_key.is_some()) {
-        let names = specs.iter().map(|spec| &*spec.name).collect::<Vec<_>>().join(", ");
+        let names = specs
+            .iter()
+            .filter(|spec| spec.kind != MessageKind::Data)
+            .map(|spec| &*spec.name)
+            .collect::<Vec<_>>()
+            .join(", ");
         let _ = writeln!(
             code,
-            "/// Invokes your macro with the names of all messages of [`owned`](crate::owned).
+            "/// Invokes your macro with the names of all requests, responses and headers of [`owned`](crate::owned).
             #[macro_export]
             macro_rules! for_each_owned_message {{ ($callback:ident) => {{ $callback! {{ {names} }} }} }}"
         );

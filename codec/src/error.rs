@@ -190,6 +190,8 @@ impl fmt::Display for DecodeError {
 
 impl std::error::Error for DecodeError {}
 
+impl std::error::Error for DecodeErrorKind {}
+
 /// An irregularity in the input. [`AnomalyKind::is_acceptable`] is true if a rule allows a decoder to reject it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Anomaly {
@@ -340,6 +342,8 @@ impl fmt::Display for EncodeError {
 }
 
 impl std::error::Error for EncodeError {}
+
+impl std::error::Error for EncodeErrorKind {}
 
 /// An encoding error that collects its path as it propagates, so successful calls pay nothing for paths. It is boxed
 /// because every field returns a `Result` with this type.

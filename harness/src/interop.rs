@@ -7,24 +7,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use codec::{AbsentFields, ApiVersion, MessageKind, MessageSpec, Value, VersionRange};
+use codec::MessageKind;
 use records::ReadError;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 
 use crate::api;
-use crate::api::NO_ID;
-use crate::application::{self, Application};
 use crate::brokers::Consent;
 use crate::brokers::live::{LiveBroker, Settings, Target};
 use crate::case::expect::{Found, Matcher, Path, map_text};
 use crate::clients::operations;
+use crate::driver::application::{Done, Operation};
+use crate::driver::{CallError, Error, NotSent};
 use crate::interrupt::interrupted;
-use crate::model::elements;
 use crate::peer::{Answer, CLOSE, Said};
 use crate::rows::Level;
 
 pub use cluster::Cluster;
+pub(crate) use cluster::route_of;
 
 /// The error code for a version that the broker does not support.
 const UNSUPPORTED_VERSION: i64 = codec::UNSUPPORTED_VERSION as i64;
@@ -213,13 +213,13 @@ pub fn settings() -> Settings {
 /// each operation, because operations may run concurrently.
 pub fn by_suite(target: &Target, settings: &Settings) -> impl Fn(Map<String, Json>, &[String]) -> Shown + Sync {
     move |message, _| match LiveBroker::connect(target.clone(), definitions::bundled(), settings.clone()) {
-        Ok(broker) => done(&broker, &Cluster::of(&broker, None), message),
+        Ok(broker) => done(&broker, message),
         Err(unreachable) => Shown::Blocked(unreachable.to_string()),
     }
 }
 
 /// Performs an operation with the suite's own client.
-fn done(broker: &LiveBroker, cluster: &Cluster, message: Map<String, Json>) -> Shown {
+fn done(broker: &LiveBroker, message: Map<String, Json>) -> Shown {
     let protocol = definitions::bundled();
     let coordinated = ["group", "transactional_id"].iter().any(|key| message.contains_key(*key));
     let limit = Duration::from_millis(if coordinated { FIRST_MS } else { OWN_MS });
@@ -227,7 +227,7 @@ fn done(broker: &LiveBroker, cluster: &Cluster, message: Map<String, Json>) -> S
     let (api, resources) =
         (called(message["op"].as_str().unwrap_or_default()).unwrap_or_default(), &message["resources"]);
     if api::named(api).and_then(|facts| facts.operation.as_ref()).is_some_and(|operation| operation.records) {
-        return transfer_records(cluster, &Application { message: &message, deadline });
+        return transfer_records(broker, &message, deadline);
     }
     let known = api::named(api).zip(protocol.api(api, MessageKind::Request));
     let Some(((facts, request), version)) = known.zip(broker.facts().highest(protocol, api)) else {
@@ -249,72 +249,23 @@ fn done(broker: &LiveBroker, cluster: &Cluster, message: Map<String, Json>) -> S
     }
 }
 
-/// Writes or reads records with the suite's own client.
-fn transfer_records(cluster: &Cluster, application: &Application) -> Shown {
-    // For each API, what kept its last request from succeeding, unless a client can have caused that.
-    let mut obstacles: BTreeMap<String, String> = BTreeMap::new();
-    let mut write_in_doubt = None;
-    let done = application.run(&mut |api, body| {
-        // Even with a sequence number, a broker may store a resent batch twice. The client would get the blame.
-        if let Some(why) = write_in_doubt.clone() {
-            return Err(why);
-        }
-        let node = cluster.one_serving(api, &body);
-        if node.as_ref().is_ok_and(|node| node.advertised(api).is_none()) {
-            return Err(format!("the broker does not support {api}"));
-        }
-        let answer = node.and_then(|node| send(node, api, body));
-        let obstacle = match &answer {
-            Err(what) => Some(what.clone()),
-            Ok(answer) if application::is_retriable(answer) => {
-                Some(format!("{api}: error {}", application::code(answer)))
-            }
-            Ok(answer) if answer["ThrottleTimeMs"].as_i64() > Some(0) => Some(format!("the broker throttles {api}")),
-            Ok(_) => None,
-        };
-        if application::writes_records(api) && answer.as_ref().map_or(true, application::is_in_doubt) {
-            write_in_doubt = obstacle.clone();
-        }
-        obstacles.remove(api);
-        obstacles.extend(obstacle.map(|what| (api.to_owned(), what)));
-        let spec = definitions::bundled().api(api, MessageKind::Response).ok_or(format!("unknown API {api}"))?;
-        records::try_unpacked(spec, answer?).map_err(|error| {
-            if let ReadError::OverBudget(what) = &error {
-                obstacles.insert(api.to_owned(), what.clone());
-            }
-            error.to_string()
-        })
-    });
-    let count =
-        |value: &Json| elements(value, "Responses").iter().map(|one| elements(one, "Records").len() as u64).sum();
-    let is_complete = |value: &Json| application.message["count"].as_u64() <= Some(count(value));
-    match (done, obstacles.into_values().next()) {
-        (Ok(value), _) if is_complete(&value) => Shown::Value(value),
-        (_, Some(obstacle)) => Shown::Blocked(obstacle),
-        (done, None) => done.map_or_else(Shown::Failed, Shown::Value),
+/// Writes or reads records with the suite's own client. It never resends a batch: even with a sequence number, a broker
+/// may store it twice, and the client would get the blame.
+fn transfer_records(broker: &LiveBroker, message: &Json, deadline: Instant) -> Shown {
+    match Operation::parse(message).and_then(|operation| operation.run(&mut broker.driver(), deadline)) {
+        Ok(Done { obstacle: Some(error), .. }) | Err(error) if is_obstacle(&error) => Shown::Blocked(error.to_string()),
+        Ok(Done { value, .. }) => Shown::Value(value),
+        Err(error) => Shown::Failed(error.to_string()),
     }
 }
 
-/// Sends a request whose records are JSON batches, and returns the body of the response.
-fn send(broker: &LiveBroker, api: &str, body: Json) -> Result<Json, String> {
-    let request = definitions::bundled().api(api, MessageKind::Request).ok_or(format!("unknown API {api}"))?;
-    let (version, body) = fitted(request, broker.advertised(api), &records::packed(request, body)?)?;
-    broker.answer_at(api, version, &body)
-}
-
-/// Picks the highest usable version of a request, and drops the fields that it lacks. Like real clients, it uses a version
-/// with topic names if the broker gave the topic no id.
-fn fitted(request: &MessageSpec, advertised: VersionRange, body: &Json) -> Result<(ApiVersion, Json), String> {
-    let has_no_id = |body: &Json| body.to_string().contains(NO_ID);
-    let versions: Vec<ApiVersion> = advertised.intersect(request.valid_versions).iter().collect();
-    for version in versions.into_iter().rev() {
-        let layout = definitions::bundled().layout(&request.name, version).map_err(|error| error.to_string())?;
-        let fitted = Value::from_json(&layout, body, AbsentFields::Drop).map_err(|error| error.to_string())?.to_json();
-        if !has_no_id(body) || !has_no_id(&fitted) {
-            return Ok((version, fitted));
-        }
+/// Whether an error says nothing about the records, so that no client can have caused it.
+fn is_obstacle(error: &Error) -> bool {
+    match error {
+        Error::Call(CallError::NotSent(NotSent::Unsupported(_))) => false,
+        Error::Call(_) | Error::Records(ReadError::OverBudget(_)) => true,
+        _ => error.is_transient(),
     }
-    Err(format!("the broker does not support {}", request.api_name()))
 }
 
 /// The API that an operation calls.
@@ -416,7 +367,7 @@ impl Step {
             message.insert("op".to_owned(), operation.as_str().into());
             message.insert("resources".to_owned(), filled(&self.resources, topic));
             if self.suite.is_some() {
-                return match self.shown(done(broker, &stage.cluster, message), topic) {
+                return match self.shown(done(broker, message), topic) {
                     // The client is not at fault if the suite cannot write the records.
                     ScenarioResult::Fails(what) if operation == "produce" && !stage.is_control => {
                         ScenarioResult::NotRun(format!("the suite's own client failed: {what}"))
@@ -458,7 +409,9 @@ impl Step {
     /// Sends the step's request. A step that waits for a state waits on every node, because a client may ask any.
     fn ask(&self, stage: &Stage, api: &str, body: &Json) -> ScenarioResult {
         let nodes = if self.within_ms > 0 { stage.cluster.serving(api, body) } else { Ok(vec![stage.meeting.broker]) };
-        let answers = nodes.and_then(|nodes| nodes.iter().map(|node| node.answer_to(api, body)).collect());
+        let answers = nodes
+            .map_err(|error| error.to_string())
+            .and_then(|nodes| nodes.iter().map(|node| node.answer_to(api, body)).collect());
         let wrong =
             |answers: Vec<Json>| answers.iter().find_map(|answer| mismatch(&self.expect, stage.meeting.topic, answer));
         match answers.map(wrong) {
@@ -494,17 +447,6 @@ mod tests {
     use crate::tester::{fake_broker, fake_client::FakeClient};
     use std::net::SocketAddr;
     use std::sync::{Arc, Mutex};
-
-    #[test]
-    fn a_topic_without_an_id_is_fetched_by_name() {
-        let request = definitions::bundled().message("FetchRequest").unwrap();
-        let version = |id: &str| {
-            let body = json!({ "Topics": [{ "Topic": "t", "TopicId": id }] });
-            fitted(request, "4-15".parse().unwrap(), &body).unwrap().0.0
-        };
-        // Version 13 replaced names with ids (KIP-516).
-        assert_eq!([version(NO_ID), version("00000000-0000-0001-0000-000000000002")], [12, 15]);
-    }
 
     #[test]
     fn scenarios_ask_for_what_there_is() {

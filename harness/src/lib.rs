@@ -2,7 +2,6 @@
 
 pub mod all_cases;
 pub mod api;
-pub mod application;
 pub mod as_hex;
 pub mod brokers;
 pub mod capture;
@@ -11,6 +10,7 @@ pub mod clients;
 pub mod cmd;
 pub mod codecs;
 mod compat;
+mod driver;
 pub mod explorer;
 pub mod files;
 pub mod format;
@@ -34,4 +34,4 @@ pub mod session;
 pub mod tester;
 mod wire;
 
-pub use compat::model;
+pub use compat::{application, model};

@@ -1,32 +1,13 @@
-//! Determines the consents that a request needs, from its effects as listed in `apis.toml`. The lint checks each step
-//! of a case. A run checks the actual bytes again just before it sends them.
+//! Determines the consents that a step of a case needs, for the lint. A run checks the actual bytes again just before it
+//! sends them.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use codec::{
-    AbsentFields, ApiVersion, FRAME_SIZE_LIMIT, MessageKind, MessageSpec, Protocol, Value, decode_frame, split_frame,
-};
+use codec::{AbsentFields, ApiVersion, MessageKind, Protocol, Value};
 
 use super::{Case, Consent, Send, Step, Token, Wrongly};
-use crate::api::{self, Access, ApiFacts};
-use crate::wire::header::start_of_header;
-
-impl From<Access> for Consent {
-    fn from(access: Access) -> Consent {
-        match access {
-            Access::Read => Consent::Describe,
-            Access::Write => Consent::Writes,
-            Access::BrokerWrite => Consent::BrokerWrites,
-        }
-    }
-}
-
-/// An API without facts counts as writing.
-fn of_request(facts: Option<&ApiFacts>, body: Option<&Value>) -> Consent {
-    let body = body.map(Value::to_json);
-    facts.map_or(Access::Write, |facts| facts.access(body.as_ref())).into()
-}
+use crate::api;
+use crate::driver::consent::{of_bytes, of_request};
 
 /// The consents that a step needs across all versions of the case.
 pub(super) fn of_step(protocol: &Protocol, case: &Case, step: &Step) -> BTreeSet<Consent> {
@@ -65,43 +46,4 @@ pub(super) fn of_step(protocol: &Protocol, case: &Case, step: &Step) -> BTreeSet
         needed.insert(Consent::Hostile);
     }
     needed
-}
-
-/// The consents needed to send these bytes on one connection.
-pub(crate) fn of_bytes(protocol: &Protocol, mut bytes: &[u8]) -> BTreeSet<Consent> {
-    let mut needed = BTreeSet::new();
-    while !bytes.is_empty() {
-        let Ok(Some((frame, rest))) = split_frame(bytes, FRAME_SIZE_LIMIT) else {
-            needed.insert(Consent::Hostile);
-            break;
-        };
-        needed.append(&mut of_frame(protocol, frame));
-        bytes = rest;
-    }
-    needed
-}
-
-fn of_frame(protocol: &Protocol, frame: &[u8]) -> BTreeSet<Consent> {
-    let Some((key, version, _)) = start_of_header(frame) else { return BTreeSet::from([Consent::Hostile]) };
-    let facts = api::with_key(key.0);
-    // Any client may send a request for this API, in any encoding.
-    if facts.is_some_and(|facts| facts.any_version) {
-        return BTreeSet::from([Consent::Describe]);
-    }
-    let layout = || protocol.frame_layout(protocol.api_by_key(key, MessageKind::Request)?, version).ok();
-    let body = layout().and_then(|layout| {
-        let decoded = decode_frame(&layout, frame).ok()?;
-        (decoded.end == frame.len()).then(|| decoded.body().value())
-    });
-    match (&body, facts) {
-        (Some(body), _) => {
-            let unsound =
-                |spec: &&Arc<MessageSpec>| records::are_in(spec) && records::unpacked(spec, body.to_json()).is_err();
-            let hostile = protocol.api_by_key(key, MessageKind::Request).filter(unsound).map(|_| Consent::Hostile);
-            hostile.into_iter().chain([of_request(facts, Some(body))]).collect()
-        }
-        (None, Some(_)) => BTreeSet::from([of_request(facts, None), Consent::Hostile]),
-        // Kafka has no such API.
-        (None, None) => BTreeSet::from([Consent::Hostile]),
-    }
 }

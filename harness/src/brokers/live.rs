@@ -32,17 +32,18 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use codec::{ApiVersion, Protocol, VersionRange};
+use anyhow::{anyhow, bail, ensure};
+use codec::{ApiVersion, ErrorCode, Protocol, VersionRange};
+use messages::owned::{ApiVersionsRequest, Request as _, SaslHandshakeRequest};
 use serde_json::{Value as Json, json};
 
 pub use self::access::Access;
 use self::conversation::CaseRun;
 pub use self::durability::durability;
 pub use self::fuzz::{Fault, Fuzzer};
-use self::given::Member;
 use self::journal::Journal;
 use self::node::Nodes;
-use self::own_request::{API_VERSIONS, METADATA, OwnConnection, SASL_HANDSHAKE};
+use self::own_request::METADATA;
 pub use self::pair::{Pair, persistent};
 use self::presence::LastSent;
 use self::propagation::Propagation;
@@ -50,7 +51,9 @@ pub use self::scratch::{new_run_id, scratch_prefix};
 use crate::api;
 use crate::brokers::judge::Judge;
 use crate::brokers::transcript::{Facts, FailedRequest, Presence, Received, Transcript, Why};
-use crate::brokers::{Case, Consent, Listener, StepVersion, Token, consent};
+use crate::brokers::{Case, Consent, Listener, StepVersion, Token};
+use crate::driver::group::Member;
+use crate::driver::{self, Driver, Node, Route, timeout_for};
 use crate::interrupt::interrupted;
 use crate::judge::{Judgement, outcome_of};
 use crate::peer::time_limit::{Urgency, WaitsLeft};
@@ -66,11 +69,6 @@ pub use crate::wire::tls::{Options, Pem};
 pub const NO_LOGIN: &str = "the case needs a login: add --sasl";
 /// The reason for skipping authorization cases on an external broker.
 pub const NO_GUEST: &str = "the case tests ACLs and needs a second user: add --guest as well as --sasl";
-
-/// How long a broker may take to answer a request of this API.
-fn timeout_for(api: &str) -> Duration {
-    api::named(api).and_then(|facts| facts.answer_ms).map_or(ANSWER, Duration::from_millis)
-}
 
 /// A broker to judge.
 #[derive(Clone, Debug)]
@@ -163,8 +161,8 @@ pub struct LiveBroker<'p> {
     member: RefCell<Option<Member>>,
     /// The cached failure to create that member.
     no_member: OnceCell<FailedRequest>,
-    /// The key types whose coordinator stayed unavailable. Later cases do not wait for it again.
-    no_coordinator: RefCell<BTreeSet<i64>>,
+    /// The coordinators that stayed unavailable: true for that of groups, false for that of transactions. Later cases do not wait for it again.
+    no_coordinator: RefCell<BTreeSet<bool>>,
     /// Topic configs that make this broker store records unchanged, where it does not by default.
     plain_log: OnceCell<BTreeMap<String, String>>,
     /// The fallback version of CreateTopics, if responses at the highest version cannot be decoded.
@@ -189,8 +187,12 @@ pub struct LiveBroker<'p> {
     grows_anyway: Cell<u64>,
     /// The journal that lets the next run clean up if this one is killed. Only for an external broker.
     journal: OnceCell<Journal>,
-    /// The connection for the suite's own requests.
-    own_connection: RefCell<OwnConnection>,
+    /// Carries the suite's own requests.
+    node: RefCell<Node>,
+    /// Whether those requests keep their connection.
+    shares_connection: Cell<bool>,
+    /// Whether the last request that was lost got a TLS alert.
+    wants_tls: Cell<bool>,
     /// Scratch topics that wait to be deleted together. `None` if each is deleted after its case.
     used_topics: RefCell<Option<Vec<String>>>,
 }
@@ -220,7 +222,7 @@ impl<'p> LiveBroker<'p> {
                 facts: Facts {
                     release: target.release.clone(),
                     port: address.port(),
-                    advertised: BTreeMap::from([(18, (0, 0))]),
+                    advertised: BTreeMap::from([(ApiVersionsRequest::KEY.0, (0, 0))]),
                     listed: Json::Null,
                 },
                 api_versions_fault: None,
@@ -248,12 +250,14 @@ impl<'p> LiveBroker<'p> {
                 memory: Cell::new(None),
                 grows_anyway: Cell::new(0),
                 journal: OnceCell::new(),
-                own_connection: RefCell::default(),
+                node: Node::new(vec![address], target.access.security.clone(), settings.consents.clone()).into(),
+                shares_connection: Cell::new(false),
+                wants_tls: Cell::new(false),
                 used_topics: RefCell::default(),
             };
             match broker.read_api_versions() {
                 Ok(()) => return Ok(broker),
-                Err(what) => tried.push((address, what)),
+                Err(error) => tried.push((address, error.to_string())),
             }
         }
         let what = match tried.as_slice() {
@@ -265,59 +269,56 @@ impl<'p> LiveBroker<'p> {
         Err(Unreachable { what: format!("{}: {what}", target.peer) })
     }
 
-    fn read_api_versions(&mut self) -> Result<(), String> {
-        let answer = match self.ask(API_VERSIONS, &json!({})) {
-            Ok(answer) => answer.body,
+    fn read_api_versions(&mut self) -> anyhow::Result<()> {
+        let answer = match self.own(|broker| Ok(broker.ask(Route::Any, &ApiVersionsRequest::default())?)) {
+            Ok(answer) => answer,
             Err(FailedRequest { what, why, .. }) if why.is_of_a_broker() => {
                 // This is a Kafka broker, so let the cases report the fault.
                 self.api_versions_fault = Some(what);
                 return Ok(());
             }
-            Err(FailedRequest { what, why: Why::NoConnection(ErrorKind::PermissionDenied), .. }) => return Err(what),
+            Err(FailedRequest { what, why: Why::NoConnection(ErrorKind::PermissionDenied), .. }) => bail!(what),
             Err(FailedRequest { what, why: Why::NoConnection(_), .. }) => {
-                return Err(format!("{what}: is the broker up, and is the address correct?"));
+                bail!("{what}: is the broker up, and is the address correct?");
             }
             Err(FailedRequest { what, why, .. }) => {
                 let hint = match why {
-                    _ if what.contains("--tls") => "",
+                    _ if self.wants_tls.get() => "",
                     Why::Closed if self.target.access.hides_who_we_are() => {
                         ": if the listener requires a client certificate, add --cert FILE and --key FILE"
                     }
                     _ => ": is this the listener of a Kafka broker?",
                 };
-                return Err(format!("{what}{hint}"));
+                bail!("{what}{hint}");
             }
         };
-        if answer["ErrorCode"] != 0 {
-            return Err(format!("ApiVersions version 0 returned error {}", answer["ErrorCode"]));
-        }
-        let number = |json: &Json| json.as_i64().and_then(|number| i16::try_from(number).ok());
-        for api in answer["ApiKeys"].as_array().into_iter().flatten() {
-            if let (Some(key), Some(lowest), Some(highest)) =
-                (number(&api["ApiKey"]), number(&api["MinVersion"]), number(&api["MaxVersion"]))
-            {
-                self.facts.advertised.insert(key, (lowest, highest));
-            }
-        }
-        self.facts.listed = answer["ApiKeys"].clone();
-        if self.wants_sasl() {
-            let what = "this listener requires a login: add --sasl MECHANISM --user NAME";
-            return Err(what.to_owned());
-        }
+        answer.error_code.ok().map_err(|code| anyhow!("ApiVersions version 0 returned error {code}"))?;
+        let listed = answer.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
+        self.facts.advertised.extend(listed.clone());
+        self.facts.listed =
+            listed.map(|(key, (low, high))| json!({ "ApiKey": key, "MinVersion": low, "MaxVersion": high })).collect();
+        ensure!(!self.wants_sasl(), "this listener requires a login: add --sasl MECHANISM --user NAME");
         Ok(())
     }
 
     /// Whether the listener requires SASL (KIP-43). Such a listener closes the connection on Metadata but handles
-    /// SaslHandshake. A listener without SASL answers SaslHandshake with ILLEGAL_SASL_STATE (34).
+    /// SaslHandshake. A listener without SASL answers SaslHandshake with ILLEGAL_SASL_STATE.
     fn wants_sasl(&self) -> bool {
         if self.highest(METADATA).is_none() || !matches!(self.nodes(), Err(FailedRequest { why: Why::Closed, .. })) {
             return false;
         }
-        const NO_ERROR: i64 = 0;
-        const UNSUPPORTED_SASL_MECHANISM: i64 = 33;
-        let handshake = self.ask(SASL_HANDSHAKE, &json!({ "Mechanism": "kafka-conform" }));
-        let error = handshake.ok().and_then(|answer| answer.body["ErrorCode"].as_i64());
-        error.is_some_and(|error| [NO_ERROR, UNSUPPORTED_SASL_MECHANISM].contains(&error))
+        let handshake = SaslHandshakeRequest { mechanism: "kafka-conform".to_owned() };
+        let code = self.own(|broker| Ok(broker.ask(Route::Any, &handshake)?.error_code));
+        matches!(code, Ok(ErrorCode::NONE | ErrorCode::UNSUPPORTED_SASL_MECHANISM))
+    }
+
+    /// Returns a client of this broker's cluster, with the same login and consents.
+    pub(crate) fn driver(&self) -> Driver {
+        Driver::new(vec![Node::new(
+            vec![self.address],
+            self.target.access.security.clone(),
+            self.settings.consents.clone(),
+        )])
     }
 
     /// Opens a connection to the main address that is ready for requests.
@@ -530,11 +531,7 @@ impl<'p> LiveBroker<'p> {
 
     /// Checks that the owner's consents cover these bytes. The error names the missing option.
     fn permit(&self, bytes: &[u8]) -> Result<(), String> {
-        let needed = consent::of_bytes(self.protocol, bytes);
-        match needed.difference(&self.settings.consents).find_map(|consent| consent.option()) {
-            None => Ok(()),
-            Some(option) => Err(format!("requires {option}")),
-        }
+        driver::consent::permit(self.protocol, &self.settings.consents, bytes).map_err(|error| error.to_string())
     }
 
     /// The highest version of an API that both sides support, and that is not known to have malformed responses.
@@ -546,7 +543,7 @@ impl<'p> LiveBroker<'p> {
 
 #[cfg(test)]
 mod tests {
-    use super::own_request::CORRELATION_OF_OUR_OWN;
+    use super::own_request::{API_VERSIONS, CORRELATION_OF_OUR_OWN};
     use super::*;
     use crate::all_cases::Cases;
     use crate::brokers::checks::has_one_value_each;

@@ -30,41 +30,13 @@ use serde_json::{Map, Value as Json};
 use crate::case::Lint;
 use crate::case::expect::{Expect, Path, map};
 use crate::case::file::{self, Head, Wrong, at};
+pub use crate::driver::consent::Consent;
 use crate::rows::Role;
 
 pub use environment::blocked;
 pub(crate) use evidence::each_leaf;
 use template::{Part, Template, is_of_name, texts_in};
 pub use template::{VARIABLES, substitute, with_kept};
-
-/// A permission that the broker's owner must give before a case runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Consent {
-    /// Well-formed read-only requests, such as ApiVersions, Metadata and DescribeConfigs.
-    Describe,
-    /// Scratch topics are created, altered and deleted.
-    Writes,
-    /// The broker's own configs are altered and restored.
-    BrokerWrites,
-    /// Malformed requests, unknown API keys, versions that were not advertised.
-    Hostile,
-}
-
-impl Consent {
-    /// The consents for a broker that the suite starts.
-    pub const ALL: [Consent; 4] = [Consent::Describe, Consent::Writes, Consent::BrokerWrites, Consent::Hostile];
-
-    /// The `certify broker` option that gives this consent. `Describe` needs no option.
-    pub fn option(self) -> Option<&'static str> {
-        match self {
-            Consent::Describe => None,
-            Consent::Writes => Some("--allow-writes"),
-            Consent::BrokerWrites => Some("--allow-broker-writes"),
-            Consent::Hostile => Some("--allow-hostile"),
-        }
-    }
-}
 
 /// A broker case: a conversation that runs at each of the case's versions.
 #[derive(Clone, Debug)]

@@ -1,3 +1,4 @@
-//! Public paths of items that have moved. The crate itself does not use them.
+//! Public items of earlier releases whose job has moved. The crate itself does not use them.
 
+pub mod application;
 pub mod model;

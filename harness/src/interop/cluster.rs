@@ -3,18 +3,37 @@
 use std::collections::BTreeMap;
 use std::net::ToSocketAddrs as _;
 
+use anyhow::anyhow;
+use messages::owned::metadata_response::MetadataResponseBroker as Listed;
+use messages::owned::{FetchRequest, ListOffsetsRequest, ProduceRequest, Request as _};
 use serde_json::Value as Json;
 
 use super::settings;
-use crate::application::{self, Route};
 use crate::brokers::live::{LiveBroker, Target};
+use crate::driver::{Route, admin};
+
+/// The route of a request in JSON that names one partition, group or transactional id.
+pub(crate) fn route_of(api: &str, body: &Json) -> Route {
+    let (topic, partition) = match api {
+        ProduceRequest::API => ("/TopicData/0/Name", "/TopicData/0/PartitionData/0/Index"),
+        FetchRequest::API => ("/Topics/0/Topic", "/Topics/0/Partitions/0/Partition"),
+        ListOffsetsRequest::API => ("/Topics/0/Name", "/Topics/0/Partitions/0/PartitionIndex"),
+        _ => ("/", "/"),
+    };
+    let text = |place: &str| body.pointer(place)?.as_str().map(str::to_owned);
+    let index = body.pointer(partition).and_then(|index| index.as_i64()?.try_into().ok()).unwrap_or(0);
+    let group = || text("/GroupId").or_else(|| text("/Groups/0")).map(Route::Group);
+    let transaction =
+        || text("/TransactionalId").or_else(|| text("/V3AndBelowTransactionalId")).map(Route::Transaction);
+    text(topic).map(|topic| Route::Leader(topic, index)).or_else(group).or_else(transaction).unwrap_or(Route::Any)
+}
 
 /// A broker, and the nodes that it lists.
 pub struct Cluster<'b> {
     bootstrap: &'b LiveBroker<'b>,
     /// Each node by id, or why the suite cannot reach it. Empty for a single broker, which gets all requests at the
     /// address that the user gave.
-    nodes: BTreeMap<i64, Result<LiveBroker<'static>, String>>,
+    nodes: BTreeMap<i32, anyhow::Result<LiveBroker<'static>>>,
     /// Why the nodes are unknown, if they are and the run must clean up.
     unlisted: Option<String>,
 }
@@ -22,45 +41,38 @@ pub struct Cluster<'b> {
 impl<'b> Cluster<'b> {
     /// Connects to the nodes that `bootstrap` lists. With a `run_id`, they can clean up after that run.
     pub fn of(bootstrap: &'b LiveBroker<'b>, run_id: Option<&str>) -> Cluster<'b> {
-        let listed = application::nodes(&mut |api, body| super::send(bootstrap, api, body));
-        let unlisted = listed.as_ref().err().filter(|_| run_id.is_some()).cloned();
-        let listed = listed.unwrap_or_default();
-        let connect = |(id, (host, port)): (i64, (String, u16))| {
-            let name = format!("node {id} at {host}:{port}");
-            let addresses = (host.trim_matches(['[', ']']), port).to_socket_addrs();
-            let node = addresses.map_err(|error| format!("{name}: {error}")).and_then(|addresses| {
-                let run_id = run_id.map(str::to_owned);
-                let access = bootstrap.access().of_node(&host)?;
-                let target =
-                    Target { host: Some(host.clone()), run_id, access, ..Target::new(addresses.collect(), name) };
-                LiveBroker::connect(target, definitions::bundled(), settings()).map_err(|error| error.to_string())
-            });
-            (id, node.map_err(|why| format!("cannot reach {why}")))
+        let listed = admin::metadata(&mut bootstrap.driver(), Some(&[]));
+        let unlisted = listed.as_ref().err().filter(|_| run_id.is_some()).map(ToString::to_string);
+        let listed = listed.unwrap_or_default().brokers;
+        let connect = |node: Listed| {
+            let name = format!("node {} at {}:{}", node.node_id, node.host, node.port);
+            let connect = || {
+                let resolved = (node.host.trim_matches(['[', ']']), node.port.try_into()?).to_socket_addrs();
+                let addresses = resolved.map_err(|error| anyhow!("{name}: {error}"))?.collect();
+                let access = bootstrap.access().of_node(&node.host).map_err(anyhow::Error::msg)?;
+                let (host, run_id) = (Some(node.host.clone()), run_id.map(str::to_owned));
+                let target = Target { host, run_id, access, ..Target::new(addresses, &name) };
+                anyhow::Ok(LiveBroker::connect(target, definitions::bundled(), settings())?)
+            };
+            (node.node_id, connect().map_err(|why| anyhow!("cannot reach {why}")))
         };
         let nodes = if listed.len() > 1 { listed.into_iter().map(connect).collect() } else { BTreeMap::new() };
         Cluster { bootstrap, nodes, unlisted }
     }
 
     /// Returns the nodes that can answer a request: the leader or the coordinator if it needs one, and otherwise all.
-    pub(super) fn serving(&self, api: &str, body: &Json) -> Result<Vec<&LiveBroker<'b>>, String> {
+    pub(super) fn serving(&self, api: &str, body: &Json) -> anyhow::Result<Vec<&LiveBroker<'b>>> {
         if self.nodes.is_empty() {
             return Ok(vec![self.bootstrap]);
         }
-        let nodes = match application::route(api, body, &mut |api, body| super::send(self.bootstrap, api, body))? {
-            Route::Any => self.nodes.values().collect(),
-            Route::Node(id) => vec![self.nodes.get(&id).ok_or_else(|| format!("{api} needs the unlisted node {id}"))?],
+        let nodes = match self.bootstrap.driver().node_for(&route_of(api, body)) {
+            Ok(None) => self.nodes.values().collect(),
+            Ok(Some(id)) => vec![self.nodes.get(&id).ok_or_else(|| anyhow!("{api} needs the unlisted node {id}"))?],
             // The error code of this node tells the caller to retry.
-            Route::Unknown => return Ok(vec![self.bootstrap]),
+            Err(error) if error.code().is_some() => return Ok(vec![self.bootstrap]),
+            Err(error) => return Err(error.into()),
         };
-        nodes.into_iter().map(|node| node.as_ref().map_err(String::clone)).collect()
-    }
-
-    /// Returns one node that can answer a request.
-    pub(super) fn one_serving(&self, api: &str, body: &Json) -> Result<&LiveBroker<'b>, String> {
-        Ok(match self.serving(api, body)?[..] {
-            [node] => node,
-            _ => self.bootstrap,
-        })
+        nodes.into_iter().map(|node| node.as_ref().map_err(|why| anyhow!("{why}"))).collect()
     }
 
     /// Cleans up after killed runs, and starts this run's journal. Returns a message for each action.
@@ -75,11 +87,12 @@ impl<'b> Cluster<'b> {
     /// Removes what the run created, and returns a message for anything that may remain. Each node lists only the
     /// groups that it coordinates.
     pub fn clean_up(&self) -> Vec<String> {
-        let of_node = |node: Result<&LiveBroker, &String>| match node.map(|node| (node.clean_up(), node.given_up())) {
-            Ok((left, None)) => left,
-            Ok((_, Some(why))) => vec![format!("topics and groups named conform-* may remain: {why}")],
-            Err(why) => vec![format!("groups named conform-* may remain: {why}")],
-        };
+        let of_node =
+            |node: Result<&LiveBroker, &anyhow::Error>| match node.map(|node| (node.clean_up(), node.given_up())) {
+                Ok((left, None)) => left,
+                Ok((_, Some(why))) => vec![format!("topics and groups named conform-* may remain: {why}")],
+                Err(why) => vec![format!("groups named conform-* may remain: {why}")],
+            };
         let mut left = Vec::new();
         for (id, node) in &self.nodes {
             left.extend(of_node(node.as_ref()).into_iter().map(|what| format!("node {id}: {what}")));

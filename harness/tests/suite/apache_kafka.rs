@@ -17,20 +17,22 @@ use kafka_conform::rows::{Level, Outcome, Verdict};
 
 const NAME: &str = "apache-kafka";
 
-/// Starts a broker of that release with extra properties.
-fn start(version: &str, properties: &str) -> Broker {
+pub(crate) fn build(peer: &PeerVersion) {
     // Two Maven processes that fill one local repository can disturb each other.
     static BUILDING: Mutex<()> = Mutex::new(());
+    assert_eq!(peer.missing_tool(), None);
+    let _building = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
+    peer.build_if_changed().unwrap_or_else(|error| panic!("{error:#}"));
+}
+
+/// Starts a broker of that release with extra properties.
+pub(crate) fn start(version: &str, properties: &str) -> Broker {
     let manifest = manifests(&[]).unwrap().into_iter().find(|manifest| manifest.name == NAME).unwrap();
     let mut manifest = Manifest::clone(&manifest);
     let properties = properties.lines().filter(|line| !line.is_empty());
     manifest.run.extend(properties.flat_map(|property| ["--override".to_owned(), property.to_owned()]));
     let peer = PeerVersion { manifest: manifest.into(), version: version.to_owned() };
-    assert_eq!(peer.missing_tool(), None);
-    {
-        let _building = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
-        peer.build_if_changed().unwrap_or_else(|error| panic!("{error:#}"));
-    }
+    build(&peer);
     Broker::start(&peer).unwrap_or_else(|error| panic!("{error:#}"))
 }
 
@@ -278,7 +280,7 @@ fn nothing_is_left_of_runs_that_ended_or_were_killed() {
     stop(broker);
 }
 
-fn stop(broker: Broker) {
+pub(crate) fn stop(broker: Broker) {
     let process = Path::new("/proc").join(broker.pid().to_string());
     assert!(broker.stop(), "SIGTERM was not enough");
     assert!(!process.exists(), "the broker's process is still there");

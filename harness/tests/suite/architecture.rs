@@ -43,8 +43,8 @@ fn harness_code() -> impl Iterator<Item = (String, String)> {
 #[test]
 fn a_module_uses_only_the_modules_before_it() {
     const ORDER: &str = "as_hex files format parallel pattern procfs secrets capture output progress interrupt wire rows judge case api peer \
-                         mutation driver server compat model application codecs clients brokers all_cases proxy interop report record session explorer \
-                         tester cmd lib main";
+                         mutation driver server codecs clients brokers all_cases proxy interop report record session explorer \
+                         tester cmd compat lib main";
     let rank = |name: &str| ORDER.split(' ').position(|module| module == name);
     let ends_name = |letter: char| !letter.is_alphanumeric() && letter != '_';
     for (path, code) in harness_code() {
@@ -249,14 +249,11 @@ fn version_arithmetic_is_in_layouts_and_the_header_exceptions_only() {
 
 #[test]
 fn only_the_listed_places_name_an_api() {
-    const EXEMPT: [&str; 6] = [
-        // The suite itself as a broker, as a client, and as a peer that is wrong on purpose.
+    const EXEMPT: [&str; 4] = [
+        // The suite itself as a broker, and as a peer that is wrong on purpose.
         "server/model/",
-        "compat/",
-        "application.rs",
+        "compat/model.rs",
         "tester/",
-        // The requests that set up a case and clean up after it.
-        "brokers/live/own_request.rs",
         // Every conversation may cite ApiVersions.
         "case/cite.rs",
     ];

@@ -10,6 +10,7 @@ mod client_versions;
 mod commands;
 mod corpus;
 mod definitions;
+mod driver;
 mod fake;
 mod inputs;
 mod installed;

@@ -22,6 +22,7 @@ use crate::brokers::mismatch::has_error;
 use crate::brokers::transcript::{FailedRequest, Presence, Received, RoundTrip, Stopped, Transcript, Variables, Why};
 use crate::brokers::{Case, Consent, Coordinated, Listener, Send, Step, StepVersion, Token, Wrongly};
 use crate::case::expect::Expect;
+use crate::driver::consent;
 use crate::interrupt::interrupted;
 use crate::judge::Judgement;
 use crate::peer::time_limit::{Urgency, pause};
@@ -275,17 +276,17 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let lack = "no coordinator could be used";
         self.coordinate().map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
         self.transcript.variables.sound_versions = self.broker.sound_versions.borrow().clone();
-        self.prepare().map_err(unasked)
+        self.prepare().map_err(|error| unasked(error.to_string()))
     }
 
     /// Checks that the owner consented to all the requests and that their changes can be undone.
-    fn prepare(&mut self) -> Result<(), String> {
+    fn prepare(&mut self) -> anyhow::Result<()> {
         let steps = self.case.steps.iter().enumerate();
         // Skip requests that cannot be encoded. The judge reports them at their step.
         let requests: Vec<Request> = steps.filter_map(|(index, step)| self.request(index, step).ok()).collect();
         let framed = requests.iter().filter(|request| !request.is_bare);
         let bytes: Vec<u8> = framed.flat_map(|request| request.frame.iter().copied()).collect();
-        self.broker.permit(&bytes)?;
+        consent::permit(self.broker.protocol, &self.broker.settings.consents, &bytes)?;
         if self.alters_external_broker() {
             self.changes = self.broker.prepare_changes(&requests)?;
         }
@@ -336,7 +337,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         if self.alters_external_broker() {
             // The owner may have set a config since the case began.
             if let Err(why) = requests.iter().try_for_each(|request| self.broker.spares_owner(request, &self.changes)) {
-                self.stop(Verdict::NotRun, why);
+                self.stop(Verdict::NotRun, why.to_string());
                 return false;
             }
         }
@@ -583,7 +584,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             };
             if let (Some(version), Send::Value(json)) = (version, &step.send) {
                 let body = packed(self.broker.protocol, &step.api, self.transcript.variables.value(json));
-                let _ = body.map(|body| self.broker.ask_at(&step.api, version, &body));
+                let _ = body.map(|body| self.broker.answer_at(&step.api, version, &body));
             }
         }
         if !self.changes.is_empty() {

@@ -4,35 +4,32 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use codec::MessageKind;
+use anyhow::{anyhow, bail};
+use codec::ErrorCode;
 use codec::properties::choices;
-use serde_json::{Value as Json, json};
+use messages::owned::create_topics_request::CreatableTopic;
+use records::{Codec, OwnedBatch, OwnedRecord};
 
-use super::own_request::{CREATE_TOPICS, FETCH, INIT_PRODUCER_ID, PRODUCE};
-use super::{LiveBroker, Settings, Target};
+use super::Target;
 use crate::brokers::Consent;
-use crate::interrupt::interrupted;
-use crate::peer::time_limit::pause;
-use crate::rows::Level;
+use crate::driver::producer::Producer;
+use crate::driver::{Driver, Error, Node, Partition, admin, consumer, retrying};
+use crate::interrupt::{interrupted, pause};
 
 /// The number of concurrent idempotent producers.
 const PRODUCERS: usize = 4;
 /// The number of partitions. Each producer writes to one.
-const PARTITIONS: usize = 2;
+const PARTITIONS: i32 = 2;
 /// The maximum number of records in a batch.
 const BATCH: u64 = 10;
-/// The byte limit of each Fetch request.
-const READ: u64 = 256 << 10;
-/// The pause after each batch or error.
+/// The pause after each batch.
 const PAUSE: Duration = Duration::from_millis(5);
 /// How long a restarted broker may take to accept records again.
 const RECOVERY: Duration = Duration::from_secs(90);
 /// How long a broker may return nothing below its high watermark. After that, the records there count as missing.
 const STALLED: Duration = Duration::from_secs(15);
-/// The broker has the batch already.
-const DUPLICATE_SEQUENCE_NUMBER: i64 = 46;
-/// The broker lost earlier batches or the producer: OUT_OF_ORDER_SEQUENCE_NUMBER, UNKNOWN_PRODUCER_ID.
-const FORGOTTEN: [i64; 2] = [45, 59];
+/// The broker lost earlier batches or the producer.
+const FORGOTTEN: [ErrorCode; 2] = [ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode::UNKNOWN_PRODUCER_ID];
 
 /// The progress of one producer. Its records are numbered from 0.
 #[derive(Debug, Default)]
@@ -61,8 +58,8 @@ pub fn durability(
     seed: u64,
     kill: &mut dyn FnMut() -> anyhow::Result<()>,
 ) -> anyhow::Result<Kept> {
-    let told = |what: String| anyhow::anyhow!("{}: {what}", target.peer);
-    let topic = Topic { target, name: topic, id: create(target, topic).map_err(told)? };
+    let told = |error: anyhow::Error| anyhow!("{}: {error}", target.peer);
+    let topic = Topic::create(target, topic).map_err(told)?;
     let mut written: [Written; PRODUCERS] = Default::default();
     let is_over = AtomicBool::new(false);
     let mut choose = choices(seed);
@@ -73,7 +70,9 @@ pub fn durability(
             .iter()
             .enumerate()
             .map(|(number, written)| {
-                scope.spawn(move || topic.write(number, seed, &written.acknowledged, is_over).err())
+                scope.spawn(move || {
+                    topic.write(number, seed, &written.acknowledged, is_over).err().map(|error| error.to_string())
+                })
             })
             .collect();
         let counts = || written.each_ref().map(|written| written.acknowledged.load(Ordering::SeqCst));
@@ -148,119 +147,82 @@ impl Written {
     }
 }
 
-/// Retries until `try_it` succeeds or the recovery time ends. On failure, returns the last error.
-fn patiently<T>(mut try_it: impl FnMut() -> Result<T, String>) -> Result<T, String> {
-    let deadline = Instant::now() + RECOVERY;
-    loop {
-        match try_it() {
-            Err(_) if Instant::now() < deadline && !interrupted() => pause(PAUSE),
-            done => return done,
-        }
-    }
+/// Retries until `work` succeeds or the recovery time ends, unless the broker has forgotten the producer.
+fn patiently<T>(work: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
+    retrying(Instant::now() + RECOVERY, |error| error.code().is_none_or(|code| !FORGOTTEN.contains(&code)), work)
 }
 
-fn connect(target: &Target) -> Result<LiveBroker<'static>, String> {
+fn driver(target: &Target) -> Driver {
     let consents = [Consent::Describe, Consent::Writes].into();
-    let settings = Settings { seed: 1, consents, level: Level::Must };
-    LiveBroker::connect(target.clone(), definitions::bundled(), settings).map_err(|error| error.to_string())
-}
-
-/// Returns an error unless a response's only result has error code 0.
-fn in_order(api: &str, result: &Json) -> Result<(), String> {
-    match result["ErrorCode"].as_i64() {
-        Some(0) => Ok(()),
-        Some(error) => Err(format!("{api} returned error {error}")),
-        None => Err(format!("the {api} response has no result")),
-    }
-}
-
-/// Creates the topic. Returns its id if the broker supports topic ids.
-fn create(target: &Target, name: &str) -> Result<Json, String> {
-    let topic =
-        json!({ "Name": name, "NumPartitions": PARTITIONS, "ReplicationFactor": 1, "Assignments": [], "Configs": [] });
-    let body = json!({ "Topics": [topic], "timeoutMs": 10_000 });
-    let created = connect(target)?.ask_fitting(CREATE_TOPICS, &body).map_err(|failed| failed.what)?;
-    in_order(CREATE_TOPICS, &created.body["Topics"][0])?;
-    Ok(created.body["Topics"][0]["TopicId"].clone())
+    Driver::new(vec![Node::new(target.addresses.clone(), target.access.security.clone(), consents)])
 }
 
 struct Topic<'t> {
     target: &'t Target,
     name: &'t str,
-    id: Json,
+    id: [u8; 16],
 }
 
-impl Topic<'_> {
+impl<'t> Topic<'t> {
+    fn create(target: &'t Target, name: &'t str) -> anyhow::Result<Topic<'t>> {
+        let topic = CreatableTopic {
+            name: name.to_owned(),
+            num_partitions: PARTITIONS,
+            replication_factor: 1,
+            ..Default::default()
+        };
+        Ok(Topic { target, name, id: admin::create_topic(&mut driver(target), &topic)? })
+    }
+
+    fn partition(&self, index: i32) -> Partition {
+        Partition { topic: self.name.to_owned(), topic_id: self.id, index }
+    }
+
     /// Writes one producer's batches until `is_over` is set. Returns an error if the producer cannot continue.
-    fn write(&self, number: usize, seed: u64, acknowledged: &AtomicU64, is_over: &AtomicBool) -> Result<(), String> {
-        let broker = patiently(|| connect(self.target))?;
-        let producer = patiently(|| {
-            let body = json!({ "TransactionalId": null, "TransactionTimeoutMs": 60_000 });
-            let producer = broker.ask_fitting(INIT_PRODUCER_ID, &body).map_err(|failed| failed.what)?.body;
-            in_order(INIT_PRODUCER_ID, &producer).map(|()| producer)
-        })?;
+    fn write(&self, number: usize, seed: u64, acknowledged: &AtomicU64, is_over: &AtomicBool) -> anyhow::Result<()> {
+        let (driver, to) = (&mut driver(self.target), self.partition(i32::try_from(number)? % PARTITIONS));
+        let mut producer = patiently(|| Producer::start(driver, None))?;
+        anyhow::ensure!(producer.is_idempotent(), "the broker assigned no producer id");
         let mut choose = choices(seed.wrapping_add(1 + number as u64));
         while !is_over.load(Ordering::SeqCst) && !interrupted() {
             let from = acknowledged.load(Ordering::SeqCst);
-            let to = from + 1 + choose(BATCH);
-            let records: Vec<Json> =
-                (from..to).map(|record| json!({ "Value": format!("{number}-{record}") })).collect();
+            let until = from + 1 + choose(BATCH);
             // On startup, Apache Kafka expires a producer whose last records are more than a day old.
-            let now = chrono::Utc::now().timestamp_millis();
-            let batch = json!({
-                "BaseTimestamp": now,
-                "Codec": if choose(2) == 0 { "none" } else { "gzip" }, "ProducerId": producer["ProducerId"],
-                "ProducerEpoch": producer["ProducerEpoch"], "BaseSequence": from, "Records": records,
-            });
-            let partition = json!({ "Index": number % PARTITIONS, "Records": [batch] });
-            let topic = json!({ "Name": self.name, "TopicId": self.id, "PartitionData": [partition] });
-            let request = json!({ "Acks": -1, "TimeoutMs": 10_000, "TopicData": [topic] });
+            let timestamp = chrono::Utc::now().timestamp_millis();
+            let record = |record| OwnedRecord {
+                timestamp,
+                value: Some(format!("{number}-{record}").into()),
+                ..Default::default()
+            };
+            let codec = if choose(2) == 0 { Codec::None } else { Codec::Gzip };
+            let batch = OwnedBatch { codec, ..OwnedBatch::new((from..until).map(record).collect()) };
             // Retries are safe, because the restarted broker recognizes duplicate batches.
-            patiently(|| {
-                let answer = broker.ask_fitting(PRODUCE, &request).map_err(|failed| failed.what)?.body;
-                let result = &answer["Responses"][0]["PartitionResponses"][0];
-                match result["ErrorCode"].as_i64() {
-                    Some(DUPLICATE_SEQUENCE_NUMBER) => Ok(Ok(())),
-                    Some(error) if FORGOTTEN.contains(&error) => {
-                        Ok(Err(format!("{PRODUCE} returned error {error} after {from} acknowledged records")))
-                    }
-                    _ => in_order(PRODUCE, result).map(Ok),
-                }
-            })??;
-            acknowledged.store(to, Ordering::SeqCst);
+            let sent = patiently(|| producer.send(driver, &to, batch.clone()));
+            sent.map_err(|error| anyhow!("{error} after {from} acknowledged records"))?;
+            acknowledged.store(until, Ordering::SeqCst);
             pause(PAUSE);
         }
         Ok(())
     }
 
     /// The values of all records of a partition.
-    fn read(&self, partition: usize) -> Result<Vec<String>, String> {
-        let broker = patiently(|| connect(self.target))?;
-        let answer = definitions::bundled().api(FETCH, MessageKind::Response).ok_or("no definition of Fetch")?;
+    fn read(&self, index: i32) -> anyhow::Result<Vec<String>> {
+        let (driver, from) = (&mut driver(self.target), self.partition(index));
         let (mut values, mut offset, mut progressed) = (Vec::new(), 0, Instant::now());
         loop {
-            let of_partition = json!({ "Partition": partition, "FetchOffset": offset, "PartitionMaxBytes": READ });
-            let topic = json!({ "Topic": self.name, "TopicId": self.id, "Partitions": [of_partition] });
-            let request = json!({ "MaxWaitMs": 200, "MinBytes": 1, "MaxBytes": READ, "Topics": [topic] });
-            let fetched = patiently(|| {
-                let fetched = broker.ask_fitting(FETCH, &request).map_err(|failed| failed.what)?.body;
-                in_order(FETCH, &fetched["Responses"][0]["Partitions"][0]).map(|()| fetched)
-            })?;
-            let fetched = records::unpacked(answer, fetched)?;
-            let result = &fetched["Responses"][0]["Partitions"][0];
-            let batches = result["Records"].as_array().into_iter().flatten();
-            let of_batches = batches.filter_map(|batch| batch["Records"].as_array()).flatten();
-            // The broker returns a whole batch even if the offset points inside it.
-            let new: Vec<&Json> = of_batches.filter(|record| record["Offset"].as_i64() >= Some(offset)).collect();
-            values.extend(new.iter().map(|record| record["Value"].as_str().unwrap_or_default().to_owned()));
-            match new.last().and_then(|record| record["Offset"].as_i64()) {
-                Some(last) => (offset, progressed) = (last + 1, Instant::now()),
-                None if interrupted() => return Err("the run was interrupted".to_owned()),
+            // Unreadable records do not get better.
+            let may_retry = |error: &Error| !matches!(error, Error::Records(_));
+            let fetched =
+                retrying(Instant::now() + RECOVERY, may_retry, || consumer::fetch(driver, &from, offset, false))?;
+            let text = |record: OwnedRecord| String::from_utf8_lossy(&record.value.unwrap_or_default()).into_owned();
+            values.extend(fetched.records.into_iter().map(text));
+            match (fetched.high_watermark, progressed.elapsed() < STALLED) {
+                _ if fetched.next > offset => (offset, progressed) = (fetched.next, Instant::now()),
+                _ if interrupted() => bail!("the run was interrupted"),
                 // A response may be empty although there are more records.
-                None if result["HighWatermark"].as_i64() > Some(offset) && progressed.elapsed() < STALLED => {
-                    pause(PAUSE)
-                }
-                None => return Ok(values),
+                (end, true) if end.is_none_or(|end| end > offset) => pause(PAUSE),
+                (None, _) => bail!("the responses to Fetch have no result"),
+                _ => return Ok(values),
             }
         }
     }
@@ -270,6 +232,7 @@ impl Topic<'_> {
 mod tests {
     use super::*;
     use crate::tester::fake_broker;
+    use serde_json::json;
 
     #[test]
     fn what_is_lost_or_there_twice_or_moved_is_told_with_its_place() {

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use cases::HowMany;
 use codec::properties::{choices, seeded_value};
 use codec::{ApiVersion, MessageKind, Protocol, VersionRange};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
 use super::LiveBroker;
-use super::own_request::METADATA;
 use crate::api::{self, ApiFacts};
+use crate::brokers::Consent;
 use crate::brokers::message::Request;
-use crate::brokers::{Consent, consent};
+use crate::driver::consent;
 use crate::mutation::{one_of, smaller, smallest};
 
 /// The maximum number of attempts to generate a request that may be sent.
@@ -54,9 +54,8 @@ impl<'p> Generator<'p> {
             std::iter::repeat_n(chosen, if chosen.0.codec_cases == HowMany::EveryVersion { IN_DEPTH } else { 1 })
         };
         let topics = |broker: &&LiveBroker| {
-            let all = broker.ask(METADATA, &json!({ "Topics": null })).map(|all| all.body).unwrap_or_default();
-            let topics = all["Topics"].as_array().into_iter().flatten();
-            topics.filter_map(|topic| topic["Name"].as_str().map(str::to_owned)).collect::<BTreeSet<String>>()
+            let all = broker.own(|broker| crate::driver::admin::metadata(broker, None)).unwrap_or_default();
+            all.topics.into_iter().filter_map(|topic| topic.name).collect::<BTreeSet<String>>()
         };
         let topics = brokers.iter().map(topics).reduce(|all, topics| &all & &topics).unwrap_or_default();
         let node = brokers[0].nodes().ok().and_then(|nodes| nodes.own.clone().ok()).map(|node| node.to_string());

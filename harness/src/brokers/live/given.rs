@@ -3,85 +3,38 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use codec::{AbsentFields, ApiVersion, MessageKind, Value};
-use serde_json::{Value as Json, json};
+use codec::{ErrorCode, MessageKind};
+use messages::owned::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
+use serde_json::json;
 
 use super::LiveBroker;
 use super::conversation::CaseRun;
-use super::own_request::{
-    Asked, CREATE_TOPICS, DESCRIBE_CONFIGS, FIND_COORDINATOR, HEARTBEAT, JOIN_GROUP, LIST_OFFSETS, PRODUCE, SYNC_GROUP,
-};
+use super::own_request::{DESCRIBE_CONFIGS, JOIN_GROUP, LIST_OFFSETS, PRODUCE, unsent};
 use super::propagation::VISIBLE;
 use super::retry::is_retriable;
+use super::settings::TOPIC;
 use crate::api::Blocker;
-use crate::brokers::judge::packed;
-use crate::brokers::settings::{fit, place_on};
+use crate::brokers::settings::fit;
 use crate::brokers::transcript::{FailedRequest, Why};
 use crate::brokers::{
     Coordinated, GENERATION, GROUP, GUEST, MEMBER, OTHER_GROUP, OTHER_TRANSACTION, Step, TRANSACTION,
 };
-use crate::interrupt::interrupted;
-use crate::peer::time_limit::pause;
+use crate::driver::group::Member;
+use crate::driver::{Caller, Error, Partition, Route, admin, producer, retrying};
+use crate::interrupt::{interrupted, pause};
 
 /// The timeout for a broker's first group, for which the broker has to create its internal topic.
 const COORDINATOR: Duration = Duration::from_secs(20);
-const NOT_LEADER_OR_FOLLOWER: i64 = 6;
-const TOPIC_ALREADY_EXISTS: i64 = 36;
-const INVALID_CONFIG: i64 = 40;
-const MEMBER_ID_REQUIRED: i64 = 79;
-/// The key types of FindCoordinator.
-const GROUP_KEY: i64 = 0;
-const TRANSACTION_KEY: i64 = 1;
-/// Error codes for a coordinator that is loading, unavailable or on another broker, and for a rebalancing group.
-const NOT_YET: [i64; 4] = [14, 15, 16, 27];
-
-/// A group member. Cases share it, because a group takes three seconds to form with a broker's default settings.
-#[derive(Clone, Debug)]
-pub(super) struct Member {
-    group: String,
-    id: String,
-    generation: Json,
-}
 
 impl LiveBroker<'_> {
-    /// Sends a request at the highest common version, and drops the fields that this version lacks.
-    pub(super) fn ask_fitting(&self, api: &str, body: &Json) -> Result<Asked, FailedRequest> {
-        let request = self.protocol.api(api, MessageKind::Request).zip(self.highest(api));
-        let (request, version) = request.ok_or_else(|| FailedRequest::unsent(format!("{api} is not advertised")))?;
-        let layout =
-            self.protocol.layout(&request.name, version).map_err(|error| FailedRequest::unsent(error.to_string()))?;
-        let body = packed(self.protocol, api, body.clone()).map_err(FailedRequest::unsent)?;
-        let body = Value::from_json(&layout, &body, AbsentFields::Drop);
-        self.ask_at(api, version, &body.map_err(|error| FailedRequest::unsent(error.to_string()))?.to_json())
-    }
-
-    /// Sends CreateTopics at the highest version whose response can be decoded, so that a fault in newer versions does
-    /// not hide other faults. Also returns whether an earlier response was undecodable, in which case the topic may
-    /// already exist.
-    pub(super) fn ask_for_topic(&self, request: &Json) -> Result<(Asked, bool), FailedRequest> {
-        let highest = self.creates_at.get().or_else(|| self.highest(CREATE_TOPICS));
-        let version = highest.ok_or_else(|| FailedRequest::unsent(format!("{CREATE_TOPICS} is not advertised")))?;
-        let failed = match self.ask_at(CREATE_TOPICS, version, request) {
-            Err(failed) if failed.why == Why::Misread => failed,
-            answered => return Ok((answered?, false)),
-        };
-        let lower = (0..version.0).rev().map(ApiVersion);
-        for version in lower.filter(|version| self.advertised(CREATE_TOPICS).contains(*version)) {
-            if let Ok(asked) = self.ask_at(CREATE_TOPICS, version, request) {
-                self.creates_at.set(Some(version));
-                return Ok((asked, true));
-            }
-        }
-        Err(failed)
-    }
-
-    /// Returns the shared member, or creates one in a group whose name starts with `prefix`.
+    /// Returns the member that cases share, or creates one in a group whose name starts with `prefix`. They share it
+    /// because a group takes three seconds to form with a broker's default settings.
     fn member(&self, prefix: &str) -> Result<Member, FailedRequest> {
         let known = self.member.borrow().clone();
         if let Some(member) = known {
-            let beat = json!({ "GroupId": member.group, "MemberId": member.id, "GenerationId": member.generation });
-            if self.ask_fitting(HEARTBEAT, &beat)?.body["ErrorCode"] == 0 {
-                return Ok(member);
+            match self.own(|broker| member.heartbeat(broker)) {
+                Err(FailedRequest { why: Why::Error(_), .. }) => {}
+                heard => return heard.map(|()| member),
             }
         }
         if let Some(failed) = self.no_member.get() {
@@ -97,29 +50,21 @@ impl LiveBroker<'_> {
         joined
     }
 
-    /// Finds a group id, or with key type 1 a transactional id, that starts with `prefix` and that this broker
-    /// coordinates.
-    fn coordinated(&self, prefix: &str, key_type: i64) -> Result<String, FailedRequest> {
+    /// Finds a group id or a transactional id that starts with `prefix` and that this broker coordinates.
+    fn coordinated(&self, prefix: &str, route: fn(String) -> Route) -> Result<String, FailedRequest> {
         const TRIES: usize = 32;
-        let own = self.nodes()?.own.clone().ok();
-        let has_waited = self.no_coordinator.borrow().contains(&key_type);
+        let (own, is_group) = (self.nodes()?.own.clone().ok(), matches!(route(String::new()), Route::Group(_)));
+        let has_waited = self.no_coordinator.borrow().contains(&is_group);
         let deadline = Instant::now() + if has_waited { Duration::ZERO } else { COORDINATOR };
+        // The broker may still be creating the coordinator's internal topic.
+        let is_missing = |error: &Error| error.code() == Some(ErrorCode::COORDINATOR_NOT_AVAILABLE);
         for name in (0..TRIES).map(|number| format!("{prefix}-{number}")) {
-            let coordinator = loop {
-                let key = json!({ "Key": name, "CoordinatorKeys": [name], "KeyType": key_type });
-                let found = self.ask_fitting(FIND_COORDINATOR, &key)?.body;
-                let found = found.get("Coordinators").map_or(&found, |all| &all[0]);
-                match found["ErrorCode"].as_i64().unwrap_or_default() {
-                    0 => break found["NodeId"].as_i64(),
-                    // The broker is still creating the coordinator's internal topic.
-                    15 if Instant::now() < deadline && !interrupted() => pause(Duration::from_millis(50)),
-                    error => {
-                        self.no_coordinator.borrow_mut().extend((error == 15).then_some(key_type));
-                        return Err(FailedRequest::by_error(FIND_COORDINATOR, error));
-                    }
-                }
-            };
-            if own.is_none() || coordinator == own {
+            let coordinator = self.own(|broker| {
+                let found = retrying(deadline, is_missing, || admin::coordinator(broker, &route(name.clone())));
+                found
+                    .inspect_err(|error| self.no_coordinator.borrow_mut().extend(is_missing(error).then_some(is_group)))
+            })?;
+            if own.is_none_or(|own| own == i64::from(coordinator)) {
                 return Ok(name);
             }
         }
@@ -127,36 +72,18 @@ impl LiveBroker<'_> {
     }
 
     fn join(&self, prefix: &str) -> Result<Member, FailedRequest> {
-        let group = &self.coordinated(prefix, GROUP_KEY)?;
-        let deadline = Instant::now() + COORDINATOR;
+        let mut member = Member::new(&self.coordinated(prefix, Route::Group)?, Vec::new());
         // Some brokers make a group wait for most of the session timeout.
-        let mut join = json!({
-            "GroupId": group, "SessionTimeoutMs": 15_000, "RebalanceTimeoutMs": 10_000, "MemberId": "",
-            "ProtocolType": "consumer", "Protocols": [{ "Name": "range", "Metadata": { "hex": "000000000000ffffffff" } }],
-        });
-        fit(JOIN_GROUP, &mut join, &self.limits([JOIN_GROUP].into_iter()), &|_| false)
-            .map_err(|unmet| FailedRequest::unsent(unmet.into()))?;
-        let (joined, id) = loop {
-            let joined = self.ask_fitting(JOIN_GROUP, &join)?.body;
-            let id = joined["MemberId"].as_str().unwrap_or_default().to_owned();
-            match joined["ErrorCode"].as_i64().unwrap_or_default() {
-                0 => break (joined, id),
-                // Retry with the id that the broker assigned (KIP-394).
-                MEMBER_ID_REQUIRED if join["MemberId"] == "" => join["MemberId"] = id.into(),
-                error if NOT_YET.contains(&error) && Instant::now() < deadline && !interrupted() => {
-                    pause(Duration::from_millis(20));
-                }
-                error => return Err(FailedRequest::by_error(JOIN_GROUP, error)),
+        let mut session = json!({ "SessionTimeoutMs": 15_000 });
+        fit(JOIN_GROUP, &mut session, &self.limits([JOIN_GROUP].into_iter()), &|_| false).map_err(unsent)?;
+        member.session_timeout_ms = serde_json::from_value(session["SessionTimeoutMs"].take()).unwrap_or(i32::MAX);
+        let is_not_yet = |error: &Error| match *error {
+            Error::Refused(JOIN_GROUP, code) => {
+                code == ErrorCode::REBALANCE_IN_PROGRESS || is_retriable(JOIN_GROUP, code.into())
             }
+            _ => false,
         };
-        let sync = json!({
-            "GroupId": group, "GenerationId": joined["GenerationId"], "MemberId": id, "ProtocolType": "consumer",
-            "ProtocolName": "range", "Assignments": [{ "MemberId": id, "Assignment": { "hex": "000000000000ffffffff" } }],
-        });
-        match self.ask_fitting(SYNC_GROUP, &sync)?.body["ErrorCode"].as_i64() {
-            Some(0) => Ok(Member { group: group.to_owned(), id, generation: joined["GenerationId"].clone() }),
-            error => Err(FailedRequest::by_error(SYNC_GROUP, error.unwrap_or_default())),
-        }
+        self.own(|broker| retrying(Instant::now() + COORDINATOR, is_not_yet, || member.join(broker))).map(|()| member)
     }
 
     /// Removes the shared member from its group and deletes the group.
@@ -164,8 +91,8 @@ impl LiveBroker<'_> {
         if let Some(Member { group, id, .. }) =
             self.member.take().filter(|_| !self.is_gone() && self.given_up().is_none())
         {
-            self.remove_member(&group, &id.into());
-            self.delete_group(&group);
+            let _ = self.own(|broker| admin::remove_member(broker, &group, &id));
+            let _ = self.own(|broker| admin::delete_group(broker, &group));
         }
     }
 }
@@ -180,20 +107,22 @@ impl CaseRun<'_, '_> {
             given.extend(self.broker.target.access.guest().map(|guest| (GUEST, guest.user.clone().into())));
         }
         if member {
-            let Member { group, id, generation } = self.broker.member(&format!("{prefix}-members"))?;
-            given.extend([(GROUP, group.into()), (MEMBER, id.into()), (GENERATION, generation)]);
+            let Member { group, id, generation, .. } = self.broker.member(&format!("{prefix}-members"))?;
+            given.extend([(GROUP, group.into()), (MEMBER, id.into()), (GENERATION, generation.into())]);
         } else if group {
-            given.push((GROUP, self.broker.coordinated(&format!("{prefix}-group"), GROUP_KEY)?.into()));
+            given.push((GROUP, self.broker.coordinated(&format!("{prefix}-group"), Route::Group)?.into()));
         }
         if transaction {
             given.push((
                 TRANSACTION,
-                self.broker.coordinated(&format!("{prefix}-transaction"), TRANSACTION_KEY)?.into(),
+                self.broker.coordinated(&format!("{prefix}-transaction"), Route::Transaction)?.into(),
             ));
         }
-        for (name, key_type) in [(OTHER_GROUP, GROUP_KEY), (OTHER_TRANSACTION, TRANSACTION_KEY)] {
+        for (name, route) in
+            [(OTHER_GROUP, Route::Group as fn(String) -> Route), (OTHER_TRANSACTION, Route::Transaction)]
+        {
             if self.case.examples.contains_key(name) && self.case.uses(&format!("${name}")) {
-                given.push((name, self.broker.coordinated(&format!("{prefix}-other"), key_type)?.into()));
+                given.push((name, self.broker.coordinated(&format!("{prefix}-other"), route)?.into()));
             }
         }
         self.transcript.variables.kept.extend(given.into_iter().map(|(name, value)| (name.to_owned(), value)));
@@ -213,44 +142,52 @@ impl CaseRun<'_, '_> {
                 configs.entry(name.clone()).or_insert_with(|| value.clone());
             }
         }
-        let configs: Vec<Json> = configs.iter().map(|(name, value)| json!({ "Name": name, "Value": value })).collect();
-        let topic =
-            json!({ "Name": name, "NumPartitions": 1, "ReplicationFactor": 1, "Assignments": [], "Configs": configs });
-        if needs_log || steps.iter().any(|step| Blocker::of(&step.api, NOT_LEADER_OR_FOLLOWER).is_some()) {
+        let configs =
+            configs.into_iter().map(|(name, value)| CreatableTopicConfig { name, value: Some(value) }).collect();
+        let mut topic = CreatableTopic {
+            name: name.clone(),
+            num_partitions: 1,
+            replication_factor: 1,
+            assignments: Vec::new(),
+            configs,
+        };
+        if needs_log
+            || steps.iter().any(|step| Blocker::of(&step.api, ErrorCode::NOT_LEADER_OR_FOLLOWER.into()).is_some())
+        {
             let nodes = self.broker.nodes().ok().filter(|nodes| nodes.are_several);
             self.transcript.variables.leader = nodes.and_then(|nodes| nodes.own.clone().ok());
         }
-        let mut request = json!({ "Topics": [topic], "timeoutMs": 5000 });
-        if let Some(node) = self.transcript.variables.leader {
-            place_on(node, &mut request);
+        if let Some(node) = self.transcript.variables.leader.and_then(|node| node.try_into().ok()) {
+            (topic.num_partitions, topic.replication_factor) = (-1, -1);
+            topic.assignments.push(CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![node] });
         }
-        let create = || -> Result<(i64, Option<String>), FailedRequest> {
-            let (created, again) = self.broker.ask_for_topic(&request)?;
-            let results = created.body["Topics"].as_array().into_iter().flatten();
-            let result = results.into_iter().find(|result| result["Name"] == name);
-            let id = result.and_then(|result| result["TopicId"].as_str().map(str::to_owned));
-            let error = result.and_then(|result| result["ErrorCode"].as_i64());
-            let error = error.ok_or_else(|| created.lacking(self.broker, "has no result for the topic"))?;
-            Ok((if again && error == TOPIC_ALREADY_EXISTS { 0 } else { error }, id))
-        };
-        let (mut error, mut id) = create()?;
-        if error == TOPIC_ALREADY_EXISTS {
-            // An earlier run with the same seed was killed before it cleaned up.
-            self.broker.delete_topic(&name);
-            (error, id) = create()?;
-        }
-        if error != 0 {
-            let failed = FailedRequest::by_error(CREATE_TOPICS, error);
-            let is_of_config = error == INVALID_CONFIG && !own.is_empty();
-            return Err(if is_of_config { FailedRequest { why: Why::Config, ..failed } } else { failed });
-        }
-        self.transcript.variables.topic_id = id;
+        let mut code = None;
+        let created = self.broker.own(|broker| {
+            let version = self.broker.creates_at.get();
+            match admin::create_topic(broker, &topic) {
+                // The response to a higher version was malformed, but the broker had created the topic.
+                Err(Error::Refused(_, ErrorCode::TOPIC_ALREADY_EXISTS)) if version != self.broker.creates_at.get() => {
+                    Ok([0; 16])
+                }
+                // An earlier run with the same seed was killed before it cleaned up.
+                Err(Error::Refused(_, ErrorCode::TOPIC_ALREADY_EXISTS)) => {
+                    self.broker.delete_topics(std::slice::from_ref(&name));
+                    admin::create_topic(broker, &topic)
+                }
+                created => created,
+            }
+            .inspect_err(|error| code = error.code())
+        });
+        let is_of_config = code == Some(ErrorCode::INVALID_CONFIG) && !own.is_empty();
+        let id = created
+            .map_err(|failed| if is_of_config { FailedRequest { why: Why::Config, ..failed } } else { failed })?;
+        self.transcript.variables.topic_id = (id != [0; 16]).then(|| codec::uuid_text(&id));
         self.wait_for_topic()?;
         if needs_log {
             if self.broker.plain_log.get().is_none() {
                 let missing = self.broker.plain_log.get_or_init(|| self.broker.lacks_of_plain_log(&name));
                 if missing.keys().any(|config| !own.contains_key(config)) {
-                    self.broker.delete_topic(&name);
+                    self.broker.delete_topics(&[name]);
                     return self.create_topic(own);
                 }
             }
@@ -263,24 +200,33 @@ impl CaseRun<'_, '_> {
     fn wait_for_topic(&self) -> Result<(), FailedRequest> {
         // Apache Kafka answers an empty list of keys with all configs.
         let (topic, keys) = (self.transcript.variables.topic(), ["cleanup.policy"]);
-        let resource = json!({ "ResourceType": 2, "ResourceName": topic, "ConfigurationKeys": keys });
-        self.wait_until_ready(DESCRIBE_CONFIGS, &json!({ "Resources": [resource] }), "/Results/0/ErrorCode")
+        self.wait_until_ready(DESCRIBE_CONFIGS, &|broker| {
+            admin::configs(broker, (TOPIC, &topic), Some(&keys)).map(drop)
+        })
     }
 
-    /// Repeats a request until the error code at the JSON pointer `error` is 0, or the wait times out. The case does not
-    /// need the response, so only one that belongs to no request is an error.
-    fn wait_until_ready(&self, api: &str, request: &Json, error: &str) -> Result<(), FailedRequest> {
+    /// Repeats a request until it succeeds, or the wait times out. The case does not need the response, so only one that
+    /// belongs to no request is an error.
+    fn wait_until_ready(
+        &self,
+        api: &str,
+        ask: &dyn Fn(&mut dyn Caller) -> Result<(), Error>,
+    ) -> Result<(), FailedRequest> {
         let (mut propagation, slug) = (self.broker.propagation.borrow_mut(), &self.case.head.slug);
         let (began, timeout) = (Instant::now(), propagation.timeout(api, slug, self.version, VISIBLE));
         let mut waited = Duration::ZERO;
+        let is_ready = || {
+            self.broker.own(|broker| match ask(broker) {
+                Err(Error::Refused(..) | Error::Lacking(..)) => Ok(false),
+                asked => asked.map(|()| true),
+            })
+        };
         loop {
-            match self.broker.ask(api, request) {
-                Ok(asked) if asked.body.pointer(error).is_none_or(|code| code != 0) => {}
+            match is_ready() {
+                Ok(false) => {}
                 Err(failed) if failed.why == Why::OtherId => return Err(failed),
                 // The cases of the API report a response that never decodes, but not one that fails only now and then.
-                Err(failed) if failed.why == Why::Misread && self.broker.ask(api, request).is_ok() => {
-                    return Err(failed);
-                }
+                Err(failed) if failed.why == Why::Misread && is_ready().is_ok() => return Err(failed),
                 _ => break,
             }
             waited = began.elapsed();
@@ -304,38 +250,25 @@ impl CaseRun<'_, '_> {
 
     /// Waits for the new topic's leader, which may reject reads and writes for a few milliseconds.
     fn wait_for_log(&self) -> Result<(), FailedRequest> {
-        let partition = json!({ "PartitionIndex": 0, "Timestamp": -1 });
-        let topic = json!({ "Name": self.transcript.variables.topic(), "Partitions": [partition] });
-        self.wait_until_ready(
-            LIST_OFFSETS,
-            &json!({ "ReplicaId": -1, "Topics": [topic] }),
-            "/Topics/0/Partitions/0/ErrorCode",
-        )
+        self.wait_until_ready(LIST_OFFSETS, &|broker| admin::end_offset(broker, &self.partition()).map(drop))
+    }
+
+    /// The only partition of the scratch topic.
+    fn partition(&self) -> Partition {
+        let variables = &self.transcript.variables;
+        let topic_id = variables.topic_id.as_deref().and_then(codec::parse_uuid).unwrap_or_default();
+        Partition { topic: variables.topic(), topic_id, index: 0 }
     }
 
     /// Writes the case's records to its topic, one request per batch.
     pub(super) fn produce(&self) -> Result<(), FailedRequest> {
-        let variables = &self.transcript.variables;
         for batch in &self.case.records {
-            let partition = json!({ "Index": 0, "Records": [variables.value(batch)] });
-            let topic = json!({ "Name": variables.topic(), "TopicId": variables.text("$topic_id"), "PartitionData": [partition] });
-            let request = json!({ "Acks": -1, "TimeoutMs": 5000, "TopicData": [topic] });
+            let bytes = records::write(&json!([self.transcript.variables.value(batch)])).map_err(unsent)?;
             let began = Instant::now();
-            loop {
-                let produced = self.broker.ask_fitting(PRODUCE, &request)?;
-                match produced.body["Responses"][0]["PartitionResponses"][0]["ErrorCode"].as_i64() {
-                    Some(0) => break,
-                    Some(error)
-                        if is_retriable(PRODUCE, error)
-                            && self.broker.waits_out(PRODUCE, error, began)
-                            && !interrupted() =>
-                    {
-                        pause(Duration::from_millis(20));
-                    }
-                    Some(error) => return Err(FailedRequest::by_error(PRODUCE, error)),
-                    None => return Err(produced.lacking(self.broker, "has no result for the partition")),
-                }
-            }
+            let waits = |code: i64| is_retriable(PRODUCE, code) && self.broker.waits_out(PRODUCE, code, began);
+            let may_retry = |error: &Error| error.code().map(i64::from).is_some_and(waits);
+            let write = |broker: &mut dyn Caller| producer::append(broker, &self.partition(), bytes.clone(), None);
+            self.broker.own(|broker| retrying(began + COORDINATOR, may_retry, || write(broker)))?;
         }
         Ok(())
     }

@@ -11,9 +11,9 @@ use serde_json::json;
 
 use super::LiveBroker;
 use super::journal::{Change, Journal, Note, Run, folder, runs};
-use super::own_request::METADATA;
 use super::scratch::{Kind, Scratch, summary};
 use crate::brokers::Consent;
+use crate::driver::admin;
 use crate::peer::time_limit::Urgency;
 use crate::rows::NOT_RESTORED;
 
@@ -31,9 +31,9 @@ impl LiveBroker<'_> {
     /// journal. Returns a message for each action that was taken or is still needed.
     pub fn clean_up_after_killed_runs(&self) -> Vec<String> {
         let Some(run) = &self.target.run_id else { return Vec::new() };
-        let cluster = self.ask(METADATA, &json!({ "Topics": [] })).map(|asked| asked.body).unwrap_or_default();
+        let cluster = self.own(|broker| admin::metadata(broker, Some(&[]))).unwrap_or_default();
         let address = self.address.to_string();
-        let broker = cluster["ClusterId"].as_str().map_or_else(|| address.clone(), |id| format!("{id} at {address}"));
+        let broker = cluster.cluster_id.map_or_else(|| address.clone(), |id| format!("{id} at {address}"));
         let (folder, mut told) = (folder(), Vec::new());
         let mut runs = runs(&folder, geteuid().as_raw());
         for run in runs.extract_if(.., |run| run.newer.is_some() && !run.lives) {

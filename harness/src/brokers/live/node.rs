@@ -6,12 +6,13 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use serde_json::{Value as Json, json};
+use messages::owned::metadata_response::MetadataResponseBroker as Listed;
 
 use super::LiveBroker;
-use super::own_request::{DESCRIBE_CONFIGS, METADATA};
-use crate::brokers::checks::BROKER;
+use super::own_request::METADATA;
+use super::settings::BROKER;
 use crate::brokers::transcript::FailedRequest;
+use crate::driver::{Error, admin};
 use crate::parallel::locked;
 use crate::peer::time_limit::{HEARD, Urgency};
 
@@ -47,15 +48,13 @@ impl LiveBroker<'_> {
         if let Some(nodes) = self.nodes.get() {
             return Ok(nodes);
         }
-        let metadata = self.ask(METADATA, &json!({ "Topics": [] }))?;
-        if let Some(error) = metadata.body["ErrorCode"].as_i64().filter(|&error| error != 0) {
-            return Err(FailedRequest::by_error(METADATA, error));
-        }
-        let brokers = metadata.body["Brokers"].as_array().map(Vec::as_slice).unwrap_or_default();
-        let highest = brokers.iter().filter_map(|broker| broker["NodeId"].as_i64()).max();
-        let Some(highest) = highest else { return Err(metadata.lacking(self, "lists no broker")) };
+        let (highest, brokers) = self.own(|broker| {
+            let brokers = admin::metadata(broker, Some(&[]))?.brokers;
+            let highest = brokers.iter().map(|broker| i64::from(broker.node_id)).max();
+            Ok((highest.ok_or(Error::Lacking(METADATA, "lists no broker"))?, brokers))
+        })?;
         let host = self.target.host.as_deref();
-        let own = match own_node(brokers, host, self.address.ip(), self.address.port(), &|names, port| {
+        let own = match own_node(&brokers, host, self.address.ip(), self.address.port(), &|names, port| {
             resolved(names, move |name| addresses(name, port), LOOK_UP)
         }) {
             Own::Sure(node) => Ok(node),
@@ -70,21 +69,19 @@ impl LiveBroker<'_> {
             }
         };
         // Leave a gap, because a broker that is down may have an id close to the listed ones.
-        let other = if highest <= i64::from(i32::MAX) - 98 { highest + 98 } else { free_below(brokers) };
+        let other = if highest <= i64::from(i32::MAX) - 98 { highest + 98 } else { free_below(&brokers) };
         Ok(self.nodes.get_or_init(|| Nodes { own, other, are_several: brokers.len() > 1 }))
     }
 
     /// Whether the broker serves this node's configs, which only the node itself does.
     fn owns_configs_of(&self, node: i64) -> bool {
-        let resource = json!({ "ResourceType": BROKER, "ResourceName": node.to_string(), "ConfigurationKeys": [] });
-        let described = self.ask(DESCRIBE_CONFIGS, &json!({ "Resources": [resource] }));
-        described.is_ok_and(|described| described.body["Results"][0]["ErrorCode"] == 0)
+        self.own(|broker| admin::configs(broker, (BROKER, &node.to_string()), Some(&[]))).is_ok()
     }
 }
 
 /// The highest id that no listed broker has.
-fn free_below(brokers: &[Json]) -> i64 {
-    let taken: HashSet<i64> = brokers.iter().filter_map(|broker| broker["NodeId"].as_i64()).collect();
+fn free_below(brokers: &[Listed]) -> i64 {
+    let taken: HashSet<i64> = brokers.iter().map(|broker| broker.node_id.into()).collect();
     (0..i64::from(i32::MAX)).rev().find(|id| !taken.contains(id)).unwrap_or_default()
 }
 
@@ -133,21 +130,20 @@ fn resolved(
 /// Finds the listed broker that listens at `host` and `port`. `host` is the name that the user gave, and `address` is
 /// the connected address. Compares names first, then resolved addresses. A unique port is only a hint.
 fn own_node(
-    brokers: &[Json],
+    brokers: &[Listed],
     host: Option<&str>,
     address: IpAddr,
     port: u16,
     resolve: &dyn Fn(HashSet<String>, u16) -> HashMap<String, Vec<IpAddr>>,
 ) -> Own {
-    let id = |broker: &Json| broker["NodeId"].as_i64();
     if let [only] = brokers {
         // Ignore the advertised address, because the port may be mapped.
-        return id(only).map_or(Own::Unknown, Own::Sure);
+        return Own::Sure(only.node_id.into());
     }
-    let name = |broker: &Json| broker["Host"].as_str().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-    let same_port: Vec<&Json> = brokers.iter().filter(|broker| broker["Port"].as_i64() == Some(port.into())).collect();
+    let name = |broker: &Listed| broker.host.trim_matches(['[', ']']).to_owned();
+    let same_port: Vec<&Listed> = brokers.iter().filter(|broker| broker.port == i32::from(port)).collect();
     let only = |is: &dyn Fn(&str) -> bool| match same_port.iter().filter(|b| is(&name(b))).collect::<Vec<_>>()[..] {
-        [one] => id(one),
+        [one] => Some(one.node_id.into()),
         _ => None,
     };
     let named = |listed: &str| {
@@ -169,11 +165,14 @@ fn own_node(
 mod tests {
     use super::*;
 
-    fn brokers(listed: &[(i64, &str, u16)]) -> Vec<Json> {
-        listed.iter().map(|(id, host, port)| json!({ "NodeId": id, "Host": host, "Port": port })).collect()
+    fn brokers(listed: &[(i32, &str, u16)]) -> Vec<Listed> {
+        listed
+            .iter()
+            .map(|&(node_id, host, port)| Listed { node_id, host: host.into(), port: port.into(), rack: None })
+            .collect()
     }
 
-    fn found(listed: &[(i64, &str, u16)], host: &str, port: u16) -> Own {
+    fn found(listed: &[(i32, &str, u16)], host: &str, port: u16) -> Own {
         let address = "10.0.0.7".parse().unwrap();
         // A fake name server: "seven" resolves to the connected address, and "eight" does not.
         let resolve = |names: HashSet<String>, _| {

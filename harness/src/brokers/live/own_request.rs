@@ -1,53 +1,47 @@
 //! The suite's own requests, which identify the broker, create scratch topics and check that the broker is still up.
-//! Each is well-formed and uses a version that both sides support. A missing response is the broker's fault. An error
-//! code is not.
+//! The driver builds and carries them, always to the node under test. This file judges what comes back, and keeps the
+//! evidence. A missing response is the broker's fault. An error code is not.
 
-use std::io::ErrorKind;
 use std::time::Duration;
 
 use codec::ApiVersion;
+use messages::owned::{self, Request as _};
 use serde_json::{Value as Json, json};
 
+use super::LiveBroker;
 use super::retry::throttle_of;
-use super::{LiveBroker, timeout_for};
 use crate::brokers::evidence::{evidence, masked, unreadable};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::{FailedRequest, Received, Seen, Why};
-use crate::interrupt::interrupted;
-use crate::peer::time_limit::Urgency;
+use crate::driver::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route, Unknown, timeout_for};
+use crate::interrupt::{Urgency, interrupted};
+use crate::output::verbose;
 use crate::rows::Class;
-use crate::wire::connection::Connection;
+use crate::wire::header::Header;
 
-/// The APIs that the suite itself calls. Each case names the APIs that it tests.
-pub(super) const API_VERSIONS: &str = "ApiVersions";
-pub(super) const METADATA: &str = "Metadata";
-pub(super) const DESCRIBE_CONFIGS: &str = "DescribeConfigs";
-pub(super) const INCREMENTAL_ALTER_CONFIGS: &str = "IncrementalAlterConfigs";
-pub(super) const CREATE_TOPICS: &str = "CreateTopics";
-pub(super) const PRODUCE: &str = "Produce";
-pub(super) const FETCH: &str = "Fetch";
-pub(super) const INIT_PRODUCER_ID: &str = "InitProducerId";
-pub(super) const LIST_OFFSETS: &str = "ListOffsets";
-pub(super) const FIND_COORDINATOR: &str = "FindCoordinator";
-pub(super) const JOIN_GROUP: &str = "JoinGroup";
-pub(super) const SYNC_GROUP: &str = "SyncGroup";
-pub(super) const HEARTBEAT: &str = "Heartbeat";
-pub(super) const LEAVE_GROUP: &str = "LeaveGroup";
-pub(super) const DELETE_GROUPS: &str = "DeleteGroups";
-pub(super) const DELETE_TOPICS: &str = "DeleteTopics";
-pub(super) const LIST_GROUPS: &str = "ListGroups";
-pub(super) const DESCRIBE_GROUPS: &str = "DescribeGroups";
-pub(super) const CONSUMER_GROUP_DESCRIBE: &str = "ConsumerGroupDescribe";
-pub(super) const CONSUMER_GROUP_HEARTBEAT: &str = "ConsumerGroupHeartbeat";
-pub(super) const DESCRIBE_ACLS: &str = "DescribeAcls";
-pub(super) const DELETE_ACLS: &str = "DeleteAcls";
-pub(super) const DESCRIBE_CLIENT_QUOTAS: &str = "DescribeClientQuotas";
-pub(super) const ALTER_CLIENT_QUOTAS: &str = "AlterClientQuotas";
-pub(super) const SASL_HANDSHAKE: &str = "SaslHandshake";
+/// The APIs that the suite itself needs. Each case names the APIs that it tests.
+pub(super) const API_VERSIONS: &str = owned::ApiVersionsRequest::API;
+pub(super) const METADATA: &str = owned::MetadataRequest::API;
+pub(super) const DESCRIBE_CONFIGS: &str = owned::DescribeConfigsRequest::API;
+pub(super) const INCREMENTAL_ALTER_CONFIGS: &str = owned::IncrementalAlterConfigsRequest::API;
+pub(super) const CREATE_TOPICS: &str = owned::CreateTopicsRequest::API;
+pub(super) const PRODUCE: &str = owned::ProduceRequest::API;
+pub(super) const FETCH: &str = owned::FetchRequest::API;
+pub(super) const LIST_OFFSETS: &str = owned::ListOffsetsRequest::API;
+pub(super) const FIND_COORDINATOR: &str = owned::FindCoordinatorRequest::API;
+pub(super) const JOIN_GROUP: &str = owned::JoinGroupRequest::API;
+pub(super) const DELETE_TOPICS: &str = owned::DeleteTopicsRequest::API;
 
 pub(super) const CORRELATION_OF_OUR_OWN: i32 = 7;
 /// The writes that have the same effect however often a broker receives them.
-const IDEMPOTENT: [&str; 6] = [METADATA, FIND_COORDINATOR, HEARTBEAT, DELETE_TOPICS, DELETE_GROUPS, LEAVE_GROUP];
+const IDEMPOTENT: [&str; 6] = [
+    METADATA,
+    FIND_COORDINATOR,
+    DELETE_TOPICS,
+    owned::HeartbeatRequest::API,
+    owned::DeleteGroupsRequest::API,
+    owned::LeaveGroupRequest::API,
+];
 /// How long to watch a used connection for unsolicited bytes.
 const QUIET: Duration = Duration::from_millis(1);
 /// The maximum number of attempts if the connection is lost.
@@ -56,30 +50,46 @@ const ATTEMPTS: usize = 3;
 /// 65,536 APIs.
 const VALUES: usize = 300_000;
 
-/// Lets consecutive requests share a connection.
-#[derive(Debug, Default)]
-pub(super) struct OwnConnection {
-    is_shared: bool,
-    /// A connection whose last request got a valid response.
-    idle: Option<Connection>,
-}
+/// Encodes a request at a version.
+type Build<'b> = &'b dyn Fn(ApiVersion) -> Result<Request, FailedRequest>;
 
-/// One of the suite's own requests, with its response.
+/// One of the suite's own requests, with its well-formed response.
 pub(super) struct Asked {
     request: Request,
     frame: Vec<u8>,
-    /// The response body.
-    pub body: Json,
     /// Whether bytes follow the body. The cases of the API report that.
     pub has_trailing_bytes: bool,
 }
 
-impl Asked {
-    /// Reports a well-formed response that lacks required content. `what` starts with a verb: "lists no broker".
-    pub fn lacking(&self, broker: &LiveBroker, what: &str) -> FailedRequest {
-        let what = format!("the response to {} version {} {what}", self.request.api, self.request.version);
-        answered(broker, &self.request, &self.frame, Why::Lacking, what)
+/// Carries the driver's requests to the node under test, whatever their route.
+struct Own<'b> {
+    broker: &'b LiveBroker<'b>,
+    /// How the last request ended.
+    last: Result<Asked, FailedRequest>,
+}
+
+impl Caller for Own<'_> {
+    fn send(&mut self, _: &Route, request: &Outgoing) -> Result<Answered, CallError> {
+        let (broker, api) = (self.broker, request.api);
+        let header = |version| Header { key: request.key, version, correlation_id: CORRELATION_OF_OUR_OWN };
+        let build = |version| {
+            let body = (request.encode)(version).map_err(unsent)?;
+            let frame = header(version).request(&body);
+            Request::raw(broker.protocol, api, version, CORRELATION_OF_OUR_OWN, frame).map_err(unsent)
+        };
+        self.last = match request.version(broker.facts.advertised.get(&request.key.0).copied()) {
+            Ok(version) if request.preferred < i16::MAX => broker.ask_at(version, &build),
+            _ => broker.ask(api, &build),
+        };
+        let Asked { request: sent, frame, .. } = self.last.as_ref().map_err(|_| CallError::Elsewhere)?;
+        let version = codec::response_version(&sent.response, sent.version, &frame[8..]);
+        let body = header(version).response_body(frame).map_err(|_| CallError::Elsewhere)?.1;
+        Ok(Answered { version, body: body.to_vec() })
     }
+}
+
+pub(super) fn unsent(why: impl ToString) -> FailedRequest {
+    FailedRequest::unsent(why.to_string())
 }
 
 fn without_answer(broker: &LiveBroker, request: &Request, why: Why, what: String, got: Json) -> FailedRequest {
@@ -106,71 +116,85 @@ impl LiveBroker<'_> {
         masked(answer, Some(self.address.port()), &self.secrets.borrow())
     }
 
+    /// Lets the driver work on this broker. A failure comes with its evidence.
+    pub(super) fn own<T>(&self, work: impl FnOnce(&mut dyn Caller) -> Result<T, Error>) -> Result<T, FailedRequest> {
+        let mut own = Own { broker: self, last: Err(FailedRequest::unsent(String::new())) };
+        work(&mut own).map_err(|error| own.explain(error))
+    }
+
     /// Sends a request at the highest common version and returns the response body.
     pub fn answer_to(&self, api: &str, body: &Json) -> Result<Json, String> {
-        let asked = match api {
-            CREATE_TOPICS => self.ask_for_topic(body).map(|(asked, _)| asked),
-            _ => self.ask(api, body),
-        };
-        asked.map(|asked| asked.body).map_err(|failed| failed.what)
+        self.body_of(self.ask(api, &|version| self.encoded(api, version, body))).map_err(|failed| failed.what)
     }
 
     /// Like [`Self::answer_to`], at a given version.
     pub fn answer_at(&self, api: &str, version: ApiVersion, body: &Json) -> Result<Json, String> {
-        self.ask_at(api, version, body).map(|asked| asked.body).map_err(|failed| failed.what)
+        self.body_of(self.ask_at(version, &|version| self.encoded(api, version, body))).map_err(|failed| failed.what)
+    }
+
+    pub(super) fn encoded(&self, api: &str, version: ApiVersion, body: &Json) -> Result<Request, FailedRequest> {
+        Request::new(self.protocol, api, version, CORRELATION_OF_OUR_OWN, body).map_err(unsent)
+    }
+
+    fn body_of(&self, asked: Result<Asked, FailedRequest>) -> Result<Json, FailedRequest> {
+        let Asked { request, frame, .. } = asked?;
+        Ok(Answer::read(self.protocol, &request, &frame).map_err(unsent)?.body().json())
     }
 
     /// Sends the requests of `work` on one connection, as a client does. Otherwise each request opens its own, which may
     /// cost a TLS handshake and a login.
     pub(super) fn on_one_connection<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.own_connection.borrow_mut().is_shared = true;
+        self.shares_connection.set(true);
         let result = work();
-        self.own_connection.take();
+        self.shares_connection.set(false);
+        self.node.borrow_mut().hang_up();
         result
     }
 
-    /// Sends a request at the highest common version (version 0 for ApiVersions).
-    pub(super) fn ask(&self, api: &str, body: &Json) -> Result<Asked, FailedRequest> {
-        let version = if api == API_VERSIONS { Some(ApiVersion(0)) } else { self.highest(api) };
+    /// Sends a request at the highest common version (version 0 for ApiVersions). After a malformed response, it goes on
+    /// at a lower version if that is safe.
+    fn ask(&self, api: &str, build: Build) -> Result<Asked, FailedRequest> {
+        let version = match api {
+            API_VERSIONS => Some(ApiVersion(0)),
+            CREATE_TOPICS => self.creates_at.get().or_else(|| self.highest(api)),
+            _ => self.highest(api),
+        };
         let version = version.ok_or_else(|| FailedRequest::unsent(format!("{api} is not advertised")))?;
-        match self.ask_at(api, version, body) {
-            Err(failed)
-                if failed.why == Why::Misread
-                    && self.may_repeat(api, version, body)
-                    && self.avoid_malformed_versions(api) =>
-            {
-                self.ask(api, body)
-            }
-            answered => answered,
+        let failed = match self.ask_at(version, build) {
+            Err(failed) if failed.why == Why::Misread => failed,
+            answered => return answered,
+        };
+        if api == CREATE_TOPICS {
+            // The request has no harmless form to probe with. The topic may exist by now.
+            let mut lower =
+                (0..version.0).rev().map(ApiVersion).filter(|version| self.advertised(api).contains(*version));
+            let asked = lower.find_map(|version| self.ask_at(version, build).ok()).ok_or(failed)?;
+            self.creates_at.set(Some(asked.request.version));
+            return Ok(asked);
         }
-    }
-
-    /// Whether sending a request twice does no more than sending it once.
-    fn may_repeat(&self, api: &str, version: ApiVersion, body: &Json) -> bool {
-        let request = || Request::new(self.protocol, api, version, CORRELATION_OF_OUR_OWN, body);
-        self.urgency.get() == Urgency::CleaningUp
-            || IDEMPOTENT.contains(&api)
-            || request().is_ok_and(|request| self.only_reads(&request.frame))
+        let may_repeat = self.urgency.get() == Urgency::CleaningUp || self.only_reads(&build(version)?.frame);
+        if may_repeat && self.avoid_malformed_versions(api) { self.ask(api, build) } else { Err(failed) }
     }
 
     /// Sends a request at `version`. Retries if the connection is lost, and after a timeout only during cleanup or on a used
     /// connection. Never sends a write again, because the broker may have applied it.
-    pub(super) fn ask_at(&self, api: &str, version: ApiVersion, body: &Json) -> Result<Asked, FailedRequest> {
-        let cleans_up = self.urgency.get() == Urgency::CleaningUp;
+    fn ask_at(&self, version: ApiVersion, build: Build) -> Result<Asked, FailedRequest> {
+        let (request, cleans_up) = (build(version)?, self.urgency.get() == Urgency::CleaningUp);
+        let may_repeat = || cleans_up || IDEMPOTENT.contains(&&*request.api) || self.only_reads(&request.frame);
         for attempt in 1.. {
-            let request = Request::new(self.protocol, api, version, CORRELATION_OF_OUR_OWN, body)
-                .map_err(|error| FailedRequest::unsent(error.into()))?;
-            self.remember(|| format!("the suite's own request, {api} version {version}"), &[&request.frame]);
+            self.remember(|| format!("the suite's own request, {} version {version}", request.api), &[&request.frame]);
             // An earlier request may have broken the connection. The report must blame a request that fails alone.
-            self.own_connection.borrow_mut().idle.take_if(|idle| idle.receive(QUIET) != Received::Silent);
-            let was_used = self.own_connection.borrow().idle.is_some();
-            match self.round_trip(request) {
-                Err(FailedRequest { why, .. })
+            let was_used = self.node.borrow_mut().is_connected(QUIET);
+            match self.round_trip(request.clone()) {
+                Err(FailedRequest { why, what, .. })
                     if why.is_lost()
                         && (why != Why::Silent || cleans_up || was_used)
                         && attempt < ATTEMPTS
                         && !interrupted()
-                        && self.may_repeat(api, version, body) => {}
+                        && may_repeat() =>
+                {
+                    verbose(format_args!("retrying after: {what}"))
+                }
                 answered => return answered,
             }
         }
@@ -184,58 +208,73 @@ impl LiveBroker<'_> {
         }
     }
 
-    /// Sends a request and reads the response.
+    /// Sends a request once, and checks its response.
     pub(super) fn round_trip(&self, request: Request) -> Result<Asked, FailedRequest> {
-        self.permit(&request.frame).map_err(FailedRequest::unsent)?;
-        let idle = self.own_connection.borrow_mut().idle.take();
-        let mut connection = idle.map_or_else(|| self.open(self.urgency.get()), Ok).map_err(|error| FailedRequest {
-            what: match error.kind() {
-                // These are the suite's own TLS and login errors.
-                ErrorKind::PermissionDenied => error.to_string(),
-                kind => format!("no connection: {kind}"),
-            },
-            why: Why::NoConnection(error.kind()),
-            seen: None,
-        })?;
-        connection.send(&request.frame);
-        let asked = format!("{} version {}", request.api, request.version);
-        let timeout = timeout_for(&request.api);
-        let received = connection.receive(timeout);
-        let why = match received {
-            Received::Frame(frame) => {
-                let (why, what) = match Answer::read(self.protocol, &request, &frame) {
-                    Ok(answer) if answer.correlation_id != request.correlation_id => {
-                        (Why::OtherId, "the response has the wrong correlation id".to_owned())
-                    }
-                    Ok(answer) if answer.values() > VALUES => {
-                        (Why::Lacking, format!("the response has {} values; the limit is {VALUES}", answer.values()))
-                    }
-                    Ok(answer) => {
-                        self.secrets.borrow_mut().shown_in(&answer);
-                        let body = answer.body().json();
-                        let mut own = self.own_connection.borrow_mut();
-                        // A broker does not read from a connection while it throttles it.
-                        let is_throttled = throttle_of(&answer).is_some();
-                        self.throttles.update(|count| count + u64::from(is_throttled));
-                        own.idle = (own.is_shared && !is_throttled).then_some(connection);
-                        let has_trailing_bytes = answer.left.is_some();
-                        return Ok(Asked { request, frame, body, has_trailing_bytes });
-                    }
-                    Err(what) if frame.get(4..8) == Some(&request.correlation_id.to_be_bytes()) => {
-                        (Why::Misread, what.into())
-                    }
-                    Err(what) => (Why::Unreadable(Class::WrongBytes), what.into()),
-                };
-                return Err(answered(self, &request, &frame, why, format!("{asked}: {what}")));
+        let (mut node, timeout) = (self.node.borrow_mut(), timeout_for(&request.api));
+        let came = node.exchange((&request.api, request.version), &request.frame, timeout, self.urgency.get());
+        let throttles = self.throttles.get();
+        let asked = match came {
+            Ok(frame) => self.checked(request, frame),
+            Err(error) => Err(self.lost(&request, &error, timeout)),
+        };
+        // A broker does not read from a connection while it throttles it.
+        if asked.is_err() || !self.shares_connection.get() || self.throttles.get() > throttles {
+            node.hang_up();
+        }
+        asked
+    }
+
+    fn checked(&self, request: Request, frame: Vec<u8>) -> Result<Asked, FailedRequest> {
+        let (why, what) = match Answer::read(self.protocol, &request, &frame) {
+            Ok(answer) if answer.correlation_id != request.correlation_id => {
+                (Why::OtherId, Unknown::OtherId.to_string())
             }
+            Ok(answer) if answer.values() > VALUES => {
+                (Why::Lacking, Unknown::TooLarge(answer.values(), VALUES).to_string())
+            }
+            Ok(answer) => {
+                self.secrets.borrow_mut().shown_in(&answer);
+                self.throttles.update(|count| count + u64::from(throttle_of(&answer).is_some()));
+                let has_trailing_bytes = answer.left.is_some();
+                return Ok(Asked { request, frame, has_trailing_bytes });
+            }
+            Err(what) if frame.get(4..8) == Some(&request.correlation_id.to_be_bytes()) => (Why::Misread, what.into()),
+            Err(what) => (Why::Unreadable(Class::WrongBytes), what.into()),
+        };
+        Err(answered(self, &request, &frame, why, format!("{} version {}: {what}", request.api, request.version)))
+    }
+
+    fn lost(&self, request: &Request, error: &CallError, timeout: Duration) -> FailedRequest {
+        let received = match error {
+            CallError::Unknown(.., Unknown::NoFrame(received)) => received,
+            CallError::NotSent(NotSent::NoConnection(cause)) => {
+                return FailedRequest { what: error.to_string(), why: Why::NoConnection(cause.kind()), seen: None };
+            }
+            _ => return unsent(error),
+        };
+        self.waited(timeout, received);
+        self.wants_tls.set(*received == Received::Alert);
+        let why = match received {
             Received::Closed => Why::Closed,
             Received::Silent => Why::Silent,
             Received::Unfinished => Why::Unreadable(Class::NoAnswer),
             Received::Cut => Why::Unreadable(Class::Closed),
-            Received::Alert | Received::Broken(_) | Received::Unreadable(..) => Why::Unreadable(Class::WrongBytes),
+            _ => Why::Unreadable(Class::WrongBytes),
         };
-        self.waited(timeout, &received);
-        let came = received.describe();
-        Err(without_answer(self, &request, why, format!("{asked}: {came}"), came.into()))
+        without_answer(self, request, why, error.to_string(), received.describe().into())
+    }
+}
+
+impl Own<'_> {
+    fn explain(self, error: Error) -> FailedRequest {
+        match (error, self.last) {
+            (Error::Refused(api, code), _) => FailedRequest::by_error(api, code.into()),
+            (Error::Call(CallError::Elsewhere), Err(failed)) => failed,
+            (Error::Lacking(api, what), Ok(Asked { request, frame, .. })) => {
+                let what = format!("the response to {api} version {} {what}", request.version);
+                answered(self.broker, &request, &frame, Why::Lacking, what)
+            }
+            (error, _) => unsent(error),
+        }
     }
 }

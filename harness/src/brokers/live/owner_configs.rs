@@ -7,20 +7,21 @@ use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use serde_json::{Value as Json, json};
+use anyhow::{Context as _, anyhow, bail, ensure};
+use codec::ErrorCode;
+use serde_json::Value as Json;
 
 use super::LiveBroker;
 use super::journal::{Change, SET};
-use super::own_request::{DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS};
+use super::own_request::INCREMENTAL_ALTER_CONFIGS;
 use super::propagation::VISIBLE;
 use crate::brokers::checks::{BROKER, BROKER_LOGGER, TOPIC};
 use crate::brokers::message::Request;
+use crate::driver::{Error, admin};
 
-/// The error that DescribeConfigs returns for a resource that does not exist.
-const INVALID_REQUEST: i64 = 42;
 /// The sources from which a broker inherits a config: the cluster-wide default, the file, and the built-in default.
-const INHERITED: [i64; 3] = [3, 4, DEFAULT_CONFIG];
-const DEFAULT_CONFIG: i64 = 5;
+const INHERITED: [i8; 3] = [3, 4, DEFAULT_CONFIG];
+const DEFAULT_CONFIG: i8 = 5;
 
 /// A config as DescribeConfigs shows it.
 struct Described {
@@ -49,21 +50,17 @@ fn named(resource: &Json) -> impl Iterator<Item = (&str, &Json)> {
 
 impl LiveBroker<'_> {
     /// Returns the changes that `requests` can make, and writes them to the journal. On error, none may be sent.
-    pub(super) fn prepare_changes(&self, requests: &[Request]) -> Result<Vec<Change>, String> {
+    pub(super) fn prepare_changes(&self, requests: &[Request]) -> anyhow::Result<Vec<Change>> {
         let resources: Vec<&Json> =
             requests.iter().filter_map(|request| request.body.as_ref()).flat_map(altered).collect();
         if resources.is_empty() {
             return Ok(Vec::new());
         }
-        let journal = self.journal.get().ok_or("cannot write the journal that restores the broker's configs")?;
-        if journal.shared {
-            return Err("another run is using this broker".to_owned());
-        }
-        if journal.is_stuck.get() {
-            return Err("the configs of an earlier case could not be restored".to_owned());
-        }
+        let journal = self.journal.get().context("cannot write the journal that restores the broker's configs")?;
+        ensure!(!journal.shared, "another run is using this broker");
+        ensure!(!journal.is_stuck.get(), "the configs of an earlier case could not be restored");
         if self.highest(INCREMENTAL_ALTER_CONFIGS).is_none() {
-            return Err(format!("the broker lacks {INCREMENTAL_ALTER_CONFIGS}, which is needed to restore configs"));
+            bail!("the broker lacks {INCREMENTAL_ALTER_CONFIGS}, which is needed to restore configs");
         }
         // A value of the last case may still be visible.
         let earlier = journal.last.borrow().clone();
@@ -90,13 +87,13 @@ impl LiveBroker<'_> {
                 }
             }
         }
-        journal.write(&changes).map_err(|error| format!("cannot write the journal: {error}"))?;
+        journal.write(&changes).map_err(|error| anyhow!("cannot write the journal: {error}"))?;
         journal.last.replace(changes.clone());
         Ok(changes)
     }
 
     /// Checks that a request cannot touch a config that the owner has set now. `ours` are the suite's own changes.
-    pub(super) fn spares_owner(&self, request: &Request, ours: &[Change]) -> Result<(), String> {
+    pub(super) fn spares_owner(&self, request: &Request, ours: &[Change]) -> anyhow::Result<()> {
         let replaces = request.api != INCREMENTAL_ALTER_CONFIGS;
         let node = self.nodes().ok().and_then(|nodes| nodes.own.as_ref().ok()).map(i64::to_string);
         for resource in
@@ -117,9 +114,7 @@ impl LiveBroker<'_> {
                         (_, true) => "override",
                         _ => continue,
                     };
-                    return Err(format!(
-                        "the case could {harm} {name}, which the owner has set: test a broker without it"
-                    ));
+                    bail!("the case could {harm} {name}, which the owner has set: test a broker without it");
                 }
             }
         }
@@ -138,8 +133,9 @@ impl LiveBroker<'_> {
                 continue;
             }
             // Send configs one by one, because one rejected config fails its whole resource.
-            let answer = self.ask(INCREMENTAL_ALTER_CONFIGS, &json!({ "Resources": [change.undo()] }));
-            let is_accepted = answer.is_ok_and(|answer| answer.body["Responses"][0]["ErrorCode"] == 0);
+            let resource = (change.kind.try_into().unwrap_or(-1), &*change.resource);
+            let is_accepted =
+                self.own(|broker| admin::set_config(broker, resource, &change.name, change.before.as_deref())).is_ok();
             let deadline = Instant::now() + if is_accepted { VISIBLE } else { Duration::ZERO };
             let remains = loop {
                 match self.remains(change) {
@@ -170,31 +166,29 @@ impl LiveBroker<'_> {
     }
 
     /// The value that is set on the resource itself, if there is one. A secret has no value.
-    fn own_value(&self, change: &Change) -> Result<Option<Option<String>>, String> {
+    fn own_value(&self, change: &Change) -> anyhow::Result<Option<Option<String>>> {
         let config = self.describe(change.kind, &change.resource)?.remove(&change.name);
         Ok(config.filter(|config| config.is_own).map(|config| config.value))
     }
 
     /// Returns all configs of a resource by name.
-    fn describe(&self, kind: i64, name: &str) -> Result<BTreeMap<String, Described>, String> {
-        let asked = json!({ "ResourceType": kind, "ResourceName": name, "ConfigurationKeys": null });
-        let described = self.ask(DESCRIBE_CONFIGS, &json!({ "Resources": [asked] })).map_err(|failed| failed.what)?;
-        let result = &described.body["Results"][0];
-        // A resource that does not exist has no configs. Configs that cannot be read must not be changed.
-        let error = result["ErrorCode"].as_i64();
-        if !matches!(error, Some(0 | INVALID_REQUEST)) {
-            return Err(format!("the broker's configs cannot be read: error {}", error.unwrap_or(-1)));
+    fn describe(&self, kind: i64, name: &str) -> anyhow::Result<BTreeMap<String, Described>> {
+        let resource = (kind.try_into().unwrap_or(-1), name);
+        let configs = self.own(|broker| match admin::configs(broker, resource, None) {
+            // A resource that does not exist has no configs. Configs that cannot be read must not be changed.
+            Err(Error::Refused(_, ErrorCode::INVALID_REQUEST)) => Ok(Vec::new()),
+            configs => configs,
+        });
+        let mut described = BTreeMap::new();
+        for config in configs.map_err(|failed| anyhow!("the broker's configs cannot be read: {}", failed.what))? {
+            let (source, is_read_only) = (config.config_source, config.read_only);
+            ensure!(source >= 0, "the broker does not report which configs were set");
+            let is_own = name.is_empty() || !INHERITED.contains(&source);
+            described.insert(
+                config.name,
+                Described { value: config.value, is_own, is_default: source == DEFAULT_CONFIG, is_read_only },
+            );
         }
-        let config = |config: &Json| {
-            let source = config["ConfigSource"].as_i64().ok_or("the broker does not report which configs were set")?;
-            let described = Described {
-                value: config["Value"].as_str().map(str::to_owned),
-                is_own: name.is_empty() || !INHERITED.contains(&source),
-                is_default: source == DEFAULT_CONFIG,
-                is_read_only: config["ReadOnly"] == true,
-            };
-            Ok((config["Name"].as_str().unwrap_or_default().to_owned(), described))
-        };
-        result["Configs"].as_array().into_iter().flatten().map(config).collect()
+        Ok(described)
     }
 }

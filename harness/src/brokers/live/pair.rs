@@ -6,11 +6,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use codec::{ApiVersion, Protocol};
-use serde_json::json;
 
 use super::conversation::CaseRun;
 use super::generated::Generator;
-use super::own_request::METADATA;
 use super::{LiveBroker, timeout_for};
 use crate::brokers::difference::{Difference, Found, in_answers, in_case, is_for_another_node};
 use crate::brokers::judge::Judge;
@@ -123,8 +121,8 @@ impl<'b, 'p> Pair<'b, 'p> {
     /// Whether both are nodes of one cluster.
     pub fn are_one_cluster(brokers: [&LiveBroker; 2]) -> bool {
         let members = |broker: &LiveBroker| {
-            let body = broker.ask(METADATA, &json!({ "Topics": [] })).ok()?.body;
-            let nodes: BTreeSet<String> = body["Brokers"].as_array()?.iter().map(ToString::to_string).collect();
+            let listed = broker.own(|broker| crate::driver::admin::metadata(broker, Some(&[]))).ok()?.brokers;
+            let nodes: BTreeSet<_> = listed.into_iter().map(|node| (node.node_id, node.host, node.port)).collect();
             (nodes.len() > 1).then_some(nodes)
         };
         matches!(brokers.map(members), [Some(one), Some(other)] if one == other)

@@ -8,9 +8,9 @@ use codec::ApiVersion;
 use serde_json::json;
 
 use super::LiveBroker;
-use super::own_request::{API_VERSIONS, CORRELATION_OF_OUR_OWN, METADATA};
-use crate::brokers::message::Request;
+use super::own_request::API_VERSIONS;
 use crate::brokers::transcript::{After, FailedRequest, MEMORY_BOUND, Presence, Why};
+use crate::driver::admin;
 use crate::interrupt::interrupted;
 use crate::peer::time_limit::pause;
 
@@ -40,10 +40,8 @@ impl LiveBroker<'_> {
 
     /// Sends ApiVersions on new connections until the broker answers or the retry period ends.
     pub(super) fn presence(&self) -> Presence {
-        let request = || {
-            Request::new(self.protocol, API_VERSIONS, ApiVersion(0), CORRELATION_OF_OUR_OWN, &json!({}))
-                .expect("ApiVersions version 0 is defined")
-        };
+        let request =
+            || self.encoded(API_VERSIONS, ApiVersion(0), &json!({})).expect("ApiVersions version 0 is defined");
         let deadline = Instant::now() + TIMEOUT;
         let (mut between, mut refused) = (Duration::from_millis(50), 0);
         for attempt in 1.. {
@@ -80,7 +78,7 @@ impl LiveBroker<'_> {
         let last_sent = self.last_sent.take();
         let closes = |seconds| {
             pause(Duration::from_secs(seconds));
-            matches!(self.ask(METADATA, &json!({ "Topics": [] })), Err(FailedRequest { why: Why::Closed, .. }))
+            matches!(self.own(|broker| admin::metadata(broker, Some(&[]))), Err(FailedRequest { why: Why::Closed, .. }))
         };
         let has_stopped = [0, 1, 2].into_iter().all(closes);
         self.last_sent.replace(last_sent);

@@ -1,23 +1,25 @@
 //! Completes a partial Fetch response. A broker may return only some of the batches, and a consumer then fetches the
 //! rest.
 
-use codec::{AbsentFields, MessageKind, Value, encode_frame};
-use serde_json::{Value as Json, json};
+use messages::owned::{FetchRequest, FetchResponse, Message as _, Request as _};
 
 use super::LiveBroker;
-
 use super::own_request::FETCH;
-use super::retry::throttle_of;
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::Received;
-use crate::peer::time_limit::Urgency;
+use crate::interrupt::Urgency;
+use crate::wire::frame::sized;
+use crate::wire::header::Header;
 
 /// A request with a lower byte limit is meant to get a partial response.
-const ALL: i64 = 1 << 20;
+const ALL: i32 = 1 << 20;
 /// The maximum number of follow-up requests.
 const TIMES: usize = 32;
-/// The path of the partition in the response.
-const PARTITION: &str = "Responses[0].Partitions[0]";
+
+/// The records of the first partition.
+fn records(response: &mut FetchResponse) -> Option<&mut Vec<u8>> {
+    response.responses.first_mut()?.partitions.first_mut()?.records.as_mut()
+}
 
 /// The offset after the last of these batches.
 fn behind(mut records: &[u8]) -> Option<i64> {
@@ -33,15 +35,14 @@ fn behind(mut records: &[u8]) -> Option<i64> {
 impl LiveBroker<'_> {
     /// If a single-partition Fetch returned only some of the records, fetches the rest and returns a combined response.
     pub(super) fn read_on(&self, request: &Request, frame: &[u8]) -> Option<Vec<u8>> {
-        let mut asked = request.body.clone().filter(|_| request.api == FETCH)?;
-        let is_alone = |list: &Json| list.as_array().is_some_and(|list| list.len() == 1);
-        let topic = &asked["Topics"];
-        let partition = &topic[0]["Partitions"][0];
-        let wants_all =
-            [&asked["MaxBytes"], &partition["PartitionMaxBytes"]].iter().all(|most| most.as_i64() >= Some(ALL));
-        let is_plain = asked["IsolationLevel"].as_i64().unwrap_or_default() == 0
-            && asked["SessionId"].as_i64().unwrap_or_default() == 0;
-        if !(is_alone(topic) && is_alone(&topic[0]["Partitions"]) && wants_all && is_plain) {
+        let version = request.body.as_ref().filter(|_| request.api == FETCH).map(|_| request.version)?;
+        let mut asked = FetchRequest::decode(version, request.parts().1).ok()?;
+        let [topic] = &asked.topics[..] else { return None };
+        let [partition] = &topic.partitions[..] else { return None };
+        if asked.max_bytes.min(partition.partition_max_bytes) < ALL
+            || asked.isolation_level != 0
+            || asked.session_id != 0
+        {
             return None;
         }
         // Re-encoding would hide anomalies in the first response.
@@ -49,30 +50,25 @@ impl LiveBroker<'_> {
         if first.liberty.is_some() || first.left.is_some() {
             return None;
         }
-        let records = |answer: &Answer| Some(answer.at(&format!("{PARTITION}.Records"))?.octets()?.to_vec());
-        let end = first.at(&format!("{PARTITION}.HighWatermark"))?.integer()?;
-        let mut all = records(&first)?;
+        let header = Header { key: FetchRequest::KEY, version, correlation_id: request.correlation_id };
+        let read = |frame: &[u8]| FetchResponse::decode(version, header.response_body(frame).ok()?.1).ok();
+        let mut whole = read(frame)?;
+        let end = whole.responses.first()?.partitions.first()?.high_watermark;
+        let all = records(&mut whole)?;
         // Use a new connection, so that a late response is not mistaken for the next step's.
         let mut connection = self.open(Urgency::Case).ok()?;
         for _ in 0..TIMES {
-            let next = behind(&all).filter(|next| *next < end)?;
-            asked["Topics"][0]["Partitions"][0]["FetchOffset"] = next.into();
-            let more = Request::new(self.protocol, FETCH, request.version, request.correlation_id, &asked).ok()?;
-            connection.send(&more.frame);
+            asked.topics[0].partitions[0].fetch_offset = behind(all).filter(|next| *next < end)?;
+            connection.send(&header.request(&asked.encode(version).ok()?));
             let Received::Frame(frame) = connection.receive(super::ANSWER) else { return None };
-            let answer = Answer::read(self.protocol, &more, &frame).ok()?;
-            self.throttles.update(|count| count + u64::from(throttle_of(&answer).is_some()));
-            all.extend(records(&answer).filter(|more| !more.is_empty())?);
-            if behind(&all) >= Some(end) {
+            let mut more = read(&frame)?;
+            self.throttles.update(|count| count + u64::from(more.throttle_time_ms > 0));
+            all.append(records(&mut more).filter(|more| !more.is_empty())?);
+            if behind(all) >= Some(end) {
                 break;
             }
         }
-        let mut body = first.body().json();
-        body["Responses"][0]["Partitions"][0]["Records"] = json!({ "hex": codec::hex(&all) });
-        let response = self.protocol.api(&request.api, MessageKind::Response)?;
-        let layout = self.protocol.frame_layout(response, request.version).ok()?;
-        let header = json!({ "CorrelationId": request.correlation_id });
-        let value = |layout, json| Value::from_json(layout, json, AbsentFields::Drop).ok();
-        encode_frame(&layout, &value(&layout.header, &header)?, &value(&layout.body, &body)?).ok()
+        let body_start = frame.len() - header.response_body(frame).ok()?.1.len();
+        Some(sized(&[&frame[4..body_start], &whole.encode(version).ok()?]))
     }
 }

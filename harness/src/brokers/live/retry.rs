@@ -11,13 +11,12 @@ use crate::brokers::environment::names;
 use crate::brokers::judge::codes;
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::{Received, RoundTrip};
-use crate::brokers::{Case, Consent, Step, consent};
+use crate::brokers::{Case, Consent, Step};
 use crate::case::expect::{Expect, Matcher};
+use crate::driver::consent;
 
 /// How long a broker may take to learn its leaders and coordinators.
 const READY: Duration = Duration::from_secs(10);
-/// Error codes for a leader or coordinator that is unavailable, loading, or on another broker.
-const NOT_READY: [i64; 5] = [5, 6, 14, 15, 16];
 /// The longest throttle time that a case waits for.
 pub(super) const LONGEST_THROTTLE: Duration = Duration::from_secs(1);
 const THROTTLE_TIME: &str = "ThrottleTimeMs";
@@ -46,9 +45,17 @@ impl Transient {
     }
 }
 
+/// Whether an error code is that of a leader or coordinator that is unavailable, loading, or on another broker.
+fn is_not_ready(code: i64) -> bool {
+    use codec::ErrorCode as Code;
+    let leaders = [Code::LEADER_NOT_AVAILABLE, Code::NOT_LEADER_OR_FOLLOWER];
+    let coordinators = [Code::COORDINATOR_LOAD_IN_PROGRESS, Code::COORDINATOR_NOT_AVAILABLE, Code::NOT_COORDINATOR];
+    leaders.into_iter().chain(coordinators).any(|one| i64::from(one) == code)
+}
+
 /// Whether a client retries this error of an API.
 pub(super) fn is_retriable(api: &str, code: i64) -> bool {
-    NOT_READY.contains(&code) || api::named(api).is_some_and(|facts| facts.retriable.contains(&code))
+    is_not_ready(code) || api::named(api).is_some_and(|facts| facts.retriable.contains(&code))
 }
 
 /// How long the broker asks the client to wait (KIP-219).
@@ -76,10 +83,15 @@ impl LiveBroker<'_> {
     /// Whether to try again after a retriable error. If an error outlasts its time once, later cases do not wait for it.
     pub(super) fn waits_out(&self, api: &str, code: i64, began: Instant) -> bool {
         let error = (api.to_owned(), code);
-        if began.elapsed() >= if NOT_READY.contains(&code) { READY } else { VISIBLE } {
+        if began.elapsed() >= if is_not_ready(code) { READY } else { VISIBLE } {
             self.never_ready.borrow_mut().insert(error.clone());
         }
-        !self.never_ready.borrow().contains(&error)
+        let waits = !self.never_ready.borrow().contains(&error);
+        crate::output::verbose(format_args!(
+            "{} after: {api}: error {code}",
+            if waits { "retrying" } else { "giving up" }
+        ));
+        waits
     }
 }
 

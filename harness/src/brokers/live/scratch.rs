@@ -3,19 +3,14 @@
 //! The name of each contains the id of its run. Transactional ids are not covered: the protocol cannot delete them, and
 //! the broker expires them.
 
-use codec::{ApiVersion, VersionRange};
-use serde_json::{Value as Json, json};
+use messages::owned::describe_client_quotas_response::EntryData as Quota;
+use messages::owned::{DescribeAclsRequest, DescribeClientQuotasRequest, ListGroupsRequest, Request as _};
 use show::text::counted;
 
 use super::LiveBroker;
-use super::own_request::{
-    ALTER_CLIENT_QUOTAS, CONSUMER_GROUP_DESCRIBE, CONSUMER_GROUP_HEARTBEAT, DELETE_ACLS, DELETE_GROUPS, DELETE_TOPICS,
-    DESCRIBE_ACLS, DESCRIBE_CLIENT_QUOTAS, DESCRIBE_GROUPS, LEAVE_GROUP, LIST_GROUPS, METADATA,
-};
-
-const UNKNOWN_TOPIC_OR_PARTITION: i64 = 3;
-const NON_EMPTY_GROUP: i64 = 68;
-const GROUP_ID_NOT_FOUND: i64 = 69;
+use super::own_request::METADATA;
+use crate::brokers::transcript::Why;
+use crate::driver::{Caller, Error, Route, admin};
 
 /// The kinds of resource that cases create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +32,39 @@ impl Kind {
             Kind::Quota => "quota",
         }
     }
+
+    /// The API that lists them.
+    fn api(self) -> &'static str {
+        match self {
+            Kind::Topic => METADATA,
+            Kind::Group => ListGroupsRequest::API,
+            Kind::Acl => DescribeAclsRequest::API,
+            Kind::Quota => DescribeClientQuotasRequest::API,
+        }
+    }
+
+    /// Returns the name of each resource, and for a quota its entry.
+    fn list(self, broker: &mut dyn Caller) -> Result<Vec<(String, Quota)>, Error> {
+        let names: Vec<String> = match self {
+            Kind::Topic => admin::metadata(broker, None)?.topics.into_iter().filter_map(|topic| topic.name).collect(),
+            // The error of one loading partition comes with the groups of the others.
+            Kind::Group => broker
+                .ask(Route::Any, &ListGroupsRequest::default())?
+                .groups
+                .into_iter()
+                .map(|group| group.group_id)
+                .collect(),
+            Kind::Acl => admin::acl_resources(broker)?,
+            Kind::Quota => {
+                let quotas =
+                    broker.call(Route::Any, &DescribeClientQuotasRequest::default())?.entries.into_iter().flatten();
+                return Ok(quotas
+                    .filter_map(|quota| Some((quota.entity.first()?.entity_name.clone()?, quota)))
+                    .collect());
+            }
+        };
+        Ok(names.into_iter().map(|name| (name, Quota::default())).collect())
+    }
 }
 
 /// A resource that a run created.
@@ -45,8 +73,8 @@ pub(super) struct Scratch {
     name: String,
     /// The id of that run.
     pub run: String,
-    /// Its entry in the broker's list.
-    entry: Json,
+    /// For a quota: its entry in the broker's list.
+    quota: Quota,
 }
 
 /// Returns an id for a run that starts now: the time in milliseconds, in hex.
@@ -75,38 +103,17 @@ pub(super) fn summary(resources: &[Scratch]) -> String {
     Kind::ALL.into_iter().filter_map(of_kind).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns a filter for all ACLs of the resources with this name. Null matches every name.
-fn acl_filter(name: Option<&str>) -> Json {
-    const ANY: i8 = 1;
-    json!({
-        "ResourceTypeFilter": ANY, "ResourceNameFilter": name, "PatternTypeFilter": ANY, "PrincipalFilter": null,
-        "HostFilter": null, "Operation": ANY, "PermissionType": ANY,
-    })
-}
-
-fn elements(list: &Json) -> impl Iterator<Item = &Json> {
-    list.as_array().into_iter().flatten()
-}
-
 impl LiveBroker<'_> {
     /// Lists the scratch resources of all runs. Also returns whether the broker answered every request.
     pub(super) fn list_scratch(&self, kinds: &[Kind]) -> (Vec<Scratch>, bool) {
-        // To list all topics, version 0 uses an empty list and later versions use null.
-        let all_topics = if self.highest(METADATA) == Some(ApiVersion(0)) { json!([]) } else { Json::Null };
         let (mut found, mut complete) = (Vec::new(), true);
-        for &kind in kinds {
-            let (api, request, list, name) = match kind {
-                Kind::Topic => (METADATA, json!({ "Topics": all_topics }), "Topics", "/Name"),
-                Kind::Group => (LIST_GROUPS, json!({}), "Groups", "/GroupId"),
-                Kind::Acl => (DESCRIBE_ACLS, acl_filter(None), "Resources", "/ResourceName"),
-                Kind::Quota => (DESCRIBE_CLIENT_QUOTAS, json!({}), "Entries", "/Entity/0/EntityName"),
-            };
-            let response = self.response(api, &request);
-            complete &= !response.is_null() || self.highest(api).is_none();
-            found.extend(elements(&response[list]).filter_map(|entry| {
-                let name = entry.pointer(name)?.as_str()?;
-                Some(Scratch { kind, run: run_of(name)?.to_owned(), name: name.to_owned(), entry: entry.clone() })
-            }));
+        for &kind in kinds.iter().filter(|kind| self.highest(kind.api()).is_some()) {
+            // A broker that refuses, for example because it has no authorizer, has none of ours.
+            let listed = self.own(|broker| kind.list(broker));
+            complete &= !listed.as_ref().is_err_and(|failed| !matches!(failed.why, Why::Error(_)));
+            let scratch =
+                |(name, quota): (String, Quota)| Some(Scratch { kind, run: run_of(&name)?.to_owned(), name, quota });
+            found.extend(listed.into_iter().flatten().filter_map(scratch));
         }
         (found, complete)
     }
@@ -118,21 +125,14 @@ impl LiveBroker<'_> {
         resources.into_iter().partition(|resource| self.waits() == waits && self.delete(resource))
     }
 
-    fn delete(&self, Scratch { kind, name, entry, .. }: &Scratch) -> bool {
-        match kind {
-            Kind::Topic => self.delete_topic(name),
-            Kind::Group => self.delete_group(name),
-            Kind::Acl => {
-                let request = json!({ "Filters": [acl_filter(Some(name))] });
-                self.response(DELETE_ACLS, &request)["FilterResults"][0]["ErrorCode"] == 0
-            }
-            Kind::Quota => {
-                let remove = |value: &Json| json!({ "Key": value["Key"], "Remove": true });
-                let removals: Json = elements(&entry["Values"]).map(remove).collect();
-                let request = json!({ "Entries": [{ "Entity": entry["Entity"], "Ops": removals }] });
-                self.response(ALTER_CLIENT_QUOTAS, &request)["Entries"][0]["ErrorCode"] == 0
-            }
-        }
+    fn delete(&self, Scratch { kind, name, quota, .. }: &Scratch) -> bool {
+        let deleted = self.own(|broker| match kind {
+            Kind::Topic => admin::delete_topics(broker, std::slice::from_ref(name)),
+            Kind::Group => admin::delete_group(broker, name),
+            Kind::Acl => admin::delete_acls(broker, name),
+            Kind::Quota => admin::delete_quota(broker, quota),
+        });
+        deleted.is_ok()
     }
 
     /// Deletes the scratch topics of the cases in `work` in batches. For Apache Kafka, each deletion is an update of
@@ -150,8 +150,7 @@ impl LiveBroker<'_> {
     pub(super) fn discard_topic(&self, name: String) {
         const BATCH: usize = 10;
         let Some(used) = &mut *self.used_topics.borrow_mut() else {
-            self.delete_topic(&name);
-            return;
+            return self.delete_topics(&[name]);
         };
         used.push(name);
         if used.len() == BATCH {
@@ -159,55 +158,9 @@ impl LiveBroker<'_> {
         }
     }
 
-    /// Deletes a topic, and returns whether it is gone.
-    pub(super) fn delete_topic(&self, name: &str) -> bool {
-        let error = self.delete_topics(&[name.to_owned()])["Responses"][0]["ErrorCode"].as_i64();
-        matches!(error, Some(0 | UNKNOWN_TOPIC_OR_PARTITION))
-    }
-
-    /// Deletes topics. Returns the body of the response, or null if there is none.
-    pub(super) fn delete_topics(&self, names: &[String]) -> Json {
-        // Topics are a list of strings up to version 5, and a list of structs from version 6 (KIP-516).
-        let by_name = VersionRange::new(ApiVersion(0), ApiVersion(5));
-        let structs = || names.iter().map(|name| json!({ "Name": name })).collect::<Json>();
-        let deleted = match self.advertised(DELETE_TOPICS).intersect(by_name).highest() {
-            Some(version) => self.ask_at(DELETE_TOPICS, version, &json!({ "TopicNames": names, "TimeoutMs": 5000 })),
-            None => self.ask(DELETE_TOPICS, &json!({ "Topics": structs(), "TimeoutMs": 5000 })),
-        };
-        deleted.map(|deleted| deleted.body).unwrap_or_default()
-    }
-
-    /// Deletes a group, and returns whether it is gone. Members stay until their session expires, so it removes them.
-    pub(super) fn delete_group(&self, group: &str) -> bool {
-        let delete =
-            || self.response(DELETE_GROUPS, &json!({ "GroupsNames": [group] }))["Results"][0]["ErrorCode"].as_i64();
-        let mut error = delete();
-        if error == Some(NON_EMPTY_GROUP) {
-            let classic = self.response(DESCRIBE_GROUPS, &json!({ "Groups": [group] }));
-            for member in elements(&classic["Groups"][0]["Members"]) {
-                self.remove_member(group, &member["MemberId"]);
-            }
-            let consumer = self.response(CONSUMER_GROUP_DESCRIBE, &json!({ "GroupIds": [group] }));
-            for member in elements(&consumer["Groups"][0]["Members"]) {
-                // Epoch -1 leaves the group (KIP-848). Members of the classic protocol may be in it too.
-                let leave = json!({ "GroupId": group, "MemberId": member["MemberId"], "MemberEpoch": -1 });
-                if self.response(CONSUMER_GROUP_HEARTBEAT, &leave)["ErrorCode"] != 0 {
-                    self.remove_member(group, &member["MemberId"]);
-                }
-            }
-            error = delete();
-        }
-        matches!(error, Some(0 | GROUP_ID_NOT_FOUND))
-    }
-
-    /// Removes a member of the classic group protocol from its group.
-    pub(super) fn remove_member(&self, group: &str, id: &Json) {
-        self.response(LEAVE_GROUP, &json!({ "GroupId": group, "MemberId": id, "Members": [{ "MemberId": id }] }));
-    }
-
-    /// Returns the body of the response to a request, or null if there is none.
-    fn response(&self, api: &str, request: &Json) -> Json {
-        self.ask_fitting(api, request).map(|asked| asked.body).unwrap_or_default()
+    /// Deletes topics. The cleanup at the end of the run reports those that stay.
+    pub(super) fn delete_topics(&self, names: &[String]) {
+        let _ = self.own(|broker| admin::delete_topics(broker, names));
     }
 }
 

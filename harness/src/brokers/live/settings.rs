@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
-
 use super::LiveBroker;
 use super::conversation::CaseRun;
-use super::own_request::{CREATE_TOPICS, DELETE_TOPICS, DESCRIBE_CONFIGS};
-use crate::brokers::checks::{BROKER, TOPIC};
+use super::own_request::{CREATE_TOPICS, DELETE_TOPICS};
+use crate::brokers::checks;
 use crate::brokers::settings::{Need, limits_of};
 use crate::brokers::{Send, Step};
+use crate::driver::admin;
+
+/// Resource types, as the driver takes them.
+pub(super) const TOPIC: i8 = checks::TOPIC as i8;
+pub(super) const BROKER: i8 = checks::BROKER as i8;
 
 const DELETION: &str = "delete.topic.enable";
 const ANY_TIME: &str = "9223372036854775807";
@@ -32,16 +35,10 @@ const PLAIN_LOG: [(&str, &str); 11] = [
 const ENOUGH: (&str, i64) = ("max.message.bytes", 1_000_000);
 
 impl LiveBroker<'_> {
-    /// Returns the visible configs of a resource by name, or `None` if there is no response.
-    fn configs_of(&self, kind: i64, name: &str) -> Option<BTreeMap<String, String>> {
-        let resource = json!({ "ResourceType": kind, "ResourceName": name, "ConfigurationKeys": null });
-        let described = self.ask(DESCRIBE_CONFIGS, &json!({ "Resources": [resource] })).ok()?.body;
-        let configs = described["Results"][0]["Configs"].as_array().into_iter().flatten();
-        Some(
-            configs
-                .filter_map(|one| Some((one["Name"].as_str()?.to_owned(), one["Value"].as_str()?.to_owned())))
-                .collect(),
-        )
+    /// Returns the visible configs of a resource by name, or `None` if the broker does not describe it.
+    fn configs_of(&self, kind: i8, name: &str) -> Option<BTreeMap<String, String>> {
+        let configs = self.own(|broker| admin::configs(broker, (kind, name), None)).ok()?;
+        Some(configs.into_iter().filter_map(|config| Some((config.name, config.value?))).collect())
     }
 
     /// The broker's value of a config, if it describes it.

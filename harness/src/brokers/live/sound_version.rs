@@ -4,9 +4,7 @@
 use codec::{AbsentFields, ApiVersion, MessageKind, Value};
 
 use super::LiveBroker;
-use super::own_request::CORRELATION_OF_OUR_OWN;
 use crate::api;
-use crate::brokers::message::Request;
 use crate::brokers::transcript::Why;
 
 impl LiveBroker<'_> {
@@ -31,7 +29,7 @@ impl LiveBroker<'_> {
         let facts = api::named(api).filter(|facts| version.0 >= facts.harmless_request_from)?;
         let layout = self.protocol.layout(&self.protocol.api(api, MessageKind::Request)?.name, version).ok()?;
         let body = Value::from_json(&layout, &facts.harmless_request, AbsentFields::Drop).ok()?.to_json();
-        match self.round_trip(Request::new(self.protocol, api, version, CORRELATION_OF_OUR_OWN, &body).ok()?) {
+        match self.round_trip(self.encoded(api, version, &body).ok()?) {
             Ok(asked) => Some(asked.has_trailing_bytes),
             Err(failed) => (failed.why == Why::Misread).then_some(true),
         }

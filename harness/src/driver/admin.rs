@@ -1,0 +1,221 @@
+//! Looks up, creates and deletes topics, groups, configs, ACLs and quotas.
+
+use codec::ErrorCode;
+use messages::owned::describe_configs_response::DescribeConfigsResourceResult;
+use messages::owned::*;
+
+use super::call::{Caller, Error, Partition, Route};
+
+/// How long a broker may work on a request before it answers, in milliseconds.
+pub(super) const TIMEOUT_MS: i32 = 5000;
+/// Matches every resource type, pattern type, operation and permission of an ACL.
+const ANY: i8 = 1;
+
+/// Returns the result for the only resource of a request.
+pub(super) fn only<R: Request, T>(results: impl IntoIterator<Item = T>) -> Result<T, Error> {
+    results.into_iter().next().ok_or(Error::Lacking(R::API, "has no result"))
+}
+
+/// Describes the cluster and these topics, or all. Each topic has its own error code. From version 4 on, it creates none.
+pub fn metadata(caller: &mut dyn Caller, topics: Option<&[&str]>) -> Result<MetadataResponse, Error> {
+    let named =
+        |name: &&str| metadata_request::MetadataRequestTopic { name: Some(name.to_string()), ..Default::default() };
+    let response = caller.exchange::<MetadataRequest>(i16::MAX, Route::Any, &|version| {
+        // Version 0 has no null, and lists all topics for an empty list.
+        let topics = topics.or((version.0 == 0).then_some(&[])).map(|topics| topics.iter().map(named).collect());
+        MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() }.encode(version)
+    })?;
+    caller.check::<MetadataRequest>(response.error_code).map(|()| response)
+}
+
+/// Returns the partitions of topics that exist, in order.
+pub fn partitions(caller: &mut dyn Caller, topics: &[&str]) -> Result<Vec<Partition>, Error> {
+    let (mut partitions, listed) = (Vec::new(), metadata(caller, Some(topics))?.topics);
+    only::<MetadataRequest, _>(&listed)?;
+    for topic in listed {
+        caller.check::<MetadataRequest>(topic.error_code)?;
+        let (name, topic_id) = (topic.name.unwrap_or_default(), topic.topic_id);
+        partitions.extend(topic.partitions.iter().map(|one| Partition {
+            topic: name.clone(),
+            topic_id,
+            index: one.partition_index,
+        }));
+    }
+    partitions.sort();
+    Ok(partitions)
+}
+
+/// Returns the node id of a partition's leader.
+pub fn leader(caller: &mut dyn Caller, topic: &str, index: i32) -> Result<i32, Error> {
+    let topic = only::<MetadataRequest, _>(metadata(caller, Some(&[topic]))?.topics)?;
+    caller.check::<MetadataRequest>(topic.error_code)?;
+    match topic.partitions.iter().find(|partition| partition.partition_index == index) {
+        Some(partition) if partition.leader_id >= 0 => Ok(partition.leader_id),
+        Some(_) => Err(Error::Refused(MetadataRequest::API, ErrorCode::LEADER_NOT_AVAILABLE)),
+        None => Err(Error::Refused(MetadataRequest::API, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)),
+    }
+}
+
+/// Returns the node id of the coordinator of a [`Route::Group`] or a [`Route::Transaction`].
+pub fn coordinator(caller: &mut dyn Caller, of: &Route) -> Result<i32, Error> {
+    let (Route::Group(key) | Route::Transaction(key)) = of else { unreachable!("{of:?} has no coordinator") };
+    let key_type = matches!(of, Route::Transaction(_)).into();
+    let found = caller.call(
+        Route::Any,
+        &FindCoordinatorRequest { key: key.clone(), key_type, coordinator_keys: vec![key.clone()] },
+    )?;
+    // From version 4 on, the coordinator is in a list.
+    let alone = (!found.host.is_empty()).then_some(found.node_id);
+    only::<FindCoordinatorRequest, _>(found.coordinators.iter().map(|one| one.node_id).chain(alone))
+}
+
+/// Creates a topic, and returns its id. That is all zeros if the broker assigns none.
+pub fn create_topic(caller: &mut dyn Caller, topic: &create_topics_request::CreatableTopic) -> Result<[u8; 16], Error> {
+    let request = CreateTopicsRequest { topics: vec![topic.clone()], timeout_ms: TIMEOUT_MS, validate_only: false };
+    let result = caller.ask(Route::Controller, &request)?.topics.into_iter().find(|result| result.name == topic.name);
+    let result = result.ok_or(Error::Lacking(CreateTopicsRequest::API, "has no result for the topic"))?;
+    caller.check::<CreateTopicsRequest>(result.error_code).map(|()| result.topic_id)
+}
+
+/// Deletes topics. One that does not exist is no error.
+pub fn delete_topics(caller: &mut dyn Caller, names: &[String]) -> Result<(), Error> {
+    let topic = |name: &String| delete_topics_request::DeleteTopicState { name: Some(name.clone()), topic_id: [0; 16] };
+    let request = DeleteTopicsRequest {
+        topics: names.iter().map(topic).collect(),
+        topic_names: names.to_vec(),
+        timeout_ms: TIMEOUT_MS,
+    };
+    // More brokers understand the plain names of version 5 than the structs of version 6 (KIP-516).
+    let results =
+        caller.exchange::<DeleteTopicsRequest>(5, Route::Controller, &|version| request.encode(version))?.responses;
+    only::<DeleteTopicsRequest, _>(&results)?;
+    let mut codes =
+        results.iter().map(|result| result.error_code).filter(|code| *code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+    codes.try_for_each(|code| caller.check::<DeleteTopicsRequest>(code))
+}
+
+/// Returns the offset after the last record of a partition.
+pub fn end_offset(caller: &mut dyn Caller, partition: &Partition) -> Result<i64, Error> {
+    use list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+    let latest = ListOffsetsPartition { partition_index: partition.index, timestamp: -1, ..Default::default() };
+    let topics = vec![ListOffsetsTopic { name: partition.topic.clone(), partitions: vec![latest] }];
+    let listed =
+        caller.call(partition.leader(), &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() })?;
+    let result = only::<ListOffsetsRequest, _>(listed.topics.into_iter().flat_map(|topic| topic.partitions))?;
+    Ok(result.old_style_offsets.first().copied().unwrap_or(result.offset))
+}
+
+/// Returns these configs of a resource, or all.
+pub fn configs(
+    caller: &mut dyn Caller,
+    (resource_type, name): (i8, &str),
+    keys: Option<&[&str]>,
+) -> Result<Vec<DescribeConfigsResourceResult>, Error> {
+    let configuration_keys = keys.map(|keys| keys.iter().map(|key| key.to_string()).collect());
+    let resource = describe_configs_request::DescribeConfigsResource {
+        resource_type,
+        resource_name: name.to_owned(),
+        configuration_keys,
+    };
+    let described =
+        caller.call(Route::Any, &DescribeConfigsRequest { resources: vec![resource], ..Default::default() })?;
+    Ok(only::<DescribeConfigsRequest, _>(described.results)?.configs)
+}
+
+/// Sets one config of a resource, or deletes it, and leaves the others alone.
+pub fn set_config(
+    caller: &mut dyn Caller,
+    (resource_type, resource): (i8, &str),
+    name: &str,
+    value: Option<&str>,
+) -> Result<(), Error> {
+    use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+    let config = AlterableConfig {
+        name: name.to_owned(),
+        config_operation: value.is_none().into(),
+        value: value.map(str::to_owned),
+    };
+    let resources =
+        vec![AlterConfigsResource { resource_type, resource_name: resource.to_owned(), configs: vec![config] }];
+    let altered = caller.call(Route::Any, &IncrementalAlterConfigsRequest { resources, validate_only: false })?;
+    only::<IncrementalAlterConfigsRequest, _>(altered.responses).map(drop)
+}
+
+/// Deletes a group. Members stay until their session expires, so it removes them. A group that does not exist is no error.
+pub fn delete_group(caller: &mut dyn Caller, group: &str) -> Result<(), Error> {
+    let (to, names) = (Route::Group(group.to_owned()), vec![group.to_owned()]);
+    let delete =
+        |caller: &mut dyn Caller| match caller.call(to.clone(), &DeleteGroupsRequest { groups_names: names.clone() }) {
+            Err(Error::Refused(_, ErrorCode::GROUP_ID_NOT_FOUND)) => Ok(()),
+            deleted => only::<DeleteGroupsRequest, _>(deleted?.results).map(drop),
+        };
+    match delete(caller) {
+        Err(Error::Refused(_, ErrorCode::NON_EMPTY_GROUP)) => {}
+        deleted => return deleted,
+    }
+    let classic = caller.ask(to.clone(), &DescribeGroupsRequest { groups: names.clone(), ..Default::default() });
+    for member in classic.unwrap_or_default().groups.into_iter().flat_map(|group| group.members) {
+        let _ = remove_member(caller, group, &member.member_id);
+    }
+    let newer =
+        caller.ask(to.clone(), &ConsumerGroupDescribeRequest { group_ids: names.clone(), ..Default::default() });
+    for member in newer.unwrap_or_default().groups.into_iter().flat_map(|group| group.members) {
+        // Epoch -1 leaves the group (KIP-848). Members of the classic protocol may be in it too.
+        let (group_id, member_id) = (group.to_owned(), member.member_id);
+        let leave = ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: -1, ..Default::default() };
+        if caller.call(to.clone(), &leave).is_err() {
+            let _ = remove_member(caller, group, &leave.member_id);
+        }
+    }
+    delete(caller)
+}
+
+/// Removes a member of the classic group protocol from its group.
+pub fn remove_member(caller: &mut dyn Caller, group: &str, id: &str) -> Result<(), Error> {
+    let members = vec![leave_group_request::MemberIdentity { member_id: id.to_owned(), ..Default::default() }];
+    let request = LeaveGroupRequest { group_id: group.to_owned(), member_id: id.to_owned(), members };
+    caller.call(Route::Group(group.to_owned()), &request).map(drop)
+}
+
+/// Returns the names of the resources that have ACLs.
+pub fn acl_resources(caller: &mut dyn Caller) -> Result<Vec<String>, Error> {
+    let all = DescribeAclsRequest {
+        resource_type_filter: ANY,
+        resource_name_filter: None,
+        pattern_type_filter: ANY,
+        principal_filter: None,
+        host_filter: None,
+        operation: ANY,
+        permission_type: ANY,
+    };
+    Ok(caller.call(Route::Any, &all)?.resources.into_iter().map(|resource| resource.resource_name).collect())
+}
+
+/// Deletes all ACLs of the resources with this name.
+pub fn delete_acls(caller: &mut dyn Caller, resource: &str) -> Result<(), Error> {
+    let filter = delete_acls_request::DeleteAclsFilter {
+        resource_type_filter: ANY,
+        resource_name_filter: Some(resource.to_owned()),
+        pattern_type_filter: ANY,
+        principal_filter: None,
+        host_filter: None,
+        operation: ANY,
+        permission_type: ANY,
+    };
+    only::<DeleteAclsRequest, _>(caller.call(Route::Any, &DeleteAclsRequest { filters: vec![filter] })?.filter_results)
+        .map(drop)
+}
+
+/// Removes all values of a quota, as DescribeClientQuotas lists it.
+pub fn delete_quota(caller: &mut dyn Caller, quota: &describe_client_quotas_response::EntryData) -> Result<(), Error> {
+    use alter_client_quotas_request::{EntityData, EntryData, OpData};
+    let entity = quota
+        .entity
+        .iter()
+        .cloned()
+        .map(|one| EntityData { entity_type: one.entity_type, entity_name: one.entity_name });
+    let ops = quota.values.iter().map(|value| OpData { key: value.key.clone(), value: 0.0, remove: true });
+    let entries = vec![EntryData { entity: entity.collect(), ops: ops.collect() }];
+    let altered = caller.call(Route::Any, &AlterClientQuotasRequest { entries, validate_only: false })?;
+    only::<AlterClientQuotasRequest, _>(altered.entries).map(drop)
+}

@@ -1,0 +1,200 @@
+//! Finds the node for each request, and keeps a connection to it.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use codec::{ApiVersion, ErrorCode, MessageKind, decode_frame};
+use messages::owned::{ApiVersionsRequest, ApiVersionsResponse, MetadataRequest, MetadataResponse};
+use messages::owned::{Message as _, Request as _};
+
+use super::admin;
+use super::call::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route, Unknown};
+use super::node::{Node, timeout_for};
+use crate::interrupt::{Urgency, pause};
+use crate::output::verbose;
+use crate::wire::header::Header;
+
+/// The maximum number of values in a response. Each may need a hundred bytes as a struct.
+const VALUES: usize = 300_000;
+
+/// A client of a cluster, for one thread.
+///
+/// It reaches the nodes at the addresses that they advertise. A cluster of one node gets all requests at the bootstrap
+/// address, because its port may be mapped.
+#[derive(Debug)]
+pub struct Driver {
+    bootstrap: Vec<Link>,
+    /// The host and port of each node, as the last Metadata response lists them.
+    listed: BTreeMap<i32, (String, i32)>,
+    links: BTreeMap<(String, i32), Link>,
+    /// The node id of each known leader and coordinator.
+    places: BTreeMap<Route, i32>,
+    /// When every wait ends. Without it, each API has its own timeout.
+    pub deadline: Option<Instant>,
+}
+
+impl Driver {
+    /// Creates a client that asks the first of these nodes that it can reach for the others.
+    pub fn new(bootstrap: Vec<Node>) -> Driver {
+        let (listed, links, places) = Default::default();
+        Driver { bootstrap: bootstrap.into_iter().map(Link::new).collect(), listed, links, places, deadline: None }
+    }
+
+    /// Returns the id of the node that serves a route, or `None` if any node does.
+    pub fn node_for(&mut self, to: &Route) -> Result<Option<i32>, Error> {
+        if let Some(node) = self.places.get(to) {
+            return Ok(Some(*node));
+        }
+        let node = match to {
+            Route::Any => return Ok(None),
+            // The look-up also makes a new broker create the coordinator's topic.
+            Route::Group(_) | Route::Transaction(_) => admin::coordinator(self, to)?,
+            _ if self.listed.len() == 1 => return Ok(None),
+            Route::Leader(topic, index) => admin::leader(self, topic, *index)?,
+            // Under KRaft, any node forwards the request.
+            Route::Controller => match admin::metadata(self, Some(&[]))?.controller_id {
+                node @ 0.. => node,
+                _ => return Ok(None),
+            },
+        };
+        if !self.listed.contains_key(&node) {
+            admin::metadata(self, Some(&[]))?;
+        }
+        verbose(format_args!("{to:?} is at node {node}"));
+        self.places.insert(to.clone(), node);
+        Ok(Some(node))
+    }
+
+    fn link(&mut self, node: i32) -> Result<&mut Link, NotSent> {
+        let address =
+            self.listed.get(&node).ok_or_else(|| NotSent::Unreachable(node, "it is not listed".to_owned()))?;
+        if !self.links.contains_key(address) {
+            let sibling = self.bootstrap[0].node.sibling(&address.0, address.1);
+            let sibling = sibling.map_err(|why| NotSent::Unreachable(node, format!("{}: {why}", address.0)))?;
+            self.links.insert(address.clone(), Link::new(sibling));
+        }
+        Ok(self.links.get_mut(address).expect("it was inserted"))
+    }
+
+    /// Tries the bootstrap nodes, and then the listed ones, until one takes the request.
+    fn send_to_any(&mut self, request: &Outgoing) -> Result<Answered, CallError> {
+        let is_down = |sent: &Result<Answered, CallError>| {
+            matches!(
+                sent,
+                Err(CallError::NotSent(NotSent::NoConnection(_) | NotSent::Before(_) | NotSent::Unreachable(..)))
+            )
+        };
+        let (deadline, mut sent) =
+            (self.deadline, Err(NotSent::NoConnection(std::io::ErrorKind::NotFound.into()).into()));
+        for at in 0..self.bootstrap.len() {
+            sent = self.bootstrap[at].send(request, deadline);
+            if !is_down(&sent) {
+                self.bootstrap.swap(0, at);
+                return sent;
+            }
+        }
+        let others: Vec<i32> = self.listed.keys().copied().filter(|_| self.listed.len() > 1).collect();
+        let mut of_others = others.into_iter().map(|node| self.link(node)?.send(request, deadline));
+        of_others.find(|sent| !is_down(sent)).unwrap_or(sent)
+    }
+}
+
+impl Caller for Driver {
+    fn send(&mut self, to: &Route, request: &Outgoing) -> Result<Answered, CallError> {
+        let (node, deadline) = (self.node_for(to).map_err(|error| NotSent::Before(error.into()))?, self.deadline);
+        let sent = match node.filter(|_| self.listed.len() > 1) {
+            Some(node) => self.link(node).map_err(CallError::from).and_then(|link| link.send(request, deadline)),
+            None => self.send_to_any(request),
+        };
+        let answered = sent.inspect_err(|_| self.reroute())?;
+        if request.key == MetadataRequest::KEY
+            && let Ok(MetadataResponse { brokers, .. }) = MetadataResponse::decode(answered.version, &answered.body)
+        {
+            self.listed = brokers.into_iter().map(|broker| (broker.node_id, (broker.host, broker.port))).collect();
+        }
+        Ok(answered)
+    }
+
+    fn reroute(&mut self) {
+        self.places.clear();
+        // A cluster whose other nodes are down lists only one.
+        if self.listed.len() == 1 {
+            self.listed.clear();
+        }
+    }
+}
+
+/// A node, and what its connection has told.
+#[derive(Debug)]
+struct Link {
+    node: Node,
+    advertised: ApiVersionsResponse,
+    correlation_id: i32,
+    /// The end of the throttle time that the node asked for (KIP-219).
+    quiet_until: Instant,
+}
+
+impl Link {
+    fn new(node: Node) -> Link {
+        Link { node, advertised: ApiVersionsResponse::default(), correlation_id: 0, quiet_until: Instant::now() }
+    }
+
+    fn send(&mut self, request: &Outgoing, deadline: Option<Instant>) -> Result<Answered, CallError> {
+        if self.quiet_until > deadline.unwrap_or_else(|| Instant::now() + timeout_for(request.api)) {
+            return Err(NotSent::Throttled(request.api).into());
+        }
+        pause(self.quiet_until.saturating_duration_since(Instant::now()));
+        if !self.node.is_connected(Duration::ZERO) {
+            self.advertised =
+                self.versions(deadline).inspect_err(|_| self.node.hang_up()).map_err(|error| match error {
+                    Error::Call(CallError::NotSent(why)) => why,
+                    error => NotSent::Before(error.into()),
+                })?;
+        }
+        let advertised = self.advertised.api_keys.iter().rfind(|api| api.api_key == request.key.0);
+        let version = request.version(advertised.map(|api| (api.min_version, api.max_version)))?;
+        let body = (request.encode)(version).map_err(NotSent::from)?;
+        Ok(Answered { version, body: self.exchange(request.api, version, &body, deadline)? })
+    }
+
+    /// Asks a new connection for its versions. A restarted broker may have others.
+    fn versions(&mut self, deadline: Option<Instant>) -> Result<ApiVersionsResponse, Error> {
+        let body = self.exchange(ApiVersionsRequest::API, ApiVersion(0), &[], deadline)?;
+        match ApiVersionsResponse::decode(ApiVersion(0), &body).unwrap_or_default() {
+            versions if versions.error_code == ErrorCode::NONE => Ok(versions),
+            refusal => Err(Error::Refused(ApiVersionsRequest::API, refusal.error_code)),
+        }
+    }
+
+    /// Returns the body of a well-formed response to this request. After any other, the connection is closed.
+    fn exchange(
+        &mut self,
+        api: &str,
+        version: ApiVersion,
+        body: &[u8],
+        deadline: Option<Instant>,
+    ) -> Result<Vec<u8>, CallError> {
+        let protocol = definitions::bundled();
+        let spec = protocol.api(api, MessageKind::Response).expect("the structs are generated from these definitions");
+        let layout = protocol
+            .frame_layout(spec, version)
+            .map_err(|_| NotSent::from(codec::EncodeErrorKind::NoSuchVersion(version.0)))?;
+        self.correlation_id = self.correlation_id.wrapping_add(1);
+        let header =
+            Header { key: spec.api_key.expect("it is a response"), version, correlation_id: self.correlation_id };
+        let timeout = deadline.map_or_else(|| timeout_for(api), |deadline| Urgency::Case.left(deadline));
+        let frame = self.node.exchange((api, version), &header.request(body), timeout, Urgency::Case)?;
+        let unknown = match decode_frame(&layout, &frame) {
+            Err(error) => Unknown::Malformed(error.to_string()),
+            Ok(_) if frame[4..8] != header.correlation_id.to_be_bytes() => Unknown::OtherId,
+            Ok(decoded) if decoded.body.nodes().len() > VALUES => Unknown::TooLarge(decoded.body.nodes().len(), VALUES),
+            Ok(decoded) => {
+                let throttle = decoded.body().get("ThrottleTimeMs").and_then(|time| time.integer()?.try_into().ok());
+                self.quiet_until = Instant::now() + Duration::from_millis(throttle.unwrap_or(0));
+                return Ok(frame[decoded.body_start..].to_vec());
+            }
+        };
+        self.node.hang_up();
+        Err(CallError::Unknown(api.to_owned(), version, unknown))
+    }
+}

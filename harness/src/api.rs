@@ -241,13 +241,12 @@ pub fn codec_cases(message: &str) -> HowMany {
 struct Form(BTreeMap<String, Matcher>);
 
 impl TryFrom<String> for Form {
-    type Error = String;
+    type Error = anyhow::Error;
 
-    fn try_from(text: String) -> Result<Form, String> {
-        let json = serde_json::from_str(&text).map_err(|error| error.to_string())?;
-        match Expect::parse(&json)? {
+    fn try_from(text: String) -> anyhow::Result<Form> {
+        match Expect::parse(&serde_json::from_str(&text)?).map_err(anyhow::Error::msg)? {
             Expect::Values(values) => Ok(Form(values)),
-            _ => Err("a request pattern must be an object of paths and values".to_owned()),
+            _ => anyhow::bail!("a request pattern must be an object of paths and values"),
         }
     }
 }

@@ -1,9 +1,19 @@
 //! Progress for a log or a pipe, where a bar cannot be drawn.
 
-use indicatif::ProgressBar;
+use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use std::time::Duration;
 
 const EVERY: Duration = Duration::from_secs(15);
+
+/// Adds a spinner that shows `text` and the time.
+pub fn spinner(progress: &MultiProgress, text: String) -> ProgressBar {
+    let bar = progress.add(ProgressBar::new_spinner());
+    let style = ProgressStyle::with_template("{spinner} {msg} {elapsed}");
+    bar.set_style(style.unwrap_or(ProgressStyle::default_spinner()));
+    bar.enable_steady_tick(Duration::from_millis(120));
+    bar.set_message(text);
+    bar
+}
 
 /// If `bar` is hidden, prints a line about it every 15 s until it is finished or dropped.
 pub fn in_lines(bar: ProgressBar, line: impl Fn(&ProgressBar) -> String + Send + 'static) -> ProgressBar {

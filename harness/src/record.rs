@@ -17,7 +17,7 @@ use serde_json::Value as Json;
 use crate::brokers::transcript::{Facts, Transcript};
 use crate::files;
 use crate::parallel::locked;
-use crate::report::explain;
+use crate::report::{explain, words::id_text};
 use crate::rows::{Done, EVIDENCE_KEPT, Outcome, Peer, Role, Row, Run, SENTENCE_KEPT};
 use crate::secrets::Secrets;
 use show::text::visible_json;
@@ -106,8 +106,7 @@ struct Kept {
 impl Kept {
     /// The file of a peer: `broker-apache-kafka@4.4.0.jsonl`.
     fn path(&self, role: Role, peer: &str) -> PathBuf {
-        let plain = |c: char| if c.is_ascii_alphanumeric() || "@.-_".contains(c) { c } else { '_' };
-        self.folder.join(format!("{}-{}.jsonl", role.name(), peer.chars().map(plain).collect::<String>()))
+        self.folder.join(format!("{}-{}.jsonl", role.name(), id_text(peer)))
     }
 
     fn write(&mut self, role: Role, peer: &str, line: &Line) -> io::Result<()> {
@@ -160,6 +159,7 @@ pub struct Recorder {
     rows: Mutex<Gathered>,
 }
 
+#[derive(Default)]
 pub(crate) struct Gathered {
     /// Creates the file with its first row. It is called on the first append.
     open: Option<Box<dyn FnOnce() -> io::Result<File> + Send>>,
@@ -172,6 +172,15 @@ pub(crate) struct Gathered {
     taken: BTreeMap<(Role, String), usize>,
     pub trouble: Option<io::Error>,
     kept: Option<Kept>,
+}
+
+impl Gathered {
+    /// Changes the records, if they are kept and no write has failed.
+    fn keep(&mut self, change: impl FnOnce(&mut Kept) -> io::Result<()>) {
+        if let (Some(kept), None) = (&mut self.kept, &self.trouble) {
+            self.trouble = change(kept).err();
+        }
+    }
 }
 
 impl Recorder {
@@ -187,17 +196,7 @@ impl Recorder {
     }
 
     fn with(open: Option<Box<dyn FnOnce() -> io::Result<File> + Send>>) -> Recorder {
-        let gathered = Gathered {
-            open,
-            file: None,
-            begin: None,
-            peers: Vec::new(),
-            outcomes: Vec::new(),
-            taken: BTreeMap::new(),
-            trouble: None,
-            kept: None,
-        };
-        Recorder { rows: Mutex::new(gathered) }
+        Recorder { rows: Mutex::new(Gathered { open, ..Gathered::default() }) }
     }
 
     /// Also writes a record of each peer into `folder`.
@@ -215,7 +214,7 @@ impl Recorder {
 
     /// Records one check.
     pub fn case(&self, role: Role, peer: &str, done: Done) {
-        self.keep(role, peer, &Line::Case(done));
+        self.rows().keep(|kept| kept.write(role, peer, &Line::Case(done)));
     }
 
     /// Records all attempts of a check on consecutive lines, even if cases run in parallel.
@@ -227,18 +226,7 @@ impl Recorder {
 
     /// Records all attempts of a broker check, after the facts about that broker.
     pub fn exchanged(&self, peer: &str, facts: &Facts, done: impl IntoIterator<Item = Done>) {
-        let gathered = &mut *self.rows();
-        if let (Some(kept), None) = (&mut gathered.kept, &gathered.trouble) {
-            gathered.trouble = kept.write_exchanged(peer, facts, done).err();
-        }
-    }
-
-    /// Adds a line to the record of a peer, if records are kept.
-    fn keep(&self, role: Role, peer: &str, line: &Line) {
-        let gathered = &mut *self.rows();
-        if let (Some(kept), None) = (&mut gathered.kept, &gathered.trouble) {
-            gathered.trouble = kept.write(role, peer, line).err();
-        }
+        self.rows().keep(|kept| kept.write_exchanged(peer, facts, done));
     }
 
     fn append(gathered: &mut Gathered, row: &Row) {
@@ -273,8 +261,8 @@ impl Recorder {
         let options = peer.options.into_iter().map(|option| paths::option(blanked(option), &here)).collect();
         let why = peer.why.map(blanked);
         let peer = Peer { why, options, ..peer };
-        self.keep(peer.role, &peer.peer, &Line::Peer { peer: peer.clone(), partial });
         let mut gathered = self.rows();
+        gathered.keep(|kept| kept.write(peer.role, &peer.peer, &Line::Peer { peer: peer.clone(), partial }));
         Recorder::append(&mut gathered, &Row::Peer(peer.clone()));
         gathered.peers.push(peer);
     }
@@ -296,9 +284,7 @@ impl Recorder {
     /// because the run may be killed before it writes its report.
     pub(crate) fn blank(&self, broker: &str, secrets: &Secrets) {
         let gathered = &mut *self.rows();
-        if let (Some(kept), None) = (&mut gathered.kept, &gathered.trouble) {
-            gathered.trouble = kept.withhold(broker, secrets).err();
-        }
+        gathered.keep(|kept| kept.withhold(broker, secrets));
         let mut changed = false;
         for outcome in &mut gathered.outcomes {
             if outcome.role == Role::Broker && outcome.peer == broker {

@@ -18,7 +18,7 @@ use crate::secrets::Secrets;
 use crate::{codecs::reference, files, output};
 use anyhow::Context as _;
 use codec::Protocol;
-use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Write as _;
@@ -313,12 +313,7 @@ impl<'a> Session<'a> {
     }
 
     fn spinner(&self, text: String) -> ProgressBar {
-        let bar = self.progress.add(ProgressBar::new_spinner());
-        bar.set_style(
-            ProgressStyle::with_template("{spinner} {msg} {elapsed}").unwrap_or(ProgressStyle::default_spinner()),
-        );
-        bar.enable_steady_tick(Duration::from_millis(120));
-        bar.set_message(show::text::visible_line(&text));
+        let bar = crate::progress::spinner(&self.progress, show::text::visible_line(&text));
         crate::progress::in_lines(bar, ProgressBar::message)
     }
 

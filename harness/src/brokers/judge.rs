@@ -6,9 +6,10 @@ mod request;
 
 use std::collections::BTreeMap;
 
-use codec::{ApiVersion, ErrorCode, NodeRef, Protocol};
+use codec::{ApiVersion, ErrorCode, Protocol};
 use serde_json::{Map, Value as Json, json};
 
+pub(super) use super::checks::unlisted;
 use super::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each};
 use super::environment::blocker;
 use super::evidence::{evidence, masked};
@@ -21,11 +22,9 @@ use super::transcript::{Facts, FailedRequest, Received, RoundTrip, Seen, Stopped
 use super::{Case, Consent, Listener, Send, Step};
 use crate::api;
 use crate::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
-use crate::interrupt::interrupted;
 use crate::judge::Judgement;
 use crate::rows::{At, Class, EVIDENCE_KEPT, Frame, Level, Verdict};
 use crate::secrets::Secrets;
-use show::error_name;
 
 pub use request::packed;
 
@@ -619,39 +618,6 @@ impl Taken {
 pub(super) fn codes(api: &str, answer: &Answer) -> impl Iterator<Item = i64> {
     let paths = api::named(api).into_iter().flat_map(|facts| &facts.error_codes);
     paths.flat_map(|path| path.find(answer.body())).filter_map(Datum::number)
-}
-
-/// Returns the path and value of the first enum value that Apache Kafka does not define: an error code that the
-/// protocol guide does not list, or an unknown type.
-pub(super) fn unlisted(api: &str, answer: &Answer) -> Option<(String, i64)> {
-    let highest = api::named(api).map(|api| &api.highest);
-    let mut path = Vec::new();
-    let is_unlisted = |field: &str, number: i64| match highest.and_then(|highest| highest.get(field)) {
-        Some(&highest) => !(0..=highest).contains(&number),
-        None => field.ends_with(ERROR_CODE) && error_name(number).is_none(),
-    };
-    let number = find(answer.root(), &is_unlisted, &mut path)?;
-    let path: String = path.into_iter().rev().collect();
-    Some((path.trim_start_matches('.').to_owned(), number))
-}
-
-/// Finds the first number that satisfies `is_wanted`, and pushes its path onto `path` in reverse order.
-fn find(node: NodeRef<'_>, is_wanted: &dyn Fn(&str, i64) -> bool, path: &mut Vec<String>) -> Option<i64> {
-    for (index, child) in node.children().take_while(|_| !interrupted()).enumerate() {
-        let field = child.layout_field().filter(|_| !child.node().element);
-        let own = field.and_then(|field| child.integer().filter(|number| is_wanted(&field.name, *number)));
-        let found = own.or_else(|| find(child, is_wanted, path));
-        if found.is_some() {
-            path.push(match field {
-                Some(field) => format!(".{}", field.name),
-                None if child.node().element => format!("[{index}]"),
-                // Tagged fields belong to the enclosing struct, so the tag section adds no path segment.
-                None => String::new(),
-            });
-            return found;
-        }
-    }
-    None
 }
 
 /// Returns a copy of `json` without unknown tagged fields.

@@ -340,45 +340,32 @@ struct RawDrive {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(default, deny_unknown_fields)]
 struct RawBroker {
-    #[serde(default)]
     caps: BTreeMap<String, String>,
-    #[serde(default)]
     topics: Vec<String>,
-    #[serde(default)]
     nodes: BTreeSet<i32>,
-    #[serde(default)]
     down: BTreeSet<i32>,
-    #[serde(default)]
     records: BTreeMap<i64, Vec<Json>>,
     sasl: Option<Sasl>,
     tls: Option<Certificate>,
-    #[serde(default)]
     replies: Vec<Json>,
 }
 
 #[derive(Default, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(default, deny_unknown_fields)]
 struct RawExpect {
     outcome: Option<RawOutcome>,
-    #[serde(default)]
     sent: BTreeMap<String, Json>,
-    #[serde(default)]
     calls: BTreeMap<String, BTreeMap<String, Json>>,
-    #[serde(default)]
     at_most: BTreeMap<String, usize>,
-    #[serde(default)]
     sent_none: Vec<String>,
-    #[serde(default)]
     shown: Vec<String>,
-    #[serde(default)]
     reported: BTreeMap<String, Json>,
     records: Option<BTreeMap<i64, Vec<Json>>>,
     sent_to: Option<BTreeSet<i32>>,
     waits_ms: Option<u64>,
     within_ms: Option<u64>,
-    #[serde(default)]
     observe: bool,
 }
 

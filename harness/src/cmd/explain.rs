@@ -4,7 +4,7 @@ use super::selection::{cases_like, unknown_case};
 use super::{CommandResult, Exit, Failure};
 use crate::codecs::Vector;
 use crate::output;
-use crate::report::basis;
+use crate::report::{basis, words::word};
 use cases::{Part, PartLayout};
 use show::{Message, Parts};
 
@@ -28,9 +28,8 @@ pub fn run(args: Args) -> CommandResult {
     let Some(case) = list.iter().find(|case| case.id == args.case) else {
         return Err(unknown_case(&args.case));
     };
-    let level = serde_json::to_value(case.level).unwrap_or_default();
     let mut text = format!("{}\n\n{}\n\n", case.id, case.info.requires);
-    text += &format!("level     {}\ncites     {}\n", level.as_str().unwrap_or_default(), case.info.cite.join(", "));
+    text += &format!("level     {}\ncites     {}\n", word(case.level), case.info.cite.join(", "));
     text.extend(basis::of_case(case.level, &case.info).map(|basis| format!("basis     {basis}\n")));
     if let Some(vector) = cases.vector(&case.id) {
         text += &format!("rule      {}: {}\n", vector.rule.id, vector.rule.sentence);

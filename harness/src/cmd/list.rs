@@ -1,9 +1,9 @@
 //! `list`: lists the cases.
 
 use super::selection::{cases_like, unknown_case};
-use super::{CommandResult, Exit, Failure};
+use super::{CommandResult, Exit, Failure, globs};
 use crate::output;
-use crate::pattern::{Globs, is_glob};
+use crate::pattern::is_glob;
 use show::text::visible_line;
 use std::path::PathBuf;
 
@@ -34,14 +34,13 @@ pub fn run(args: Args) -> CommandResult {
     args.output.apply();
     let patterns: Vec<String> = args.glob.into_iter().collect();
     let cases = cases_like(&patterns, &args.vectors)?;
-    let globs = Globs::new(&patterns).map_err(|error| Failure::usage(format!("{error:#}")))?;
+    let globs = globs(&patterns)?;
     let list = cases.list();
     let mut shown = 0;
     output::print_with(|out| {
         for case in list.iter().filter(|case| globs.is_empty() || globs.matches(&case.id)) {
             shown += 1;
-            let level = serde_json::to_value(case.level)?;
-            let (level, requires) = (level.as_str().unwrap_or_default(), visible_line(&case.info.requires));
+            let (level, requires) = (crate::rows::word(case.level), visible_line(&case.info.requires));
             if output::is_json() {
                 writeln!(out, "{}", show::text::visible_json(&as_json(case).to_string()))?;
             } else {

@@ -9,10 +9,11 @@ use crate::interrupt::interrupted;
 use crate::output;
 use crate::parallel::locked;
 use crate::peer::{self, Adapter, PeerVersion};
+use crate::progress::spinner;
 use crate::rows::{Level, Op, Outcome, Role, Verdict};
 use cases::Part;
 use codec::{ApiKey, ApiVersion, MessageKind, Protocol};
-use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
+use indicatif::{MultiProgress, ProgressBar};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -344,15 +345,6 @@ fn prepare(peer: &PeerVersion, progress: &MultiProgress) -> anyhow::Result<peer:
     let built = peer.build_if_changed();
     bar.finish_and_clear();
     built.and_then(|()| peer.launch())
-}
-
-fn spinner(progress: &MultiProgress, text: String) -> ProgressBar {
-    let bar = progress.add(ProgressBar::new_spinner());
-    let style = ProgressStyle::with_template("{spinner} {msg} {elapsed}");
-    bar.set_style(style.unwrap_or(ProgressStyle::default_spinner()));
-    bar.enable_steady_tick(Duration::from_millis(120));
-    bar.set_message(text);
-    bar
 }
 
 /// Formats an error on one line.

@@ -121,20 +121,10 @@ pub fn is_asked(case: &Vector, op: Op, decoded: Option<&Observation>) -> bool {
 /// Builds the adapter request for an operation.
 pub fn request(case: &Vector, op: Op) -> Json {
     let mut request = json!({ "message": &*case.spec.name, "version": case.version.0, "part": case.part.name() });
-    let bytes = || codec::hex(case.bytes.as_deref().unwrap_or_default());
+    request["op"] = word(if matches!(op, Op::Encode | Op::Recode) { op } else { Op::Decode }).into();
     match op {
-        Op::Encode => {
-            request["op"] = "encode".into();
-            request["value"] = stated(case);
-        }
-        Op::Recode => {
-            request["op"] = "recode".into();
-            request["bytes"] = bytes().into();
-        }
-        _ => {
-            request["op"] = "decode".into();
-            request["bytes"] = bytes().into();
-        }
+        Op::Encode => request["value"] = stated(case),
+        _ => request["bytes"] = codec::hex(case.bytes.as_deref().unwrap_or_default()).into(),
     }
     request
 }
@@ -574,10 +564,6 @@ fn tags(value: &Value) -> usize {
 
 /// Whether the peer's handshake declares this operation, message and version. Only declared ones are judged.
 pub fn declared(case: &Vector, op: Op, handshake: &crate::peer::Handshake) -> bool {
-    let ranges = match op {
-        Op::Encode => vec![handshake.range(&case.spec.name, true)],
-        Op::Recode => vec![handshake.range(&case.spec.name, true), handshake.range(&case.spec.name, false)],
-        _ => vec![handshake.range(&case.spec.name, false)],
-    };
-    ranges.iter().all(|range| range.contains(case.version))
+    let has = |encode| handshake.range(&case.spec.name, encode).contains(case.version);
+    has(op == Op::Encode) && (op != Op::Recode || has(true))
 }

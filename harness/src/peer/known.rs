@@ -273,38 +273,15 @@ pub fn withhold(results: &mut Results, manifest: &Manifest) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rows::{Frame, Level, Op, Role, Run};
+    use crate::rows::{Frame, Role, Run};
     use serde_json::json;
 
     fn outcome(case: &str, verdict: Verdict, class: Option<Class>) -> Outcome {
-        Outcome {
-            peer: "peer@1".to_owned(),
-            role: Role::Codec,
-            message: "M".to_owned(),
-            api: "M".to_owned(),
-            version: 0,
-            case: case.to_owned(),
-            op: Op::Decode,
-            level: Level::Must,
-            verdict,
-            class,
-            severity: class.map(Class::severity),
-            at: None,
-            sent: Some("00".to_owned()),
-            given: None,
-            want: None,
-            got: None,
-            detail: Some("seen".to_owned()),
-            reason: None,
-            blocked_by: None,
-            known: None,
-            declared: None,
-            always_must: false,
-            in_baseline: false,
-            frames: vec![Frame { connection: 0, sent: true, bytes: vec![0], note: String::new() }],
-            first: None,
-            elapsed_ms: 0,
-        }
+        let row = json!({ "peer": "peer@1", "role": "codec", "message": "M", "api": "M", "version": 0, "case": case,
+            "op": "decode", "level": "must", "verdict": verdict, "class": class, "severity": class.map(Class::severity),
+            "sent": "00", "detail": "seen", "elapsed_ms": 0 });
+        let frames = vec![Frame { connection: 0, sent: true, bytes: vec![0], note: String::new() }];
+        Outcome { frames, ..serde_json::from_value(row).unwrap() }
     }
 
     fn results(outcomes: Vec<Outcome>) -> Results {

@@ -146,9 +146,8 @@ pub fn html(bytes: &[u8], marks: &Marks) -> String {
 pub fn length_note(bytes: &[u8]) -> String {
     let shown = SHOWN_DIGITS / 2;
     match bytes.len() {
-        1 => "1 byte".to_string(),
         length if length > shown => format!("{length} bytes, truncated: the first {shown} are shown"),
-        length => format!("{length} bytes"),
+        length => counted(length, "byte"),
     }
 }
 

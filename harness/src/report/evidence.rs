@@ -173,10 +173,7 @@ fn dump(title: &'static str, bytes: &[u8], marks: &Marks) -> Shown {
 }
 
 fn plain(title: &'static str, text: &str) -> Shown {
-    let mut end = text.len().min(SHOWN_TEXT);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
+    let end = text.floor_char_boundary(SHOWN_TEXT);
     let note = match end == text.len() {
         true => String::new(),
         false => format!("{} bytes of text, truncated: the first {end} are shown", text.len()),

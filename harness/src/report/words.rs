@@ -142,8 +142,8 @@ fn options(peer: &Peer) -> String {
     peer.options.iter().map(|option| format!(" {}", quoted(option))).collect()
 }
 
-/// Replaces spaces and all characters that a link would escape, for use in an HTML id.
-pub(super) fn id_text(text: &str) -> String {
+/// Replaces spaces and all characters that a link would escape, for use in an HTML id or a file name.
+pub(crate) fn id_text(text: &str) -> String {
     text.chars().map(|c| if c.is_ascii_alphanumeric() || "@._-".contains(c) { c } else { '_' }).collect()
 }
 

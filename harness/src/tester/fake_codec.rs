@@ -141,7 +141,8 @@ fn answer(protocol: &Protocol, fault: Option<Switch>, request: &Json) -> Result<
         return Ok(json!({ "bytes": codec::hex(&bytes) }));
     }
     let bytes = codec::parse_hex(request["bytes"].as_str().unwrap_or_default()).map_err(rejected)?;
-    if fault == Some(Switch::RejectionInAskedVersion) && part == Part::Body && bytes.starts_with(&[0, 35]) {
+    let is_rejection = bytes.starts_with(&codec::ErrorCode::UNSUPPORTED_VERSION.0.to_be_bytes());
+    if fault == Some(Switch::RejectionInAskedVersion) && part == Part::Body && is_rejection {
         let asked = spec.valid_versions.iter().last().unwrap_or(version);
         layout = plain::layout(fault, protocol, spec, asked, part).map_err(|error| rejected(error.to_string()))?;
     }

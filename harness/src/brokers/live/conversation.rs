@@ -538,7 +538,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         if let (Send::Token(token), Received::Frame(frame)) = (&step.send, &mut received)
             && let Err(what) = self.read_token(token, request, frame)
         {
-            received = Received::Unreadable(what.into(), unreadable(frame, request, &self.broker.secrets.borrow()));
+            received = Received::Unreadable(what, unreadable(frame, request, &self.broker.secrets.borrow()));
         }
         if let Received::Frame(frame) = &received
             && let Some(whole) = self.broker.read_on(request, frame)

@@ -1111,3 +1111,22 @@ fn a_dump_names_the_fields_of_a_request_that_decodes() {
         }
     }
 }
+
+#[test]
+fn a_stored_reason_counts_whatever_the_words_are() {
+    let success = |broker: Peer, verdict, reason| {
+        let first = Outcome { role: Role::Broker, op: Op::Exchange, ..pass("b@1", 0, "a") };
+        let second = Outcome { case: "b".into(), reason, ..judged(first.clone(), verdict, None, "other words") };
+        let results = Results { run: run(), peers: vec![broker], outcomes: vec![first, second] };
+        let stored = Results::from_jsonl(results.lines().collect::<String>().as_bytes()).unwrap();
+        report::success::of(&report::matrix::Matrix::of(&stored)).state
+    };
+    use report::success::State::{Failed, Incomplete, Passed};
+    let broker = || peer("b@1", Role::Broker, "go");
+    assert_eq!(success(broker(), Verdict::NotRun, None), Passed);
+    assert_eq!(success(broker(), Verdict::NotRun, Some(kafka_conform::rows::Reason::BrokerGone)), Incomplete);
+    // A config that was not restored outweighs a failure.
+    let stopped = || Peer { why: Some("other words".into()), ..broker() };
+    assert_eq!(success(stopped(), Verdict::Fail, None), Failed);
+    assert_eq!(success(Peer { unrestored: true, ..stopped() }, Verdict::Fail, None), Incomplete);
+}

@@ -212,3 +212,34 @@ fn a_transactional_producer_outlives_its_transactions() {
     };
     assert_eq!([read(0, true), read(1, false)], ["abef", "bcdef"]);
 }
+
+#[test]
+fn requests_follow_leaders_and_coordinators_that_move() {
+    let moving = |api, change| json!({ "api": api, "after": "Fetch", "times": 1, "moves": [change] });
+    let replies = [
+        moving("Produce", json!({ "topic": "t", "partition": 0, "to": 3 })),
+        moving("Heartbeat", json!({ "group": "g", "to": 1 })),
+        moving("Heartbeat", json!({ "group": "g", "to": 2 })),
+    ];
+    let script = json!({ "nodes": [1, 2, 3], "topics": ["t"], "records": { "2": [] }, "replies": replies });
+    let (address, _) = crate::tester::fake_broker::play(0, None, serde_json::from_value(script).unwrap()).unwrap();
+    let driver = &mut driver(&[address], &Consent::ALL);
+    let partitions = admin::partitions(driver, &["t"]).unwrap();
+    let mut producer = Producer::start(driver, None).unwrap();
+    let mut leaders = BTreeSet::new();
+    for partition in &partitions {
+        assert_eq!(producer.send(driver, partition, batch(&["a"])).unwrap(), 0);
+        leaders.extend(driver.node_for(&partition.leader()).unwrap());
+    }
+    assert_eq!(leaders, [1, 2, 3].into());
+    assert_eq!(consumer::fetch(driver, &partitions[2], 0, false).unwrap().records.len(), 1);
+    let mut send = || producer.send(driver, &partitions[0], batch(&["b"])).map_err(|error| error.code());
+    assert_eq!([send(), send()], [Err(Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)), Ok(1)]);
+
+    let mut member = Member::new("g", vec!["t".into()]);
+    member.join(driver).unwrap();
+    assert_eq!(member.assigned().unwrap().len(), 3);
+    let beats = [(); 3].map(|()| member.heartbeat(driver).map_err(|error| error.code()));
+    assert_eq!(beats[1..], [Err(Some(ErrorCode::NOT_COORDINATOR)), Ok(())]);
+    assert_eq!(driver.node_for(&Route::Group("g".into())).unwrap(), Some(2));
+}

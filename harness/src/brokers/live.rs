@@ -530,8 +530,8 @@ impl<'p> LiveBroker<'p> {
     }
 
     /// Checks that the owner's consents cover these bytes. The error names the missing option.
-    fn permit(&self, bytes: &[u8]) -> Result<(), String> {
-        driver::consent::permit(self.protocol, &self.settings.consents, bytes).map_err(|error| error.to_string())
+    fn permit(&self, bytes: &[u8]) -> Result<(), driver::NotSent> {
+        driver::consent::permit(self.protocol, &self.settings.consents, bytes)
     }
 
     /// The highest version of an API that both sides support, and that is not known to have malformed responses.

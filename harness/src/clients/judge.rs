@@ -66,6 +66,9 @@ struct Judge<'a> {
 pub fn judge(protocol: &'static Protocol, case: &ClientCase, version: ApiVersion, record: &Record) -> Judgement {
     let driven = match record {
         Record::Unasked(verdict, why) => return Judgement::of(*verdict, why),
+        Record::Skipped(verdict, why, reason) => {
+            return Judgement { reason: Some(*reason), ..Judgement::of(*verdict, why) };
+        }
         Record::Driven(driven) => driven,
     };
     let substitute = driven.first().and_then(|first| first.substitute.as_deref());

@@ -18,7 +18,7 @@ use crate::api;
 use crate::case::expect::map_text;
 use crate::clients::scripted_broker::ScriptedBroker;
 use crate::peer::{self, Answer, CLOSE, OperationSupport, Said};
-use crate::rows::Verdict;
+use crate::rows::{Reason, Verdict};
 use crate::server::{Reply, Script, ServedRequest, changes};
 
 /// A client counts as hung after three times its own timeout plus this grace period.
@@ -55,7 +55,8 @@ impl Client {
         operations: &BTreeMap<String, OperationSupport>,
         drive: Drive<'_>,
     ) -> anyhow::Result<Client> {
-        check_declared(protocol, operations).map_err(|what| anyhow::anyhow!(peer::broke_protocol(&what)))?;
+        check_declared(protocol, operations)
+            .map_err(|what| anyhow::anyhow!(peer::broke_protocol(&what.to_string())))?;
         let mut client = Client {
             name: name.to_owned(),
             operations: operations.clone(),
@@ -135,20 +136,24 @@ impl Client {
     }
 
     /// Returns why the client does not support a case at this version, based on its handshake and the probe.
-    fn lacks(&self, case: &ClientCase, version: ApiVersion) -> Option<String> {
+    fn lacks(&self, case: &ClientCase, version: ApiVersion) -> Option<Record> {
         let operation = &case.operation;
         let Some(options) = self.operations.get(operation.name) else {
-            return Some(format!("the client does not support {}", operation.name));
+            return Some(Record::Unasked(
+                Verdict::Unsupported,
+                format!("the client does not support {}", operation.name),
+            ));
         };
         let fields = case.expect.shown.iter().map(String::as_str);
         let codecs = case.records.values().flatten().filter_map(|batch| batch["Codec"].as_str());
         let codecs = codecs.filter(|codec| *codec != "none");
         let needs = operation.needs().chain(case.tls.map(|_| "tls"));
         if let Some(lack) = options.lacks(operation.name, needs, fields.chain(codecs)) {
-            return Some(lack);
+            return Some(Record::Unasked(Verdict::Unsupported, lack));
         }
         let had = has(&self.versions, operation, version) || has(&self.unmet, operation, version);
-        (forces(case) && !had).then(|| format!("the client does not support version {version} of {}", operation.api))
+        let why = || format!("the client does not support version {version} of {}", operation.api);
+        (forces(case) && !had).then(|| Record::Skipped(Verdict::Unsupported, why(), Reason::LacksVersion))
     }
 
     /// Returns a reason if the case needs a version that was not probed.
@@ -175,14 +180,14 @@ fn has(versions: &Versions, operation: &Operation, version: ApiVersion) -> bool 
 }
 
 /// Checks that the declared operations and fields exist. A typo would otherwise skip cases silently.
-fn check_declared(protocol: &Protocol, operations: &BTreeMap<String, OperationSupport>) -> Result<(), String> {
+fn check_declared(protocol: &Protocol, operations: &BTreeMap<String, OperationSupport>) -> anyhow::Result<()> {
     for (name, declared) in operations {
         // Some operations choose their API depending on what the broker supports.
         let apis = all_operations().filter(|(operation, _)| operation == name).map(|(_, api)| api);
         let answers: Vec<_> = apis.filter_map(|api| protocol.api(api, MessageKind::Response)).collect();
         if answers.is_empty() {
             let names = names().collect::<Vec<_>>().join(", ");
-            return Err(format!("unknown operation {name:?} in the handshake: expected one of {names}"));
+            anyhow::bail!("unknown operation {name:?} in the handshake: expected one of {names}");
         }
         let of_answers = answers
             .iter()
@@ -191,10 +196,10 @@ fn check_declared(protocol: &Protocol, operations: &BTreeMap<String, OperationSu
             of_answers.chain(records::fields_of("Record").into_iter().flatten()).map(|field| &*field.name).collect();
         if let Some(shown) = declared.shows.iter().flatten().find(|shown| !fields.contains(shown.as_str())) {
             let answers: Vec<&str> = answers.iter().map(|answer| &*answer.name).collect();
-            return Err(format!(
+            anyhow::bail!(
                 "the handshake lists {shown:?} in `shows` of {name}, but it is not a field of {}",
                 answers.join(" or ")
-            ));
+            );
         }
     }
     Ok(())
@@ -268,6 +273,8 @@ fn meet_version(
 pub enum Record {
     /// The case was not run. Holds the verdict and the reason.
     Unasked(Verdict, String),
+    /// Like `Unasked`, for a reason that reports tell from others.
+    Skipped(Verdict, String, Reason),
     /// The case was run. Holds one entry per operation, up to the first one that got no reply.
     Driven(Vec<Driven>),
 }
@@ -331,7 +338,7 @@ pub fn run(
     let substituted = substitute.and_then(|api| derived::calling(protocol, case, api));
     let case = substituted.as_ref().unwrap_or(case);
     if let Some(lack) = case.calls().find_map(|call| client.lacks(&call, version)) {
-        return Record::Unasked(Verdict::Unsupported, lack);
+        return lack;
     }
     if let Some(why) = client.unknown(case, version) {
         return Record::Unasked(Verdict::NotRun, why);

@@ -36,7 +36,7 @@ pub struct Args {
     script: Option<PathBuf>,
 }
 
-fn cap(text: &str) -> Result<(String, String), String> {
+fn cap(text: &str) -> Result<(String, String), &'static str> {
     let (api, range) = text.split_once('=').ok_or("give an API and its versions, such as Fetch=4-11")?;
     let named = super::layout::messages(definitions::bundled(), api, None);
     Ok((named.map_or(api, |specs| specs[0].api_name()).to_owned(), range.to_owned()))

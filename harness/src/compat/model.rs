@@ -10,10 +10,6 @@ use serde_json::{Value as Json, json};
 pub use crate::server::model::advertised;
 use crate::server::model::{self, Call};
 
-pub(crate) fn elements<'j>(json: &'j Json, field: &str) -> &'j [Json] {
-    json[field].as_array().map_or(&[], Vec::as_slice)
-}
-
 /// Returns a unique number for a request.
 pub fn next_request() -> u64 {
     static REQUESTS: AtomicU64 = AtomicU64::new(1);

@@ -9,7 +9,7 @@ use super::state::{Success, is_judged};
 use super::words::sign;
 use crate::api::{Area, areas};
 use crate::pattern::matches;
-use crate::rows::{Outcome, Verdict};
+use crate::rows::{Outcome, Reason, Verdict};
 use show::text::visible_line;
 
 /// A broker's results in one area.
@@ -124,10 +124,8 @@ pub fn shown<'a>(row: &Row<'a>, success: &Success) -> Vec<Judged<'a>> {
 
 fn judged<'a>(area: &'static Area, outcomes: &[&'a Outcome]) -> Judged<'a> {
     // `unsupported` alone does not prove that an API is missing: the suite may lack a listener for it.
-    let is_missing = |api: &&str| {
-        let why = Some(format!("the broker does not advertise {api}"));
-        outcomes.iter().any(|outcome| outcome.detail == why)
-    };
+    let is_missing =
+        |api: &&str| outcomes.iter().any(|outcome| outcome.api == *api && outcome.reason() == Some(Reason::LacksApi));
     let missing: Vec<&str> = area.apis.iter().map(String::as_str).filter(is_missing).collect();
     let of_glob = |glob: &String| outcomes.iter().copied().filter(|outcome| matches(glob, &outcome.case)).collect();
     let mut unjudged: Vec<Vec<&Outcome>> = area.essential.iter().map(of_glob).collect();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
+use anyhow::{anyhow, bail};
 use codec::{ApiVersion, NodeRef};
 use sha2::{Digest, Sha256};
 
@@ -13,16 +14,17 @@ use super::own_request::{
 };
 use super::owner_configs::altered;
 use super::propagation::VISIBLE;
-use super::retry::{LONGEST_THROTTLE, THROTTLED, Transient, throttle_of};
+use super::retry::{LONGEST_THROTTLE, THROTTLED, Transient, is_retriable, throttle_of};
 use super::{ANSWER, LiveBroker, scratch_prefix, timeout_for};
+use crate::api;
+use crate::brokers::environment::names;
 use crate::brokers::evidence::{known_secrets, shows_secret, unreadable};
-use crate::brokers::judge::{Deviation, Judge, is_due, packed};
+use crate::brokers::judge::{Deviation, Judge, codes, is_due, packed};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::mismatch::has_error;
 use crate::brokers::transcript::{FailedRequest, Presence, Received, RoundTrip, Stopped, Transcript, Variables, Why};
 use crate::brokers::{Case, Consent, Coordinated, Listener, Send, Step, StepVersion, Token, Wrongly};
 use crate::case::expect::Expect;
-use crate::driver::consent;
 use crate::interrupt::interrupted;
 use crate::judge::Judgement;
 use crate::peer::time_limit::{Urgency, pause};
@@ -115,9 +117,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
     }
 
-    /// The request of a step, encoded.
-    fn request(&self, index: usize, step: &Step) -> Result<Request, String> {
-        self.judge(&self.broker.secrets.borrow()).request(index, step)
+    /// The request of a step, if it can be encoded.
+    fn request(&self, index: usize, step: &Step) -> Option<Request> {
+        self.judge(&self.broker.secrets.borrow()).request(index, step).ok()
     }
 
     /// Judges the transcript so far.
@@ -255,13 +257,13 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         if (own || other) && self.transcript.variables.other_node.is_none() {
             const LACK: &str = "the broker's node id is not known";
             let nodes = self.broker.nodes().map_err(|failed| Stopped::Unprepared(LACK.to_owned(), failed))?;
-            if let (true, Err(why)) = (own, &nodes.own) {
-                return Err(unasked(format!("{LACK}: {why}")));
+            if own && nodes.own.is_none() {
+                return Err(unasked(format!("{LACK}: {}", self.broker.unmatched(nodes))));
             }
-            self.transcript.variables.node = nodes.own.as_ref().ok().copied();
+            self.transcript.variables.node = nodes.own;
             self.transcript.variables.other_node = Some(nodes.other);
         }
-        self.fit_to_settings().map_err(unasked)?;
+        self.fit_to_settings().map_err(|unmet| unasked(unmet.to_string()))?;
         if let Some(configs) = &self.case.topic {
             self.topic_asked = true;
             let lack = "the scratch topic could not be created";
@@ -283,10 +285,10 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     fn prepare(&mut self) -> anyhow::Result<()> {
         let steps = self.case.steps.iter().enumerate();
         // Skip requests that cannot be encoded. The judge reports them at their step.
-        let requests: Vec<Request> = steps.filter_map(|(index, step)| self.request(index, step).ok()).collect();
+        let requests: Vec<Request> = steps.filter_map(|(index, step)| self.request(index, step)).collect();
         let framed = requests.iter().filter(|request| !request.is_bare);
         let bytes: Vec<u8> = framed.flat_map(|request| request.frame.iter().copied()).collect();
-        consent::permit(self.broker.protocol, &self.broker.settings.consents, &bytes)?;
+        self.broker.permit(&bytes)?;
         if self.alters_external_broker() {
             self.changes = self.broker.prepare_changes(&requests)?;
         }
@@ -319,7 +321,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     fn group(&mut self, connections: &mut [Connection], first: usize, group: &[Step]) -> bool {
         let request = |(offset, step)| self.request(first + offset, step);
         // The judge reports a request that cannot be encoded.
-        let Ok(requests) = group.iter().enumerate().map(request).collect::<Result<Vec<Request>, String>>() else {
+        let Some(requests) = group.iter().enumerate().map(request).collect::<Option<Vec<Request>>>() else {
             return false;
         };
         if matches!(group[0].send, Send::Malformed) {
@@ -345,7 +347,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         // A token is a secret: reports show the request without it.
         let with_token = match &group[0].send {
             Send::Token(token) => {
-                let sent = self.next_token(token).and_then(|sent| {
+                let sent = self.next_token(token).map_err(|error| error.to_string()).and_then(|sent| {
                     self.judge(&self.broker.secrets.borrow()).request_with(first, &group[0], Some(&sent))
                 });
                 match sent {
@@ -444,6 +446,26 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
     }
 
+    /// Returns the retriable error in the last response of a group, if the suite still waits for it to pass.
+    fn transient(&self, first: usize, group: &[Step], requests: &[Request], began: Instant) -> Option<Transient> {
+        let at = self.transcript.steps.len().checked_sub(first + 1)?;
+        let (step, request) = (&group[at], &requests[at]);
+        let RoundTrip { received: Received::Frame(frame), .. } = self.transcript.steps.last()? else { return None };
+        let answer = Answer::read(self.broker.protocol, request, frame).ok()?;
+        let is_expected = |code: &i64| step.expect.as_ref().is_some_and(|expect| names(expect, *code));
+        let code = codes(&request.api, &answer).find(|code| is_retriable(&request.api, *code) && !is_expected(code))?;
+        // The top-level code says nothing about the results.
+        let of_results = api::named(&request.api)?.error_codes.iter().filter(|path| path.to_string().contains("[]"));
+        let is_applied = of_results.flat_map(|path| path.find(answer.body())).any(|code| code.number() == Some(0));
+        let writes = requests.iter().any(|request| !self.broker.only_reads(&request.frame));
+        let is_partial = writes && (requests.len() > 1 || is_applied && request.api == PRODUCE);
+        self.broker.waits_out(&request.api, code, began).then(|| Transient {
+            api: request.api.clone(),
+            code,
+            is_partial,
+        })
+    }
+
     /// Whether a quota explains what a group of requests got. A broker empties the Fetch response that it throttles, and
     /// mutes a connection without notice after a request that has no response. `before` is the earlier number of throttles.
     fn was_throttled(&self, requests: &[Request], before: u64, unexpected: Option<&Deviation>) -> bool {
@@ -457,22 +479,22 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     }
 
     /// Returns the next token of the login in progress, or the first token of a new login.
-    fn next_token(&mut self, token: &Token) -> Result<Vec<u8>, String> {
+    fn next_token(&mut self, token: &Token) -> anyhow::Result<Vec<u8>> {
         if let Some(next) = self.login.as_mut().and_then(Tokens::next) {
             return Ok(next);
         }
-        let mut login = self.broker.login_for(token).map_err(|(_, why)| why)?.clone();
+        let mut login = self.broker.login_for(token).map_err(|(_, why)| anyhow!(why))?.clone();
         match token.wrong {
             Some(Wrongly::User) => login.user = format!("{}-nobody", self.transcript.variables.prefix),
             Some(Wrongly::Password) => (login.secret, login.renew) = (format!("{}-wrong", login.secret), None),
             None => {}
         }
-        let login = self.login.insert(Tokens::of(&login).map_err(|error| error.to_string())?);
-        login.next().ok_or_else(|| "the mechanism has no first token".to_owned())
+        let login = self.login.insert(Tokens::of(&login)?);
+        login.next().ok_or_else(|| anyhow!("the mechanism has no first token"))
     }
 
     /// Extracts and verifies the broker's token, and redacts it in `frame`.
-    fn read_token(&mut self, token: &Token, request: &Request, frame: &mut [u8]) -> Result<(), String> {
+    fn read_token(&mut self, token: &Token, request: &Request, frame: &mut [u8]) -> anyhow::Result<()> {
         let (came, rejected) = if request.is_bare {
             (frame[4..].to_vec(), false)
         } else {
@@ -492,14 +514,14 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             _ if rejected => self.login = None,
             Some(login) if !login.is_over() => match login.hear(&came) {
                 // An error is expected if the credentials were deliberately wrong.
-                Err(what) if token.wrong.is_none() => return Err(what.to_string()),
+                Err(what) if token.wrong.is_none() => return Err(what.into()),
                 Err(_) if token.mechanism.starts_with("SCRAM-") && !came.starts_with(b"e=") => {
-                    return Err("the SCRAM token is invalid, and does not report an error (RFC 5802, 7)".to_owned());
+                    bail!("the SCRAM token is invalid, and does not report an error (RFC 5802, 7)");
                 }
                 _ => {}
             },
             _ if token.bare && !came.is_empty() => {
-                return Err(format!("got an unexpected token of {} bytes after the login completed", came.len()));
+                bail!("got an unexpected token of {} bytes after the login completed", came.len());
             }
             _ => {}
         }
@@ -538,7 +560,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         if let (Send::Token(token), Received::Frame(frame)) = (&step.send, &mut received)
             && let Err(what) = self.read_token(token, request, frame)
         {
-            received = Received::Unreadable(what, unreadable(frame, request, &self.broker.secrets.borrow()));
+            received =
+                Received::Unreadable(what.to_string(), unreadable(frame, request, &self.broker.secrets.borrow()));
         }
         if let Received::Frame(frame) = &received
             && let Some(whole) = self.broker.read_on(request, frame)

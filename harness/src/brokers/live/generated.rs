@@ -58,7 +58,7 @@ impl<'p> Generator<'p> {
             all.topics.into_iter().filter_map(|topic| topic.name).collect::<BTreeSet<String>>()
         };
         let topics = brokers.iter().map(topics).reduce(|all, topics| &all & &topics).unwrap_or_default();
-        let node = brokers[0].nodes().ok().and_then(|nodes| nodes.own.clone().ok()).map(|node| node.to_string());
+        let node = brokers[0].nodes().ok().and_then(|nodes| nodes.own).map(|node| node.to_string());
         let usual = ["", "retention.ms", "cleanup.policy", "consumer"].map(str::to_owned);
         let words = topics.into_iter().take(8).chain(node).chain(usual).collect();
         let shared = api::all().iter().filter_map(shared).flat_map(often).collect();

@@ -53,7 +53,7 @@ impl LiveBroker<'_> {
     /// Finds a group id or a transactional id that starts with `prefix` and that this broker coordinates.
     fn coordinated(&self, prefix: &str, route: fn(String) -> Route) -> Result<String, FailedRequest> {
         const TRIES: usize = 32;
-        let (own, is_group) = (self.nodes()?.own.clone().ok(), matches!(route(String::new()), Route::Group(_)));
+        let (own, is_group) = (self.nodes()?.own, matches!(route(String::new()), Route::Group(_)));
         let has_waited = self.no_coordinator.borrow().contains(&is_group);
         let deadline = Instant::now() + if has_waited { Duration::ZERO } else { COORDINATOR };
         // The broker may still be creating the coordinator's internal topic.
@@ -154,8 +154,8 @@ impl CaseRun<'_, '_> {
         if needs_log
             || steps.iter().any(|step| Blocker::of(&step.api, ErrorCode::NOT_LEADER_OR_FOLLOWER.into()).is_some())
         {
-            let nodes = self.broker.nodes().ok().filter(|nodes| nodes.are_several);
-            self.transcript.variables.leader = nodes.and_then(|nodes| nodes.own.clone().ok());
+            let nodes = self.broker.nodes().ok().filter(|nodes| nodes.count > 1);
+            self.transcript.variables.leader = nodes.and_then(|nodes| nodes.own);
         }
         if let Some(node) = self.transcript.variables.leader.and_then(|node| node.try_into().ok()) {
             (topic.num_partitions, topic.replication_factor) = (-1, -1);

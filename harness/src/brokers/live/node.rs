@@ -23,12 +23,12 @@ const LOOK_UPS: usize = 32;
 /// Node ids of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Nodes {
-    /// The id of the broker under test, or the reason why it is unknown.
-    pub own: Result<i64, String>,
+    /// The id of the broker under test, if it is known.
+    pub own: Option<i64>,
+    /// The number of listed brokers.
+    pub count: usize,
     /// An id that no broker in the cluster has.
     pub other: i64,
-    /// Whether the cluster has more than one broker.
-    pub are_several: bool,
 }
 
 /// The result of looking for the broker under test among the listed brokers.
@@ -57,20 +57,22 @@ impl LiveBroker<'_> {
         let own = match own_node(&brokers, host, self.address.ip(), self.address.port(), &|names, port| {
             resolved(names, move |name| addresses(name, port), LOOK_UP)
         }) {
-            Own::Sure(node) => Ok(node),
-            Own::ByPort(node) if self.owns_configs_of(node) => Ok(node),
-            _ => {
-                let address = host.map_or_else(|| self.address.to_string(), |h| format!("{h}:{}", self.address.port()));
-                Err(format!(
-                    "Metadata lists {} brokers, but none clearly matches {address}: \
-                     use the host name and port that the broker advertises",
-                    brokers.len()
-                ))
-            }
+            Own::Sure(node) => Some(node),
+            Own::ByPort(node) => self.owns_configs_of(node).then_some(node),
+            Own::Unknown => None,
         };
         // Leave a gap, because a broker that is down may have an id close to the listed ones.
         let other = if highest <= i64::from(i32::MAX) - 98 { highest + 98 } else { free_below(&brokers) };
-        Ok(self.nodes.get_or_init(|| Nodes { own, other, are_several: brokers.len() > 1 }))
+        Ok(self.nodes.get_or_init(|| Nodes { own, other, count: brokers.len() }))
+    }
+
+    /// Says why the broker's own id is not among these.
+    pub(super) fn unmatched(&self, nodes: &Nodes) -> String {
+        let named = self.target.host.as_ref().map(|host| format!("{host}:{}", self.address.port()));
+        let (address, count) = (named.unwrap_or_else(|| self.address.to_string()), nodes.count);
+        format!(
+            "Metadata lists {count} brokers, but none clearly matches {address}: use the host name and port that the broker advertises"
+        )
     }
 
     /// Whether the broker serves this node's configs, which only the node itself does.

@@ -95,7 +95,7 @@ impl LiveBroker<'_> {
     /// Checks that a request cannot touch a config that the owner has set now. `ours` are the suite's own changes.
     pub(super) fn spares_owner(&self, request: &Request, ours: &[Change]) -> anyhow::Result<()> {
         let replaces = request.api != INCREMENTAL_ALTER_CONFIGS;
-        let node = self.nodes().ok().and_then(|nodes| nodes.own.as_ref().ok()).map(i64::to_string);
+        let node = self.nodes().ok().and_then(|nodes| nodes.own).map(|node| node.to_string());
         for resource in
             request.body.iter().flat_map(altered).filter(|resource| resource["ResourceType"] != BROKER_LOGGER)
         {

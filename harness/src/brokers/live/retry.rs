@@ -3,15 +3,10 @@
 use std::time::{Duration, Instant};
 
 use super::LiveBroker;
-use super::conversation::CaseRun;
-use super::own_request::PRODUCE;
 use super::propagation::VISIBLE;
 use crate::api;
-use crate::brokers::environment::names;
-use crate::brokers::judge::codes;
-use crate::brokers::message::{Answer, Request};
-use crate::brokers::transcript::{Received, RoundTrip};
-use crate::brokers::{Case, Consent, Step};
+use crate::brokers::message::Answer;
+use crate::brokers::{Case, Consent};
 use crate::case::expect::{Expect, Matcher};
 use crate::driver::consent;
 
@@ -27,8 +22,8 @@ pub(super) const THROTTLED: &str =
 
 /// A retriable error that a step did not expect.
 pub(super) struct Transient {
-    api: String,
-    code: i64,
+    pub api: String,
+    pub code: i64,
     /// Whether the broker may have applied a part of the requests, so that sending them again spoils the case.
     pub is_partial: bool,
 }
@@ -92,33 +87,5 @@ impl LiveBroker<'_> {
             if waits { "retrying" } else { "giving up" }
         ));
         waits
-    }
-}
-
-impl CaseRun<'_, '_> {
-    /// Returns the retriable error in the last response of a group, if the suite still waits for it to pass.
-    pub(super) fn transient(
-        &self,
-        first: usize,
-        group: &[Step],
-        requests: &[Request],
-        began: Instant,
-    ) -> Option<Transient> {
-        let at = self.transcript.steps.len().checked_sub(first + 1)?;
-        let (step, request) = (&group[at], &requests[at]);
-        let RoundTrip { received: Received::Frame(frame), .. } = self.transcript.steps.last()? else { return None };
-        let answer = Answer::read(self.broker.protocol, request, frame).ok()?;
-        let is_expected = |code: &i64| step.expect.as_ref().is_some_and(|expect| names(expect, *code));
-        let code = codes(&request.api, &answer).find(|code| is_retriable(&request.api, *code) && !is_expected(code))?;
-        // The top-level code says nothing about the results.
-        let of_results = api::named(&request.api)?.error_codes.iter().filter(|path| path.to_string().contains("[]"));
-        let is_applied = of_results.flat_map(|path| path.find(answer.body())).any(|code| code.number() == Some(0));
-        let writes = requests.iter().any(|request| !self.broker.only_reads(&request.frame));
-        let is_partial = writes && (requests.len() > 1 || is_applied && request.api == PRODUCE);
-        self.broker.waits_out(&request.api, code, began).then(|| Transient {
-            api: request.api.clone(),
-            code,
-            is_partial,
-        })
     }
 }

@@ -43,7 +43,7 @@ impl LiveBroker<'_> {
 
     /// The broker's value of a config, if it describes it.
     fn config(&self, name: &str) -> Option<&String> {
-        let read = || self.configs_of(BROKER, &self.nodes().ok()?.own.as_ref().ok()?.to_string());
+        let read = || self.configs_of(BROKER, &self.nodes().ok()?.own?.to_string());
         self.configs.get_or_init(|| read().unwrap_or_default()).get(name)
     }
 
@@ -68,7 +68,7 @@ impl LiveBroker<'_> {
 impl CaseRun<'_, '_> {
     /// Checks what the case needs of the broker's settings, and records the limits that its requests must fit. The error
     /// names the setting to change.
-    pub(super) fn fit_to_settings(&mut self) -> Result<(), String> {
+    pub(super) fn fit_to_settings(&mut self) -> anyhow::Result<()> {
         for (name, need) in &self.case.configs {
             self.broker.config(name).map_or(Ok(()), |value| need.check(name, value))?;
         }
@@ -92,6 +92,6 @@ impl CaseRun<'_, '_> {
         self.transcript.variables.limits = self.broker.limits(limited.clone().map(|(_, step, _)| &*step.api));
         limited
             .try_for_each(|(index, _, body)| self.judge(&self.broker.secrets.borrow()).fitted(index, body).map(drop))
-            .map_err(String::from)
+            .map_err(anyhow::Error::from)
     }
 }

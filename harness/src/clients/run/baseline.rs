@@ -10,13 +10,13 @@ use super::{Client, Drive, Record, run};
 use crate::clients::derived::{self, Baseline};
 use crate::clients::{ClientCase, judge};
 use crate::parallel::locked;
-use crate::rows::{UNPASSED_BASE, Verdict};
+use crate::rows::{Reason, UNPASSED_BASE, Verdict};
 
 /// How often a baseline may fail before it blocks its cases. A busy machine can make a client time out.
 const ATTEMPTS: usize = 3;
 
 /// The verdict and the reason for the cases that a baseline blocks, or `None` if the client passes it.
-type Blocked = Option<(Verdict, String)>;
+type Blocked = Option<(Verdict, String, Option<Reason>)>;
 
 /// The baselines that a client has run, by case id. A clone starts empty, because it may drive another client.
 #[derive(Debug, Default)]
@@ -46,10 +46,17 @@ pub(super) fn blocked(
             match judgement.verdict {
                 Verdict::Pass => return None,
                 Verdict::Fail => {}
-                other => return Some((other, judgement.detail.unwrap_or_default())),
+                other => return Some((other, judgement.detail.unwrap_or_default(), judgement.reason)),
             }
         }
-        Some((Verdict::NotRun, format!("{UNPASSED_BASE}{id}, which has the response without the change")))
+        Some((
+            Verdict::NotRun,
+            format!("{UNPASSED_BASE}{id}, which has the response without the change"),
+            Some(Reason::BaseFailed),
+        ))
     });
-    blocked.clone().map(|(verdict, why)| Record::Unasked(verdict, why))
+    blocked.clone().map(|(verdict, why, reason)| match reason {
+        Some(reason) => Record::Skipped(verdict, why, reason),
+        None => Record::Unasked(verdict, why),
+    })
 }

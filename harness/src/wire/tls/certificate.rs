@@ -58,6 +58,11 @@ pub(super) fn tls_config(options: &Options) -> anyhow::Result<ClientConfig> {
     Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity))))
 }
 
+/// What OpenSSL has against a certificate.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+struct Untrusted(String);
+
 /// A chain and a name.
 type Question = (Vec<u8>, String);
 
@@ -70,12 +75,12 @@ struct Verifier {
     any_name: bool,
     any_certificate: bool,
     /// OpenSSL's answers so far.
-    of_openssl: Mutex<HashMap<Question, Result<(), String>>>,
+    of_openssl: Mutex<HashMap<Question, Result<(), Untrusted>>>,
 }
 
 impl Verifier {
     /// Asks OpenSSL, which knows X.509 version 1, and takes the common name if a certificate has no other.
-    fn ask_openssl(&self, chain: &[CertificateDer], name: &ServerName) -> Result<(), String> {
+    fn ask_openssl(&self, chain: &[CertificateDer], name: &ServerName) -> Result<(), Untrusted> {
         let file = |certificates: &[CertificateDer]| {
             let mut file = tempfile::NamedTempFile::new()?;
             for certificate in certificates {
@@ -102,12 +107,12 @@ impl Verifier {
             verify.arg(all.path()).output()
         };
         let ask = || {
-            let output =
-                verify().map_err(|error| format!("only openssl can check it, which did not start: {error}"))?;
+            let output = verify()
+                .map_err(|error| Untrusted(format!("only openssl can check it, which did not start: {error}")))?;
             let said = String::from_utf8_lossy(&output.stderr);
             let why =
                 said.lines().find_map(|line| Some(line.split_once("depth lookup: ")?.1)).unwrap_or("it is not valid");
-            if output.status.success() { Ok(()) } else { Err(why.to_owned()) }
+            if output.status.success() { Ok(()) } else { Err(Untrusted(why.to_owned())) }
         };
         let key = (chain.iter().flat_map(|one| one.iter().copied()).collect(), name.to_str().into_owned());
         locked(&self.of_openssl).entry(key).or_insert_with(ask).clone()

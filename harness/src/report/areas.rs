@@ -64,8 +64,9 @@ impl<'a> Judged<'a> {
             false => format!("{told}, but was judged only in part: {why}"),
         };
         let told = match &self.broken_needs[..] {
-            [_, ..] if !self.is_broken() => {
-                format!("{told}; but it needs what is broken: {}", self.broken_needs.join(", "))
+            [need] if !self.is_broken() => format!("{told}; it depends on \"{need}\", which is broken"),
+            [needs @ .., last] if !self.is_broken() => {
+                format!("{told}; it depends on \"{}\" and \"{last}\", which are broken", needs.join("\", \""))
             }
             _ => told,
         };
@@ -92,7 +93,7 @@ impl<'a> Judged<'a> {
 }
 
 /// The area that claims the case, or else the area of its API.
-fn area_of(outcome: &Outcome) -> Option<&'static Area> {
+pub(super) fn area_of(outcome: &Outcome) -> Option<&'static Area> {
     let claims = |area: &&Area| area.cases.iter().any(|glob| matches(glob, &outcome.case));
     areas().iter().find(claims).or_else(|| areas().iter().find(|area| area.apis.contains(&outcome.api)))
 }

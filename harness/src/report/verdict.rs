@@ -7,7 +7,7 @@ use super::findings::{self, Finding};
 use super::matrix::Row;
 use super::words::{self, word};
 use super::{areas, success};
-use crate::rows::{Role, Verdict, kept};
+use crate::rows::{Outcome, Role, Verdict, kept};
 use show::text::{counted, visible_line};
 
 /// How many reasons for skipped checks are listed.
@@ -61,27 +61,34 @@ pub fn sentence(row: &Row) -> String {
             (None, None) => {}
         }
     }
+    // The faults that no area above stands for.
+    let is_outside = |outcome: &&Outcome| row.peer.role != Role::Broker || areas::area_of(outcome).is_none();
     let mut effects: Vec<String> = Vec::new();
-    for finding in findings.iter().filter(|finding| finding.is_violation()) {
-        if !effects.iter().any(|known| known.starts_with(&what(finding))) {
-            effects.push(format!("{} ({})", what(finding), visible_line(&finding.one().api)));
+    for finding in findings::among(row.outcomes().filter(is_outside)).iter().filter(|finding| finding.is_violation()) {
+        let (what, api) = (what(finding), visible_line(&finding.one().api));
+        if !effects.iter().any(|known| known.starts_with(&what)) {
+            effects.push(if what.ends_with(&*api) { what } else { format!("{what} ({api})") });
         }
     }
+    effects.truncate(EFFECTS);
+    let is_broken = !broken.is_empty() || !effects.is_empty();
     let doubts =
         findings.iter().filter(|finding| !finding.is_violation() && finding.one().verdict != Verdict::Differs).count();
     let incomplete = success::of_peer(row).incomplete.is_some();
     let state = match () {
-        () if !broken.is_empty() => format!("is broken in {}", listed(broken)),
-        () if !effects.is_empty() => format!("is broken: it {}", listed(effects.into_iter().take(EFFECTS).collect())),
+        () if is_broken && effects.is_empty() => format!("is broken in {}", listed(broken)),
+        () if is_broken && broken.is_empty() => format!("is broken: it {}", listed(effects)),
+        () if is_broken => format!("is broken in {}, and it also {}", listed(broken), listed(effects)),
         () if incomplete => "has no verdict, because the run is incomplete".to_owned(),
         () if doubts > 0 => format!(
-            "breaks nothing for certain, but {} in doubt",
+            "has no proven fault, but {} in doubt",
             counted(doubts, "finding") + if doubts == 1 { " is" } else { " are" }
         ),
         () if findings.is_empty() => "breaks nothing that was judged".to_owned(),
         () => format!("breaks nothing that was judged, and has {}", counted(findings.len(), "tolerable difference")),
     };
-    format!("With {}, {} {state}.", success::scope(row), name(row))
+    let rest = if is_broken && incomplete { "; the run is incomplete, so more may be broken" } else { "" };
+    format!("With {}, {} {state}{rest}.", success::scope(row), name(row))
 }
 
 fn listed(mut parts: Vec<String>) -> String {

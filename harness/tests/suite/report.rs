@@ -674,6 +674,50 @@ fn the_verdict_names_the_broker_and_what_breaks_for_its_users() {
     );
 }
 
+fn verdict_of(results: &Results) -> String {
+    report::verdict::sentence(report::matrix::Matrix::of(results).rows().next().unwrap())
+}
+
+#[test]
+fn the_verdict_names_faults_outside_all_areas_and_an_incomplete_run() {
+    let inside = of_broker("Produce", "headers-are-kept", Verdict::Fail, "Headers is []");
+    let outside = of_broker("ElectLeaders", "case-of-the-user", Verdict::Fail, "no result");
+    let area = "is broken in \"Write records\" (it drops or changes record headers)";
+    let other = "gives a wrong answer in ElectLeaders";
+    for (outcomes, due) in [
+        (vec![inside.clone()], area.to_owned()),
+        (vec![outside.clone()], format!("is broken: it {other}")),
+        (vec![inside, outside], format!("{area}, and it also {other}")),
+        (
+            vec![of_broker("Produce", "wrong-crc", Verdict::Flaky, "")],
+            "has no proven fault, but 1 finding is in doubt".into(),
+        ),
+    ] {
+        let mut results = certified_broker(outcomes);
+        assert_eq!(verdict_of(&results), format!("With 0 of 12 areas judged, mine 1 (broker) {due}."));
+        results.run.partial = true;
+        let due = match due.starts_with("is broken") {
+            true => format!("{due}; the run is incomplete, so more may be broken"),
+            false => "has no verdict, because the run is incomplete".to_owned(),
+        };
+        assert_eq!(verdict_of(&results), format!("With 0 of 12 areas judged, mine 1 (broker) {due}."));
+    }
+}
+
+#[test]
+fn an_area_names_the_broken_areas_that_it_depends_on() {
+    let essential = ["committed-records-are-read", "aborted-records-are-marked", "offsets-wait-for-the-end"];
+    let mut outcomes = essential.map(|slug| of_broker("EndTxn", slug, Verdict::Pass, "")).to_vec();
+    for (api, due) in [
+        ("Produce", r#""Write records", which is broken"#),
+        ("Fetch", r#""Write records" and "Read records", which are broken"#),
+    ] {
+        outcomes.push(of_broker(api, "case-of-the-user", Verdict::Fail, "no result"));
+        let text = summary(&certified_broker(outcomes.clone()));
+        assert!(text.contains(&format!("Write in transactions: works; it depends on {due}\n")), "{text}");
+    }
+}
+
 #[test]
 fn the_matrix_has_a_row_for_each_api_and_a_cell_with_its_versions() {
     let page = written(&sample(), "index.html");

@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_vendors_and_programs_give_their_login() {
+    fn each_kind_of_login_is_read() {
         let java = |mechanism: &str, options: &str| {
             format!(
                 "security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\nsasl.jaas.config=a.Module required {options}\n"
@@ -358,6 +358,146 @@ mod tests {
                 .fold(format!("{user} {secret}"), |text, (name, value)| format!("{text} {name}={value}"));
             assert_eq!(login, due, "{text}");
         }
+    }
+
+    /// The mechanism, user, secret, extensions and certificates of a file. `DIR` in it is a folder with some files.
+    fn summary(text: &str, options: &[&str]) -> String {
+        let folder = tempfile::tempdir().unwrap();
+        let files = [("ca.pem", "CA"), ("my.cert", "CERT"), ("my.key", "KEY"), ("plain.txt", "username=u\npassword=p")];
+        for (name, content) in files {
+            std::fs::write(folder.path().join(name), content).unwrap();
+        }
+        let text = text.replace("DIR", folder.path().to_str().unwrap());
+        let options = with(&text, options).unwrap_or_else(|error| panic!("{text}: {error}"));
+        let mut words = vec![if options.tls { "tls" } else { "plain" }.to_owned()];
+        words.extend(options.any_name.then(|| "any-name".to_owned()));
+        if let Some(Login { mechanism, user, secret, extensions, .. }) = options.login {
+            let subject = oauth::claims(&secret).map(|claims| format!("sub={}", claims["sub"].as_str().unwrap()));
+            words.extend([mechanism, user, subject.unwrap_or(secret)]);
+            words.extend(extensions.iter().map(|(name, value)| format!("{name}={value}")));
+        }
+        let pems = options.ca.into_iter().chain(options.identity.into_iter().flat_map(<[Pem; 2]>::from));
+        words.extend(pems.map(|pem| String::from_utf8(pem.text).unwrap().replace("-----", "").replace('\n', "|")));
+        words.retain(|word| !word.is_empty());
+        words.join(" ")
+    }
+
+    const MODULES: &str = "org.apache.kafka.common.security";
+
+    /// Each file has the layout of a published one, with values of our own.
+    #[test]
+    fn files_of_vendors_and_programs_give_their_login() {
+        let start = |mechanism: &str| format!("security.protocol=SASL_SSL\nsasl.mechanism={mechanism}\n");
+        let plain = |options: &str| format!("sasl.jaas.config={MODULES}.plain.PlainLoginModule required {options};\n");
+        let scram = format!("sasl.jaas.config={MODULES}.scram.ScramLoginModule required \\\n");
+        let bearer = format!("{MODULES}.oauthbearer.OAuthBearerLoginModule");
+        let inline = |gap: &str| {
+            let pem = |kind| format!("-----BEGIN {kind}-----{gap}YQ=={gap}-----END {kind}-----");
+            let (certificate, key) = (pem("CERTIFICATE"), pem("PRIVATE KEY"));
+            format!(
+                "security.protocol=SSL\nssl.keystore.type=PEM\nssl.keystore.certificate.chain={certificate}\n\
+                 ssl.keystore.key={key}\nssl.truststore.type=PEM\nssl.truststore.certificates={certificate}\n"
+            )
+        };
+        let pems = "tls BEGIN CERTIFICATE|YQ==|END CERTIFICATE| BEGIN CERTIFICATE|YQ==|END CERTIFICATE| \
+                    BEGIN PRIVATE KEY|YQ==|END PRIVATE KEY|";
+        let hub = plain(r#"username="$ConnectionString" password="Endpoint=sb://a/;Key=b=""#);
+        let files = [
+            (
+                "Confluent Cloud, for librdkafka",
+                "# Required\nbootstrap.servers=a:1\nsecurity.protocol=SASL_SSL\nsasl.mechanisms=PLAIN\nsasl.username=KEY\n\
+                 sasl.password=a/b+c\n\n# Advised\nsession.timeout.ms=45000\n"
+                    .to_owned(),
+                "tls PLAIN KEY a/b+c",
+            ),
+            (
+                "Confluent for Kubernetes",
+                start("PLAIN")
+                    + &plain(r#"username="${file:DIR/plain.txt:username}" password="${file:DIR/plain.txt:password}""#)
+                    + "config.providers=file\n\
+                       config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider",
+                "tls PLAIN u p",
+            ),
+            ("Azure Event Hubs", start("PLAIN") + &hub, "tls PLAIN $ConnectionString Endpoint=sb://a/;Key=b="),
+            (
+                "Azure Event Hubs, in Databricks",
+                start("PLAIN") + &hub.replace("=org.", "=kafkashaded.org."),
+                "tls PLAIN $ConnectionString Endpoint=sb://a/;Key=b=",
+            ),
+            (
+                "OCI Streaming",
+                start("PLAIN") + &plain(r#"username="tenancy/domain/me/ocid1.streampool.oc1." password="p""#) + "#retries",
+                "tls PLAIN tenancy/domain/me/ocid1.streampool.oc1. p",
+            ),
+            (
+                "IBM Event Streams",
+                plain(r#"username="token" password="p""#)
+                    + &start("PLAIN")
+                    + "ssl.protocol=TLSv1.2\nssl.enabled.protocols=TLSv1.2\nssl.endpoint.identification.algorithm=HTTPS",
+                "tls PLAIN token p",
+            ),
+            (
+                "IBM Event Streams, for a Connect worker",
+                (start("PLAIN") + "ssl.endpoint.identification.algorithm=\n" + &plain(r#"username="token" password="p""#))
+                    .replace('\n', "\n\t ")
+                    + "\n\tconsumer.security.protocol=SASL_SSL\n\t consumer."
+                    + &plain(r#"username="other" password="q""#),
+                "tls any-name PLAIN token p",
+            ),
+            ("Upstash", start("SCRAM-SHA-256") + &scram + "  username=\"dQ\" \\\n  password=\"cA==\";", "tls SCRAM-SHA-256 dQ cA=="),
+            (
+                "Kafka's docs, a delegation token",
+                start("SCRAM-SHA-256") + &scram + "    username=\"id\" \\\n    password=\"a+b/c==\" \\\n    tokenauth=\"true\";",
+                "tls SCRAM-SHA-256 id a+b/c== tokenauth=true",
+            ),
+            (
+                "Kafka's docs, an unsecured token",
+                format!("sasl.jaas.config={bearer} required \\\n    unsecuredLoginStringClaim_sub=\"me\";\n") + &start("OAUTHBEARER"),
+                "tls OAUTHBEARER sub=me",
+            ),
+            (
+                "a line break before the module and before the flag",
+                start("OAUTHBEARER") + &format!("sasl.jaas.config=\\\n  {bearer} \\\n   required unsecuredLoginStringClaim_sub=\"Me\";"),
+                "tls OAUTHBEARER sub=Me",
+            ),
+            (
+                "Aiven, kcat with a certificate",
+                "security.protocol=ssl\nssl.key.location=DIR/my.key\nssl.certificate.location=DIR/my.cert\nssl.ca.location=DIR/ca.pem".into(),
+                "tls CA CERT KEY",
+            ),
+            (
+                "Aiven, kcat with a password",
+                "ssl.ca.location=DIR/ca.pem\nsecurity.protocol=SASL_SSL\nsasl.mechanisms=SCRAM-SHA-256\nsasl.username=u\nsasl.password=p".into(),
+                "tls SCRAM-SHA-256 u p CA",
+            ),
+            ("kcat's two escapes", start("PLAIN") + "sasl.username=a\\:b\nsasl.password=c\\d\\=", "tls PLAIN a:b c\\d="),
+            (
+                "kcat, an unsecured token",
+                "security.protocol=sasl_plaintext\nsasl.mechanisms=OAUTHBEARER\nenable.sasl.oauthbearer.unsecure.jwt=true\n\
+                 sasl.oauthbearer.config=principal=me"
+                    .into(),
+                "plain OAUTHBEARER sub=me",
+            ),
+            (
+                "spaces after the equals signs",
+                start("OAUTHBEARER")
+                    + "sasl.oauthbearer.token.endpoint.url=file:DIR/my.key\n"
+                    + &format!("sasl.jaas.config={bearer} required extension_a= \"b\" extension_c=   \"d\";"),
+                "tls OAUTHBEARER KEY a=b c=d",
+            ),
+            ("PEM with escaped line breaks", inline("\\n"), pems),
+            ("PEM on continued lines", inline(" \\\n"), pems),
+            ("Conduktor, PEM with spaces", inline(" "), pems),
+        ];
+        for (source, text, due) in files {
+            assert_eq!(summary(&text, &[]), due, "{source}");
+        }
+        // The suite cannot run the login classes of Google and Amazon.
+        let google = start("OAUTHBEARER")
+            + &format!("sasl.login.callback.handler.class=a.Gcp\nsasl.jaas.config={bearer} required;");
+        assert_eq!(summary(&google.replace('=', " = "), &["--password-file", "FILE"]), "tls OAUTHBEARER given");
+        let amazon = start("AWS_MSK_IAM") + "sasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;";
+        assert!(read(&amazon).err().unwrap().to_string().contains("AWS_MSK_IAM, but the suite supports only"));
     }
 
     #[test]

@@ -4,10 +4,15 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
 
 use kafka_conform::brokers::live::{Access, Options, Pem};
 use kafka_conform::peer::time_limit::Urgency;
 use kafka_conform::tester::fake_broker;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use crate::promises::suite;
 
@@ -92,6 +97,73 @@ fn a_token_comes_from_an_oidc_provider() {
             suite(folder.path(), &["certify", "broker", &address, "--config", "file", "--case", "*/v0/answered"]);
         assert!(code == Some(exit) && said.contains(says) && !said.contains("no effect"), "{said}");
     }
+}
+
+/// Starts an OIDC provider whose certificate is `provider.crt` in `folder`. Returns its URL, and the form of each
+/// request with the credentials "id:secret".
+fn provider_with_tls(folder: &Path) -> (String, Receiver<String>) {
+    let options = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout provider.key -out provider.crt \
+                   -subj /CN=provider -addext subjectAltName=IP:127.0.0.1";
+    assert!(Command::new("openssl").args(options.split(' ')).current_dir(folder).output().unwrap().status.success());
+    let chain = vec![CertificateDer::from_pem_file(folder.join("provider.crt")).unwrap()];
+    let key = PrivateKeyDer::from_pem_file(folder.join("provider.key")).unwrap();
+    #[allow(deprecated, reason = "the suite has only ring")]
+    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let config = config.with_safe_default_protocol_versions().unwrap();
+    let config = Arc::new(config.with_no_client_auth().with_single_cert(chain, key).unwrap());
+    let (listener, (sender, forms)) = (TcpListener::bind("127.0.0.1:0").unwrap(), channel());
+    let url = format!("https://{}/token", listener.local_addr().unwrap());
+    let serve = move |stream| {
+        let mut client = BufReader::new(StreamOwned::new(ServerConnection::new(config.clone()).ok()?, stream));
+        let head = Vec::from_iter((&mut client).lines().map_while(Result::ok).take_while(|line| !line.is_empty()));
+        head.iter().find(|line| *line == "Authorization: Basic aWQ6c2VjcmV0")?;
+        let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok())?;
+        sender.send(std::io::read_to_string((&mut client).take(length)).ok()?).ok()?;
+        let body = r#"{"access_token":"a-password"}"#;
+        write!(client.get_mut(), "HTTP/1.0 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len()).ok()?;
+        client.get_mut().flush().ok()
+    };
+    std::thread::spawn(move || listener.incoming().flatten().filter_map(serve).count());
+    (url, forms)
+}
+
+/// Each file has the layout of a published one, with values of our own, and trusts the provider of this test.
+#[test]
+#[ignore = "needs curl and OpenSSL"]
+fn files_of_vendors_and_programs_get_their_token() {
+    let (folder, address) = (tempfile::tempdir().unwrap(), guarded_broker());
+    let (url, forms) = provider_with_tls(folder.path());
+    let certify = |text: &str| {
+        let text = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n{text}");
+        std::fs::write(folder.path().join("file"), text).unwrap();
+        let case = "broker/api-versions/v0/answered";
+        suite(folder.path(), &["certify", "broker", &address, "--config", "file", "--case", case])
+    };
+    let endpoint = format!("sasl.oauthbearer.token.endpoint.url={url}\n");
+    let jaas = |options: &str| format!("sasl.jaas.config= \\\n  a.OAuthBearerLoginModule required \\\n {options} ;\n");
+    let trust = r#"ssl.truststore.location="provider.crt" ssl.truststore.type="PEM""#;
+    let java = |more: &str| jaas(&format!("clientId='id' \\\n\tclientSecret='secret' {trust} \\\n {more}")) + &endpoint;
+    let strimzi = |more: &str| {
+        let client = r#"oauth.client.id="id" oauth.client.secret="secret""#;
+        jaas(&format!(r#"{client} {} oauth.token.endpoint.uri="{url}" {more}"#, trust.replace("ssl.", "oauth.ssl.")))
+    };
+    let kcat = endpoint.clone()
+        + "sasl.oauthbearer.method=oidc\nsasl.oauthbearer.client.id=id\nsasl.oauthbearer.client.secret=secret\n";
+    let authority = std::fs::read_to_string(folder.path().join("provider.crt")).unwrap().replace('\n', " ");
+    for (source, text, rest) in [
+        ("Confluent Cloud", java("scope='a' extension_logicalCluster='c' extension_identityPoolId='p'"), "&scope=a"),
+        ("Conduktor, with two URLs", java(r#"oauth.token.endpoint.uri="file:none""#), ""),
+        ("Strimzi, with a truststore", strimzi(""), ""),
+        ("Strimzi, with an audience", strimzi(r#"oauth.scope="a" oauth.audience="b/c""#), "&scope=a&audience=b%2Fc"),
+        ("kcat", format!("{kcat}https.ca.location=provider.crt"), ""),
+        ("librdkafka, with the authority in the file", format!("{kcat}https.ca.pem={authority}"), ""),
+    ] {
+        let (code, _, said) = certify(&text);
+        assert!(code == Some(0) && !said.contains("no effect"), "{source}: {said}");
+        assert_eq!(forms.try_iter().last(), Some(format!("grant_type=client_credentials{rest}")), "{source}");
+    }
+    let (code, _, said) = certify(&kcat);
+    assert!(code == Some(2) && said.contains("certificate") && forms.try_recv().is_err(), "{said}");
 }
 
 #[test]

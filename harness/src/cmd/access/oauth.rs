@@ -1,6 +1,7 @@
 //! Gets the token for OAUTHBEARER as a client's file says: from an OIDC provider (KIP-768), from a file, or unsecured (KIP-255).
 
 use super::config::{Config, UNSECURED};
+use crate::cmd::keystore::Stores;
 use crate::files;
 use crate::parallel::locked;
 use crate::peer::Renew;
@@ -25,7 +26,8 @@ const SECRET: [&str; 4] = [
     "oauth.client.secret",
 ];
 const SCOPE: [&str; 3] = ["sasl.oauthbearer.scope", "scope", "oauth.scope"];
-const CA: [&str; 1] = ["https.ca.location"];
+const AUDIENCE: [&str; 1] = ["oauth.audience"];
+const CA: [&str; 2] = ["https.ca.location", "https.ca.pem"];
 const ENCODES: [&str; 1] = ["sasl.oauthbearer.header.urlencode"];
 const TOKEN: [&str; 1] = ["oauth.access.token"];
 
@@ -40,8 +42,9 @@ pub fn follows(config: &Config, key: &str) -> bool {
         class.ends_with(".OAuthBearerLoginCallbackHandler") || class.ends_with(".JaasClientOauthLoginCallbackHandler")
     };
     let others = ["sasl.oauthbearer.method", "sasl.oauthbearer.config", "enable.sasl.oauthbearer.unsecure.jwt"];
-    [&URL[..], &ID, &SECRET, &SCOPE, &CA, &ENCODES, &TOKEN, &others].concat().contains(&key)
+    [&URL[..], &ID, &SECRET, &SCOPE, &AUDIENCE, &CA, &ENCODES, &TOKEN, &others].concat().contains(&key)
         || key.starts_with(UNSECURED)
+        || config.jaas.contains_key(key) && of_truststore(key).is_some()
         || handler.is_some_and(is_usual)
 }
 
@@ -72,21 +75,21 @@ pub fn source(config: &Config, ca: Option<&Path>) -> anyhow::Result<Option<Renew
     if setting(config, &ENCODES).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
         credentials = credentials.map(|text| url_encoded(&text));
     }
-    let scope = setting(config, &SCOPE).map(|scope| format!("&scope={}", url_encoded(&scope))).unwrap_or_default();
+    let field = |(name, keys): (&str, &[&str])| Some(format!("&{name}={}", url_encoded(&setting(config, keys)?)));
+    let scope: String = [("scope", &SCOPE[..]), ("audience", &AUDIENCE)].into_iter().filter_map(field).collect();
     let basic = base64::engine::general_purpose::STANDARD.encode(credentials.join(":"));
-    let mut request = vec![
+    let request = vec![
         ("url", url),
         ("header", format!("Authorization: Basic {basic}")),
         ("data", format!("grant_type=client_credentials{scope}")),
     ];
-    let (own, latest) = (setting(config, &CA), Mutex::new(None));
+    let (own, latest) = (authorities(config)?, Mutex::new(None));
     let ca = ca.map(|path| path.display().to_string()).filter(|_| own.is_none());
-    request.extend(own.map(|path| ("cacert", path)));
     Ok(Some(renewing(move || {
         let mut latest = locked(&latest);
         let (token, stale_at) = match latest.take().filter(|(_, stale_at)| Instant::now() < *stale_at) {
             Some(fresh) => fresh,
-            None => fetch(&request).or_else(|error| match &ca {
+            None => fetch_trusting(own.as_deref(), &request).or_else(|error| match &ca {
                 Some(ca) => fetch(&[&request[..], &[("cacert", ca.clone())]].concat()).map_err(|_| error),
                 None => Err(error),
             })?,
@@ -97,6 +100,28 @@ pub fn source(config: &Config, ca: Option<&Path>) -> anyhow::Result<Option<Renew
 
 fn renewing(get: impl Fn() -> anyhow::Result<String> + Send + Sync + std::panic::RefUnwindSafe + 'static) -> Renew {
     Arc::new(move || get().map_err(|error| error.to_string()))
+}
+
+/// The key of a truststore that a JAAS option stands for. Strimzi's options have a prefix.
+fn of_truststore(option: &str) -> Option<&str> {
+    Some(option.strip_prefix("oauth.").unwrap_or(option)).filter(|key| key.starts_with("ssl.truststore."))
+}
+
+/// The certificates that the file trusts for the provider, as PEM.
+fn authorities(config: &Config) -> anyhow::Result<Option<Vec<u8>>> {
+    let of_jaas = config.jaas.iter().filter_map(|(name, value)| Some((of_truststore(name)?, value.as_str())));
+    let keys = ["ssl.ca.location", "ssl.truststore.certificates"].into_iter().zip(CA);
+    let others = keys.filter_map(|(key, own)| Some((key, config.get(own)?)));
+    let settings = of_jaas.chain(others).map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    Ok(Stores(&settings).authorities().map_err(anyhow::Error::msg)?.map(|pem| pem.text))
+}
+
+/// Like [`fetch`]. If there are `authorities`, curl trusts them.
+fn fetch_trusting(authorities: Option<&[u8]>, request: &[(&str, String)]) -> anyhow::Result<(String, Instant)> {
+    let Some(text) = authorities else { return fetch(request) };
+    let file = tempfile::NamedTempFile::new().and_then(|file| std::fs::write(&file, text).map(|()| file));
+    let file = file.map_err(|error| anyhow!("cannot write the provider's certificates for curl: {error}"))?;
+    fetch(&[request, &[("cacert", file.path().display().to_string())]].concat())
 }
 
 fn url_encoded(text: &str) -> String {

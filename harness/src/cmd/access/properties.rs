@@ -3,7 +3,8 @@
 use anyhow::Context as _;
 use std::collections::HashMap;
 
-/// The keys of librdkafka, each with the Java key of the same meaning, or with itself. Its files have no escapes.
+/// The keys of librdkafka, each with the Java key of the same meaning, or with itself. Its files have no escapes,
+/// except that kcat reads `\:` and `\=` as Java does.
 const LIBRDKAFKA: [(&str, &str); 10] = [
     ("sasl.oauthbearer.client.secret", "sasl.oauthbearer.client.secret"),
     ("sasl.mechanisms", "sasl.mechanism"),
@@ -30,7 +31,7 @@ pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
         }
         let own = |(key, value): (&str, &str)| {
             let (_, name) = LIBRDKAFKA.iter().find(|(own, _)| *own == key.trim())?;
-            Some(((*name).to_owned(), value.trim().to_owned()))
+            Some(((*name).to_owned(), value.trim().replace("\\:", ":").replace("\\=", "=")))
         };
         if let Some((key, value)) = first.split_once('=').and_then(own) {
             settings.insert(key, value);

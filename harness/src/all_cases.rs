@@ -7,7 +7,7 @@ use crate::clients::{self, ClientCase, derived};
 use crate::codecs::{self, Files, Vector, Vectors};
 use crate::pattern::literal_start;
 use crate::rows::{CaseInfo, Level, Role};
-use crate::{api, files};
+use crate::{api, files, output};
 use anyhow::anyhow;
 use cases::{
     HowMany, kebab,
@@ -88,10 +88,13 @@ impl<'t> Texts<'t> {
         for (role, files) in [("codec", &mut self.codec), ("broker", &mut self.broker), ("client", &mut self.client)] {
             let mut paths: Vec<PathBuf> =
                 std::fs::read_dir(folder.join(role)).into_iter().flatten().flatten().map(|file| file.path()).collect();
-            paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
+            paths.retain(|path| path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")));
             paths.sort();
             for path in paths {
                 let text = files::read_text(&path).map_err(|error| anyhow!("{}: {error}", path.display()))?;
+                if let Some(error) = repeated_keys::given_once(&text).err().filter(serde_json::Error::is_data) {
+                    output::tell(show::text::visible_line(&format!("warning: {}: {error}", path.display())));
+                }
                 let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
                 // Leaking is fine: a command loads its cases once and needs them until it exits.
                 files.push((name.leak(), text.leak()));
@@ -122,14 +125,21 @@ impl<'t> Texts<'t> {
             };
             patterns.is_empty() || patterns.iter().any(is_near)
         };
-        self.codec.retain(|(file, _)| can(&format!("codec/{}/", file.trim_end_matches(".json"))));
+        // A file that is not named after a message is kept, so that loading reports the error.
+        let message = |(name, _): (&str, &str)| kebab(name.trim_end_matches(".json"));
+        let messages: Vec<String> = definitions::bundled_texts().map(message).collect();
+        self.codec.retain(|(file, _)| {
+            let name = file.trim_end_matches(".json");
+            can(&format!("codec/{name}/")) || !messages.iter().any(|message| message == name)
+        });
         let mut is_head = true;
         self.derived.retain(|section| {
             std::mem::take(&mut is_head) || can(&format!("codec/{}/", kebab(ledger::message(section))))
         });
-        // An API may have several files. A file without an API is kept, so that loading reports the error.
+        // An API may have several files. A file without a known API is kept, so that loading reports the error.
         let in_file = |role: &str, text: &str| {
-            patterns.is_empty() || file::api(text).is_none_or(|api| can(&format!("{role}/{}/", kebab(&api))))
+            let known = || file::api(text).filter(|api| api::named(api).is_some());
+            patterns.is_empty() || known().is_none_or(|api| can(&format!("{role}/{}/", kebab(&api))))
         };
         self.broker.retain(|(_, text)| in_file("broker", text));
         self.broker.extend(generated_cases::files(|api| can(&format!("broker/{api}/"))));

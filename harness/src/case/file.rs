@@ -162,7 +162,7 @@ impl Head {
             say("id", "use only lower-case letters, digits and hyphens in an id");
         }
         if !self.requires.ends_with('.') || self.requires.lines().count() != 1 || self.requires.len() < 20 {
-            say("requires", "write one sentence with a full stop");
+            say("requires", "write one sentence with a full stop, of at least 20 characters");
         }
         let checked: Vec<_> = self.cite.iter().map(|cite| cite::check(protocol, cite, about)).collect();
         let needs_binding = self.level == Level::Must && !matches!(self.basis, Some(Basis::Harm(_)));

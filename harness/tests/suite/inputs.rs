@@ -143,3 +143,24 @@ fn results_are_json_alone_on_request() {
     }
     assert_eq!(suite(folder.path(), &["report", "history", "a"]).0, Some(0));
 }
+
+#[test]
+fn no_part_of_a_case_file_is_dropped_silently() {
+    let broker = r#"{ "api": "ApiVersions", "cases": [{ "id": "mine", "versions": "0", "level": "should", "cite": ["KIP-35"],
+        "requires": "A broker answers this request without an error.", "steps": [{ "send": {}, "expect": { "ErrorCode": 0 } }] }] }"#;
+    let twice = broker.replace(r#""ErrorCode": 0"#, r#""ErrorCode": 0, "ErrorCode": 35"#);
+    for (name, text, exit, says) in [
+        ("broker/MINE.JSON", broker, 0, "broker/api-versions/v0/mine"),
+        ("broker/mine.json", &twice, 0, "warning: mine/broker/mine.json: "),
+        ("broker/mine.json", &broker.replace("ApiVersions", "apiversions"), 2, "apiversions"),
+        ("codec/mine.json", r#"{ "message": "ApiVersionsRequest", "cases": [] }"#, 2, "api-versions-request.json"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("mine").join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+        // The pattern also selects bundled cases, so the command has a result without the file.
+        let (code, text, said) = suite(folder.path(), &["list", "broker/api-versions/v0/*", "--vectors", "mine"]);
+        assert!(code == Some(exit) && format!("{text}{said}").contains(says), "{name}: {code:?} {said}");
+    }
+}

@@ -8,12 +8,16 @@ use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 
 fn outcome(replies: Json, id: &str) -> Outcome {
+    outcome_among(Cases::shared(), replies, id)
+}
+
+fn outcome_among(cases: &Cases, replies: Json, id: &str) -> Outcome {
     let script = serde_json::from_value(json!({ "replies": replies })).unwrap();
     let (address, _) = fake_broker::play(0, None, script).unwrap();
     let settings = Settings { seed: 1, consents: [Consent::Describe, Consent::Writes].into(), level: Level::Should };
     let broker = LiveBroker::connect(Target::new(vec![address], "model@1"), definitions::bundled(), settings).unwrap();
     let mut checks =
-        Cases::shared().brokers.iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
+        cases.brokers.iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
     let (case, version) = checks.find(|(case, version)| case.head.id(*version) == format!("broker/{id}")).unwrap();
     broker.run_case(case, version)
 }
@@ -99,4 +103,56 @@ fn two_nodes_of_one_cluster_are_not_compared() {
     let arguments = ["diff-brokers", &one, &other, "--generated", "0", "--case", "broker/api-versions/v0/answered"];
     let (code, _, said) = crate::promises::suite(folder.path(), &arguments);
     assert!(code == Some(3) && said.contains("nodes of one cluster"), "{said}");
+}
+
+/// Runs a case that writes a record and finds its result by position. Then it takes the steps of `more`.
+fn after_a_write(replies: Json, more: &[Json]) -> Outcome {
+    let partition = json!({ "Index": 0, "Records": [{ "Records": [{ "Value": "a" }] }] });
+    let send = json!({ "Acks": -1, "TopicData": [{ "Name": "$topic", "PartitionData": [partition] }] });
+    let write = json!({ "send": send, "expect": { "Responses[0].PartitionResponses[0].ErrorCode": 0 } });
+    let steps = [&[write], more].concat();
+    let case = json!({ "id": "mine", "versions": "9", "level": "should", "consent": "writes", "cite": ["KIP-98"],
+        "requires": "The broker takes a record.", "given": { "topic": {} }, "steps": steps });
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder.path().join("broker")).unwrap();
+    let file = json!({ "api": "Produce", "cases": [case] });
+    std::fs::write(folder.path().join("broker/mine.json"), file.to_string()).unwrap();
+    let cases = Cases::like(definitions::bundled(), &["broker/produce/v9/mine".into()], &[folder.path().into()]);
+    outcome_among(&cases.unwrap(), replies, "produce/v9/mine")
+}
+
+#[test]
+fn a_result_for_another_topic_fails_a_case_that_reads_by_position() {
+    assert_eq!(after_a_write(json!([]), &[]).verdict, Verdict::Pass);
+    let value = json!({ "Responses": [{ "Name": "other", "PartitionResponses": [{ "Index": 0, "ErrorCode": 0 }] }] });
+    let outcome = after_a_write(json!([{ "api": "Produce", "value": value, "unasked": true }]), &[]);
+    assert_eq!((outcome.verdict, outcome.class), (Verdict::Fail, Some(Class::WrongAnswer)));
+}
+
+#[test]
+fn a_topic_overrides_the_compression_of_the_broker() {
+    let value = json!({ "Results": [{ "Configs": [{ "Name": "compression.type", "Value": "zstd" }] }] });
+    // The suite asks at the highest version. The case asks at a lower one, and gets the model's own response.
+    let zstd = json!([{ "api": "DescribeConfigs", "versions": "4", "value": value, "unasked": true }]);
+    let resource = json!({ "ResourceType": 2, "ResourceName": "$topic", "ConfigurationKeys": ["compression.type"] });
+    // Source 1 is the topic, and source 5 the default (KIP-226).
+    for (replies, source) in [(zstd, 1), (json!([]), 5)] {
+        let expect = json!({ "Results[0].Configs[0].Value": "producer", "Results[0].Configs[0].ConfigSource": source });
+        let describe =
+            json!({ "api": "DescribeConfigs", "version": 3, "send": { "Resources": [resource] }, "expect": expect });
+        let outcome = after_a_write(replies, &[describe]);
+        assert_eq!(outcome.verdict, Verdict::Pass, "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_second_transaction_needs_this_node_as_its_coordinator_too() {
+    let id = "end-txn/v3/open-transaction-beside-a-committed-one";
+    let here = json!({ "api": "FindCoordinator", "times": 1 });
+    let elsewhere = |times: Json| {
+        let value = json!({ "NodeId": 2, "Coordinators": [{ "NodeId": 2 }] });
+        json!({ "api": "FindCoordinator", "times": times, "value": value, "unasked": true })
+    };
+    assert_eq!(outcome(json!([here, elsewhere(json!(2))]), id).verdict, Verdict::Pass);
+    assert_eq!(outcome(json!([here, elsewhere(json!(null))]), id).verdict, Verdict::NotRun);
 }

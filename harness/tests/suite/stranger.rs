@@ -39,6 +39,10 @@ struct State {
     dead: bool,
     /// The API that the broker still answers when it is dead.
     still_answers: Option<ApiKey>,
+    /// Fixed responses by API key. They replace the broker's own.
+    fixed: BTreeMap<i16, Json>,
+    /// Whether DescribeTopicPartitions and ShareFetch have null for an empty list.
+    has_nulls: bool,
 }
 
 struct Stranger {
@@ -89,6 +93,7 @@ fn serve(mut stream: TcpStream, state: &Mutex<State>, silent_at: &Mutex<Option<&
 
 const NODE: &str = "1";
 const TOPIC: i64 = 2;
+const TOPIC_ID: &str = "00000000-0000-0000-0000-000000000007";
 /// A config of the broker that has its default.
 const UNSET: &str = "log.flush.interval.messages";
 /// The start of each config value that the owner has set.
@@ -138,6 +143,13 @@ fn answer(state: &mut State, frame: &[u8]) -> Option<Vec<u8>> {
     }
     let body = body.unwrap_or_default();
     let answer = match key.0 {
+        key if state.fixed.contains_key(&key) => state.fixed[&key].clone(),
+        75 => {
+            let partition =
+                json!({ "EligibleLeaderReplicas": (!state.has_nulls).then_some([0; 0]), "LastKnownElr": [] });
+            let topic = |topic: &Json| json!({ "Name": topic["Name"], "Partitions": [partition] });
+            json!({ "Topics": elements(&body, "Topics").map(topic).collect::<Json>() })
+        }
         3 => metadata(state, &body, version),
         17 => json!({ "ErrorCode": 34 }),
         18 => {
@@ -160,7 +172,7 @@ fn answer(state: &mut State, frame: &[u8]) -> Option<Vec<u8>> {
                 let configs = elements(topic, "Configs").map(|config| (text(config, "Name"), text(config, "Value")));
                 let kept = configs.filter(|(name, _)| name != LOST);
                 state.topics.insert(text(topic, "Name"), kept.collect());
-                json!({ "Name": topic["Name"] })
+                json!({ "Name": topic["Name"], "TopicId": TOPIC_ID })
             });
             json!({ "Topics": made.collect::<Vec<_>>() })
         }
@@ -217,7 +229,13 @@ fn answer(state: &mut State, frame: &[u8]) -> Option<Vec<u8>> {
     let value = |layout, json: &Json| Value::from_json(layout, json, AbsentFields::Drop).unwrap();
     let correlation = i32::from_be_bytes(frame[8..12].try_into().unwrap());
     let header = value(&layout.header, &json!({ "CorrelationId": correlation }));
-    Some(encode_frame(&layout, &header, &value(&layout.body, &answer)).unwrap())
+    let mut frame = encode_frame(&layout, &header, &value(&layout.body, &answer)).unwrap();
+    if key.0 == 78 && state.has_nulls {
+        // The encoder refuses this null. Two empty arrays and three empty tag sections follow the length of the records.
+        let at = frame.len() - 6;
+        assert_eq!(std::mem::replace(&mut frame[at], 0), 1);
+    }
+    Some(frame)
 }
 
 /// Creates every requested topic and ignores AllowAutoTopicCreation, as some real brokers do.
@@ -309,6 +327,25 @@ fn judge(stranger: &Stranger, cases: &[Case], consents: &[Consent]) -> Vec<Outco
     let target = Target::new(vec![stranger.address], "stranger@1");
     let settings = Settings { seed: 1, consents: consents.iter().copied().collect(), level: Level::Must };
     live::run(target, bundled(), cases, settings).unwrap()
+}
+
+#[test]
+fn a_null_that_stops_the_java_client_fails() {
+    for (has_nulls, due) in [(false, Verdict::Pass), (true, Verdict::Fail)] {
+        let partition = json!({ "Records": { "hex": "" } });
+        let fixed = [
+            (2, json!({ "Topics": [{ "Partitions": [{}] }] })),
+            (10, json!({ "Coordinators": [{ "NodeId": 1 }] })),
+            (78, json!({ "Responses": [{ "TopicId": TOPIC_ID, "Partitions": [partition] }] })),
+        ];
+        let stranger = Stranger::start(State { has_nulls, fixed: fixed.into(), ..plain() });
+        let mut cases = broker_cases();
+        cases.retain(|case| ["lists-of-replicas-are-not-null", "no-records-are-not-null"].contains(&&*case.head.slug));
+        // The broker will not change its mind.
+        cases.iter_mut().flat_map(|case| &mut case.steps).for_each(|step| step.within_ms = 0);
+        let outcomes = judge(&stranger, &cases, &[Consent::Describe, Consent::Writes]);
+        assert_eq!(Vec::from_iter(outcomes.iter().map(|outcome| outcome.verdict)), [due; 3], "{outcomes:#?}");
+    }
 }
 
 #[test]

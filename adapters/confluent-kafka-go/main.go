@@ -38,7 +38,14 @@ func main() {
 		},
 		Connect: func(a client.Asked) (*kafka.AdminClient, error) {
 			config := access(a)
-			return kafka.NewAdminClient(&config)
+			c, err := kafka.NewAdminClient(&config)
+			// The client learns the leaders first. For the reason, see ../librdkafka/src/lists.rs.
+			if err == nil && a.Op == "list_offsets" {
+				for _, r := range a.Resources {
+					_, _ = c.GetMetadata(&r.Topic, false, a.TimeoutMs)
+				}
+			}
+			return c, err
 		},
 		Call:     call,
 		Cluster:  cluster,

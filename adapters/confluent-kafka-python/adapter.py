@@ -1,5 +1,6 @@
 """Speaks the adapter protocol for the clients of confluent-kafka, which wraps librdkafka."""
 
+import contextlib
 import pathlib
 import sys
 
@@ -43,7 +44,13 @@ def connect(asked):
             "auto.offset.reset": "earliest" if "group" in asked else "error",
             "isolation.level": "read_committed" if asked.get("read_committed") else "read_uncommitted",
         })
-    return AdminClient(settings)
+    client = AdminClient(settings)
+    # The client learns the leaders first. For the reason, see ../librdkafka/src/lists.rs.
+    if asked["op"] == "list_offsets":
+        for one in asked["resources"]:
+            with contextlib.suppress(KafkaException):
+                client.list_topics(one["Topic"], timeout=seconds(asked))
+    return client
 
 
 def seconds(asked):

@@ -28,6 +28,27 @@ pub(crate) fn topics(client: &Client, operation: &Operation) -> Result<Vec<Value
     }
 }
 
+/// Fetches the metadata of the operation's topics. It leaves a broker's errors to the operation.
+///
+/// A new client closes its bootstrap connection. If ListOffsets asks for the leaders at that moment, the query is lost.
+/// The client repeats it only after 1 to 3 s, which outlasts a short timeout.
+pub(crate) fn learn_leaders(client: &Client, operation: &Operation) -> Result<(), Failure> {
+    let timeout_ms = c_int::try_from(operation.timeout_ms).unwrap_or(c_int::MAX);
+    for name in operation.resources.iter().filter_map(|one| one.topic.as_deref()) {
+        let name = c_string(name)?;
+        let mut metadata: *const rd::rd_kafka_metadata = ptr::null();
+        // SAFETY: the topic lives during the call, and the result is set only if the call succeeds.
+        unsafe {
+            let topic = rd::rd_kafka_topic_new(client.ptr(), name.as_ptr(), ptr::null_mut());
+            let Some(topic) = Owned::new(topic, rd::rd_kafka_topic_destroy) else { continue };
+            if native::rd_kafka_metadata(client.ptr(), 0, topic.ptr(), &mut metadata, timeout_ms) == 0 {
+                destroy_metadata(metadata.cast_mut());
+            }
+        }
+    }
+    Ok(())
+}
+
 unsafe extern "C" fn destroy_metadata(metadata: *mut rd::rd_kafka_metadata) {
     unsafe { rd::rd_kafka_metadata_destroy(metadata) }
 }

@@ -388,13 +388,13 @@ fn encoded(case: &Vector, op: Op, bytes: &[u8]) -> Judgement {
         return Judgement::pass();
     }
     let (Ok(ours), Ok(theirs)) = (case.layout.decode(want), case.layout.decode(bytes)) else {
-        return malformed(wrong_bytes(case, want, bytes, UNREADABLE));
+        return wrong_bytes(case, want, bytes, UNREADABLE);
     };
     if theirs.left > 0 {
         // If the value differs too, the rest is only a symptom, for example of a wrong length.
         return match ours.value == theirs.value {
             true => wrong_bytes(case, want, bytes, "bytes after the end of the message"),
-            false => malformed(wrong_bytes(case, want, bytes, UNREADABLE)),
+            false => wrong_bytes(case, want, bytes, UNREADABLE),
         };
     }
     if ours.value == theirs.value && theirs.valid {
@@ -502,7 +502,8 @@ fn at_difference(case: &Vector, want: &[u8], got: &[u8], class: Class, what: &st
     });
     let detail = format!("{what} at {field}: got {got}, want {want}");
     let at = place.map(|(path, offset, length)| At { path, offset: Some(offset as u64), length: Some(length as u64) });
-    Judgement { at, ..Judgement::against(class, detail) }
+    let judgement = Judgement { at, ..Judgement::against(class, detail) };
+    if what == UNREADABLE { malformed(judgement) } else { judgement }
 }
 
 /// Returns the values without their unknown tags.

@@ -41,7 +41,8 @@ impl Producer {
     pub fn start(caller: &mut dyn Caller, transactional_id: Option<String>) -> Result<Producer, Error> {
         let to = transactional_id.clone().map_or(Route::Any, Route::Transaction);
         let request = InitProducerIdRequest { transactional_id, transaction_timeout_ms: 60_000, ..Default::default() };
-        let started = caller.call(to, &request)?;
+        // Version 6 adds only two-phase commits (KIP-939).
+        let started = caller.call_up_to(5, to, &request)?;
         let identity = (started.producer_id >= 0).then_some((started.producer_id, started.producer_epoch));
         Ok(Producer { identity, transactional_id: request.transactional_id, ..Producer::default() })
     }

@@ -2,6 +2,7 @@
 //! fault by name. [`check`] verifies that a case written for that fault catches it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 
 use codec::{ErrorCode, MessageKind};
@@ -62,8 +63,9 @@ fn failed(error: impl ToString) -> Stop {
 pub struct FakeClient {
     fault: &'static str,
     objects: BTreeMap<String, Object>,
-    /// The named client objects that have written or read records.
-    drivers: BTreeMap<String, Driver>,
+    /// The named client objects that have written or read records. A driver is taken out while it works, so a panic
+    /// leaves none half changed.
+    drivers: AssertUnwindSafe<BTreeMap<String, Driver>>,
 }
 
 /// The state that a client object keeps between calls: its connections, by address.

@@ -149,7 +149,7 @@ impl Error {
     pub fn is_transient(&self) -> bool {
         match self {
             Error::Call(CallError::NotSent(NotSent::Before(error))) => error.is_transient(),
-            // Our batches do not get sounder.
+            // A retry would send the same batch, which the broker would reject again.
             _ => self.code().is_some_and(|code| code.is_retriable() && code != ErrorCode::CORRUPT_MESSAGE),
         }
     }
@@ -169,7 +169,7 @@ impl Error {
 
 /// Carries requests to a broker.
 pub trait Caller {
-    /// Sends a request at most once, and waits for its response.
+    /// Sends a request and waits for its response. No caller sends records twice.
     fn send(&mut self, to: &Route, request: &Outgoing) -> Result<Answered, CallError>;
 
     /// Forgets where leaders and coordinators are.

@@ -1,7 +1,7 @@
 //! The suite's own Kafka client.
 //!
-//! A [`Caller`] carries one request to one node, and never sends it twice. [`Driver`] is the one that routes in a
-//! cluster. The admin, the producer and the consumer are built on any caller, and leave retries to [`retrying`].
+//! A [`Caller`] carries one request to one node. [`Driver`] is the one that routes in a cluster, and it never
+//! resends. The admin, the producer and the consumer are built on any caller, and leave retries to [`retrying`].
 
 pub mod admin;
 pub mod application;
@@ -17,4 +17,4 @@ mod tests;
 
 pub use call::{Answered, CallError, Caller, Error, NotSent, Outgoing, Partition, Route, Unknown, retrying};
 pub use node::{Node, timeout_for};
-pub use router::Driver;
+pub use router::{Driver, VALUES};

@@ -15,7 +15,7 @@ use crate::output::verbose;
 use crate::wire::header::Header;
 
 /// The maximum number of values in a response. Each may need a hundred bytes as a struct.
-const VALUES: usize = 300_000;
+pub const VALUES: usize = 300_000;
 
 /// A client of a cluster, for one thread.
 ///
@@ -124,7 +124,7 @@ impl Caller for Driver {
     }
 }
 
-/// A node, and what its connection has told.
+/// A node, with the versions and the throttle time that it reported.
 #[derive(Debug)]
 struct Link {
     node: Node,

@@ -210,7 +210,7 @@ impl<'t> Topic<'t> {
         let (driver, from) = (&mut driver(self.target), self.partition(index));
         let (mut values, mut offset, mut progressed) = (Vec::new(), 0, Instant::now());
         loop {
-            // Unreadable records do not get better.
+            // Another fetch would return the same unreadable records.
             let may_retry = |error: &Error| !matches!(error, Error::Records(_));
             let fetched =
                 retrying(Instant::now() + RECOVERY, may_retry, || consumer::fetch(driver, &from, offset, false))?;

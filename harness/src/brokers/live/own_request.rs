@@ -13,7 +13,7 @@ use super::retry::throttle_of;
 use crate::brokers::evidence::{evidence, masked, unreadable};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::{FailedRequest, Received, Seen, Why};
-use crate::driver::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route, Unknown, timeout_for};
+use crate::driver::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route, Unknown, VALUES, timeout_for};
 use crate::interrupt::{Urgency, interrupted};
 use crate::output::verbose;
 use crate::rows::Class;
@@ -46,9 +46,6 @@ const IDEMPOTENT: [&str; 6] = [
 const QUIET: Duration = Duration::from_millis(1);
 /// The maximum number of attempts if the connection is lost.
 const ATTEMPTS: usize = 3;
-/// The maximum number of values in a response. These responses describe one resource, list brokers, or list at most
-/// 65,536 APIs.
-const VALUES: usize = 300_000;
 
 /// Encodes a request at a version.
 type Build<'b> = &'b dyn Fn(ApiVersion) -> Result<Request, FailedRequest>;

@@ -5,6 +5,7 @@ mod batch;
 mod compression;
 mod decompress;
 mod error;
+mod legacy;
 mod owned;
 mod read;
 mod stated;
@@ -45,7 +46,7 @@ pub fn crc32c(bytes: &[u8]) -> u32 {
 }
 
 /// Computes the CRC-32 that the legacy message formats use.
-fn crc32(bytes: &[u8]) -> u32 {
+pub fn crc32(bytes: &[u8]) -> u32 {
     let mut crc = flate2::Crc::new();
     crc.update(bytes);
     crc.sum()

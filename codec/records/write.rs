@@ -1,6 +1,6 @@
 //! Encodes record batches and legacy messages.
 
-use super::{ATTRIBUTES_AT, BEFORE, CONTROL, CRC_AT, Codec, LOG_APPEND_TIME, OwnedBatch, TRANSACTIONAL, crc32, crc32c};
+use super::{ATTRIBUTES_AT, BEFORE, CONTROL, CRC_AT, LOG_APPEND_TIME, OwnedBatch, TRANSACTIONAL, crc32c};
 
 /// Values to write in place of the right ones.
 #[derive(Clone, Copy, Default)]
@@ -16,7 +16,7 @@ fn int32(number: usize) -> Result<i32, String> {
 
 pub(super) fn encode(batch: &OwnedBatch, claims: Claims) -> Result<Vec<u8>, String> {
     if matches!(batch.magic, 0 | 1) {
-        return messages(batch, claims);
+        return super::legacy::messages(batch, claims);
     }
     let mut records = Vec::new();
     for record in &batch.records {
@@ -63,29 +63,6 @@ pub(super) fn encode(batch: &OwnedBatch, claims: Claims) -> Result<Vec<u8>, Stri
     bytes[BEFORE - 4..BEFORE].copy_from_slice(&length.to_be_bytes());
     let crc = claims.crc.unwrap_or_else(|| crc32c(&bytes[ATTRIBUTES_AT..]));
     bytes[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
-    Ok(bytes)
-}
-
-/// Writes one legacy message per record. The legacy formats have no headers.
-fn messages(batch: &OwnedBatch, claims: Claims) -> Result<Vec<u8>, String> {
-    if batch.codec != Codec::None {
-        return Err("cannot write compressed messages with magic 0 or 1".to_owned());
-    }
-    let mut bytes = Vec::new();
-    for record in &batch.records {
-        let mut body = vec![batch.magic.cast_unsigned(), 0];
-        if batch.magic == 1 {
-            body.extend(record.timestamp.to_be_bytes());
-        }
-        for text in [&record.key, &record.value] {
-            body.extend(text.as_ref().map_or(Ok(-1), |text| int32(text.len()))?.to_be_bytes());
-            body.extend(text.iter().flatten());
-        }
-        bytes.extend(record.offset.to_be_bytes());
-        bytes.extend(claims.length.map_or_else(|| int32(body.len() + 4), Ok)?.to_be_bytes());
-        bytes.extend(claims.crc.unwrap_or_else(|| crc32(&body)).to_be_bytes());
-        bytes.extend(body);
-    }
     Ok(bytes)
 }
 

@@ -14,6 +14,7 @@ import sys
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "python"))
+import batches
 from adapter import No, call, definitions, inner, run, scalar, within
 
 PACKAGE, DEFINITIONS = sys.argv[1:]
@@ -54,7 +55,22 @@ def load():
     return messages
 
 
+def load_payloads():
+    """The definition and the library's class for version 0 of the consumer protocol, which is all that it has."""
+    module = importlib.import_module(PACKAGE + ".coordinator.protocol")
+    protocol = getattr(module, "ConsumerProtocol_v0", module.ConsumerProtocol)
+    classes = {"ConsumerProtocolSubscription": protocol.METADATA, "ConsumerProtocolAssignment": protocol.ASSIGNMENT}
+    payloads = {}
+    for definition in definitions(pathlib.Path(DEFINITIONS) / "payloads"):
+        if definition["name"] in classes:
+            # The library has the version as a field.
+            definition["fields"].insert(0, {"name": "Version", "type": "int16", "versions": "0+"})
+            payloads[definition["name"]] = definition, classes[definition["name"]]
+    return payloads
+
+
 MESSAGES = load()
+PAYLOADS = load_payloads()
 
 
 def paired(schema, definition, fields, version):
@@ -139,7 +155,22 @@ def encode(message):
     return message.encode()
 
 
+def perform_payload(op, definition, message, asked):
+    if op == "encode":
+        given = struct_from_json(message.SCHEMA, {**asked["value"], "Version": 0}, definition, definition["fields"], 0)
+        return {"bytes": call(lambda values: encode(message(*values)), given, BAD_VALUE)[2:].hex()}
+    stream = io.BytesIO(bytes.fromhex("0000" + asked["bytes"]))
+    read = call(message.decode, stream, BAD_BYTES)
+    value = struct_to_json(read.SCHEMA, [getattr(read, name) for name in read.SCHEMA.names], definition, definition["fields"], 0)
+    del value["Version"]
+    return {"value": value, "left": len(stream.getvalue()) - stream.tell()}
+
+
 def perform(op, name, version, part, asked):
+    if name in batches.SUPPORTS:
+        return batches.answer(PACKAGE, asked)
+    if name in PAYLOADS and version == 0 and op != "recode":
+        return perform_payload(op, *PAYLOADS[name], asked)
     definition, classes = MESSAGES.get(name, (None, {}))
     if version not in classes or op != ("encode" if definition["type"] == "request" else "decode"):
         raise No("unsupported", "%s has no %s of %s version %s" % (PEER, op, name, version))
@@ -159,6 +190,8 @@ def perform(op, name, version, part, asked):
 
 
 def supported():
+    yield from batches.SUPPORTS.items()
+    yield from ((name, {"decode": "0", "encode": "0"}) for name in PAYLOADS)
     directions = {"request": "encode", "response": "decode"}
     for name, (definition, classes) in MESSAGES.items():
         yield name, {directions[definition["type"]]: "%d-%d" % (min(classes), max(classes))}

@@ -51,6 +51,7 @@ type asked struct {
 	Part     string          `json:"part"`
 	Bytes    string          `json:"bytes"`
 	Value    map[string]any  `json:"value"`
+	Unusual  []string        `json:"unusual"`
 }
 
 // Run speaks the adapter protocol for the library of a Go module. The program's argument is the folder with the definitions.
@@ -93,6 +94,11 @@ func handshake(peer, module string, messages map[string]Definition, codec Codec)
 		}
 	}
 	supports := map[string]any{}
+	if codec, ok := codec.(Payloads); ok {
+		for name, versions := range codec.Supports() {
+			supports[name] = versions
+		}
+	}
 	for name, d := range messages {
 		if first, last, ok := codec.Versions(*d.APIKey); ok {
 			direction := map[string]string{"request": "encode", "response": "decode"}[d.Type]
@@ -116,6 +122,9 @@ func answer(a asked, messages map[string]Definition, codec Codec) (answer map[st
 		}
 		answer["id"] = a.ID
 	}()
+	if codec, ok := codec.(Payloads); ok && codec.Supports()[a.Message] != nil {
+		return payload(a, codec)
+	}
 	d, ok := messages[a.Message]
 	if !ok {
 		Say("unsupported", "no message %s", a.Message)

@@ -248,7 +248,8 @@ const call = async library => {
 // `library.apis` maps `key/version` to { request, answer }: `request(data)` returns a writer, and `answer(buffer)` an
 // object. `Writer` and `Reader` are the library's classes. `empty()` creates the data of a request, `nullArray`
 // represents null in it, and `bytes(writer)` returns the written bytes. A library may override `writes`. `read(api,
-// buffer)` returns { answer, left, tags }, where `tags` says whether there were tagged fields.
+// buffer)` returns { answer, left, tags }, where `tags` says whether there were tagged fields. `payloads` maps the name
+// of a payload to { supports, decode(buffer), encode(value, unusual) }.
 export const run = async library => {
   const folder = process.argv[2]
   const definitions = new Map()
@@ -258,7 +259,10 @@ export const run = async library => {
     if (versions.length) definitions.set(definition.name, Object.assign(definition, { versions }))
   }
 
-  const perform = async ({ op, message, version, part = 'body', bytes, value }) => {
+  const perform = async ({ op, message, version, part = 'body', bytes, value, unusual }) => {
+    const payload = library.payloads?.[message]
+    if (payload?.supports[op] && op === 'decode') return { value: await call(() => payload.decode(Buffer.from(bytes, 'hex'))) }
+    if (payload?.supports[op]) return { bytes: (await call(() => payload.encode(value, unusual))).toString('hex') }
     const definition = definitions.get(message)
     const isRequest = definition?.type === 'request'
     if (!definition?.versions.includes(version) || op !== (isRequest ? 'encode' : 'decode')) {
@@ -281,6 +285,7 @@ export const run = async library => {
 
   const range = ({ type, versions }) => ({ [type === 'request' ? 'encode' : 'decode']: `${versions[0]}-${versions.at(-1)}` })
   const supports = Object.fromEntries([...definitions].map(([name, definition]) => [name, range(definition)]))
+  for (const [name, payload] of Object.entries(library.payloads ?? {})) supports[name] = payload.supports
   await serve(library, supports, perform)
 }
 

@@ -20,13 +20,6 @@
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-clients</artifactId>
       <version>${kafka.version}</version>
-      <exclusions>
-        <!-- Record batches stay opaque, so no compressor is needed. -->
-        <exclusion><groupId>com.github.luben</groupId><artifactId>zstd-jni</artifactId></exclusion>
-        <exclusion><groupId>at.yawk.lz4</groupId><artifactId>lz4-java</artifactId></exclusion>
-        <exclusion><groupId>org.lz4</groupId><artifactId>lz4-java</artifactId></exclusion>
-        <exclusion><groupId>org.xerial.snappy</groupId><artifactId>snappy-java</artifactId></exclusion>
-      </exclusions>
     </dependency>
     <!-- Reads the definitions inside the jar, and the JSON lines. -->
     <dependency>

@@ -9,7 +9,7 @@ fn main() {
         let kind = format!("MessageType::of::<{module}::{name}>({name:?}, crate::versions::<{module}::{name}>())");
         match name {
             "RequestHeader" => format!("MessageType {{ read: crate::read_request_header, ..{kind} }}"),
-            "ResponseHeader" => kind,
+            "ResponseHeader" | "ConsumerProtocolSubscription" | "ConsumerProtocolAssignment" => kind,
             _ => format!("MessageType {{ header: Some(<{module}::{name} as kafka_protocol::protocol::HeaderVersion>::header_version), ..{kind} }}"),
         }
     });

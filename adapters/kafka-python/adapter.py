@@ -9,6 +9,7 @@ import importlib.metadata
 import io
 import json
 import math
+import pathlib
 import pkgutil
 import struct
 import sys
@@ -18,8 +19,12 @@ import kafka.protocol
 from kafka.errors import KafkaError
 from kafka.protocol.api_header import ApiHeader, RequestHeader
 from kafka.protocol.api_message import ApiMessage
+from kafka.protocol.consumer.metadata import ConsumerProtocolAssignment, ConsumerProtocolSubscription
 from kafka.protocol.parser import KafkaProtocol
 from kafka.protocol.schemas import StructField, load_json
+
+sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "python"))
+import batches
 
 for module in pkgutil.walk_packages(kafka.protocol.__path__, "kafka.protocol."):
     # `old` is the codec of earlier releases; the client no longer uses it.
@@ -29,6 +34,8 @@ for module in pkgutil.walk_packages(kafka.protocol.__path__, "kafka.protocol."):
 HEADERS = {header.__name__: header for header in type.__subclasses__(ApiHeader)}
 # The library also makes a subclass for each version that somebody asks for.
 MESSAGES = {message.name: message for message in type.__subclasses__(ApiMessage) if message._class_version is None}
+PAYLOADS = {payload.name: payload for payload in (ConsumerProtocolSubscription, ConsumerProtocolAssignment)}
+MESSAGES.update(PAYLOADS)
 
 # KafkaProtocol expects these two from decode() and turns them into a KafkaProtocolError. It does not expect any other exception.
 BAD_BYTES = (ValueError, struct.error)
@@ -177,6 +184,10 @@ def decode(name, version, part, raw):
         with refusing(*BAD_BYTES):
             return HEADERS[name].decode(stream, flexible=flexible(HEADERS[name], version)), len(raw) - stream.tell()
     message = MESSAGES[name]
+    if name in PAYLOADS:
+        stream = io.BytesIO(raw)
+        with refusing(*BAD_BYTES):
+            return message.decode(stream, version=version, header=False), len(raw) - stream.tell()
     if part == "body":
         with refusing(*BAD_BYTES):
             return message.decode(raw, version=version), left
@@ -217,6 +228,8 @@ def encode(name, version, part, value):
     """Encodes the result of decode() or build() with the library."""
     if name in HEADERS:
         return value.encode(flexible=flexible(HEADERS[name], version))
+    if name in PAYLOADS:
+        return value.encode(version=version, header=False)
     if part == "body":
         return value.encode()
     if not value.is_request():
@@ -241,7 +254,7 @@ def handshake():
         "peer": "kafka-python",
         "version": importlib.metadata.version("kafka-python"),
         "language": "python",
-        "supports": {name: {"decode": both, "encode": both} for name, both in ranges.items()},
+        "supports": {name: {"decode": both, "encode": both} for name, both in ranges.items()} | batches.SUPPORTS,
         "operations": {},
     }
 
@@ -249,6 +262,8 @@ def handshake():
 def perform(op, name, version, part, asked):
     if op not in ("decode", "encode", "recode"):
         raise Unsupported("no operation %s" % op)
+    if name in batches.SUPPORTS:
+        return batches.answer("kafka", asked)
     if name not in MESSAGES and name not in HEADERS:
         raise Unsupported("no message %s" % name)
     first, last = versions(name)

@@ -1,6 +1,7 @@
 // Speaks the adapter protocol for KafkaJS. The arguments are the folder with Kafka's definitions and that of the library.
 import { createRequire } from 'node:module'
 import { run, Say } from '../javascript/adapter.mjs'
+import { payloads } from './payloads.mjs'
 
 const kafkajs = createRequire(`${process.argv[3]}/package.json`)
 const Decoder = kafkajs('./src/protocol/decoder.js')
@@ -30,6 +31,7 @@ await run({
   peer: 'kafkajs',
   version: kafkajs('./package.json').version,
   apis,
+  payloads: payloads(kafkajs),
   Writer: kafkajs('./src/protocol/encoder.js'),
   Reader: Decoder,
   empty: () => ({}),

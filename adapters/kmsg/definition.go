@@ -61,6 +61,9 @@ func load(folder string) (map[string]definition, error) {
 	if err != nil || len(files) == 0 {
 		return nil, fmt.Errorf("no definitions in %q", folder)
 	}
+	for name := range payloads {
+		files = append(files, filepath.Join(folder, "payloads", name+".json"))
+	}
 	comments := regexp.MustCompile(`(?m)^\s*//.*$`)
 	messages := map[string]definition{}
 	for _, file := range files {
@@ -77,6 +80,8 @@ func load(folder string) (map[string]definition, error) {
 			d.make = func() message { return kmsg.RequestForKey(d.ApiKey) }
 		case "response":
 			d.make = func() message { return kmsg.ResponseForKey(d.ApiKey) }
+		case "data":
+			d.make = payloads[d.Name]
 		case "header":
 			d.Fields = d.bind(reflect.TypeFor[header](), d.Fields, math.MaxInt)
 			messages[d.Name] = d

@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from '../javascript/adapter.mjs'
+import { payloads } from './payloads.mjs'
 
 const library = process.argv[3]
 const load = file => import(join(library, 'dist', file))
@@ -50,6 +51,7 @@ await run({
   peer: 'platformatic-kafka',
   version: JSON.parse(readFileSync(join(library, 'package.json'))).version,
   apis,
+  payloads: await payloads(load),
   Writer,
   Reader,
   empty: () => ({}),

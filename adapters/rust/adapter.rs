@@ -10,6 +10,12 @@ use bytes::{Buf, Bytes, BytesMut};
 use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
+#[allow(dead_code, reason = "each library needs another part of it, or none")]
+#[path = "batches.rs"]
+pub mod batches;
+
+use batches::Batches;
+
 /// How the library reads and writes a message.
 pub trait Codec: Sized {
     /// Decodes it off the front of the bytes.
@@ -77,14 +83,14 @@ impl MessageType {
 include!(concat!(env!("OUT_DIR"), "/messages.rs"));
 
 /// Answers each line of standard input.
-pub fn run(peer: &str) -> ExitCode {
+pub fn run(peer: &str, batches: Option<&Batches>) -> ExitCode {
     let mut out = std::io::stdout().lock();
     for line in std::io::stdin().lines() {
         let asked: std::io::Result<Value> = line.and_then(|line| Ok(serde_json::from_str(&line)?));
         let answer = match asked {
             Ok(asked) if asked["op"] == "stop" => break,
-            Ok(asked) if asked["op"] == "start" && asked["protocol"] == 1 => handshake(peer),
-            Ok(asked) if asked["op"] != "start" => answer(&asked),
+            Ok(asked) if asked["op"] == "start" && asked["protocol"] == 1 => handshake(peer, batches),
+            Ok(asked) if asked["op"] != "start" => answer(&asked, batches),
             other => {
                 eprintln!("{peer} adapter: expected protocol 1 in JSON lines, got {other:?}");
                 return ExitCode::from(2);
@@ -97,7 +103,7 @@ pub fn run(peer: &str) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn handshake(peer: &str) -> Value {
+fn handshake(peer: &str, batches: Option<&Batches>) -> Value {
     // Read the release from the lock file, so that the reported version is the linked one.
     let lock = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.lock"));
     let version =
@@ -106,12 +112,15 @@ fn handshake(peer: &str) -> Value {
         let versions = format!("{}-{}", kind.versions.start(), kind.versions.end());
         (kind.name.to_owned(), json!({"decode": versions, "encode": versions}))
     });
+    let supports = supports.chain(batches.map(|_| ("RecordBatch".to_owned(), json!({"decode": "2", "encode": "2"}))));
     json!({"protocol": 1, "peer": peer, "version": version, "language": "rust",
         "supports": supports.collect::<Map<_, _>>(), "operations": {}})
 }
 
-fn answer(asked: &Value) -> Value {
-    let mut answer = match catch_unwind(AssertUnwindSafe(|| perform(asked))) {
+fn answer(asked: &Value, batches: Option<&Batches>) -> Value {
+    let batches = batches.filter(|_| asked["message"] == "RecordBatch");
+    let perform = || batches.map_or_else(|| perform(asked), |batches| batches.perform(asked));
+    let mut answer = match catch_unwind(AssertUnwindSafe(perform)) {
         Ok(Ok(answer)) => answer,
         Ok(Err((word, why))) => json!({word: why}),
         Err(panic) => {

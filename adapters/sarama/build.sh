@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the adapter in the folder that is given, with a copy of Sarama that has inside/codec.go in it.
+# Builds the adapter in the folder that is given, with a copy of Sarama that has the files of inside/ in it.
 set -e
 cd "$(dirname "$0")"
 here=$PWD build=$1
@@ -8,6 +8,7 @@ rm -rf "$build/sarama"
 cp -r "$sarama" "$build/sarama"
 chmod -R u+w "$build/sarama"
 cp inside/codec.go "$build/sarama/conform.go"
+cp inside/payloads.go "$build/sarama/conform_payloads.go"
 cp go.sum "$build/go.sum"
 cp go.mod "$build/go.mod"
 go mod edit -replace "conform.local/wire=$here/../go-wire" -replace "github.com/IBM/sarama=$build/sarama" "$build/go.mod"

@@ -106,6 +106,11 @@ pub fn derive(
     version: ApiVersion,
     many: HowMany,
 ) -> Result<Vec<Derived>, codec::SpecError> {
+    // The bytes of record batches do not follow from their definition.
+    if crate::batches::are(spec) {
+        return Ok(Vec::new());
+    }
+    let protocol = definitions::home(protocol, &spec.name);
     let layouts = spec.valid_versions.iter().map(|version| protocol.layout(&spec.name, version));
     let layouts = layouts.collect::<Result<Vec<_>, _>>()?;
     let layout = protocol.layout(&spec.name, version)?;

@@ -1,5 +1,6 @@
 //! Codec cases derived from the definitions, and helpers that read their bytes and values.
 
+pub mod batches;
 mod derive;
 pub mod ledger;
 mod part;

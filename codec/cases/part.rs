@@ -60,7 +60,7 @@ impl PartLayout {
         part: Part,
     ) -> Result<PartLayout, codec::SpecError> {
         Ok(match part {
-            Part::Body => PartLayout::Single(protocol.layout(&spec.name, version)?),
+            Part::Body => PartLayout::Single(definitions::home(protocol, &spec.name).layout(&spec.name, version)?),
             Part::Header => PartLayout::Single(protocol.frame_layout(spec, version)?.header),
             Part::Frame => PartLayout::Frame(protocol.frame_layout(spec, version)?),
         })

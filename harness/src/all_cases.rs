@@ -126,8 +126,9 @@ impl<'t> Texts<'t> {
             patterns.is_empty() || patterns.iter().any(is_near)
         };
         // A file that is not named after a message is kept, so that loading reports the error.
-        let message = |(name, _): (&str, &str)| kebab(name.trim_end_matches(".json"));
-        let messages: Vec<String> = definitions::bundled_texts().map(message).collect();
+        let message = |(name, _): (&str, &str)| kebab(name.trim_start_matches("payloads/").trim_end_matches(".json"));
+        let messages: Vec<String> =
+            definitions::bundled_texts().chain(definitions::payload_texts()).map(message).collect();
         self.codec.retain(|(file, _)| {
             let name = file.trim_end_matches(".json");
             can(&format!("codec/{name}/")) || !messages.iter().any(|message| message == name)
@@ -159,7 +160,7 @@ impl<'t> Texts<'t> {
         let mut digest = Sha256::new();
         let parts = [&self.codec, &self.broker, &self.client].into_iter().flatten().copied();
         let rest = [("rules.json", self.rules), ("sources.json", self.sources), ("apis.toml", api::TEXT)];
-        let definitions: Vec<(&str, &str)> = definitions::bundled_texts().collect();
+        let definitions: Vec<(&str, &str)> = definitions::bundled_texts().chain(definitions::payload_texts()).collect();
         let derived = self.derived.iter().map(|section| (ledger::FILE, *section));
         for (name, text) in definitions.into_iter().chain(rest).chain(derived).chain(parts) {
             // Lengths first, so that no text can run into the next.
@@ -196,7 +197,7 @@ impl<'t> Texts<'t> {
         let files = self
             .files()
             .map_err(|error| vec![error.to_string()])?
-            .with_unrecorded(&protocol.messages().collect::<Vec<_>>());
+            .with_unrecorded(&definitions::with_payloads(protocol).collect::<Vec<_>>());
         let sha256 = self.sha256();
         let cases = Cases::load(protocol, &self.clone().with_ids_like(&[]), &files, false, Box::new(|| sha256))?;
         let mut lints: Vec<String> = files.overlong().iter().map(ToString::to_string).collect();

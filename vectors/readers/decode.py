@@ -156,12 +156,13 @@ def difference(case):  # from what the case has, if there is one
     return None if any(got == json.dumps(due, sort_keys=True) for due in [case["value"], *case["values"]]) else f"read as {got}"
 
 if __name__ == "__main__":
-    files = Path(sys.argv[1] if len(sys.argv) > 1 else "schemas").glob("*.json")
+    files = Path(sys.argv[1] if len(sys.argv) > 1 else "schemas").rglob("*.json")
     texts = ("".join(line for line in file.open() if not line.lstrip().startswith("//")) for file in files)
     MESSAGES = {definition["name"]: Message(definition) for definition in map(json.loads, texts)}
     counts = Counter()
     for case in map(json.loads, sys.stdin):
-        if case["bytes"] is not None:
+        # The bytes of record batches follow no definition.
+        if case["bytes"] is not None and case["message"] != "RecordBatch":
             found = difference(case)
             counts[f"{case['result']} cases {'differ' if found else 'alike'}"] += 1
             if found:

@@ -34,6 +34,8 @@ func main() {
 		fmt.Printf("an answer without any of its 3 topics is read as %d topics\n", len(response.Resources))
 	case "noise":
 		readNoise()
+	default:
+		batchFaults[os.Args[1]]()
 	}
 }
 

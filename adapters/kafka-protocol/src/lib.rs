@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 #[path = "../../rust/adapter.rs"]
 pub mod adapter;
+pub mod batches;
 
 impl<T: Decodable + Encodable> Codec for T {
     fn decoded(bytes: &mut Bytes, version: i16) -> Result<Self, String> {

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 #[path = "../../rust/adapter.rs"]
 mod adapter;
+mod batches;
 
 impl<T: Encode + for<'b> Decode<'b>> Codec for T {
     fn decoded(bytes: &mut Bytes, version: i16) -> Result<Self, String> {
@@ -53,5 +54,5 @@ impl Json for UnknownTaggedFields {
 }
 
 fn main() -> std::process::ExitCode {
-    adapter::run("krabka-protocol")
+    adapter::run("krabka-protocol", Some(&batches::BATCHES))
 }

@@ -39,5 +39,5 @@ impl Json for RawTaggedField {
 }
 
 fn main() -> std::process::ExitCode {
-    adapter::run("odradek-protocol")
+    adapter::run("odradek-protocol", None)
 }

@@ -1,4 +1,4 @@
-// Proof reproduces a fault of Sarama without the suite: its client describes a topic and receives a null config value.
+// Proof reproduces the faults of Sarama without the suite. The argument names the fault.
 package main
 
 import (
@@ -7,11 +7,17 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 
 	"github.com/IBM/sarama"
 )
 
 func main() {
+	map[string]func(){"null": null, "appended": appended, "late": late}[os.Args[1]]()
+}
+
+// null describes a topic and receives a null config value.
+func null() {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(err)
 	go answer(listener)

@@ -9,6 +9,7 @@ use tansu_sans_io::{ApiKey, ApiName, Body, Error, Frame, Header, RootMessageMeta
 
 #[path = "../../rust/adapter.rs"]
 mod adapter;
+mod batches;
 
 /// The bytes that a frame has before the body, with null for the client's name.
 fn header<T: ApiKey + ApiName>(version: i16) -> (bool, BytesMut) {
@@ -78,5 +79,5 @@ impl Json for Records {
 }
 
 fn main() -> std::process::ExitCode {
-    adapter::run("tansu-sans-io")
+    adapter::run("tansu-sans-io", Some(&batches::BATCHES))
 }

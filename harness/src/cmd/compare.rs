@@ -1,7 +1,7 @@
 //! `compare`: decodes the same bytes with every codec and shows the differences.
 
 use super::decode::input;
-use super::layout::{check_version, version};
+use super::layout::{check_version, of_codecs, version};
 use super::peers::{build_one, selected};
 use super::{Adapters, CommandResult, Exit, Failure, message};
 use crate::codecs::case_of::{case_of, rules};
@@ -16,8 +16,9 @@ use crate::rows::{Op, Role, kept};
 use crate::secrets::Secrets;
 use crate::session::Candidate;
 use anyhow::{anyhow, bail};
-use codec::{AbsentFields, ApiVersion, Value};
-use serde_json::json;
+use cases::batches::records_only;
+use codec::{AbsentFields, ApiVersion};
+use serde_json::{Value as Json, json};
 use show::text::visible;
 use std::cmp::Reverse;
 use std::fmt::Write as _;
@@ -25,8 +26,8 @@ use std::time::Duration;
 
 /// Decode the same bytes with every codec, and show which codecs disagree
 ///
-/// The bytes must be a message body, without size and header. By default, every codec that is already built decodes
-/// them. Codecs selected with `--peer` are built if necessary.
+/// The bytes must be a message body, without size and header, or the record batches of a `records` field. By default,
+/// every codec that is already built decodes them. Codecs selected with `--peer` are built if necessary.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform compare --api MetadataRequest --version 1 00000001 0001 61
@@ -35,7 +36,7 @@ use std::time::Duration;
 Exit codes: 0 all codecs agree on a value, or all reject the bytes; 1 they disagree or crash; 2 usage error;
 3 too few codecs could run.")]
 pub struct Args {
-    /// The API and its side, such as DescribeConfigsResponse
+    /// The API and its side, such as DescribeConfigsResponse; or RecordBatch, whose version is the magic
     #[arg(long = "api", alias = "message", value_name = "API")]
     message: String,
     /// The version of the message
@@ -62,7 +63,7 @@ const SHOWN: usize = 200;
 #[derive(PartialEq)]
 enum Reading {
     /// The decoded value without unknown tagged fields, and the number of unread bytes.
-    Value(Vec<Value>, i64),
+    Value(Json, i64),
     Rejected,
     /// The codec crashed, hung, panicked, or returned a value that does not match the definition.
     Failed(String),
@@ -71,7 +72,7 @@ enum Reading {
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
-    let protocol = definitions::bundled();
+    let protocol = of_codecs(&args.message);
     let spec = message(protocol, &args.message)?;
     check_version(spec, args.version)?;
     let case = case_of(&rules(), &protocol.layout(&spec.name, args.version)?, input(&args.bytes.join(" "))?);
@@ -102,7 +103,7 @@ pub fn run(args: Args) -> CommandResult {
     let text = text(&case, &readings, &lacking, &not_built);
     output::result(&visible(&Secrets::of_environment().blanked_text(&text)), || {
         let group = |(reading, peers, why): &(Reading, Vec<String>, String)| match reading {
-            Reading::Value(value, left) => json!({ "peers": peers, "value": case.layout.to_json(value), "left": left }),
+            Reading::Value(value, left) => json!({ "peers": peers, "value": value, "left": left }),
             Reading::Rejected => json!({ "peers": peers, "error": why }),
             Reading::Failed(what) => json!({ "peers": peers, "failed": what }),
         };
@@ -161,7 +162,10 @@ fn reading(case: &Vector, seen: Observation) -> anyhow::Result<(Reading, String)
     let failed = |what: String| Ok((Reading::Failed(what.clone()), what));
     match seen {
         Observation::Value(json, left) => match case.layout.from_json(&json, AbsentFields::Drop) {
-            Ok(value) => Ok((Reading::Value(without_tags(&value), left), String::new())),
+            Ok(value) if case.is_batches() => {
+                Ok((Reading::Value(records_only(&case.layout.to_json(&value)), 0), String::new()))
+            }
+            Ok(value) => Ok((Reading::Value(case.layout.to_json(&without_tags(&value)), left), String::new())),
             Err(error) => failed(format!("returns a value that does not match the definition: {error}")),
         },
         Observation::Rejected(why) => Ok((Reading::Rejected, why)),
@@ -202,7 +206,7 @@ fn text(
             (Reading::Failed(what), _) => what.clone(),
             (Reading::Value(value, left), Reading::Value(usual, due)) if number > 0 => {
                 let mut found = Vec::new();
-                value_differences(String::new(), &case.layout.to_json(usual), &case.layout.to_json(value), &mut found);
+                value_differences(String::new(), usual, value, &mut found);
                 match found.first() {
                     Some([path, usual, own]) => format!("first difference: {path} is {own}, not {usual}"),
                     None => format!("says that {left} bytes are left, not {due}"),
@@ -210,7 +214,7 @@ fn text(
             }
             (Reading::Value(value, left), _) => {
                 let left = if *left != 0 { format!(", and {left} bytes are left") } else { String::new() };
-                format!("read{} {}{left}", if one { "s" } else { "" }, brief(Some(&case.layout.to_json(value))))
+                format!("read{} {}{left}", if one { "s" } else { "" }, brief(Some(value)))
             }
         };
         let _ = writeln!(text, "  {}", kept(what, SHOWN));

@@ -62,7 +62,12 @@ pub fn run(args: Args) -> CommandResult {
 
 /// Formats the bytes, the object tree, and any anomalies and errors.
 fn dissect(vector: &Vector, bytes: &[u8]) -> Result<String, Failure> {
-    let protocol = definitions::bundled();
+    if vector.is_batches() {
+        let rows: String = bytes.chunks(32).map(|row| codec::hex(row) + "\n").collect();
+        let error = cases::batches::read(bytes, vector.version).err().map(|error| format!("\n{error}\n"));
+        return Ok(rows + &error.unwrap_or_default());
+    }
+    let protocol = definitions::home(definitions::bundled(), &vector.spec.name);
     let whole = vector.part == Part::Frame;
     let parts = Parts { size: whole, header: whole };
     let (spec, version) = match (&vector.layout, vector.part) {

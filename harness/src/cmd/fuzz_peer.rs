@@ -1,7 +1,7 @@
 //! `fuzz codec` and `fuzz client`: fuzz a peer through its adapter.
 
 use super::decode::input;
-use super::layout::{check_version, messages, version};
+use super::layout::{check_version, messages, of_codecs, version};
 use super::peers::{build_one, selected};
 use super::{Adapters, CommandResult, Exit, Failure, message};
 use crate::clients::{self, Client};
@@ -49,7 +49,7 @@ pub struct Args {
     /// Seed for the inputs. The same seed generates the same inputs
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u32,
-    /// Fuzz only this API, or only one of its messages, such as MetadataResponse
+    /// Fuzz only this API, or only one of its messages, such as MetadataResponse. A codec also has RecordBatch
     #[arg(long = "api", alias = "message", value_name = "API")]
     message: Option<String>,
     /// Fuzz only this version of the message
@@ -88,12 +88,13 @@ struct Found {
 pub fn run(args: &Args, role: Role) -> CommandResult {
     interrupt::catch_interrupts()?;
     let protocol = definitions::bundled();
-    let only = args.message.as_deref().map(|name| messages(protocol, name, None)).transpose()?;
+    let named = args.message.as_deref().filter(|_| role == Role::Codec).map_or(protocol, of_codecs);
+    let only = args.message.as_deref().map(|name| messages(named, name, None)).transpose()?;
     if let Some(version) = args.version {
         only.iter().flatten().try_for_each(|spec| check_version(spec, version))?;
     }
     let layout = match (&args.message, args.version, &args.bytes) {
-        (Some(name), Some(version), Some(_)) => Some(protocol.layout(&message(protocol, name)?.name, version)?),
+        (Some(name), Some(version), Some(_)) => Some(named.layout(&message(named, name)?.name, version)?),
         _ => None,
     };
     let bytes = args.bytes.as_deref().map(input).transpose()?;

@@ -117,6 +117,11 @@ pub(super) fn messages<'p>(
     if found.is_empty() { Err(unknown_api(protocol, name)) } else { Ok(found) }
 }
 
+/// Returns the definitions in which a command about codecs looks for `name`: those of the payloads, or the bundled ones.
+pub(super) fn of_codecs(name: &str) -> &'static Protocol {
+    definitions::home(definitions::bundled(), spelled(definitions::payloads(), name))
+}
+
 /// Returns the name of an API or message as its definition has it, whatever the case and the separators of `name`.
 fn spelled<'n>(protocol: &'n Protocol, name: &'n str) -> &'n str {
     if name.parse::<i64>().is_ok()

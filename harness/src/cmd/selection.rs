@@ -89,7 +89,8 @@ pub fn loaded(cases: Result<Cases, Vec<String>>, outside: &[PathBuf]) -> Result<
 
 /// Returns the error for an unknown case id, and suggests the most similar ids.
 pub fn unknown_case(id: &str) -> Failure {
-    let of_messages = definitions::bundled().messages().map(|spec| format!("codec/{}", kebab(&spec.name)));
+    let of_messages =
+        definitions::with_payloads(definitions::bundled()).map(|spec| format!("codec/{}", kebab(&spec.name)));
     let apis = api::all().iter().map(|facts| kebab(&facts.name));
     let of_peers = apis.flat_map(|api| ["broker", "client"].map(|role| format!("{role}/{api}")));
     let folders: Vec<String> = of_messages.chain(of_peers).collect();

@@ -184,10 +184,11 @@ fn said(lints: &[String]) -> CommandResult {
 fn derive(args: Derive) -> CommandResult {
     let protocol = definitions::bundled();
     for name in &args.messages {
-        super::message(protocol, name)?;
+        super::message(definitions::home(protocol, name), name)?;
     }
     let wanted = |name: &str| args.messages.is_empty() || args.messages.iter().any(|wanted| wanted == name);
-    let specs: Vec<&Arc<MessageSpec>> = protocol.messages().filter(|spec| wanted(&spec.name)).collect();
+    let specs: Vec<&Arc<MessageSpec>> =
+        definitions::with_payloads(protocol).filter(|spec| wanted(&spec.name)).collect();
     let like: Vec<String> = specs.iter().map(|spec| format!("codec/{}/**", kebab(&spec.name))).collect();
     let texts = Texts::bundled().with_ids_like(&like);
     let broken = |lints: Vec<case::Lint>| {

@@ -368,7 +368,11 @@ fn examine<'c>(
             break;
         }
         bar.set_message(format!("asking {peer}: {}", case.id));
-        let [decode, encode] = [Op::Decode, Op::Encode].map(|op| judged(protocol, peer, &mut adapter, case, op));
+        let decode = judged(protocol, peer, &mut adapter, case, Op::Decode);
+        let encode = match judge::operations(case).contains(&Op::Encode) {
+            true => judged(protocol, peer, &mut adapter, case, Op::Encode),
+            false => decode.clone(),
+        };
         found.insert(case.id.as_str(), standing(case, &decode, &encode));
     }
     adapter.stop();
@@ -458,15 +462,19 @@ impl Way {
 }
 
 /// Combines the results of both directions. An author must normally write the exact bytes. Unknown tags and tagged
-/// fields with their default may be omitted, so for those cases decoding is enough.
+/// fields with their default may be omitted, so for those cases decoding is enough. So it is for record batches, whose
+/// bytes differ by encoder.
 pub(super) fn standing(case: &Vector, decode: &Outcome, encode: &Outcome) -> Standing {
     let leaves_out = [Allowed::DefaultKeptOrDropped, Allowed::TagsDroppedOrKept];
-    let may_leave_out = leaves_out.iter().any(|allowed| case.rule.outcomes.contains(allowed));
+    let may_leave_out = case.is_batches() || leaves_out.iter().any(|allowed| case.rule.outcomes.contains(allowed));
     match (Way::of(decode), Way::of(encode)) {
-        (Way::Other(decode), Way::Other(encode)) => Standing::Disagrees(format!("{decode}; {encode}")),
+        (Way::Other(decode), Way::Other(encode)) if decode != encode => {
+            Standing::Disagrees(format!("{decode}; {encode}"))
+        }
         (Way::Other(what), _) | (_, Way::Other(what)) => Standing::Disagrees(what),
         (Way::NotRun(why), _) | (_, Way::NotRun(why)) => Standing::NotRun(why),
         (Way::Same, Way::Same) => Standing::Confirmed(None),
+        (Way::Lacks(why), Way::Same) if case.is_batches() => Standing::NotRun(why),
         (Way::Lacks(why), Way::Same) => Standing::Confirmed(Some(format!("encoded only: {why}"))),
         (Way::Same, Way::Lacks(why)) if may_leave_out => Standing::Confirmed(Some(format!("decoded only: {why}"))),
         (Way::Same, Way::Lacks(why)) => Standing::NotRun(format!("decodes these bytes but does not write them: {why}")),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cases::{Part, PartLayout, kebab};
 use codec::{AnomalyKind, DecodeErrorKind, Fixed, Layout, Tree, View, WireType, decode_into, response_version};
+use serde_json::Value as Json;
 
 use super::{Rule, Vector};
 use crate::case::bundled;
@@ -21,6 +22,12 @@ pub fn rules() -> Rules {
 
 /// Builds the case for a message body. If codecs may read the bytes differently, the only `must` is to survive them.
 pub fn case_of(rules: &Rules, layout: &Arc<Layout>, bytes: Vec<u8>) -> Vector {
+    if cases::batches::are(layout.spec()) {
+        // A mutation can leave readable bytes that no broker would serve.
+        let (id, value) = super::batches::rule_of(&bytes, layout.version());
+        let is_clear = value.as_ref().is_some_and(|value| cases::batches::is_ordinary(value, &bytes, layout.version()));
+        return vector(rules[id].clone(), layout, bytes, value, is_clear);
+    }
     let mut tree = Tree::new();
     let decoded = decode_into(layout, &bytes, 0, &mut tree);
     let view = View::new(layout, &bytes, &tree);
@@ -55,11 +62,14 @@ pub fn case_of(rules: &Rules, layout: &Arc<Layout>, bytes: Vec<u8>) -> Vector {
             (id, is_clear && has_one_reading(view) && !layout.fields().iter().any(is_tagged))
         }
     };
-    let rule = rules[id].clone();
     // A response that rejects the request's version uses the layout of a different version.
     let is_clear = is_clear && response_version(layout.spec(), layout.version(), &bytes) == layout.version();
+    let value = decoded.is_ok().then(|| view.value().to_json());
+    vector(rules[id].clone(), layout, bytes, value, is_clear)
+}
+
+fn vector(rule: Arc<Rule>, layout: &Arc<Layout>, bytes: Vec<u8>, value: Option<Json>, is_clear: bool) -> Vector {
     let level = if is_clear { rule.level } else { Level::Observed };
-    let value = decoded.is_ok().then(|| view.value().to_json().into());
     let (requires, cite) = match is_clear {
         true => (rule.sentence.clone(), rule.authority.clone()),
         false => ("A codec must survive any input, however it reads it.".to_owned(), "protocol guide".to_owned()),
@@ -73,7 +83,7 @@ pub fn case_of(rules: &Rules, layout: &Arc<Layout>, bytes: Vec<u8>) -> Vector {
         rule,
         level,
         bytes: Some(bytes),
-        value,
+        value: value.map(Into::into),
         values: Vec::new(),
         layout: PartLayout::Single(layout.clone()),
         source: Vec::new(),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use cases::PartLayout;
+use cases::{PartLayout, batches};
 use codec::properties::{choices, seeded_value};
 use codec::{AbsentFields, ApiVersion, Layout, MessageKind, Protocol, Value, encode};
 use serde_json::Value as Json;
@@ -14,7 +14,7 @@ use super::case_of::{Rules, case_of, rules};
 use super::judge::{self, Observation};
 use crate::mutation::{self, Ask, Cause, Fault, Input, mutate, one_of, shorter, smaller};
 use crate::peer::Handshake;
-use crate::rows::{Class, Level, Verdict};
+use crate::rows::{Class, Level, Op, Verdict};
 use crate::secrets::Secrets;
 
 /// The timeout for one reply.
@@ -31,13 +31,13 @@ pub struct Fuzzer<'h> {
 impl<'h> Fuzzer<'h> {
     /// Creates a fuzzer for the messages and versions that the codec declares and `wanted` selects.
     pub fn new(protocol: &Protocol, handshake: &'h Handshake, wanted: &dyn Fn(&str, ApiVersion) -> bool) -> Fuzzer<'h> {
-        let specs = protocol.messages().filter(|spec| spec.kind != MessageKind::Header);
+        let specs = definitions::with_payloads(protocol).filter(|spec| spec.kind != MessageKind::Header);
         let layouts = specs.flat_map(|spec| {
             let has =
                 |version| [true, false].iter().any(|&encode| handshake.range(&spec.name, encode).contains(version));
             let versions =
                 spec.valid_versions.iter().filter(move |&version| has(version) && wanted(&spec.name, version));
-            versions.filter_map(|version| protocol.layout(&spec.name, version).ok())
+            versions.filter_map(|version| definitions::home(protocol, &spec.name).layout(&spec.name, version).ok())
         });
         Fuzzer { rules: rules(), handshake, layouts: layouts.collect() }
     }
@@ -53,9 +53,17 @@ impl mutation::Fuzzer for Fuzzer<'_> {
     fn input(&self, number: u64) -> Option<Input> {
         let choose = &mut choices(number / 2);
         let layout = one_of(&self.layouts, choose)?.clone();
-        let mut bytes = encode(&layout, &seeded_value(&layout, number / 2)).ok()?;
+        let is_batches = batches::are(layout.spec());
+        let mut bytes = match is_batches {
+            true => batches::write(&batches::random(layout.version(), choose)).ok()?,
+            false => encode(&layout, &seeded_value(&layout, number / 2)).ok()?,
+        };
         if number % 2 == 1 {
-            mutate(&mut bytes, &|_| 0, choose);
+            // Most mutated batches get a checksum that fits, or the codec would look no further.
+            let last = batches::entries(&bytes).0.last().filter(|_| is_batches && choose(4) > 0).map(|last| last.len());
+            let mut changed = bytes.split_off(last.map_or(0, |last| bytes.len() - last));
+            mutate(&mut changed, &|_| 0, choose);
+            bytes.extend(if last.is_some() { batches::sealed(&changed) } else { changed });
         }
         Some(Input { layout, bytes })
     }
@@ -64,7 +72,9 @@ impl mutation::Fuzzer for Fuzzer<'_> {
         let case = case_of(&self.rules, &input.layout, input.bytes.clone());
         let mut decoded = None;
         for &op in judge::operations(&case) {
-            if !judge::declared(&case, op, self.handshake) || !judge::is_asked(&case, op, decoded.as_ref()) {
+            // An encoder's wrong bytes always fail, so it gets no batch that only a mutation can make.
+            let is_odd = op == Op::Encode && case.is_batches() && case.level == Level::Observed;
+            if is_odd || !judge::declared(&case, op, self.handshake) || !judge::is_asked(&case, op, decoded.as_ref()) {
                 continue;
             }
             let started = Instant::now();
@@ -86,7 +96,10 @@ impl mutation::Fuzzer for Fuzzer<'_> {
     fn smaller(&self, input: &Input) -> Vec<Input> {
         let Input { layout, bytes } = input;
         let case = case_of(&self.rules, layout, bytes.clone());
-        let encoded = |json: &Json| encode(layout, &Value::from_json(layout, json, AbsentFields::Keep).ok()?).ok();
+        let encoded = |json: &Json| match case.is_batches() {
+            true => batches::write(&batches::complete(json, layout.version()).ok()?).ok(),
+            false => encode(layout, &Value::from_json(layout, json, AbsentFields::Keep).ok()?).ok(),
+        };
         let of_value = case.value().filter(|value| encoded(value).as_ref() == Some(bytes));
         let all: Vec<Vec<u8>> = match of_value {
             Some(value) => smaller(&value).iter().filter_map(encoded).collect(),

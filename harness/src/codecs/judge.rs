@@ -1,7 +1,7 @@
 //! Judges how a codec handled a case. The verdict is a pure function of the case and the observation.
 
 use crate::case::expect::Path;
-use crate::codecs::{Allowed, Expected, Vector};
+use crate::codecs::{Allowed, Expected, Vector, batches};
 use crate::judge::{Judgement, Subject, outcome_of};
 use crate::peer::{self, Answer, Said};
 use crate::rows::{At, Class, Level, Op, Outcome, Reason, Role, UNREADABLE, Verdict, word};
@@ -104,6 +104,8 @@ fn restore_integers(json: &mut Json) {
 /// Returns the operations to run for a case.
 pub fn operations(case: &Vector) -> &'static [Op] {
     match case.rule.result {
+        _ if case.rule.id == batches::WELL_FORMED => &[Op::Decode, Op::Encode],
+        _ if case.is_batches() => &[Op::Decode],
         Expected::Valid => &[Op::Decode, Op::Encode, Op::Recode],
         // `Recode` runs only if the codec accepted the bytes: see `is_asked`.
         Expected::Acceptable => &[Op::Decode, Op::Recode],
@@ -125,6 +127,9 @@ pub fn request(case: &Vector, op: Op) -> Json {
     match op {
         Op::Encode => request["value"] = stated(case),
         _ => request["bytes"] = codec::hex(case.bytes.as_deref().unwrap_or_default()).into(),
+    }
+    if op == Op::Encode && case.is_batches() {
+        request["unusual"] = cases::batches::unusual(&request["value"]).into();
     }
     request
 }
@@ -166,7 +171,7 @@ pub fn judgement(case: &Vector, op: Op, seen: &Observation) -> Judgement {
         _ => (case.bytes.as_deref().map(codec::hex), None),
     };
     let (want, got) = if shows { (want(case, op), got(seen)) } else { (None, None) };
-    Judgement { sent, given, want: found.want.or(want), got, ..found }
+    Judgement { sent, given, want: found.want.or(want), got: found.got.or(got), ..found }
 }
 
 /// The expected result, for the evidence.
@@ -200,8 +205,11 @@ fn got(seen: &Observation) -> Option<Json> {
 /// Whether a peer that declares this message and version must support the operation on this case.
 ///
 /// These are optional: headers, frames, recoding, encoding unknown tags or invalid values, and tagged fields added
-/// after the version was released.
+/// after the version was released. So is any record batch, because a library may lack its compression.
 fn must_have(case: &Vector, op: Op) -> bool {
+    if case.is_batches() {
+        return false;
+    }
     // Kafka adds tagged fields to released versions, and an older library treats them as unknown tags.
     if case.layout.layouts().iter().any(|(_, layout)| layout.fields().iter().any(|field| field.tag.is_some())) {
         return false;
@@ -244,6 +252,8 @@ fn find(case: &Vector, op: Op, seen: &Observation) -> Judgement {
         }
         Observation::Panicked(what) => Judgement::against(Class::Panic, format!("the codec panicked: {what}")),
         Observation::Rejected(why) => refused(case, why),
+        Observation::Value(value, _) if op == Op::Decode && case.is_batches() => batches::decoded(case, value),
+        Observation::Bytes(bytes) if op == Op::Encode && case.is_batches() => batches::encoded(case, bytes),
         Observation::Value(value, left) if op == Op::Decode => decoded(case, value, *left),
         Observation::Bytes(bytes) if op != Op::Decode => encoded(case, op, bytes),
         Observation::Value(..) | Observation::Bytes(_) => {
@@ -308,7 +318,7 @@ fn decoded(case: &Vector, json: &Json, left: i64) -> Judgement {
 }
 
 /// Whether the value at `path` is a number or numeric string that is not an int64 and so is wrong in any notation.
-fn is_other_number(json: &Json, path: &str) -> bool {
+pub(super) fn is_other_number(json: &Json, path: &str) -> bool {
     let Ok(path) = Path::parse(path) else { return false };
     let number: Option<f64> = path.find(json).next().and_then(|found| match found.json() {
         Json::String(digits) => digits.parse().ok(),
@@ -566,5 +576,8 @@ fn tags(value: &Value) -> usize {
 /// Whether the peer's handshake declares this operation, message and version. Only declared ones are judged.
 pub fn declared(case: &Vector, op: Op, handshake: &crate::peer::Handshake) -> bool {
     let has = |encode| handshake.range(&case.spec.name, encode).contains(case.version);
-    has(op == Op::Encode) && (op != Op::Recode || has(true))
+    let has_magic = |magic| handshake.range(&case.spec.name, op == Op::Encode).contains(magic);
+    has(op == Op::Encode)
+        && (op != Op::Recode || has(true))
+        && (!case.is_batches() || cases::batches::magics(&batches::value(case)).all(has_magic))
 }

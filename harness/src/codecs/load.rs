@@ -110,7 +110,7 @@ impl Loading<'_> {
 
     fn file(&mut self, file: &str, raw: &RawFile) {
         let lint = |what: String| Lint::of(file, "", what);
-        let Some(spec) = self.protocol.message(&raw.message).cloned() else {
+        let Some(spec) = definitions::home(self.protocol, &raw.message).message(&raw.message).cloned() else {
             return self.lints.push(lint(format!("unknown message {:?}", raw.message)));
         };
         let slug = kebab(&spec.name);
@@ -232,7 +232,7 @@ impl Loading<'_> {
             known.entry((case.spec.name.clone(), case.version.0)).or_default().insert(key, case.slug().to_owned());
         }
         for (message, section) in &files.ledger.sections {
-            let Some(spec) = self.protocol.message(message).cloned() else {
+            let Some(spec) = definitions::home(self.protocol, message).message(message).cloned() else {
                 let what = format!("unknown message {message:?}");
                 self.lints.push(Lint::of(ledger::FILE, "", what));
                 continue;
@@ -373,7 +373,8 @@ impl Loading<'_> {
             whats.push("cite: list at least one source".to_owned());
         }
         whats.extend(twice(cite.iter().map(String::as_str)).map(|cite| format!("cite: {cite:?} is listed twice")));
-        let checked: Vec<_> = cite.iter().map(|cite| crate::case::cite::check(self.protocol, cite, &about)).collect();
+        let protocol = definitions::home(self.protocol, &spec.name);
+        let checked: Vec<_> = cite.iter().map(|cite| crate::case::cite::check(protocol, cite, &about)).collect();
         let needs_binding = !matches!(basis, Some(Basis::Harm(_)));
         if needs_binding && !checked.is_empty() && checked.iter().all(|found| *found == Ok(Authority::Report)) {
             whats.push("cite: a bug report is not enough: also cite a binding source, or give `harm`".to_owned());
@@ -512,6 +513,11 @@ fn prefix(whole: &Vector, length: usize) -> Option<Vector> {
 /// Checks that a case has the fields that its rule requires, and that its bytes and value agree with the rule.
 fn shape(vector: &Vector, whats: &mut Vec<String>) {
     let version = vector.version;
+    if vector.is_batches() != vector.rule.id.starts_with("batch-") || vector.is_batches() && vector.part != Part::Body {
+        return whats.push("the rules batch-* are for the body of RecordBatch, which has no others".to_owned());
+    } else if vector.is_batches() {
+        return whats.extend(super::batches::contradiction(vector).map(|what| format!("version {version}: {what}")));
+    }
     let value = vector.value().map(|json| vector.layout.from_json(&json, AbsentFields::Keep));
     let decoded = vector.bytes.as_ref().map(|bytes| vector.layout.decode(bytes));
     match (vector.rule.result, value, decoded) {

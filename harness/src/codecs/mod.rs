@@ -1,6 +1,7 @@
 //! The codec cases in `vectors/codec/*.json`.
 
 pub mod attest;
+mod batches;
 pub mod case_of;
 pub mod fuzz;
 pub mod judge;
@@ -170,6 +171,11 @@ impl Vector {
     /// The allowed values of an acceptable case that can be read in several ways.
     pub fn values(&self) -> Vec<Json> {
         self.values.iter().map(JsonText::json).collect()
+    }
+
+    /// Whether the case is about record batches. Their layout describes only the value, not the bytes.
+    pub fn is_batches(&self) -> bool {
+        cases::batches::are(&self.spec)
     }
 
     /// See [`asked`].

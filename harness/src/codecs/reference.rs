@@ -1,6 +1,6 @@
 //! The reference codec as a peer. It speaks the adapter protocol, so it is judged like any other codec.
 
-use cases::{Part, PartLayout};
+use cases::{Part, PartLayout, batches};
 use codec::{AbsentFields, ApiVersion, Protocol};
 use serde_json::{Map, Value as Json, json};
 
@@ -9,8 +9,7 @@ pub const NAME: &str = "reference";
 
 /// The handshake.
 pub fn handshake(protocol: &Protocol) -> Json {
-    let supports: Map<String, Json> = protocol
-        .messages()
+    let supports: Map<String, Json> = definitions::with_payloads(protocol)
         .map(|spec| {
             let versions = spec.valid_versions.to_string();
             (spec.name.to_string(), json!({ "decode": versions, "encode": versions }))
@@ -45,11 +44,24 @@ fn answer_body(protocol: &Protocol, request: &Json) -> Result<Json, Refusal> {
         return Err(Refusal::Unsupported(format!("no operation {op:?}")));
     }
     let message = request["message"].as_str().unwrap_or_default();
-    let spec = protocol.message(message).ok_or_else(|| Refusal::Unsupported(format!("no message {message:?}")))?;
+    let spec = definitions::home(protocol, message)
+        .message(message)
+        .ok_or_else(|| Refusal::Unsupported(format!("no message {message:?}")))?;
     let version = request["version"].as_i64().and_then(|version| i16::try_from(version).ok());
     let version = version.map(ApiVersion).filter(|&version| spec.valid_versions.contains(version));
     let version =
         version.ok_or_else(|| Refusal::Unsupported(format!("{message} has no version {}", request["version"])))?;
+    let bytes = || codec::parse_hex(request["bytes"].as_str().unwrap_or_default()).map_err(|what| error(&what));
+    if batches::are(spec) {
+        let value = match op {
+            "encode" => batches::complete(&request["value"], version).map_err(|what| error(&what))?,
+            _ => batches::read(&bytes()?, version).map_err(|what| error(&what))?.0,
+        };
+        return Ok(match op {
+            "decode" => json!({ "value": value }),
+            _ => json!({ "bytes": codec::hex(&batches::write(&value).map_err(Refusal::Error)?) }),
+        });
+    }
     let part: Part = serde_json::from_value(request["part"].clone()).map_err(|what| error(&what))?;
     let layout = PartLayout::new(protocol, spec, version, part).map_err(|what| error(&what))?;
     if op == "encode" {
@@ -57,8 +69,7 @@ fn answer_body(protocol: &Protocol, request: &Json) -> Result<Json, Refusal> {
         let bytes = layout.encode(&value).map_err(|what| error(&what))?;
         return Ok(json!({ "bytes": codec::hex(&bytes) }));
     }
-    let bytes = codec::parse_hex(request["bytes"].as_str().unwrap_or_default()).map_err(|what| error(&what))?;
-    let decoded = layout.decode(&bytes).map_err(|what| error(&what))?;
+    let decoded = layout.decode(&bytes()?).map_err(|what| error(&what))?;
     if op == "recode" {
         let bytes = layout.encode(&decoded.value).map_err(|what| error(&what))?;
         return Ok(json!({ "bytes": codec::hex(&bytes) }));

@@ -14,8 +14,9 @@ const DEADLINE: Duration = Duration::from_secs(5);
 /// Returns a note if the handshake names messages that have no definition, for example because of a typo.
 pub fn without_definition(handshake: &Handshake, protocol: &Protocol) -> Option<String> {
     const NAMED: usize = 5;
-    let names: Vec<&String> = handshake.supports.keys().filter(|name| protocol.message(name).is_none()).collect();
-    let known = || protocol.messages().map(|spec| &*spec.name);
+    let names: Vec<&String> =
+        handshake.supports.keys().filter(|name| definitions::home(protocol, name).message(name).is_none()).collect();
+    let known = || definitions::with_payloads(protocol).map(|spec| &*spec.name);
     let told = |name: &&String| format!("{} (nearest: {})", visible_line(name), nearest(name, known())[0]);
     let first = names.iter().take(NAMED).map(told).collect::<Vec<_>>().join(", ");
     let more = names.len().saturating_sub(NAMED);

@@ -23,8 +23,9 @@ static FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/peer_files.rs"));
 
 /// The path and the contents of each file, and whether it is a program. Some adapters read the definitions.
 fn files() -> impl Iterator<Item = (String, &'static [u8], bool)> {
-    let definitions =
-        definitions::bundled_texts().map(|(name, text)| (format!("schemas/{name}"), text.as_bytes(), false));
+    let definitions = definitions::bundled_texts()
+        .chain(definitions::payload_texts())
+        .map(|(name, text)| (format!("schemas/{name}"), text.as_bytes(), false));
     FILES.iter().map(|file| (file.path.to_owned(), file.bytes, file.is_program)).chain(definitions)
 }
 

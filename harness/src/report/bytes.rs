@@ -42,8 +42,9 @@ struct Field {
 impl Fields {
     /// Finds the fields in bytes of this outcome. Bytes that do not decode get none, because the names could be wrong.
     pub fn of(outcome: &Outcome, bytes: &[u8]) -> Fields {
-        let (protocol, version) = (definitions::bundled(), ApiVersion(outcome.version));
-        let own = protocol.message(&outcome.message);
+        let (protocol, version) =
+            (definitions::home(definitions::bundled(), &outcome.message), ApiVersion(outcome.version));
+        let own = protocol.message(&outcome.message).filter(|spec| !cases::batches::are(spec));
         let readings = if outcome.role == Role::Codec {
             [true, false].map(|framed| Some((own?, version, framed)))
         } else {

@@ -294,7 +294,9 @@ fn cited(cite: &[String]) -> String {
 fn definition_link(source: &str) -> Option<String> {
     static RELEASES: LazyLock<Vec<(&str, BTreeMap<i16, &str>)>> = LazyLock::new(definitions::releases);
     let (message, field) = source.split_once('.').unwrap_or((source, ""));
-    let spec = definitions::bundled().message(message)?;
+    let spec = definitions::home(definitions::bundled(), message)
+        .message(message)
+        .filter(|spec| !cases::batches::are(spec))?;
     let last = Path::parse(field).and_then(|path| path.versions(spec)).unwrap_or(spec.valid_versions).highest()?;
     let has_it = |range: &&str| {
         range.split('-').next().and_then(|first| first.parse::<i16>().ok()).is_some_and(|first| first <= last.0)

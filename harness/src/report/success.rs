@@ -59,7 +59,7 @@ pub fn unselected_messages(matrix: &Matrix) -> Option<String> {
     // `certify` selects every message that the codec declares.
     let rows = matrix.rows().filter(|row| row.peer.role == Role::Codec && !row.peer.certified);
     let selected = rows.flat_map(Row::outcomes).map(|outcome| &outcome.message).collect::<BTreeSet<_>>().len();
-    let all = definitions::bundled().messages().count();
+    let all = definitions::with_payloads(definitions::bundled()).count();
     (1..all).contains(&selected).then(|| {
         format!("This run has the codec cases of {selected} of {all} messages. --case 'codec/**' selects them all.")
     })
@@ -146,7 +146,7 @@ pub(super) fn scope(row: &Row) -> String {
     };
     match row.peer.role {
         Role::Codec => {
-            let all = definitions::bundled().messages().count();
+            let all = definitions::with_payloads(definitions::bundled()).count();
             format!("{} of {all} messages judged", distinct(|outcome| &outcome.message))
         }
         Role::Broker => {

@@ -84,7 +84,7 @@ impl Coverage {
 pub fn measure(protocol: &Protocol, vectors: &Vectors) -> Result<Vec<Covered>, codec::SpecError> {
     // Group the cases by message and version. A case for a whole frame also counts for its header.
     let mut cases: BTreeMap<(String, i16), Vec<&Vector>> = BTreeMap::new();
-    for case in &vectors.cases {
+    for case in vectors.cases.iter().filter(|case| !case.is_batches()) {
         for layout in layouts(case) {
             cases.entry((layout.spec().name.to_string(), layout.version().0)).or_default().push(case);
         }
@@ -95,9 +95,9 @@ pub fn measure(protocol: &Protocol, vectors: &Vectors) -> Result<Vec<Covered>, c
     }
     let mut covered = Vec::new();
     let tested: BTreeSet<&str> = cases.keys().map(|(name, _)| name.as_str()).collect();
-    for spec in tested.into_iter().filter_map(|name| protocol.message(name)) {
+    for spec in tested.into_iter().filter_map(|name| definitions::home(protocol, name).message(name)) {
         for version in spec.valid_versions.iter() {
-            let layout = protocol.layout(&spec.name, version)?;
+            let layout = definitions::home(protocol, &spec.name).layout(&spec.name, version)?;
             let cases = cases.get(&(spec.name.to_string(), version.0)).map(Vec::as_slice).unwrap_or_default();
             for mutant in mutants(&layout) {
                 let by = cases.iter().find(|case| catches(case, &layout, &mutant));

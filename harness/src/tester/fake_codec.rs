@@ -1,6 +1,7 @@
 //! Deliberately faulty codecs that test the suite itself. A simple codec uses the reference codec's layouts, and a
 //! switch enables one fault. [`check`] verifies that a case written for that fault catches it.
 
+mod batches;
 mod faults;
 mod plain;
 
@@ -126,7 +127,12 @@ pub fn handshake(protocol: &Protocol, fault: &Fault) -> Json {
 
 fn answer(protocol: &Protocol, fault: Option<Switch>, request: &Json) -> Result<Json, Stop> {
     let op = request["op"].as_str().unwrap_or_default();
-    let spec = request["message"].as_str().and_then(|name| protocol.message(name));
+    let name = request["message"].as_str().unwrap_or_default();
+    if name == cases::batches::NAME {
+        return Ok(batches::answer(protocol, fault, request));
+    }
+    let protocol = definitions::home(protocol, name);
+    let spec = protocol.message(name);
     let version = request["version"].as_i64().and_then(|version| i16::try_from(version).ok()).map(ApiVersion);
     let part = serde_json::from_value::<Part>(request["part"].clone());
     let (Some(spec), Some(version), Ok(part), "decode" | "encode" | "recode") = (spec, version, part, op) else {

@@ -28,6 +28,8 @@ const fn by(rule: &'static str, cases: &'static str, class: Class) -> Due {
 }
 
 const VALID: &str = "well-formed";
+const BATCH: &str = "batch-well-formed";
+const FORM: &str = "batch-other-form";
 const PAST_END: &str = "truncated";
 
 faults! {
@@ -248,4 +250,29 @@ faults! {
     SourcesClosed: "panics on a config source it does not know", [] => by(VALID, "*/highest-integers", Class::Panic);
     ErrorCodesClosed: "rejects an error code it does not know", []
         => by(VALID, "*/highest-integers", Class::TooStrict);
+
+    // Record batches.
+    TimestampDeltaInt32: "a record's timestamp delta has 32 bits",
+        ["kafka-protocol-rs/kafka-protocol-rs#158"] => by(BATCH, "*/timestamp-delta-2147483648", Class::WrongValue);
+    SnappyStreamRefused: "rejects snappy in the framing that Java writes",
+        ["kafka-protocol-rs/kafka-protocol-rs#79"] => by(BATCH, "*/snappy", Class::TooStrict);
+    NullRecordValueEmpty: "a record's null value is read as empty",
+        ["platformatic/kafka#217"] => by(BATCH, "*/key-text-value-null", Class::WrongValue);
+    FirstBatchOnly: "reads only the first batch",
+        ["tulios/kafkajs#179"] => by(BATCH, "*/batches-*", Class::WrongValue);
+    FirstSnappyBlockOnly: "reads only the first block of a snappy stream",
+        ["TrackingSoft/Kafka#39"] => by(FORM, "*/snappy-two-blocks", Class::TooStrict);
+    RawSnappyRefused: "rejects snappy without a framing", [] => by(FORM, "*/snappy-raw", Class::TooStrict);
+    BatchChecksumIgnored: "does not verify a batch's checksum", [] => by("batch-checksum", "*", Class::TooLenient);
+    CutBatchRefused: "rejects all batches if the last one is cut", [] => by("batch-cut", "*", Class::TooStrict);
+    OffsetGapsClosed: "counts offsets instead of reading their deltas", [] => by(BATCH, "*/gap-*", Class::WrongValue);
+    WrappedOffsetsRelative: "returns the relative offsets inside a compressed message", []
+        => by(BATCH, "*/v1/*-at-offset-*", Class::WrongValue);
+    EmptyBatchEndsReading: "stops at a batch without records", [] => by(BATCH, "*/empty-between", Class::WrongValue);
+    ControlFlagLost: "returns a marker as a record", [] => by(BATCH, "*/commit-marker", Class::WrongValue);
+    RepeatedHeadersMerged: "keeps only one of the headers with the same key", []
+        => by(BATCH, "*/header-key-twice", Class::WrongValue);
+    MaxTimestampOfLast: "writes the last timestamp as the greatest", []
+        => by(BATCH, "*/timestamps-*", Class::WrongBytes);
+    BatchChecksumOfZero: "writes no checksum", [] => by(BATCH, "*/v2/*", Class::WrongBytes);
 }

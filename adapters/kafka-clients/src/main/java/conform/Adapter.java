@@ -20,6 +20,8 @@ import java.util.Properties;
 import java.util.TreeMap;
 import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.message.ApiMessageType;
+import org.apache.kafka.common.message.ConsumerProtocolAssignment;
+import org.apache.kafka.common.message.ConsumerProtocolSubscription;
 import org.apache.kafka.common.message.RequestHeaderData;
 import org.apache.kafka.common.message.ResponseHeaderData;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
@@ -28,7 +30,7 @@ import org.apache.kafka.common.protocol.MessageUtil;
 
 /** Speaks the adapter protocol for the message classes of kafka-clients: one JSON line in, one out. */
 public final class Adapter {
-    /** A message of the library, and the API it belongs to: none, if it is a header. */
+    /** A message of the library, and the API it belongs to: none, if it is a header or a payload. */
     record Kind(Class<? extends Message> data, short lowest, short highest, ApiMessageType api) {
         Kind(Message message, ApiMessageType api) {
             this(message.getClass(), message.lowestSupportedVersion(), message.highestSupportedVersion(), api);
@@ -49,6 +51,8 @@ public final class Adapter {
     static {
         KINDS.put("RequestHeader", new Kind(new RequestHeaderData(), null));
         KINDS.put("ResponseHeader", new Kind(new ResponseHeaderData(), null));
+        KINDS.put("ConsumerProtocolSubscription", new Kind(new ConsumerProtocolSubscription(), null));
+        KINDS.put("ConsumerProtocolAssignment", new Kind(new ConsumerProtocolAssignment(), null));
         for (ApiMessageType api : ApiMessageType.values()) {
             try {
                 KINDS.put(api.name + "Request", new Kind(api.newRequest(), api));
@@ -88,6 +92,7 @@ public final class Adapter {
         ObjectNode answer = Values.JSON.createObjectNode().put("protocol", 1).put("peer", "kafka-clients");
         answer.put("version", release.getProperty("version")).put("language", "java").putObject("operations");
         ObjectNode supports = answer.putObject("supports");
+        supports.putObject("RecordBatch").put("decode", "0-2").put("encode", "0-2");
         KINDS.forEach((name, kind) -> {
             String versions = kind.lowest + "-" + kind.highest;
             supports.putObject(name).put("decode", versions).put("encode", versions);
@@ -118,6 +123,13 @@ public final class Adapter {
 
     private static void perform(String op, JsonNode asked, ObjectNode answer) throws ReflectiveOperationException, IOException {
         String name = asked.path("message").asText();
+        if (name.equals("RecordBatch") && op.equals("decode")) {
+            answer.set("value", Batches.read(ByteBuffer.wrap(HexFormat.of().parseHex(asked.path("bytes").asText()))));
+            return;
+        } else if (name.equals("RecordBatch") && op.equals("encode")) {
+            answer.put("bytes", HexFormat.of().formatHex(Batches.write(asked.get("value"), asked.path("unusual"))));
+            return;
+        }
         Kind kind = KINDS.get(name);
         short version = (short) asked.path("version").asInt();
         if (kind == null || version < kind.lowest || version > kind.highest || !List.of("decode", "encode", "recode").contains(op)) {

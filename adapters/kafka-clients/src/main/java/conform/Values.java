@@ -45,7 +45,7 @@ final class Values {
     private static Map<String, Field> fields(Class<?> struct) throws ReflectiveOperationException, IOException {
         Map<String, Field> fields = FIELDS.get(struct);
         if (fields == null) {
-            String message = struct.getName().replaceAll(".*\\.|Data(\\$.*)?$", "");
+            String message = struct.getName().replaceAll(".*\\.|(Data)?(\\$.*)?$", "");
             List<String> names;
             try (InputStream definition = Message.class.getResourceAsStream("/common/message/" + message + ".json")) {
                 names = DEFINITIONS.readTree(definition).findValuesAsText("name");

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::usual::{usual, usual_header};
 use super::{ATTRIBUTES_AT, BEFORE, Budget, CONTROL, Codec, LOG_APPEND_TIME, ReadError, TRANSACTIONAL, crc32c};
 
 /// A batch whose checksum, counts and lengths are right.
@@ -51,9 +52,37 @@ pub struct Record<'b> {
     headers: &'b [u8],
 }
 
+/// A record as it is encoded.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Fields<'b> {
+    pub(super) timestamp_delta: i64,
+    pub(super) offset_delta: i64,
+    pub(super) key: Option<&'b [u8]>,
+    pub(super) value: Option<&'b [u8]>,
+    pub(super) headers: &'b [u8],
+}
+
 impl<'b> Batch<'b> {
     /// Reads and verifies exactly one batch, as kafka-clients does.
     pub fn read(bytes: &'b [u8], left: &mut Budget) -> Result<Batch<'b>, ReadError> {
+        Batch::read_each(bytes, left, |_, _| ())
+    }
+
+    /// Like [`Batch::read`], and passes each record to `visit` while verifying it. This saves the second pass of
+    /// [`Batch::records`]. The checksum is verified first, but the records before a malformed one are still visited.
+    #[inline]
+    pub fn read_each(
+        bytes: &'b [u8],
+        left: &mut Budget,
+        visit: impl FnMut(&Batch<'_>, Record<'_>),
+    ) -> Result<Batch<'b>, ReadError> {
+        let batch = Batch::open(bytes, left)?;
+        batch.verify(visit)?;
+        Ok(batch)
+    }
+
+    /// Reads the header, verifies the checksum and decompresses the records.
+    fn open(bytes: &'b [u8], left: &mut Budget) -> Result<Batch<'b>, ReadError> {
         let mut header = Reader(bytes);
         let (base_offset, length, partition_leader_epoch) = (header.i64()?, header.i32()?, header.i32()?);
         let [magic] = header.take()?;
@@ -83,33 +112,49 @@ impl<'b> Batch<'b> {
         if batch.codec != Codec::None && (batch.count != 0 || !header.0.is_empty()) {
             batch.records = batch.codec.decompress(header.0, magic, &mut left.bytes)?.into();
         }
-        batch.verify()?;
         Ok(batch)
     }
 
-    fn verify(&self) -> Result<(), String> {
-        let (count, delta) = (self.count, self.last_offset_delta);
-        let (mut rest, mut last) = (Reader(&self.records), self.base_offset);
-        for number in 0..not_negative(count.into(), "record")? {
-            let short = |what: String| format!("it claims {count} records, but record {number} cannot be read: {what}");
-            last = self.record(&mut rest).map_err(short)?.offset;
+    // A function of its own leaves the registers to the loop.
+    #[inline(never)]
+    fn verify(&self, mut visit: impl FnMut(&Batch<'_>, Record<'_>)) -> Result<(), String> {
+        let (count, mut rest, mut last) = (self.count, &*self.records, self.base_offset);
+        for left in (0..not_negative(count.into(), "record")?).rev() {
+            let record = self.record(&mut rest).map_err(|what| self.unreadable(left, what))?;
+            last = record.offset;
+            visit(self, record);
         }
+        self.verify_end(last, rest)
+    }
+
+    /// Explains the failure of the record that `left` more should follow.
+    #[cold]
+    fn unreadable(&self, left: i64, what: String) -> String {
+        let (count, number) = (self.count, i64::from(self.count) - 1 - left);
+        format!("it claims {count} records, but record {number} cannot be read: {what}")
+    }
+
+    /// Checks the offset of the last record, and the bytes after it.
+    fn verify_end(&self, last: i64, rest: &[u8]) -> Result<(), String> {
+        let (count, delta) = (self.count, self.last_offset_delta);
         if count > 0 && last > self.base_offset.saturating_add(delta.into()) {
             return Err(format!("its last record has offset {last}, but LastOffsetDelta is {delta}"));
         }
-        if !rest.0.is_empty() {
-            return Err(format!("it claims {count} records, but {} bytes are left over after them", rest.0.len()));
+        if !rest.is_empty() {
+            return Err(format!("it claims {count} records, but {} bytes are left over after them", rest.len()));
         }
         Ok(())
     }
 
     /// Returns the records in order.
+    #[inline]
     pub fn records(&self) -> impl Iterator<Item = Record<'_>> {
-        let mut rest = Reader(&self.records);
+        let mut rest = &*self.records;
         (0..self.count).map_while(move |_| self.record(&mut rest).ok())
     }
 
     /// Whether the broker set the timestamps.
+    #[inline]
     pub fn has_log_append_time(&self) -> bool {
         self.attributes & LOG_APPEND_TIME != 0
     }
@@ -120,42 +165,72 @@ impl<'b> Batch<'b> {
     }
 
     /// Whether the batch holds a marker, which consumers do not return.
+    #[inline]
     pub fn is_control(&self) -> bool {
         self.attributes & CONTROL != 0
     }
 
-    fn record<'r>(&self, rest: &mut Reader<'r>) -> Result<Record<'r>, String> {
-        let mut one = Reader(rest.text_of_varint()?.ok_or("the record's length is -1")?);
-        one.take::<1>()?;
-        let (timestamp_delta, offset_delta) = (one.varint(64)?, one.varint(32)?);
-        let (key, value) = (one.text_of_varint()?, one.text_of_varint()?);
-        let count = not_negative(one.varint(32)?, "header")?;
-        let headers = one.0;
-        for _ in 0..count {
-            one.text_of_varint()?.ok_or("a header's key is null")?;
-            one.text_of_varint()?;
-        }
-        if !one.0.is_empty() {
-            return Err(format!("{} bytes are left over in the record", one.0.len()));
-        }
+    #[inline(always)]
+    fn record<'r>(&self, rest: &mut &'r [u8]) -> Result<Record<'r>, String> {
+        let fields;
+        (fields, *rest) = match usual(rest) {
+            Some(read) => read,
+            None => any(rest)?,
+        };
+        let Fields { timestamp_delta, offset_delta, key, value, headers } = fields;
         let timestamp = match self.has_log_append_time() {
             true => self.max_timestamp,
             false => self.base_timestamp.wrapping_add(timestamp_delta),
         };
-        let control_type = key.filter(|_| self.is_control()).and_then(|key| Reader(key.get(2..)?).i16().ok());
+        let control_type = key.filter(|_| self.is_control()).and_then(|key| key.get(2..)?.first_chunk());
+        let control_type = control_type.copied().map(i16::from_be_bytes);
         Ok(Record { offset: self.base_offset.wrapping_add(offset_delta), timestamp, key, value, control_type, headers })
     }
 }
 
+/// Reads a record in any encoding, and returns the bytes after it.
+#[cold]
+pub(super) fn any(bytes: &[u8]) -> Result<(Fields<'_>, &[u8]), String> {
+    let mut rest = Reader(bytes);
+    let mut one = Reader(rest.text_of_varint()?.ok_or("the record's length is -1")?);
+    one.take::<1>()?;
+    let (timestamp_delta, offset_delta) = (one.varint(64)?, one.varint(32)?);
+    let (key, value) = (one.text_of_varint()?, one.text_of_varint()?);
+    let count = not_negative(one.varint(32)?, "header")?;
+    let headers = one.0;
+    for _ in 0..count {
+        one.text_of_varint()?.ok_or("a header's key is null")?;
+        one.text_of_varint()?;
+    }
+    if !one.0.is_empty() {
+        return Err(format!("{} bytes are left over in the record", one.0.len()));
+    }
+    Ok((Fields { timestamp_delta, offset_delta, key, value, headers }, rest.0))
+}
+
 impl<'b> Record<'b> {
     /// Returns the key and the value of each header.
-    pub fn headers(&self) -> impl Iterator<Item = (&'b [u8], Option<&'b [u8]>)> + use<'b> {
-        let mut rest = Reader(self.headers);
-        std::iter::from_fn(move || match rest.0 {
-            [] => None,
-            _ => Some((rest.text_of_varint().ok()??, rest.text_of_varint().ok()?)),
+    #[inline]
+    pub fn headers(&self) -> impl Iterator<Item = (&'b [u8], Option<&'b [u8]>)> + Clone + use<'b> {
+        let mut rest = self.headers;
+        std::iter::from_fn(move || {
+            let header;
+            (header, rest) = match rest {
+                [] => return None,
+                _ => usual_header(rest).or_else(|| any_header(rest))?,
+            };
+            Some(header)
         })
     }
+}
+
+/// The key and the value of a header.
+pub(super) type Header<'b> = (&'b [u8], Option<&'b [u8]>);
+
+#[cold]
+fn any_header(bytes: &[u8]) -> Option<(Header<'_>, &[u8])> {
+    let mut rest = Reader(bytes);
+    Some(((rest.text_of_varint().ok()??, rest.text_of_varint().ok()?), rest.0))
 }
 
 fn not_negative(count: i64, of: &str) -> Result<i64, String> {

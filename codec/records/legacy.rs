@@ -1,6 +1,6 @@
 //! Encodes the messages of magic 0 and 1. These formats have no headers.
 
-use super::write::Claims;
+use super::writer::Claims;
 use super::{Codec, LOG_APPEND_TIME, OwnedBatch, OwnedRecord, crc32};
 
 /// Writes one message per record. If the batch is compressed, one more message wraps them.

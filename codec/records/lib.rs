@@ -1,7 +1,30 @@
-//! Converts record batches, the content of a `records` field, between JSON and bytes. Cases specify batches as JSON,
-//! and the judge reads the batches in a broker's responses. `batch.json` defines the fields.
+//! Reads and writes record batches, the content of a `records` field.
+//!
+//! [`Batches`] and [`BatchWriter`] borrow keys and values, and allocate nothing per record:
+//!
+//! ```
+//! use records::{BatchHeader, BatchWriter, Batches, Budget, NewRecord};
+//!
+//! let mut bytes = Vec::new();
+//! let mut writer = BatchWriter::new(&mut bytes, BatchHeader { base_offset: 7, ..BatchHeader::default() });
+//! writer.push(NewRecord { offset: 7, timestamp: 1_000, key: None, value: Some(b"one") });
+//! writer.push(NewRecord { offset: 8, timestamp: 1_001, key: Some(b"k"), value: Some(b"two") });
+//! writer.finish()?;
+//!
+//! let mut values = Vec::<u8>::new();
+//! for batch in Batches::new(&bytes, &mut Budget::default()) {
+//!     batch?.records().for_each(|record| values.extend(record.value.unwrap_or_default()));
+//! }
+//! assert_eq!(values, b"onetwo");
+//! # Ok::<(), records::ReadError>(())
+//! ```
+//!
+//! [`OwnedBatch`] can be stored and changed, and also holds the legacy messages. Cases specify batches as JSON, and the
+//! judge reads the batches in a broker's responses as JSON. `batch.json` defines the fields.
 
+mod append;
 mod batch;
+mod batches;
 mod compression;
 mod decompress;
 mod error;
@@ -9,7 +32,9 @@ mod legacy;
 mod owned;
 mod read;
 mod stated;
+mod usual;
 mod write;
+mod writer;
 
 use std::sync::LazyLock;
 
@@ -17,11 +42,13 @@ use codec::{FieldSpec, FieldType, MessageSpec, hex, parse_hex};
 use serde_json::{Value as Json, json};
 
 pub use batch::{Batch, Record};
+pub use batches::Batches;
 pub use compression::Codec;
 pub use error::ReadError;
 pub use owned::{OwnedBatch, OwnedRecord};
 pub use read::{Budget, number, read, try_read, verify};
 pub use stated::write;
+pub use writer::{BatchHeader, BatchWriter, NewRecord};
 
 /// The definition of the JSON form that cases and reports use for records.
 static SPEC: LazyLock<MessageSpec> =
@@ -42,6 +69,11 @@ const CONTROL: i16 = 1 << 5;
 
 /// Computes the CRC-32C that batches use.
 pub fn crc32c(bytes: &[u8]) -> u32 {
+    // Both use the processor's instruction. Only crc-fast also uses AVX-512, and without it crc32c is faster.
+    #[cfg(target_arch = "x86_64")]
+    if std::arch::is_x86_feature_detected!("avx512vl") {
+        return crc_fast::crc32_iscsi(bytes);
+    }
     crc32c::crc32c(bytes)
 }
 

@@ -72,7 +72,7 @@ impl OwnedBatch {
 
     /// Encodes the batch with a right length, count and checksum.
     pub fn encode(&self) -> Result<Vec<u8>, String> {
-        super::write::encode(self, super::write::Claims::default())
+        super::write::encode(self, super::writer::Claims::default())
     }
 
     /// The offset after the batch.

@@ -4,7 +4,8 @@
 use serde::{Deserialize, Deserializer};
 use serde_json::Value as Json;
 
-use super::write::{Claims, encode};
+use super::write::encode;
+use super::writer::Claims;
 use super::{Codec, OwnedBatch, OwnedRecord, TIMESTAMP};
 
 #[derive(Default, Deserialize)]

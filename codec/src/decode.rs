@@ -7,7 +7,7 @@ use crate::error::{AnomalyKind, DecodeError, DecodeErrorKind};
 use crate::layout::{Bools, Element, Field, Layout, RunField, Step, StructLayout, WireType};
 use crate::spec::Fixed;
 use crate::tree::{Anomalies, Node, NodeKind, Tree, View, offset};
-use crate::wire::{Reader, ascii_prefix, is_utf8_slow};
+use crate::wire::{Reader, Texts, ascii_prefix, is_utf8_slow};
 use std::cmp::Ordering;
 use std::hint::cold_path;
 
@@ -373,7 +373,7 @@ struct Usual<'a, P> {
     nodes: P,
 }
 
-impl<P: Places> Usual<'_, P> {
+impl<'a, P: Places> Usual<'a, P> {
     /// Reads fields of a struct. Returns the offset reached and the remaining steps.
     #[inline(always)]
     fn steps<'s>(&mut self, mut at: usize, mut steps: &'s [Step]) -> (usize, &'s [Step]) {
@@ -431,10 +431,10 @@ impl<P: Places> Usual<'_, P> {
         }
     }
 
-    /// Scans a string that is not known to be ASCII, and returns its end offset if it is UTF-8. This costs a call,
+    /// Scans a string that is not known to be ASCII, and returns its end offset if it is UTF-8. This may cost a call,
     /// which pays off only in a loop that does little else.
     #[inline(always)]
-    fn other_text(&mut self, at: usize, compact: bool) -> Option<usize> {
+    fn other_text(&mut self, at: usize, compact: bool, texts: &mut Texts<'a>) -> Option<usize> {
         cold_path();
         let (from, length) = if compact {
             let length @ 1..0x80 = *self.input.get(at)? else { return None };
@@ -448,8 +448,11 @@ impl<P: Places> Usual<'_, P> {
         if end > self.input.len() {
             return None;
         }
-        if end > self.ascii_until {
-            self.ascii_until = look_ahead(self.input, self.ascii_until, from, end)?;
+        if texts.known(from, end).is_none() {
+            self.ascii_until = ascii_ahead(self.input, self.ascii_until, from, end);
+            if end > self.ascii_until {
+                texts.get(from, end)?;
+            }
         }
         Some(end)
     }
@@ -469,18 +472,24 @@ impl<P: Places> Usual<'_, P> {
 }
 
 /// Scans the string at `from..end`. Returns the new value of `ascii_until`, or `None` if the string is not UTF-8.
+#[inline(never)]
+fn look_ahead(input: &[u8], ascii_until: usize, from: usize, end: usize) -> Option<usize> {
+    let ascii_until = ascii_ahead(input, ascii_until, from, end);
+    let is_utf8 = ascii_until >= end || is_utf8_slow(input.get(ascii_until..end).unwrap_or_default());
+    is_utf8.then_some(ascii_until)
+}
+
+/// Returns the new value of `ascii_until` for the string at `from..end`.
 ///
 /// Nearly all strings are ASCII, and so are the bytes between them. This therefore scans ahead in blocks instead of
 /// checking each string separately.
-#[inline(never)]
-fn look_ahead(input: &[u8], ascii_until: usize, from: usize, end: usize) -> Option<usize> {
+#[inline(always)]
+fn ascii_ahead(input: &[u8], ascii_until: usize, from: usize, end: usize) -> usize {
     // Limit the scan, because the message may be a small prefix of a large input.
     const AHEAD: usize = 1_024;
     let from = from.max(ascii_until);
     let upto = from.saturating_add(AHEAD).max(end).min(input.len());
-    let ascii_until = from + ascii_prefix(input.get(from..upto).unwrap_or_default());
-    let is_utf8 = ascii_until >= end || is_utf8_slow(input.get(ascii_until..end).unwrap_or_default());
-    is_utf8.then_some(ascii_until)
+    from + ascii_prefix(input.get(from..upto).unwrap_or_default())
 }
 
 /// Signals that decoding failed. The reason is stored in [`Decoder::stop`] to keep `Result` small on the hot paths.
@@ -610,7 +619,7 @@ impl<'a, N: Nodes> Decoder<'a, N> {
     }
 
     #[inline(always)]
-    fn usual(&mut self) -> Usual<'_, N::Places<'_>> {
+    fn usual(&mut self) -> Usual<'a, N::Places<'_>> {
         Usual { input: self.input, ascii_until: self.ascii_until, nodes: self.nodes.places() }
     }
 
@@ -872,12 +881,12 @@ impl<'a, N: Nodes> Decoder<'a, N> {
     /// Decodes an array's `count` strings.
     #[inline(never)]
     fn strings<const COMPACT: bool>(&mut self, mut at: usize, field: u16, count: u32) -> At {
-        let mut left = count;
+        let (mut left, mut texts) = (count, Texts::new(self.input));
         loop {
             let mut usual = self.usual();
             while left > 0 {
                 let ascii = if COMPACT { usual.compact_ascii(at) } else { usual.plain_ascii(at) };
-                let read = ascii.or_else(|| usual.other_text(at, COMPACT));
+                let read = ascii.or_else(|| usual.other_text(at, COMPACT, &mut texts));
                 let Some(end) = read.and_then(|end| usual.nodes.leaf(at, end, field, NodeKind::Leaf, true)) else {
                     break;
                 };

@@ -241,14 +241,34 @@ impl<'l> Encoder<'l> {
                     }
                     return Ok(at);
                 }
-                let wire = element.wire(compact);
-                for (index, value) in elements.iter().enumerate() {
+                let (wire, mut rest) = (element.wire(compact), elements.iter());
+                if element == Element::String {
+                    at = if compact {
+                        self.strings::<true>(at, &mut rest)
+                    } else {
+                        self.strings::<false>(at, &mut rest)
+                    };
+                }
+                for (index, value) in (elements.len() - rest.len()..).zip(rest) {
                     at = self.value(at, wire, false, value).map_err(|error| error.in_element(index))?;
                 }
                 Ok(at)
             }
             (wire, _) => Err(wrong_type(wire.name())),
         }
+    }
+
+    /// The fast path for an array of strings. It stops at the first element that it cannot write, and leaves it in `rest`.
+    #[inline(never)]
+    fn strings<const COMPACT: bool>(&mut self, mut at: usize, rest: &mut std::slice::Iter<'_, Value>) -> usize {
+        let mut values = rest.as_slice();
+        while let [Value::String(text), others @ ..] = values
+            && let Ok(end) = self.out.text::<COMPACT>(at, text.as_bytes())
+        {
+            (at, values) = (end, others);
+        }
+        *rest = values.iter();
+        at
     }
 
     #[inline(never)]

@@ -19,6 +19,7 @@ pub mod mutant;
 pub mod properties;
 mod protocol;
 mod spec;
+mod texts;
 mod tree;
 pub mod typed;
 mod value;

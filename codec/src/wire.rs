@@ -1,14 +1,15 @@
 //! Reads and writes the primitive types of the protocol guide. These are the hot paths.
 
 use crate::error::{DecodeErrorKind, EncodeErrorKind, Unwinding};
+pub use crate::texts::Texts;
+use std::hint::select_unpredictable;
 
 /// Reads primitives from a slice. A failed read leaves the position where the field starts.
 #[derive(Clone, Copy, Debug)]
 pub struct Reader<'a> {
-    /// The unread bytes. With a slice instead of a position, each read needs only one bounds check.
-    rest: &'a [u8],
-    /// Offset after `rest`.
-    end: usize,
+    bytes: &'a [u8],
+    /// Offset of the next byte, at most `bytes.len()`. Advancing an offset is one instruction less than advancing a slice.
+    at: usize,
 }
 
 /// A decoded uvarint, with flags for non-canonical encodings.
@@ -26,32 +27,33 @@ impl<'a> Reader<'a> {
     /// Reads from the start of `bytes`.
     #[inline(always)]
     pub fn new(bytes: &'a [u8]) -> Reader<'a> {
-        Reader { rest: bytes, end: bytes.len() }
+        Reader { bytes, at: 0 }
     }
 
     /// Reads from `position`. The reader is empty if `position` is past the end.
     pub fn at(bytes: &'a [u8], position: usize) -> Reader<'a> {
-        Reader { rest: bytes.get(position..).unwrap_or_default(), end: bytes.len() }
+        Reader { bytes, at: position.min(bytes.len()) }
     }
 
     /// Offset of the next byte.
     #[inline(always)]
     pub fn position(&self) -> usize {
-        self.end - self.rest.len()
+        self.at
     }
 
     /// Bytes left.
     #[inline(always)]
     pub fn left(&self) -> usize {
-        self.rest.len()
+        // Saturating tells the compiler that the next byte is in bounds if any is left.
+        self.bytes.len().saturating_sub(self.at)
     }
 
     /// Reads the next `length` bytes.
     #[inline(always)]
     pub fn take(&mut self, length: usize) -> Result<&'a [u8], DecodeErrorKind> {
-        match self.rest.split_at_checked(length) {
-            Some((taken, rest)) => {
-                self.rest = rest;
+        match self.bytes.get(self.at..self.at.wrapping_add(length)) {
+            Some(taken) => {
+                self.at += length;
                 Ok(taken)
             }
             None => Err(DecodeErrorKind::Truncated { needed: length, left: self.left() }),
@@ -61,9 +63,9 @@ impl<'a> Reader<'a> {
     /// Reads the next `N` bytes.
     #[inline(always)]
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeErrorKind> {
-        match self.rest.split_first_chunk::<N>() {
-            Some((taken, rest)) => {
-                self.rest = rest;
+        match self.bytes.get(self.at..).and_then(<[u8]>::first_chunk) {
+            Some(taken) => {
+                self.at += N;
                 Ok(*taken)
             }
             None => Err(DecodeErrorKind::Truncated { needed: N, left: self.left() }),
@@ -74,48 +76,59 @@ impl<'a> Reader<'a> {
     /// is an error. Bits beyond the 32nd and redundant bytes are reported in the result.
     #[inline(always)]
     pub fn uvarint(&mut self) -> Result<Uvarint, DecodeErrorKind> {
-        // Nearly all varints have one or two bytes. Branching on these lets the CPU start the next read before the size
-        // is known.
-        let (value, not_minimal);
-        (value, not_minimal, self.rest) = match *self.rest {
-            [byte @ 0..0x80, ref rest @ ..] => (u32::from(byte), false, rest),
-            [low, high @ 0..0x80, ref rest @ ..] => (u32::from(low & 0x7f) | u32::from(high) << 7, high == 0, rest),
-            _ => return self.long_uvarint(),
+        let Some((value, end, last)) = uvarint_at(self.bytes, self.at) else {
+            return Err(no_uvarint(self.left()));
         };
-        Ok(Uvarint { value, not_minimal, high_bits: false })
+        let size = end - self.at;
+        self.at = end;
+        Ok(Uvarint { value, not_minimal: size > 1 && last == 0, high_bits: size == 5 && last > 0x0f })
     }
+}
 
-    #[inline]
-    fn long_uvarint(&mut self) -> Result<Uvarint, DecodeErrorKind> {
-        let mut bytes = [0xff; 8];
-        match self.rest.first_chunk() {
-            Some(all) => bytes = *all,
-            // Near the end of the input, the missing bytes stay 0xff, which has the continuation bit set.
-            None => bytes.iter_mut().zip(self.rest).for_each(|(byte, there)| *byte = *there),
-        }
-        let word = u64::from_le_bytes(bytes);
-        // Find the first of five bytes without a continuation bit. A loop would cause branch mispredictions.
-        let last = match !word & 0x80_8080_8080 {
-            0 if self.left() < 5 => return Err(DecodeErrorKind::VarintTruncated),
-            0 => return Err(DecodeErrorKind::VarintTooLong),
-            ends => ends.trailing_zeros() / 8,
-        };
-        self.rest = self.rest.get(last as usize + 1..).unwrap_or_default();
-        let bytes = word & (u64::MAX >> (56 - 8 * last));
-        let final_byte = bytes >> (8 * last);
-        // This drops the three bits of the 5th byte that are beyond the 32nd.
-        let value = bytes & 0x7f
-            | bytes >> 1 & 0x3f80
-            | bytes >> 2 & 0x1f_c000
-            | bytes >> 3 & 0xfe0_0000
-            | bytes >> 4 & 0xf000_0000;
-        Ok(Uvarint {
-            value: u32::try_from(value).unwrap_or_default(),
-            // A single zero byte never reaches this function.
-            not_minimal: final_byte == 0,
-            high_bits: last == 4 && final_byte > 0x0f,
-        })
+/// Returns the value, the end offset and the last byte of the uvarint at `at`.
+#[inline(always)]
+fn uvarint_at(bytes: &[u8], at: usize) -> Option<(u32, usize, u32)> {
+    // Branching on the size lets the CPU start the next read before the size is known. Each byte is added whole, and its
+    // continuation bit is subtracted as a constant.
+    let first = u32::from(*bytes.get(at)?);
+    if first < 0x80 {
+        return Some((first, at + 1, first));
     }
+    std::hint::cold_path();
+    let second = u32::from(*bytes.get(at + 1)?);
+    let two = first + (second << 7) - 0x80;
+    if second < 0x80 {
+        return Some((two, at + 2, second));
+    }
+    let Some(&[_, _, third, fourth, fifth]) = bytes.get(at..at + 5) else {
+        // Fewer than five bytes are left.
+        std::hint::cold_path();
+        let third = u32::from(*bytes.get(at + 2)?);
+        let three = two + (third << 14) - (0x80 << 7);
+        if third < 0x80 {
+            return Some((three, at + 3, third));
+        }
+        let fourth = u32::from(*bytes.get(at + 3)?);
+        return (fourth < 0x80).then_some((three + (fourth << 21) - (0x80 << 14), at + 4, fourth));
+    };
+    let (third, fourth, fifth) = (u32::from(third), u32::from(fourth), u32::from(fifth));
+    let three = two + (third << 14) - (0x80 << 7);
+    let four = (three + (fourth << 21)).wrapping_sub(0x80 << 14);
+    if third & fourth < 0x80 {
+        // Selecting here saves a branch that mixed sizes would mispredict.
+        let select = |of_three, of_four| select_unpredictable(third < 0x80, of_three, of_four);
+        return Some((select(three, four), at + 3 + (third >> 7) as usize, select(third, fourth)));
+    }
+    // The shift drops the three bits of the 5th byte that are beyond the 32nd.
+    (fifth < 0x80).then_some(((four - (0x80 << 21)) | fifth << 28, at + 5, fifth))
+}
+
+/// Says why `left` bytes do not start with a uvarint.
+// If this is inlined, the compiler keeps computing the flags of a `Uvarint` that the caller does not use.
+#[cold]
+#[inline(never)]
+fn no_uvarint(left: usize) -> DecodeErrorKind {
+    if left < 5 { DecodeErrorKind::VarintTruncated } else { DecodeErrorKind::VarintTooLong }
 }
 
 /// Whether all bytes are ASCII. This checks up to 16 bytes at a time. The last chunk overlaps the previous one, which
@@ -163,55 +176,9 @@ pub fn is_utf8(bytes: &[u8]) -> bool {
 }
 
 /// Checks UTF-8 in bytes that are probably not all ASCII.
-///
-/// For nearly all text, it is enough to check that continuation bytes are in the right positions. This compares each
-/// byte with the three before it, a block at a time, which the compiler vectorizes. Rare characters fall back to the
-/// standard library, which checks non-ASCII text byte by byte.
 #[inline(never)]
 pub(crate) fn is_utf8_slow(bytes: &[u8]) -> bool {
-    let (&[first, second, third, ..], Some(last)) = (bytes, bytes.last_chunk()) else {
-        return std::str::from_utf8(bytes).is_ok();
-    };
-    // A string must not start inside a character, so treat the bytes before it as ASCII.
-    let (mut misplaced, mut rare) = look_at(&[0, 0, 0, first, second, third]);
-    // The last window may overlap the previous one, which is harmless.
-    let windows = bytes.windows(BEFORE + BLOCK).step_by(BLOCK).filter_map(<[u8]>::first_chunk::<{ BEFORE + BLOCK }>);
-    for window in windows.chain([last]) {
-        let (more_misplaced, more_rare) = look_at(window);
-        (misplaced, rare) = (misplaced | more_misplaced, rare | more_rare);
-    }
-    // A string must not end inside a character.
-    let cut = matches!(bytes, [.., 0xf0..=0xff, _, _] | [.., 0xe0..=0xff, _] | [.., 0xc0..=0xff]);
-    misplaced < 0x80 && !cut && (rare == 0 || std::str::from_utf8(bytes).is_ok())
-}
-
-/// `BLOCK` bytes are checked together. Each is compared with the `BEFORE` bytes that precede it.
-const BLOCK: usize = 32;
-const BEFORE: usize = 3;
-
-/// Given the three preceding bytes, sets the high bit if a continuation byte is expected. That is the case if `one`
-/// starts a character of at least two bytes, `two` of at least three, or `three` of four.
-#[inline(always)]
-fn due(one: u8, two: u8, three: u8) -> u8 {
-    one.saturating_sub(0xc0 - 0x80) | two.saturating_sub(0xe0 - 0x80) | three.saturating_sub(0xf0 - 0x80)
-}
-
-/// Whether a lead byte needs a full check, because it is invalid or may restrict the second byte.
-#[inline(always)]
-fn is_rare(byte: u8) -> bool {
-    (byte & 0xfe == 0xc0) | (byte == 0xe0) | (byte == 0xed) | (byte >= 0xf0)
-}
-
-/// Checks all but the first three bytes of a window, and returns `(misplaced, rare)`. The high bit of `misplaced` is
-/// set if a continuation byte is missing or unexpected. `rare` is non-zero if any byte [`is_rare`].
-#[inline(always)]
-fn look_at<const SIZE: usize>(window: &[u8; SIZE]) -> (u8, u8) {
-    let (three, two, one) = (window.iter(), window.iter().skip(1), window.iter().skip(2));
-    let bytes = window.iter().skip(BEFORE).zip(one).zip(two.zip(three));
-    bytes.fold((0, 0), |(misplaced, rare), ((&byte, &one), (&two, &three))| {
-        let continues = if byte & 0xc0 == 0x80 { 0x80 } else { 0 };
-        (misplaced | (due(one, two, three) ^ continues), rare | u8::from(is_rare(byte)))
-    })
+    simdutf8::basic::from_utf8(bytes).is_ok()
 }
 
 /// The result of a write: the offset after the written bytes, or an error.
@@ -316,29 +283,31 @@ impl Writer {
     /// Writes an unsigned varint in its shortest form.
     #[inline(always)]
     pub fn uvarint(&mut self, at: usize, value: u32) -> usize {
-        if value < 0x80 {
-            return self.array(at, [(value & 0x7f) as u8]);
-        }
-        // If the second byte is in bounds, so is the first.
-        if value < 0x4000
-            && let Some(second) = self.bytes.get_mut(at + 1)
-        {
-            *second = (value >> 7 & 0x7f) as u8;
-            if let Some(first) = self.bytes.get_mut(at) {
-                *first = (value & 0x7f) as u8 | 0x80;
-                return at + 2;
+        if let Some(&(spread, size)) = SHORT.get(value as usize >> 7) {
+            // Writing two bytes for either size needs no branch that mixed sizes would mispredict.
+            if let Some([.., first, second]) = self.bytes.get_mut(..at + 2) {
+                [*first, *second, _, _] = (value + spread).to_le_bytes();
+                return at + size as usize;
             }
+        } else if let Some(room) = self.bytes.get_mut(at..at + 8).and_then(<[u8]>::first_chunk_mut) {
+            // Write eight bytes and advance by the real size. A loop would cause branch mispredictions.
+            let size;
+            (*room, size) = uvarint_bytes(value);
+            return at + size;
         }
-        self.long_uvarint(at, value)
+        // The call gets the buffer by value, so that a loop can keep its address and length in registers.
+        let end;
+        (*self, end) = std::mem::take(self).with_uvarint(at, value);
+        end
     }
 
-    /// The slow path, for a varint of three or more bytes or a nearly full buffer.
+    /// The slow path, for a nearly full buffer.
+    #[cold]
     #[inline(never)]
-    fn long_uvarint(&mut self, at: usize, value: u32) -> usize {
-        // Write eight bytes and advance by the real size. A loop would cause branch mispredictions.
+    fn with_uvarint(mut self, at: usize, value: u32) -> (Writer, usize) {
         let (bytes, size) = uvarint_bytes(value);
-        self.array(at, bytes);
-        at + size
+        let end = self.slice(at, bytes.get(..size).unwrap_or_default());
+        (self, end)
     }
 
     /// Writes a string with a compact or int16 length prefix.
@@ -413,20 +382,33 @@ pub fn write_uvarint(out: &mut Vec<u8>, value: u32) {
     out.extend(bytes.iter().take(size));
 }
 
+/// For a uvarint of one or two bytes, by its high group: what to add to the value to get its bytes, and their number.
+#[allow(clippy::indexing_slicing, reason = "it is evaluated at compile time")]
+static SHORT: [(u32, u32); 0x80] = {
+    let (mut short, mut high) = ([(0, 1); 0x80], 1_u32);
+    while high < 0x80 {
+        short[high as usize] = ((high << 7) + 0x80, 2);
+        high += 1;
+    }
+    short
+};
+
 /// Encodes a uvarint. Returns a buffer and the number of bytes used.
 #[inline(always)]
 fn uvarint_bytes(value: u32) -> ([u8; 8], usize) {
     let value = u64::from(value);
-    // Move each group of seven bits into its own byte.
-    let groups = value & 0x7f
-        | (value << 1) & 0x7f00
-        | (value << 2) & 0x7f_0000
-        | (value << 3) & 0x7f00_0000
-        | (value << 4) & 0xf_0000_0000;
-    let last = (63 - (groups | 1).leading_zeros()) / 8;
-    // Set the continuation bit in every byte but the last.
-    let more = 0x80_8080_8080 & ((1 << (8 * last)) - 1);
-    ((groups | more).to_le_bytes(), last as usize + 1)
+    if value < 0x80 {
+        return (value.to_le_bytes(), 1);
+    }
+    // Adding a group of seven bits to itself moves it up by one bit, into its own byte.
+    if value < 0x4000 {
+        return ((value + (value & 0x3f80) + 0x80).to_le_bytes(), 2);
+    }
+    let pairs = value & 0x3fff | (value & 0xfff_c000) << 2;
+    let groups = pairs + (pairs & 0x3f80_3f80) + (value >> 28 << 32);
+    let (has_four, has_five) = (value >= 1 << 21, value >= 1 << 28);
+    let more = 0x8080 | u64::from(has_four) << 23 | u64::from(has_five) << 31;
+    ((groups | more).to_le_bytes(), 3 + usize::from(has_four) + usize::from(has_five))
 }
 
 #[cfg(test)]
@@ -493,6 +475,31 @@ mod tests {
     }
 
     #[test]
+    fn a_uvarint_is_read_alike_at_every_distance_from_the_end() {
+        let edges = [0, 1, 0x0f, 0x10, 0x7f, 0x80, 0x81, 0xff];
+        for number in 0..1_usize << 15 {
+            let five = [0, 3, 6, 9, 12].map(|shift| edges[number >> shift & 7]);
+            for bytes in (0..=5).map(|size| &five[..size]) {
+                let due = match bytes.iter().position(|&byte| byte < 0x80) {
+                    None if bytes.len() < 5 => Err(DecodeErrorKind::VarintTruncated),
+                    None => Err(DecodeErrorKind::VarintTooLong),
+                    Some(last) => {
+                        let wide = bytes[..=last].iter().rfold(0, |wide, byte| wide << 7 | u64::from(byte & 0x7f));
+                        let value = u32::try_from(wide % (1 << 32)).unwrap_or_default();
+                        Ok((
+                            Uvarint { value, not_minimal: last > 0 && bytes[last] == 0, high_bits: wide >> 32 > 0 },
+                            last + 1,
+                        ))
+                    }
+                };
+                let mut reader = Reader::new(bytes);
+                assert_eq!(reader.uvarint().map(|uvarint| (uvarint, reader.position())), due, "{bytes:x?}");
+                assert!(due.is_ok() || reader.position() == 0);
+            }
+        }
+    }
+
+    #[test]
     fn a_written_uvarint_is_what_the_guide_says_and_read_back() {
         let powers = (0..32).map(|bit| 1_u32 << bit);
         for value in powers.flat_map(|power| [power, power - 1, power + 1, power.wrapping_mul(0x5555), !power]) {
@@ -500,6 +507,8 @@ mod tests {
             write_uvarint(&mut out, value);
             let end = writer.uvarint(1, value);
             assert_eq!((out.split_off(1), writer.written(1, end)), (uvarint(value), &*uvarint(value)));
+            let mut roomy = Writer::new(vec![0xee; 9]);
+            assert_eq!((roomy.uvarint(1, value), roomy.written(1, end)), (end, &*uvarint(value)));
             assert_eq!(read(&uvarint(value)), Ok((value, false, false)));
         }
     }

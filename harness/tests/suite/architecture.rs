@@ -217,7 +217,7 @@ fn the_codec_does_no_io_and_forbids_unsafe() {
     assert!(manifest.contains("unsafe_code = \"forbid\""));
     let dependencies = manifest.split("[dependencies]").nth(1).and_then(|rest| rest.split('[').next()).unwrap();
     let names: Vec<&str> = dependencies.lines().filter_map(|line| line.split([' ', '.', '=']).next()).collect();
-    assert!(names.iter().all(|name| ["", "#", "serde", "serde_json"].contains(name)), "{names:?}");
+    assert!(names.iter().all(|name| ["", "#", "serde", "serde_json", "simdutf8"].contains(name)), "{names:?}");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Generates Rust from the definitions in `schemas`: for the common APIs, or for every API with the feature `all`.
 
+mod generate_decode;
 mod generate_owned;
 
 use codec::{FieldDefault, FieldSpec, FieldType, Fixed, MessageSpec, VersionRange};
@@ -100,6 +101,7 @@ impl Generator<'_> {
         for part in spec.structs.values() {
             structs += &self.structure(&part.name, &part.fields, None);
         }
+        structs += &self.decoders();
         let (lowest, highest) = ends(spec.valid_versions);
         let key = spec.api_key.map_or("None".to_owned(), |key| format!("Some(::codec::ApiKey({key}))"));
         let write = match self.condition(spec.flexible_versions).as_str() {

@@ -4,7 +4,7 @@
 //! borrowed. The structs cannot store unknown tagged fields; use [`codec::Value`] or [`codec::Tree`] to keep them.
 //!
 //! [`Message::encode_into`] is compiled for each message and is the fastest way to encode. It produces the same bytes
-//! as [`codec::encode()`] and fails for the same values. To read a struct, use [`codec::deserialize`].
+//! as [`codec::encode()`] and fails for the same values. [`Decode::decode`] is the fastest way to read a struct.
 //!
 //! [`owned`] has structs that own their data and decode themselves, for clients and servers.
 //!
@@ -21,7 +21,7 @@
 //!
 //! ```
 //! use codec::ApiVersion;
-//! use messages::Message;
+//! use messages::{Decode, Message};
 //! use messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 //!
 //! let topic = DescribeConfigsResource { resource_type: 2, resource_name: "t1", ..Default::default() };
@@ -29,7 +29,9 @@
 //! let bytes = request.encode(ApiVersion(4))?;
 //! // One resource: type 2, "t1", no keys; synonyms, no documentation.
 //! assert_eq!(bytes, [2, 2, 3, b't', b'1', 1, 0, 1, 0, 0]);
+//! assert_eq!(DescribeConfigsRequest::decode(ApiVersion(4), &bytes)?, request);
 //!
+//! // The interpreter also reports anomalies and unknown tagged fields.
 //! let layout = DescribeConfigsRequest::layout(ApiVersion(4))?;
 //! let decoded = codec::decode(&layout, &bytes)?;
 //! assert_eq!(codec::deserialize::<DescribeConfigsRequest>(decoded.view())?, request);
@@ -41,7 +43,15 @@ use codec::{ApiKey, ApiVersion, EncodeError, EncodeErrorKind, Layout, MessageSpe
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+mod decode;
+mod input;
 pub mod owned;
+mod undecodable;
+
+pub use decode::Decode;
+#[doc(hidden)]
+pub use input::Input;
+pub use undecodable::Undecodable;
 
 include!(concat!(env!("OUT_DIR"), "/messages.rs"));
 

@@ -4,13 +4,13 @@
 use codec::{
     ApiVersion, EncodeErrorKind, Layout, MessageSpec, decode, deserialize, encode, hex, properties, serialize,
 };
-use messages::{Message, elements, payload};
+use messages::{Decode, Input, Message, elements, payload};
 use proptest::prelude::*;
 use std::sync::{Arc, LazyLock};
 
 // Covers features that the bundled definitions lack.
 mod odd {
-    use super::{Message, elements, payload};
+    use super::{Decode, Input, Message, elements, payload};
     include!(concat!(env!("OUT_DIR"), "/tests.rs"));
 }
 

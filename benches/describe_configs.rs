@@ -10,6 +10,9 @@ pub const DEFINITION: &str = include_str!("../schemas/DescribeConfigsResponse.js
 pub const ASCII: &str = "How long a closed segment is kept, in milliseconds, before it may be deleted, -1";
 /// Non-ASCII documentation of about the same size.
 pub const MULTI_BYTE: &str = "Größe der Äcker, über alle Maße hinaus; ñandú 数据保留时间 (毫秒)";
+/// Documentation of 160 bytes. Its length takes two bytes, which are not UTF-8, so no two are validated together.
+pub const LONG: &str = "How long a closed segment is kept, in milliseconds, before it may be deleted, -1\
+    How long a closed segment is kept, in milliseconds, before it may be deleted, -1";
 
 /// A message that is measured.
 #[derive(Clone, Copy)]
@@ -29,9 +32,10 @@ pub const LARGE: Shape = Shape { name: "v4-53kB-ascii", version: 4, configs: 300
 /// The oldest version.
 pub const OLD: Shape = Shape { name: "v0-11kB-ascii", version: 0, ..LARGE };
 /// All shapes.
-pub const SHAPES: [Shape; 7] = [
+pub const SHAPES: [Shape; 8] = [
     LARGE,
     Shape { name: "v4-53kB-multi-byte", documentation: MULTI_BYTE, ..LARGE },
+    Shape { name: "v4-77kB-long", documentation: LONG, ..LARGE },
     Shape { name: "v4-2kB-ascii", configs: 12, ..LARGE },
     Shape { name: "v3-54kB-ascii", version: 3, ..LARGE },
     Shape { name: "v2-29kB-ascii", version: 2, ..LARGE },

@@ -4,14 +4,12 @@
 use codec::{
     Anomalies, Layout, NodeKind, NodeRef, Tree, Value, View, decode_into, deserialize, encode_into, serialize_into,
 };
-use criterion::measurement::WallTime;
-use criterion::{BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main};
 use kafka_conform_benches::describe_configs::{DEFINITION, Response, SHAPES, Shape, bytes, response};
 use kafka_conform_benches::peers::{Input, Peer};
+use kafka_conform_benches::timing::{Bench, Group};
 use kafka_conform_benches::{for_each_peer, layout, sum_of_fields, yardstick};
-use messages::{DescribeConfigsResponse, Message};
+use messages::{Decode, DescribeConfigsResponse, Message};
 use std::hint::black_box;
-use std::time::Duration;
 
 /// One message in all the forms it is measured in.
 struct Case {
@@ -36,10 +34,8 @@ impl Case {
         Case { name, version, layout, input: Input::new(&bytes), bytes, response, value }
     }
 
-    fn group<'c>(&self, criterion: &'c mut Criterion, what: &str) -> BenchmarkGroup<'c, WallTime> {
-        let mut group = criterion.benchmark_group(format!("describe-configs/{what}/{}", self.name));
-        group.throughput(Throughput::Bytes(self.bytes.len() as u64));
-        group
+    fn group<'f>(&self, bench: &Bench, what: &str) -> Group<'f> {
+        bench.group(format!("describe-configs/{what}/{}", self.name))
     }
 
     /// Whether the version has all fields of [`Response`].
@@ -108,6 +104,7 @@ fn check(case: &Case) {
     let message: DescribeConfigsResponse = deserialize(view).expect("a message");
     message.encode_into(layout.version(), &mut out).expect("a message");
     assert_eq!(&out, bytes);
+    assert_eq!(DescribeConfigsResponse::decode(layout.version(), bytes), Ok(message));
 
     if case.has_all_fields() {
         assert_eq!(deserialize(view).as_ref(), Ok(&case.response));
@@ -153,140 +150,109 @@ fn json(response: &Response<'_>, version: i16) -> serde_json::Value {
 }
 
 /// Benchmarks the peers' decoders. Several of our functions are compared with them.
-fn decode_of_peers(group: &mut BenchmarkGroup<'_, WallTime>, case: &Case) {
+fn decode_of_peers<'f>(group: &mut Group<'f>, case: &'f Case) {
     let Case { input, version, .. } = case;
     if case.is_of_peers() {
         for_each_peer!(P {
-            group.bench_function(P::NAME, |bencher| bencher.iter(|| P::decode_configs(black_box(input), *version)));
+            group.add(P::NAME, || P::decode_configs(black_box(input), *version));
         });
     }
 }
 
-fn decode(criterion: &mut Criterion, case: &Case) {
+fn decode(bench: &Bench, case: &Case) {
     let Case { layout, bytes, version, .. } = case;
     let mut tree = Tree::new();
-    let mut group = case.group(criterion, "decode");
-    group.bench_function("ours", |bencher| {
-        bencher.iter(|| decode_into(black_box(layout), black_box(bytes), 0, black_box(&mut tree)))
-    });
-    group.bench_function("yardstick", |bencher| bencher.iter(|| yardstick::decode(black_box(bytes), *version)));
+    let mut group = case.group(bench, "decode");
+    group.add("ours", || decode_into(black_box(layout), black_box(bytes), 0, black_box(&mut tree)));
+    group.add("yardstick", || yardstick::decode(black_box(bytes), *version));
     decode_of_peers(&mut group, case);
     group.finish();
 }
 
-fn validate(criterion: &mut Criterion, case: &Case) {
+fn validate(bench: &Bench, case: &Case) {
     let Case { layout, bytes, version, .. } = case;
     let mut anomalies = Anomalies::new();
-    let mut group = case.group(criterion, "validate");
-    group.bench_function("ours", |bencher| {
-        bencher.iter(|| codec::validate(black_box(layout), black_box(bytes), 0, black_box(&mut anomalies)))
-    });
-    group.bench_function("yardstick", |bencher| bencher.iter(|| yardstick::decode(black_box(bytes), *version)));
+    let mut group = case.group(bench, "validate");
+    group.add("ours", || codec::validate(black_box(layout), black_box(bytes), 0, black_box(&mut anomalies)));
+    group.add("yardstick", || yardstick::decode(black_box(bytes), *version));
     group.finish();
 }
 
-fn decode_and_read(criterion: &mut Criterion, case: &Case) {
+fn decode_and_read(bench: &Bench, case: &Case) {
     let Case { layout, bytes, version, input, .. } = case;
-    let mut tree = Tree::new();
-    let mut group = case.group(criterion, "decode-and-read");
+    let mut group = case.group(bench, "decode-and-read");
     for (name, length) in [("ours", octets as fn(NodeRef<'_>) -> Option<usize>), ("ours-as-str", text)] {
-        group.bench_function(name, |bencher| {
-            bencher.iter(|| {
-                let read = decode_into(black_box(layout), black_box(bytes), 0, black_box(&mut tree));
-                read.map(|_| sum(View::new(layout, bytes, &tree).root(), length))
-            })
+        let mut tree = Tree::new();
+        group.add(name, move || {
+            let read = decode_into(black_box(layout), black_box(bytes), 0, black_box(&mut tree));
+            read.map(|_| sum(View::new(layout, bytes, &tree).root(), length))
         });
     }
-    group.bench_function("yardstick", |bencher| {
-        bencher.iter(|| yardstick::decode(black_box(bytes), *version).map(|message| sum_of_fields!(&message)))
-    });
+    group.add("yardstick", || yardstick::decode(black_box(bytes), *version).map(|message| sum_of_fields!(&message)));
     if case.is_of_peers() {
         for_each_peer!(P {
             let read = || P::sum(&P::decode_configs(black_box(input), *version));
-            group.bench_function(P::NAME, |bencher| bencher.iter(read));
+            group.add(P::NAME, read);
         });
     }
     group.finish();
 }
 
 /// Decodes into user-defined structs like the peers', at the versions that have all their fields.
-fn decode_typed(criterion: &mut Criterion, case: &Case) {
+fn decode_typed(bench: &Bench, case: &Case) {
     let Case { layout, bytes, version, .. } = case;
     let mut tree = Tree::new();
-    let mut group = case.group(criterion, "decode-typed");
-    group.bench_function("ours", |bencher| {
-        bencher.iter(|| {
-            let read = decode_into(black_box(layout), black_box(bytes), 0, black_box(&mut tree));
-            read.map(|_| _ = black_box(deserialize::<Response>(View::new(layout, bytes, &tree))))
-        })
+    let mut group = case.group(bench, "decode-typed");
+    group.add("ours", || {
+        let read = decode_into(black_box(layout), black_box(bytes), 0, black_box(&mut tree));
+        read.map(|_| _ = black_box(deserialize::<Response>(View::new(layout, bytes, &tree))))
     });
-    group.bench_function("yardstick", |bencher| bencher.iter(|| yardstick::decode(black_box(bytes), *version)));
+    group.add("yardstick", || yardstick::decode(black_box(bytes), *version));
     decode_of_peers(&mut group, case);
     group.finish();
 }
 
-fn encode(criterion: &mut Criterion, case: &Case) {
+/// Decodes into the generated struct, which is the equivalent of the peers' decoders.
+fn decode_message(bench: &Bench, case: &Case) {
+    let Case { layout, bytes, version, .. } = case;
+    let mut group = case.group(bench, "decode-message");
+    group.add("ours", || DescribeConfigsResponse::decode(black_box(layout.version()), black_box(bytes)));
+    group.add("yardstick", || yardstick::decode(black_box(bytes), *version));
+    decode_of_peers(&mut group, case);
+    group.finish();
+}
+
+fn encode(bench: &Bench, case: &Case) {
     let Case { layout, bytes, version, input, value, response, .. } = case;
     let mut tree = Tree::new();
     decode_into(layout, bytes, 0, &mut tree).expect("a message");
     let view = View::new(layout, bytes, &tree);
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut group = case.group(criterion, "encode");
-    group.bench_function("ours-from-tree", |bencher| {
-        bencher.iter(|| {
-            out.clear();
-            encode_into(black_box(layout), black_box(view).root(), black_box(&mut out))
-        })
-    });
-    group.bench_function("ours-from-value", |bencher| {
-        bencher.iter(|| {
-            out.clear();
-            encode_into(black_box(layout), black_box(value), black_box(&mut out))
-        })
-    });
     let message: DescribeConfigsResponse = deserialize(view).expect("a message");
-    group.bench_function("ours-from-message", |bencher| {
-        bencher.iter(|| {
-            out.clear();
-            black_box(&message).encode_into(layout.version(), black_box(&mut out))
-        })
-    });
-    group.bench_function("ours-from-struct", |bencher| {
-        bencher.iter(|| {
-            out.clear();
-            serialize_into(black_box(layout), black_box(response), black_box(&mut out))
-        })
-    });
+    let mut group = case.group(bench, "encode");
+    group.add_writer("ours-from-tree", |out| encode_into(black_box(layout), black_box(view).root(), out));
+    group.add_writer("ours-from-value", |out| encode_into(black_box(layout), black_box(value), out));
+    group.add_writer("ours-from-message", |out| black_box(&message).encode_into(layout.version(), out));
+    group.add_writer("ours-from-struct", |out| serialize_into(black_box(layout), black_box(response), out));
     if case.is_of_peers() {
         for_each_peer!(P {
             let message = P::decode_configs(input, *version);
-            group.bench_function(P::NAME, |bencher| {
-                bencher.iter(|| {
-                    out.clear();
-                    P::encode_configs(black_box(&message), *version, black_box(&mut out));
-                })
-            });
+            group.add_writer(P::NAME, move |out| P::encode_configs(black_box(&message), *version, out));
         });
     }
     group.finish();
 }
 
-fn describe_configs_response(criterion: &mut Criterion) {
+fn main() {
+    let bench = &Bench::from_arguments();
     for case in SHAPES.map(Case::new) {
         check(&case);
-        decode(criterion, &case);
-        validate(criterion, &case);
-        decode_and_read(criterion, &case);
+        decode(bench, &case);
+        validate(bench, &case);
+        decode_and_read(bench, &case);
         if case.has_all_fields() {
-            decode_typed(criterion, &case);
+            decode_typed(bench, &case);
         }
-        encode(criterion, &case);
+        decode_message(bench, &case);
+        encode(bench, &case);
     }
 }
-
-criterion_group! {
-    name = benches;
-    config = Criterion::default().warm_up_time(Duration::from_millis(300)).measurement_time(Duration::from_secs(1)).sample_size(50);
-    targets = describe_configs_response
-}
-criterion_main!(benches);

@@ -4,8 +4,8 @@
 use codec::wire::Reader;
 use codec::{Anomalies, Tree, View, decode_into, deserialize, encode_into, serialize_into, validate};
 use kafka_conform_benches::describe_configs::{LARGE, OLD, Shape};
-use kafka_conform_benches::{describe_configs, layout, names, uvarints};
-use messages::{DescribeConfigsResponse, Message};
+use kafka_conform_benches::{SAME_COPIES, batches, describe_configs, layout, names, uvarints};
+use messages::{Decode, DescribeConfigsResponse, Message};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::hint::black_box;
@@ -15,11 +15,6 @@ use std::process::{Command, ExitCode};
 /// The allowed relative difference from the recorded count. A higher count fails; a lower one should be recorded.
 const TOLERANCE: f64 = 0.05;
 
-/// Forces glibc to use the baseline x86-64 memcpy. By default it chooses by CPU features, and `rep movsb` counts as one
-/// instruction per byte. The list has the feature names of several glibc versions. Other platforms ignore it.
-const SAME_COPIES: &str = "glibc.cpu.hwcaps=-AVX512F,-AVX512VL,-AVX512F_Usable,-AVX2,-AVX2_Usable,\
-    -AVX_Fast_Unaligned_Load,-ERMS,-FSRM,-SSSE3,-SSE4_1";
-
 /// One call of a counted operation. It does all its work each time, and panics on failure.
 type Operation = Box<dyn FnMut()>;
 
@@ -27,7 +22,7 @@ type Operation = Box<dyn FnMut()>;
 type Prepare = fn() -> Operation;
 
 /// The counted operations, by name.
-const OPERATIONS: [(&str, Prepare); 9] = [
+const OPERATIONS: [(&str, Prepare); 12] = [
     ("describe-configs/decode/v4-53kB-ascii", || decode(LARGE)),
     ("describe-configs/decode/v0-11kB-ascii", || decode(OLD)),
     ("describe-configs/validate/v4-53kB-ascii", validate_large),
@@ -37,6 +32,9 @@ const OPERATIONS: [(&str, Prepare); 9] = [
     ("describe-configs/encode/v4-53kB-ascii/from-value", encode_from_value),
     ("uvarint/decode/95-5-mix/100000", read_uvarints),
     ("compact-string/decode/8-40-ascii", decode_names),
+    ("describe-configs/decode-message/v4-53kB-ascii", decode_message),
+    ("record-batch/read/10B", read_batch),
+    ("record-batch/write/10B", write_batch),
 ];
 
 fn decode(shape: Shape) -> Operation {
@@ -117,6 +115,27 @@ fn encode_from_struct() -> Operation {
         out.clear();
         serialize_into(black_box(&layout), black_box(&response), black_box(&mut out)).expect("a message");
         assert_eq!(out.len(), bytes.len());
+    })
+}
+
+fn decode_message() -> Operation {
+    let (layout, bytes, _) = large();
+    Box::new(move || {
+        let message = DescribeConfigsResponse::decode(layout.version(), black_box(&bytes)).expect("a message");
+        assert_eq!(black_box(message).results.len(), 1);
+    })
+}
+
+fn read_batch() -> Operation {
+    let bytes = batches::bytes(&batches::produced(batches::SHAPES[0]));
+    Box::new(move || _ = black_box(batches::read(black_box(&bytes))))
+}
+
+fn write_batch() -> Operation {
+    let (produced, mut out) = (batches::produced(batches::SHAPES[0]), Vec::new());
+    Box::new(move || {
+        out.clear();
+        batches::write(black_box(&produced), black_box(&mut out));
     })
 }
 

@@ -3,11 +3,10 @@
 //! over buffers, so the other benches measure them inside messages.
 
 use codec::wire::{Reader, Writer};
-use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use integer_encoding::VarInt;
+use kafka_conform_benches::timing::Bench;
 use kafka_conform_benches::uvarints::{bytes, mostly_short, values};
 use std::hint::black_box;
-use std::time::Duration;
 
 const VALUES: usize = 1_000_000;
 
@@ -45,6 +44,7 @@ macro_rules! decoder {
 /// Makes the sum depend on the order of values; one multiplication, the same for all.
 const CHECK: u64 = 3;
 
+#[inline(never)]
 fn decode_ours(bytes: &[u8]) -> u64 {
     let mut reader = Reader::new(bytes);
     let mut sum = 0_u64;
@@ -110,26 +110,21 @@ fn encoders() -> [(&'static str, Encode); 6] {
     ]
 }
 
-fn uvarint(criterion: &mut Criterion) {
+fn main() {
+    let bench = &Bench::from_arguments();
     for (shape, values) in shapes() {
         let bytes = bytes(&values);
         check(&values, &bytes);
-        let mut group = criterion.benchmark_group(format!("uvarint/decode/{shape}"));
-        group.throughput(Throughput::Elements(VALUES as u64));
+        let mut group = bench.group(format!("uvarint/decode/{shape}"));
         for (name, decode) in decoders() {
-            group.bench_function(name, |bencher| bencher.iter(|| decode(black_box(&bytes))));
+            let bytes = &bytes;
+            group.add(name, move || decode(black_box(bytes)));
         }
         group.finish();
-        let mut out = Vec::with_capacity(bytes.len() + 16);
-        let mut group = criterion.benchmark_group(format!("uvarint/encode/{shape}"));
-        group.throughput(Throughput::Elements(VALUES as u64));
+        let mut group = bench.group(format!("uvarint/encode/{shape}"));
         for (name, encode) in encoders() {
-            group.bench_function(name, |bencher| {
-                bencher.iter(|| {
-                    out.clear();
-                    encode(black_box(&values), black_box(&mut out));
-                })
-            });
+            let values = &values;
+            group.add_writer(name, move |out| encode(black_box(values), out));
         }
         group.finish();
     }
@@ -147,10 +142,3 @@ fn check(values: &[u32], bytes: &[u8]) {
         assert!(out == bytes, "{name}");
     }
 }
-
-criterion_group! {
-    name = benches;
-    config = Criterion::default().warm_up_time(Duration::from_millis(300)).measurement_time(Duration::from_secs(1)).sample_size(50);
-    targets = uvarint
-}
-criterion_main!(benches);

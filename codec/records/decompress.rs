@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::io::Read;
 
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
-use ruzstd::decoding::{FrameDecoder, StreamingDecoder};
+use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use twox_hash::{XxHash32, XxHash64};
 
 use super::compression::SNAPPY_HEADER;
@@ -29,7 +29,7 @@ impl Codec {
             Codec::Zstd if magic < 2 => return Err(format!("zstd needs magic 2, not {magic}").into()),
             Codec::Zstd => zstd(bytes, &mut output),
         };
-        *budget = budget.saturating_sub(output.bytes.len());
+        *budget = output.limit.saturating_sub(output.bytes.len());
         match result {
             Ok(()) => Ok(output.bytes),
             Err(ReadError::Malformed(what)) => Err(format!("the records are not valid {}: {what}", self.name()).into()),
@@ -159,17 +159,28 @@ fn lz4(mut rest: &[u8], magic: u8, output: &mut Output) -> Result<(), ReadError>
 
 /// Reads all frames, and verifies the size and the checksum that each declares.
 fn zstd(mut rest: &[u8], output: &mut Output) -> Result<(), ReadError> {
-    let mut decoder = FrameDecoder::new();
+    const MAX_BLOCK: usize = 128 << 10;
     while !rest.is_empty() {
-        let start = output.bytes.len();
-        match StreamingDecoder::new_with_decoder(&mut rest, &mut decoder) {
-            Ok(frame) => output.read_from(frame)?,
+        // A decoder that is used again would reserve the whole window that the frame declares.
+        let (mut decoder, start) = (FrameDecoder::new(), output.bytes.len());
+        match decoder.init(&mut rest) {
+            Ok(()) => {}
             Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame { length, .. })) => {
                 take(&mut rest, length as usize)?;
                 continue;
             }
             Err(error) => return Err(malformed(error)),
         }
+        // As a stream, the decoder would hold back a window of up to 128 MiB before the limit sees a byte.
+        let room = output.limit - start;
+        let is_whole = decoder.decode_blocks(&mut rest, BlockDecodingStrategy::UptoBytes(room + 1));
+        if !matches!(is_whole, Ok(true)) {
+            // What it decoded counts too, and only the number of blocks is known.
+            output.limit -= room.min(decoder.blocks_decoded().saturating_mul(MAX_BLOCK));
+            return is_whole.map_err(malformed).and_then(|_| output.has_room(room + 1));
+        }
+        output.has_room(decoder.can_collect())?;
+        output.read_from(&mut decoder)?;
         let content = &output.bytes[start..];
         // The decoder reports 0 for a frame that declares no size.
         if ![0, content.len() as u64].contains(&decoder.content_size()) {

@@ -20,7 +20,7 @@ pub use batch::{Batch, Record};
 pub use compression::Codec;
 pub use error::ReadError;
 pub use owned::{OwnedBatch, OwnedRecord};
-pub use read::{Budget, number, read, try_read, verify};
+pub use read::{Budget, Read as ReadBatch, number, read, read_each, try_read, verify};
 pub use stated::write;
 
 /// The definition of the JSON form that cases and reports use for records.

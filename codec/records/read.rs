@@ -49,6 +49,11 @@ pub fn try_read(bytes: &[u8], left: &mut Budget) -> Result<Json, ReadError> {
     Ok(read_all(bytes, Mode::Read, left)?.iter().map(Read::json).collect())
 }
 
+/// Like [`try_read`], for a caller that writes the JSON record by record. The whole JSON takes many times the memory.
+pub fn read_each(bytes: &[u8], left: &mut Budget) -> Result<Vec<Read>, ReadError> {
+    read_all(bytes, Mode::Read, left)
+}
+
 /// Checks batches as [`try_read`] does, but is faster because it converts no records to JSON.
 pub fn verify(bytes: &[u8], left: &mut Budget) -> Result<(), ReadError> {
     read_all(bytes, Mode::Verify, left).map(drop)
@@ -64,18 +69,33 @@ pub(super) enum Mode {
 }
 
 /// A batch, and the fields that follow from its content.
-pub(super) struct Read {
+pub struct Read {
     pub(super) batch: OwnedBatch,
     length: usize,
     crc: u32,
 }
 
 impl Read {
+    /// Returns the batch.
+    pub fn batch(&self) -> &OwnedBatch {
+        &self.batch
+    }
+
+    /// Returns the elements of `Records` in its JSON form.
+    pub fn records(&self) -> impl Iterator<Item = impl Serialize> {
+        self.batch.records.iter().map(|record| Shown::of(record, self.batch.control_type(record)))
+    }
+
     fn json(&self) -> Json {
+        let mut json = self.header();
+        json["Records"] = self.records().map(|record| json!(record)).collect();
+        json
+    }
+
+    /// Returns its JSON form without `Records`.
+    pub fn header(&self) -> Json {
         let batch = &self.batch;
-        let records: Json =
-            batch.records.iter().map(|record| json!(Shown::of(record, batch.control_type(record)))).collect();
-        let mut json = json!({
+        json!({
             "BaseOffset": number_of(batch.base_offset), "BatchLength": self.length,
             "PartitionLeaderEpoch": batch.partition_leader_epoch, "Magic": batch.magic, "Crc": self.crc,
             "Codec": batch.codec.name(), "TimestampType": if batch.has_log_append_time { "LogAppendTime" } else { "CreateTime" },
@@ -83,9 +103,7 @@ impl Read {
             "LastOffsetDelta": batch.last_offset_delta, "BaseTimestamp": number_of(batch.base_timestamp),
             "MaxTimestamp": number_of(batch.max_timestamp), "ProducerId": number_of(batch.producer_id),
             "ProducerEpoch": batch.producer_epoch, "BaseSequence": batch.base_sequence, "RecordsCount": batch.records.len(),
-        });
-        json["Records"] = records;
-        json
+        })
     }
 }
 

@@ -178,7 +178,8 @@ fn offset(row: &str) -> Option<(&str, bool, &str)> {
     let digits = word.strip_suffix(':').unwrap_or(word);
     let colon = digits.len() < word.len();
     let digits = digits.strip_prefix("0x").unwrap_or(digits);
-    let valid = digits.len() >= 4 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+    // Each row is compared with the first offset, so that must be short.
+    let valid = (4..=22).contains(&digits.len()) && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     valid.then_some((digits, colon, rest))
 }
 
@@ -221,8 +222,9 @@ fn dump(text: &str) -> Result<Vec<u8>, String> {
             let end = number(digits).zip(number(first)).and_then(|(end, first)| end.checked_sub(first));
             let end = end.filter(|&end| end <= LIMIT && width > 0);
             let end = end.ok_or_else(|| place("repeated rows were omitted (*); dump all rows, e.g. with od -v"))?;
-            while (bytes.len() as u64) < end {
-                bytes.push(bytes[bytes.len() - width]);
+            let (from, end) = (bytes.len() - width, end as usize);
+            while bytes.len() < end {
+                bytes.extend_from_within(from..bytes.len().min(from + end - bytes.len()));
             }
         }
         if !follows(first, digits, bytes.len()) {
@@ -242,13 +244,18 @@ fn dump(text: &str) -> Result<Vec<u8>, String> {
 /// Appends the bytes of a row, and returns whether the row has a text column. That column may look like hex, so it is
 /// recognized by comparing it with the bytes.
 fn row(row: &str, bytes: &mut Vec<u8>) -> Result<bool, String> {
+    /// `xxd` has at most this many bytes in a row. The comparison after each word of a longer one would take quadratic time.
+    const WIDEST: usize = 256;
     let (start, mut left) = (bytes.len(), row);
     loop {
         let rest = left.trim_start();
         if rest.is_empty() {
             return Ok(false);
         }
-        if left.len() - rest.len() > 1 && bytes.len() > start && is_text_of(rest, &bytes[start..]) {
+        if left.len() - rest.len() > 1
+            && (1..=WIDEST).contains(&(bytes.len() - start))
+            && is_text_of(rest, &bytes[start..])
+        {
             return Ok(true);
         }
         let (word, after) = rest.split_at(rest.find(char::is_whitespace).unwrap_or(rest.len()));
@@ -401,6 +408,16 @@ unsigned int f_bin_len = 33;
         ] {
             assert_eq!(parse(text).map(|bytes| codec::hex(&bytes)).as_deref(), Ok(bytes), "{text}");
         }
+    }
+
+    #[test]
+    fn a_megabyte_of_any_dump_is_read_in_linear_time() {
+        let started = std::time::Instant::now();
+        assert_eq!(parse(&format!("0000:{}", "  00".repeat(250_000))), Ok(vec![0; 250_000]));
+        let rows: String = (1..50_000).map(|row| format!("{row:04x}: 00\n")).collect();
+        assert!(parse(&format!("{}: 00\n{rows}z", "0".repeat(500_000))).is_err());
+        // Quadratic time takes minutes.
+        assert!(started.elapsed().as_secs() < 20);
     }
 
     #[test]

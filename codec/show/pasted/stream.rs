@@ -17,10 +17,12 @@ pub struct Part {
 /// and "YAML", and tshark's "raw".
 pub fn stream(text: &str) -> Option<Result<Vec<Part>, String>> {
     let lines = text.lines().filter(|line| !line.trim().is_empty());
-    if text.contains("char peer0_0[]") || text.contains("char peer1_0[]") {
+    // Elsewhere in a line, such words may be data: in a string, or in the text column of a dump.
+    let has_line = |start: &str| text.contains(start) && lines.clone().any(|line| line.trim_start().starts_with(start));
+    if has_line("char peer0_0[]") || has_line("char peer1_0[]") {
         return Some(arrays(text));
     }
-    if text.contains("!!binary") && text.contains("peer:") {
+    if has_line("data: !!binary") && text.contains("peer:") {
         return Some(yaml(text));
     }
     if let Some(mode) = lines.clone().take(2).find_map(|line| line.trim().strip_prefix("Follow: ")) {
@@ -93,6 +95,13 @@ fn yaml(text: &str) -> Result<Vec<Part>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn data_that_has_the_words_of_a_stream_is_no_stream() {
+        for text in [r"b'\x00 peer: 1 data: !!binary |'", "0000: 6368 6172 2070 6565 7230 5f30 5b5d  char peer0_0[]"] {
+            assert_eq!(stream(text), None, "{text}");
+        }
+    }
 
     #[test]
     fn each_form_of_a_followed_stream_gives_the_same_parts() {

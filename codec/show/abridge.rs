@@ -17,6 +17,8 @@ pub(super) const OMITTED: &str = "...";
 pub(super) struct Abridger {
     /// The number of lines until omitting starts.
     lines_left: usize,
+    /// The most bytes in a record that is shown.
+    record: usize,
     /// The sorted offsets of the anomalies.
     anomalies: Vec<usize>,
 }
@@ -27,15 +29,24 @@ impl Abridger {
         let mut anomalies: Vec<usize> =
             parts.flat_map(|part| part.tree.anomalies()).map(|one| one.start as usize).collect();
         anomalies.sort_unstable();
-        Abridger { lines_left: if message.is_abridged { LINES } else { usize::MAX }, anomalies }
+        let (lines_left, record) = if message.is_abridged { (LINES, BYTES) } else { (usize::MAX, usize::MAX) };
+        Abridger { lines_left, record, anomalies }
     }
 
     pub(super) fn count_line(&mut self) {
         self.lines_left = self.lines_left.saturating_sub(1);
     }
 
-    pub(super) fn is_full(&self) -> bool {
+    fn is_full(&self) -> bool {
         self.lines_left == 0
+    }
+
+    /// Whether to omit a record. A compressed one may be far larger than its message.
+    pub(super) fn omits_record(&self, record: &records::Record<'_>) -> bool {
+        let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+        // The JSON of an empty header has about 20 bytes.
+        let headers = || record.headers().map(|(key, value)| 20 + key.len() + length(value)).sum::<usize>();
+        self.is_full() || length(record.key) + length(record.value) + headers() > self.record
     }
 
     fn omits(&self, span: &Range<usize>) -> bool {

@@ -2,7 +2,7 @@
 
 use super::Kind;
 use super::abridge::Omitted;
-use super::lines::{Place, Writer, join};
+use super::lines::{Detail, Place, Writer, join};
 use super::value_text::{octets_text, uvarint};
 use codec::{NodeRef, WireType};
 use records::{Batch, Record};
@@ -32,6 +32,13 @@ pub fn record_text(record: &Record<'_>) -> String {
     let _ = serde_json::to_writer(&mut json, record);
     let json = String::from_utf8(json).unwrap_or_default();
     if json.is_ascii() && !json.contains('\x7f') { json } else { crate::text::visible_json(&json) }
+}
+
+/// Like [`record_text`], for a record of `__consumer_offsets`.
+fn opened_text(record: &Record<'_>) -> String {
+    let mut json = Vec::new();
+    let _ = crate::offsets::Record::from(record).write(&mut crate::text::VisibleJson(&mut json));
+    String::from_utf8(json).unwrap_or_default()
 }
 
 impl Writer<'_> {
@@ -94,10 +101,16 @@ impl Writer<'_> {
                     Ok(read) => {
                         let mut omitted = Omitted::of("record");
                         for (number, record) in read.records().enumerate() {
-                            if self.abridger.is_full() {
+                            if self.abridger.omits_record(&record) {
                                 omitted.add(span.clone());
                                 continue;
                             }
+                            self.omitted(&mut omitted, Place { depth: at.depth + 2, ..at });
+                            let value = match self.detail {
+                                Detail::Places => String::new(),
+                                Detail::All if self.has_offsets && !read.is_control() => opened_text(&record),
+                                Detail::All => record_text(&record),
+                            };
                             // All records share one span, because a compressed record has no offset in the input.
                             let line = self.push(
                                 at.depth + 2,
@@ -107,7 +120,7 @@ impl Writer<'_> {
                                 span.clone(),
                                 at.kind,
                             );
-                            line.value = record_text(&record);
+                            line.value = value;
                         }
                         self.omitted(&mut omitted, Place { depth: at.depth + 2, ..at });
                     }

@@ -7,6 +7,8 @@ use serde_json::Value as Json;
 
 static DEFINITIONS: LazyLock<Protocol> =
     LazyLock::new(|| Protocol::lazy([include_str!("subscription.json"), include_str!("assignment.json")]));
+/// The newest version of both.
+pub(super) const NEWEST: i16 = 3;
 /// Larger fields stay closed, because their values take many times as much memory.
 const LARGEST: usize = 1 << 20;
 
@@ -31,6 +33,8 @@ pub(super) fn open<'a>(view: View<'a>, node: NodeRef<'a>) -> Option<Opened<'a>> 
     let name = match (view.layout().spec().api_name(), &*node.layout_field()?.name) {
         ("JoinGroup", "Metadata") | ("DescribeGroups", "MemberMetadata") => "subscription",
         ("SyncGroup", "Assignment") | ("DescribeGroups", "MemberAssignment") => "assignment",
+        ("GroupMetadataValue", "Subscription") | ("ConsumerGroupMemberMetadataValue", "Metadata") => "subscription",
+        ("GroupMetadataValue", "Assignment") => "assignment",
         _ => return None,
     };
     let protocol_type = view.get("ProtocolType").and_then(|node| node.text());
@@ -47,7 +51,7 @@ fn decoded<'a>(name: &'a str, bytes: &'a [u8], start: usize) -> Option<Opened<'a
     (tree.anomaly_count() == 0).then_some(Opened { name, layout, bytes, tree })
 }
 
-fn layout(name: &str, version: i16) -> Option<Arc<Layout>> {
+pub(super) fn layout(name: &str, version: i16) -> Option<Arc<Layout>> {
     let definition = match name {
         "subscription" => "ConsumerProtocolSubscription",
         "assignment" => "ConsumerProtocolAssignment",

@@ -3,10 +3,12 @@
 use std::io::{self, BufWriter, Write};
 
 use codec::{NodeKind, NodeRef, View, WireType, hex};
-use records::Budget;
+use records::{Budget, ReadBatch};
+use serde::Serializer as _;
 use serde_json::to_writer;
 
-use super::{Message, consumer};
+use super::lines::{Detail, each_bare_line};
+use super::{Message, consumer, offsets};
 
 const BUFFER: usize = 64 << 10;
 
@@ -18,24 +20,72 @@ pub fn write_value(view: View<'_>, out: &mut dyn Write) -> io::Result<()> {
 /// Like [`write_value`], but opens the bytes that have a known format. Beside its `hex`, such a field has `batches`,
 /// `subscription` or `assignment`. Records that cannot be read have `error`.
 pub fn write_opened(view: View<'_>, out: &mut dyn Write) -> io::Result<()> {
-    write_whole(view, &mut Some(Budget::default()), out)
+    write_whole(view, &mut Some(Opening::default()), out)
 }
 
-/// Bytes are opened only if there is a budget.
-fn write_whole(view: View<'_>, budget: &mut Option<Budget>, out: &mut dyn Write) -> io::Result<()> {
+impl Message<'_> {
+    /// Like [`write_opened`], for its header or body. After [`Message::with_offsets`], records also have `offsets`.
+    pub fn write_opened(&self, view: View<'_>, out: &mut dyn Write) -> io::Result<()> {
+        write_whole(view, &mut Some(Opening { has_offsets: self.has_offsets, ..Opening::default() }), out)
+    }
+}
+
+/// Like [`write_opened`], without a buffer of its own.
+pub(super) fn write_small(view: View<'_>, mut out: &mut dyn Write) -> io::Result<()> {
+    value(view, view.root(), &mut Some(Opening::default()), &mut out)
+}
+
+/// How to open records.
+#[derive(Default)]
+struct Opening {
+    budget: Budget,
+    has_offsets: bool,
+}
+
+/// Writes the same JSON as serializing what [`records::try_read`] returns, without building that value.
+pub(super) fn write_batches(batches: &[ReadBatch], out: &mut dyn Write) -> io::Result<()> {
+    out.write_all(b"[")?;
+    for (index, batch) in batches.iter().enumerate() {
+        let header = serde_json::to_vec(&batch.header())?;
+        out.write_all(separator(index))?;
+        out.write_all(header.strip_suffix(b"}").unwrap_or(&header))?;
+        out.write_all(b",\"Records\":")?;
+        serde_json::Serializer::new(&mut *out).collect_seq(batch.records())?;
+        out.write_all(b"}")?;
+    }
+    out.write_all(b"]")
+}
+
+/// Writes the member `offsets`, with each record that is no transaction marker. Returns whether all are valid.
+pub(super) fn write_offsets(batches: &[ReadBatch], out: &mut dyn Write) -> io::Result<bool> {
+    let mut is_valid = true;
+    out.write_all(b",\"offsets\":[")?;
+    let batches = batches.iter().map(ReadBatch::batch).filter(|batch| !batch.is_control);
+    for (index, record) in batches.flat_map(|batch| &batch.records).enumerate() {
+        out.write_all(separator(index))?;
+        is_valid &= offsets::Record::from(record).write(out)?;
+    }
+    out.write_all(b"]").map(|()| is_valid)
+}
+
+fn separator(index: usize) -> &'static [u8] {
+    if index == 0 { b"" } else { b"," }
+}
+
+/// Bytes are opened only if `opening` says how.
+fn write_whole(view: View<'_>, opening: &mut Option<Opening>, out: &mut dyn Write) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(BUFFER, out);
-    value(view, view.root(), budget, &mut out)?;
+    value(view, view.root(), opening, &mut out)?;
     out.into_inner().map(drop).map_err(io::IntoInnerError::into_error)
 }
 
-fn value(view: View<'_>, node: NodeRef<'_>, budget: &mut Option<Budget>, out: &mut impl Write) -> io::Result<()> {
-    let separator = |index: usize| if index == 0 { &b""[..] } else { b"," };
+fn value(view: View<'_>, node: NodeRef<'_>, opening: &mut Option<Opening>, out: &mut impl Write) -> io::Result<()> {
     match node.wire().filter(|_| !node.is_null()) {
         Some(WireType::Array { .. }) => {
             out.write_all(b"[")?;
             for (index, element) in node.elements().enumerate() {
                 out.write_all(separator(index))?;
-                value(view, element, budget, out)?;
+                value(view, element, opening, out)?;
             }
             out.write_all(b"]")
         }
@@ -51,7 +101,7 @@ fn value(view: View<'_>, node: NodeRef<'_>, budget: &mut Option<Budget>, out: &m
                 to_writer(&mut *out, &*field.name)?;
                 out.write_all(b":")?;
                 match child {
-                    Some(child) => value(view, child, budget, out)?,
+                    Some(child) => value(view, child, opening, out)?,
                     None => to_writer(&mut *out, &field.default)?,
                 }
                 count += 1;
@@ -71,12 +121,18 @@ fn value(view: View<'_>, node: NodeRef<'_>, budget: &mut Option<Budget>, out: &m
         Some(WireType::Bytes { records, .. }) => {
             let bytes = node.octets().unwrap_or_default();
             write!(out, "{{\"hex\":\"{}\"", hex(bytes))?;
-            if let (true, Some(budget)) = (records, budget.as_mut()) {
-                let (key, content) =
-                    records::read(bytes, budget).map_or_else(|why| ("error", why.into()), |all| ("batches", all));
-                write!(out, ",\"{key}\":")?;
-                to_writer(&mut *out, &content)?;
-            } else if let Some(opened) = budget.as_ref().and_then(|_| consumer::open(view, node)) {
+            if let (true, Some(opening)) = (records, opening.as_mut()) {
+                match records::read_each(bytes, &mut opening.budget) {
+                    Ok(batches) => {
+                        out.write_all(b",\"batches\":")?;
+                        write_batches(&batches, out)?;
+                        if opening.has_offsets {
+                            write_offsets(&batches, out)?;
+                        }
+                    }
+                    Err(why) => write!(out, ",\"error\":{}", serde_json::Value::from(why.to_string()))?,
+                }
+            } else if let Some(opened) = opening.as_ref().and_then(|_| consumer::open(view, node)) {
                 write!(out, ",\"{}\":", opened.name)?;
                 to_writer(&mut *out, &consumer::to_json(opened.name, bytes))?;
             }
@@ -91,7 +147,7 @@ pub fn write_nodes(message: &Message<'_>, out: &mut dyn Write) -> io::Result<()>
     let mut out = BufWriter::with_capacity(BUFFER, out);
     out.write_all(b"[")?;
     let (mut written, mut start) = (Ok(()), &b"{\"path\":"[..]);
-    message.each_line(None, &mut |line| {
+    each_bare_line(message, None, Detail::Places, &mut |line| {
         let Some(path) = line.path.as_ref().filter(|_| line.error.is_none() || !line.span.is_empty()) else { return };
         let mut write = || -> io::Result<()> {
             out.write_all(std::mem::replace(&mut start, b",{\"path\":"))?;

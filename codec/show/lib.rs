@@ -4,6 +4,7 @@
 //! and [`wire_diagram`] draw it.
 
 mod abridge;
+mod alone;
 mod batches;
 pub mod consumer;
 mod diagram;
@@ -12,12 +13,15 @@ mod example;
 mod html;
 mod json;
 mod lines;
+pub mod offsets;
 pub mod pasted;
 mod render;
 mod secrets;
+pub mod segment;
 pub mod text;
 mod value_text;
 
+pub use alone::{Alone, Closed};
 pub use batches::record_text;
 pub use diagram::{json_text, schema_text, wire_diagram};
 pub use error_name::error_name;
@@ -69,6 +73,10 @@ pub struct Message<'a> {
     secrecy: Secrecy,
     is_abridged: bool,
     is_styled: bool,
+    /// The name of the int16 that precedes the body, in what [`Message::read_alone`] reads.
+    prefix: Option<&'static str>,
+    /// Whether its records are those of `__consumer_offsets`.
+    has_offsets: bool,
     /// The lines, if [`Message::remembering_lines`] kept them.
     lines: Option<Vec<Line>>,
     /// Computed on first use, like `kinds`, because it requires a walk over all lines.
@@ -107,6 +115,8 @@ impl<'a> Message<'a> {
             secrecy,
             is_abridged,
             is_styled: true,
+            prefix: None,
+            has_offsets: false,
             lines: None,
             remarked,
             kinds,
@@ -164,6 +174,11 @@ impl<'a> Message<'a> {
         Message { is_abridged: true, lines: None, remarked: OnceCell::new(), kinds: OnceCell::new(), ..self }
     }
 
+    /// Opens its records as those of `__consumer_offsets`.
+    pub fn with_offsets(self) -> Message<'a> {
+        Message { has_offsets: true, lines: None, ..self }
+    }
+
     /// Makes the hex dump, the legend and the object tree plain text, without ANSI styles.
     pub fn unstyled(self) -> Message<'a> {
         Message { is_styled: false, ..self }
@@ -173,12 +188,16 @@ impl<'a> Message<'a> {
     /// keeps none if they need too much memory.
     pub fn remembering_lines(self, protocol: &Protocol) -> Message<'a> {
         const MEMORY: usize = 8 << 20;
+        /// The least memory for a line: its place in a vector that doubles, and three short strings.
+        const LINE: usize = 2 * size_of::<Line>() + 3 * 32;
+        // Each value has a line, so their number tells early that collecting would be in vain.
+        if self.body.as_ref().is_some_and(|body| body.tree.nodes().len() > MEMORY / LINE) {
+            return self;
+        }
         let (mut lines, mut size) = (Vec::with_capacity(64), 0);
         self.each_line(Some(protocol), &mut |line| {
-            size += 2 * size_of::<Line>() + line.value.capacity() + line.note.len();
-            if size <= MEMORY {
-                lines.push(line);
-            }
+            size += LINE + line.value.capacity() + line.note.len();
+            if size <= MEMORY { lines.push(line) } else { lines = Vec::new() }
         });
         Message { lines: (size <= MEMORY).then_some(lines), ..self }
     }

@@ -2,7 +2,7 @@
 
 use super::abridge::{Abridger, Omitted};
 use super::value_text::{octets_text, uvarint, value_text};
-use super::{Message, Part, Remark, consumer};
+use super::{Message, Part, Remark, consumer, offsets};
 use crate::text::counted;
 use codec::{
     Anomaly, AnomalyKind, DecodeError, DecodeErrorKind, Element, NodeKind, NodeRef, Protocol, StructLayout, View,
@@ -85,18 +85,32 @@ pub(super) fn each_line(message: &Message<'_>, protocol: Option<&Protocol>, visi
         }
     }
     let mut number = 0;
-    each_bare_line(message, protocol, &mut |mut line| {
+    each_bare_line(message, protocol, Detail::All, &mut |mut line| {
         line.remarks = told.remove(&number).unwrap_or_default();
         number += 1;
         visit(line);
     });
 }
 
+/// What a walk over the lines needs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    All,
+    /// The lines of records have no value, which may be many times larger than the message.
+    Places,
+}
+
 /// Visits every line, without remarks.
-fn each_bare_line(message: &Message<'_>, protocol: Option<&Protocol>, visit: &mut dyn FnMut(Line)) {
+pub(super) fn each_bare_line(
+    message: &Message<'_>,
+    protocol: Option<&Protocol>,
+    detail: Detail,
+    visit: &mut dyn FnMut(Line),
+) {
     let bytes = message.bytes;
-    let mut writer =
-        Writer { last: None, visit, bytes, protocol, records: Budget::default(), abridger: Abridger::of(message) };
+    let (records, abridger) = (Budget::default(), Abridger::of(message));
+    let (prefix, has_offsets) = (message.prefix, message.has_offsets);
+    let mut writer = Writer { last: None, visit, bytes, protocol, records, abridger, prefix, has_offsets, detail };
     let outer = usize::from(message.parts.size || message.parts.header);
     if outer == 1 {
         let (name, type_name) = match &message.body {
@@ -161,7 +175,7 @@ pub(super) fn remarked(message: &Message<'_>) -> Vec<Remarked> {
         return Vec::new();
     }
     let mut number = 0;
-    each_bare_line(message, None, &mut |line| {
+    each_bare_line(message, None, Detail::Places, &mut |line| {
         for (anomaly, best) in &mut found {
             let (start, end) = (anomaly.start as usize, anomaly.end as usize);
             let holds = match &line.path {
@@ -202,6 +216,9 @@ pub(super) struct Writer<'a> {
     pub(super) protocol: Option<&'a Protocol>,
     pub(super) records: Budget,
     pub(super) abridger: Abridger,
+    prefix: Option<&'static str>,
+    pub(super) has_offsets: bool,
+    pub(super) detail: Detail,
 }
 
 impl Writer<'_> {
@@ -249,9 +266,12 @@ impl Writer<'_> {
     /// Writes a header or body.
     fn message(&mut self, part: &Part, view: View<'_>, at: Place<'_>, type_name: &str, note: String) {
         let (root, name) = (view.root(), part.layout.spec().name.to_string());
-        let span = root.node().start as usize..part.end;
+        let span = if self.prefix.is_some() { 0 } else { root.node().start as usize }..part.end;
         let line = self.push(at.depth, name, Some(at.path), type_name, span, at.kind);
         (line.open, line.note) = (root.node().is_open(), note);
+        if let Some((name, number)) = self.prefix.zip(offsets::prefix(self.bytes)) {
+            self.push(at.depth + 1, name, Some(name), "int16", 0..2, at.kind).value = number.to_string();
+        }
         self.fields(view, root, part.layout.root(), Place { depth: at.depth + 1, ..at }, part.end);
     }
 

@@ -1,6 +1,7 @@
 //! Text helpers that make untrusted text safe to display and format counts.
 
 use std::fmt::Display;
+use std::io::{self, Write};
 
 /// Formats a count with its noun: `1 fault`, `2 faults`.
 pub fn counted<N: Display + From<u8> + PartialEq>(count: N, thing: &str) -> String {
@@ -60,6 +61,30 @@ pub fn visible_json(json: &str) -> String {
         }
     }
     shown
+}
+
+/// Applies [`visible_json`] to JSON that is written in pieces of whole characters.
+pub(super) struct VisibleJson<'o>(pub(super) &'o mut dyn Write);
+
+impl Write for VisibleJson<'_> {
+    fn write(&mut self, piece: &[u8]) -> io::Result<usize> {
+        if piece.is_ascii() && !piece.contains(&0x7f) {
+            self.0.write_all(piece)?;
+            return Ok(piece.len());
+        }
+        // An escape has six times the bytes of its character.
+        let mut rest = std::str::from_utf8(piece).map_err(io::Error::other)?;
+        while !rest.is_empty() {
+            let (part, after) = rest.split_at(rest.floor_char_boundary(64 << 10));
+            self.0.write_all(visible_json(part).as_bytes())?;
+            rest = after;
+        }
+        Ok(piece.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
 }
 
 /// Whether a character is DEL, or is non-ASCII and is invisible or changes the text direction. This includes Unicode

@@ -1,5 +1,6 @@
 //! `kafka-conform decode`: decodes bytes into fields and reports anomalies and errors.
 
+mod alone;
 mod input;
 mod print;
 mod segment;
@@ -55,7 +56,9 @@ Examples:
   kafka-conform decode --request - < frame.hex
   kafka-conform decode @trace.pcapng --format list
   kafka-conform decode @trace.pcapng --filter DescribeConfigs --filter 9092
-  kafka-conform decode @00000000000000000000.log"
+  kafka-conform decode @00000000000000000000.log
+  kafka-conform decode @__consumer_offsets-7/00000000000000000000.log --consumer-offsets
+  kafka-conform decode --as subscription 0000 00000001 000174 ffffffff"
 )]
 pub struct Args {
     /// The bytes are a request
@@ -76,6 +79,15 @@ pub struct Args {
     /// The bytes start with the header, without a size prefix
     #[arg(long)]
     no_size: bool,
+    /// The bytes are no message, but this
+    #[arg(long = "as", value_name = "WHAT", conflicts_with_all = ["kind", "api", "version", "body", "no_size", "filter"])]
+    what: Option<As>,
+    /// The key of the record, for --as offsets-value
+    #[arg(long, value_name = "BYTES", requires = "what")]
+    key: Option<String>,
+    /// Open all records as those of the topic __consumer_offsets
+    #[arg(long)]
+    consumer_offsets: bool,
     /// In a capture, show only this API (by name) or port; repeatable
     #[arg(long, value_name = "API|PORT")]
     filter: Vec<String>,
@@ -103,15 +115,35 @@ enum Format {
     List,
 }
 
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum As {
+    /// A consumer's subscription, as in JoinGroup
+    Subscription,
+    /// A consumer's assignment, as in SyncGroup
+    Assignment,
+    /// Record batches or old message sets, if they are not recognized
+    Batches,
+    /// The key of a record in __consumer_offsets
+    OffsetsKey,
+    /// The value of a record in __consumer_offsets; needs --key
+    OffsetsValue,
+}
+
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    if let Some(what) = args.what {
+        return alone::print(&args, what);
+    }
     let protocol = definitions::bundled();
     let parts = Parts { size: !args.body && !args.no_size, header: !args.body };
     let segment = parts.size && !args.request && !args.response && args.api.is_none() && args.filter.is_empty();
-    let mut bytes = match input::open(&args.bytes.join(" "), Expected { traffic: parts.size, segment })? {
+    let mut bytes = match input::open(
+        &args.bytes.join(" "),
+        Expected { traffic: parts.size, segment: segment.then_some(segment::starts) },
+    )? {
         Content::Capture(file) => return traffic::capture(&args, protocol, file),
         Content::Conversation(parts) => return traffic::conversation(&args, protocol, &parts),
-        Content::Segment(file) => return segment::print(file, args.format),
+        Content::Segment(file) => return segment::print(file, &args),
         Content::Bytes(bytes) => bytes,
     };
     let wanted = target(&args, protocol);
@@ -198,6 +230,9 @@ impl Hidden {
         if is_redacted {
             self.secrets = true;
             message = message.redacted(redacted);
+        }
+        if args.consumer_offsets {
+            message = message.with_offsets();
         }
         if args.format == Format::Text {
             message = if args.all { message } else { message.abridged() }.remembering_lines(definitions::bundled());
@@ -294,7 +329,7 @@ impl Target {
 
 /// Reads the bytes that the BYTES argument specifies.
 pub(super) fn input(text: &str) -> Result<Vec<u8>, Failure> {
-    match input::open(text, Expected { traffic: false, segment: false })? {
+    match input::open(text, Expected { traffic: false, segment: None })? {
         Content::Bytes(bytes) => Ok(bytes),
         _ => unreachable!("only bytes are expected"),
     }

@@ -24,11 +24,15 @@ static JARS: LazyLock<Vec<(&str, Protocol)>> =
 
 /// A kafka-clients jar of that release from Maven, kept for later runs.
 fn jar(release: &str) -> PathBuf {
+    jar_of("kafka-clients", release)
+}
+
+fn jar_of(artifact: &str, release: &str) -> PathBuf {
     // Two tests at once would copy one file over the other.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _guard = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("kafka-clients");
-    let name = format!("kafka-clients-{release}.jar");
+    let name = format!("{artifact}-{release}.jar");
     let jar = folder.join(&name);
     if jar.is_file() {
         return jar;
@@ -37,12 +41,12 @@ fn jar(release: &str) -> PathBuf {
     let fresh = folder.join(format!("fresh-{release}"));
     let output = Command::new("mvn")
         .args(["-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.6.0:copy"])
-        .arg(format!("-Dartifact=org.apache.kafka:kafka-clients:{release}"))
+        .arg(format!("-Dartifact=org.apache.kafka:{artifact}:{release}"))
         .arg(format!("-DoutputDirectory={}", fresh.display()))
         .stdin(Stdio::null())
         .output()
         .expect("this test needs mvn: install Maven 3.8 or newer, and Java 17");
-    assert!(output.status.success(), "Maven has no kafka-clients {release}: {output:?}");
+    assert!(output.status.success(), "Maven has no {artifact} {release}: {output:?}");
     std::fs::rename(fresh.join(&name), &jar).unwrap_or_else(|error| panic!("{}: {error}", jar.display()));
     jar
 }
@@ -126,6 +130,15 @@ fn bundled_definitions_are_what_the_tool_makes_of_kafka_clients() {
     let jars = RELEASES.map(jar);
     let tool = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/definitions");
     let output = Command::new(tool).arg("--check").args(&jars).output().expect("this test needs python3");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[test]
+#[ignore = "needs Maven"]
+fn the_records_of_consumer_offsets_are_what_the_tool_makes_of_the_group_coordinator() {
+    let tool = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/offsets-definitions");
+    let jar = jar_of("kafka-group-coordinator", RELEASES[0]);
+    let output = Command::new(tool).arg("--check").arg(jar).output().expect("this test needs python3");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 

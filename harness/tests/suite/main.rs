@@ -12,6 +12,7 @@ mod corpus;
 mod definitions;
 mod driver;
 mod fake;
+mod groups;
 mod inputs;
 mod installed;
 mod judge;

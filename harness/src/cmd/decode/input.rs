@@ -1,6 +1,5 @@
 //! Opens the BYTES argument, and finds out what it holds.
 
-use super::segment;
 use crate::cmd::Failure;
 use crate::{capture, files};
 use show::pasted::{self, Part};
@@ -29,7 +28,8 @@ type Streamed = fn(Box<dyn Read>) -> Content;
 pub(super) struct Expected {
     /// A capture or a conversation.
     pub traffic: bool,
-    pub segment: bool,
+    /// Record batches, if this function accepts their start.
+    pub segment: Option<fn(&[u8]) -> bool>,
 }
 
 pub(super) fn open(argument: &str, expected: Expected) -> Result<Content, Failure> {
@@ -45,7 +45,7 @@ pub(super) fn open(argument: &str, expected: Expected) -> Result<Content, Failur
     };
     let of_bytes = |start: &[u8]| match () {
         () if expected.traffic && capture::is_capture(start) => Some(Content::Capture as Streamed),
-        () if expected.segment && segment::starts(start) => Some(Content::Segment as Streamed),
+        () if expected.segment.is_some_and(|starts| starts(start)) => Some(Content::Segment as Streamed),
         () => None,
     };
     let of_text = |text: &str| match pasted::stream(text).filter(|_| expected.traffic).transpose().map_err(invalid)? {
@@ -76,6 +76,17 @@ pub(super) fn open(argument: &str, expected: Expected) -> Result<Content, Failur
         Some(text) => of_text(&text),
         None => pasted::read(content).map(Content::Bytes).map_err(invalid),
     }
+}
+
+/// Opens record batches, however they start.
+pub(super) fn batches(argument: &str) -> Result<Box<dyn Read>, Failure> {
+    // A file of text has no zero, and the length of a batch nearly always has one.
+    let is_raw = |start: &[u8]| start.contains(&0) && !matches!(start, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
+    Ok(match open(argument, Expected { traffic: false, segment: Some(is_raw) })? {
+        Content::Bytes(bytes) => Box::new(Cursor::new(bytes)),
+        Content::Segment(file) => file,
+        _ => unreachable!("no traffic is expected"),
+    })
 }
 
 /// Returns the first bytes, and a reader that starts with them again.

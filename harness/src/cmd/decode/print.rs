@@ -153,7 +153,7 @@ impl Output<'_> {
             write!(out, r#""packet":{packet},"from":"{from}","to":"{to}","#)?;
         }
         let whole = |view: Option<View<'_>>, out: &mut dyn io::Write| match view {
-            Some(view) if !view.root().node().is_open() => show::write_opened(view, out),
+            Some(view) if !view.root().node().is_open() => message.write_opened(view, out),
             _ => write!(out, "null"),
         };
         write!(out, r#""message":{name},"version":{version},"header":"#)?;

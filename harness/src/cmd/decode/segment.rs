@@ -1,12 +1,11 @@
 //! Prints record batches that stand alone, as in a broker's `.log` file.
 
-use super::Format;
 use super::print::Screen;
+use super::{Args, Format};
 use crate::cmd::{CommandResult, Exit, Failure};
 use crate::{files, output};
 use records::{Budget, ReadError};
-use serde_json::{Value as Json, json};
-use show::text::{counted, visible_json};
+use show::segment::Entry;
 use std::io::{self, Read};
 
 /// The size of a batch's offset and length.
@@ -22,14 +21,14 @@ pub(super) fn starts(bytes: &[u8]) -> bool {
     matches!((magic, length, high), (2, 49.., _) | (1, 22.., 0) | (0, 14.., 0))
 }
 
-pub(super) fn print(mut file: impl Read, format: Format) -> CommandResult {
+pub(super) fn print(mut file: impl Read, args: &Args) -> CommandResult {
     let (screen, mut exit, mut unreadable) = (Screen::current(), Exit::Expected, None);
     output::print_as_is(|out| {
         let (mut position, mut bytes) = (0, Vec::new());
         loop {
             let read = match next(&mut file, &mut bytes) {
                 Ok(None) => return Ok(()),
-                Ok(Some(whole)) => whole.and_then(|()| records::try_read(&bytes, &mut Budget::default())),
+                Ok(Some(whole)) => whole.and_then(|()| records::read_each(&bytes, &mut Budget::default())),
                 Err(error) => {
                     unreadable = Some(error);
                     return Ok(());
@@ -40,7 +39,13 @@ pub(super) fn print(mut file: impl Read, format: Format) -> CommandResult {
                 Err(ReadError::OverBudget(_)) if exit == Exit::Expected => exit = Exit::Usage,
                 _ => {}
             }
-            one(position, bytes.len(), read, format, screen, out)?;
+            let entry = Entry { position, length: bytes.len(), read, has_offsets: args.consumer_offsets };
+            let is_valid = match args.format {
+                Format::Json => entry.json(out)?,
+                Format::Text => entry.headline(screen.bold(), out).and_then(|()| entry.text(out))?,
+                Format::List => entry.headline(anstyle::Style::new(), out).map(|()| true)?,
+            };
+            exit = if is_valid { exit } else { Exit::Failed };
             position += bytes.len();
         }
     })?;
@@ -65,43 +70,4 @@ fn next(file: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<Option<Result<(
     }
     let why = length.map_or("the file ends inside its header".to_owned(), |length| format!("its length is {length}"));
     Ok((!is_zero).then_some(Err(ReadError::Malformed(why))))
-}
-
-fn one(
-    position: usize,
-    length: usize,
-    read: Result<Json, ReadError>,
-    format: Format,
-    screen: Screen,
-    out: &mut dyn io::Write,
-) -> io::Result<()> {
-    let (batches, error) = match read {
-        Ok(batches) => (batches, None),
-        Err(error) => (json!([]), Some(error.to_string().trim_start_matches("batch 0: ").to_owned())),
-    };
-    if format == Format::Json {
-        return writeln!(
-            out,
-            "{}",
-            json!({ "position": position, "length": length, "batches": batches, "error": error })
-        );
-    }
-    let all = || batches.as_array().into_iter().flatten();
-    let records = || all().flat_map(|batch| batch["Records"].as_array().into_iter().flatten());
-    let what = match error {
-        Some(error) => format!("invalid: {error}"),
-        None => format!("{} from offset {}: valid", counted(records().count(), "record"), batches[0]["BaseOffset"]),
-    };
-    let bold = if format == Format::Text { screen.bold() } else { anstyle::Style::new() };
-    writeln!(out, "{bold}batch at byte {position}, {}, {what}{bold:#}", counted(length, "byte"))?;
-    if format == Format::Text {
-        if let Some(header) = batches[0].as_object() {
-            let fields = header.iter().filter(|(_, value)| !value.is_array());
-            let fields: Vec<String> =
-                fields.map(|(name, value)| format!("{name} {}", value.to_string().trim_matches('"'))).collect();
-            writeln!(out, "  {}", fields.join(", "))?;
-        }
-        records().try_for_each(|record| writeln!(out, "    {}", visible_json(&record.to_string())))?;
-    }
-    Ok(())
 }

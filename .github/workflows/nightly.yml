@@ -97,4 +97,10 @@ jobs:
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@v4
+      # A cache never changes, so each run saves one of its own and restores the newest.
+      - uses: actions/cache/restore@v4
+        with: { path: target/fuzz-corpus, key: fuzz-corpus, restore-keys: fuzz-corpus- }
       - run: .ci/nightly
+      - uses: actions/cache/save@v4
+        if: always()
+        with: { path: target/fuzz-corpus, key: "fuzz-corpus-${{ github.run_id }}-${{ github.run_attempt }}" }

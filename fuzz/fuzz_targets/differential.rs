@@ -6,7 +6,7 @@
 //! exceeds the input. `adapters/kafka-protocol/adapter.toml` lists that deviation with its proof.
 
 use bytes::{Bytes, BytesMut};
-use codec::{AbsentFields, Value};
+use codec::{AbsentFields, Value, View};
 use kafka_conform_fuzz::MESSAGES;
 use kafka_protocol_adapter::adapter::MessageType;
 
@@ -21,6 +21,8 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     }
     let theirs = match (kind.read)(&mut Bytes::copy_from_slice(bytes), version) {
         Ok(theirs) => theirs,
+        // A decoder may reject a tag that only other versions declare: see the rule `tag-of-other-version`.
+        Err(error) if has_refused_tag(decoded.view(), &format!("{error:#}")) => return,
         Err(error) => panic!("{layout}: kafka-protocol rejects canonical bytes: {error:#}"),
     };
     let ours = decoded.view().value().to_json();
@@ -34,3 +36,13 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
         Err(error) => panic!("{layout}: kafka-protocol does not write what it read: {error:#}"),
     }
 });
+
+/// Whether the error is about a tag that the message has, and that is unknown to us too in this version.
+fn has_refused_tag(view: View<'_>, error: &str) -> bool {
+    let mut is_found = false;
+    view.walk(&mut |_, _, node| {
+        is_found |=
+            node.unknown_tag().is_some_and(|(tag, _)| error.contains(&format!("Tag {tag} is not valid for version")));
+    });
+    is_found
+}

@@ -174,7 +174,8 @@ pub fn stream(
 }
 
 /// Visits each window, and returns the last one. An invalid packet ends the capture with an error, after those before it.
-fn windows(
+#[doc(hidden)]
+pub fn windows(
     file: &mut dyn Read,
     ports: &[u16],
     protocol: &Protocol,

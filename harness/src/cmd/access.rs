@@ -2,7 +2,7 @@
 
 mod config;
 mod oauth;
-mod properties;
+pub mod properties;
 mod providers;
 
 use super::keystore::Stores;

@@ -9,6 +9,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use access::properties;
+
 mod access;
 pub mod adapter;
 pub mod broker;

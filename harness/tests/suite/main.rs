@@ -4,6 +4,7 @@ mod adapter;
 mod apache_kafka;
 mod architecture;
 mod attest;
+mod bombs;
 mod brokers;
 mod capture;
 mod client_versions;

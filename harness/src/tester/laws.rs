@@ -70,7 +70,9 @@ fn value_is_total(input: &[u8]) {
 static CLIENT_CASES: LazyLock<Vec<(ClientCase, ApiVersion)>> = LazyLock::new(|| {
     let versions =
         |case: &ClientCase| -> Vec<_> { case.head.versions.iter().map(|version| (case.clone(), version)).collect() };
-    Cases::shared().clients.iter().flat_map(versions).collect()
+    // With the cases of the other roles, the fuzz target would start near its limit on memory.
+    let cases = Cases::usual(definitions::bundled(), &["client/**".to_owned()], &[]).expect("a test lints the cases");
+    cases.clients.iter().flat_map(versions).collect()
 });
 
 /// Returns the numbered script without its delays. Script 0 is a correct broker that supports every API. The others

@@ -46,7 +46,7 @@ pub use batches::Batches;
 pub use compression::Codec;
 pub use error::ReadError;
 pub use owned::{OwnedBatch, OwnedRecord};
-pub use read::{Budget, number, read, try_read, verify};
+pub use read::{Budget, Read as ReadBatch, number, read, read_each, try_read, verify};
 pub use stated::write;
 pub use writer::{BatchHeader, BatchWriter, NewRecord};
 

@@ -66,8 +66,8 @@ fn is_read_alike(bytes: &[u8], ours: &OwnedBatch, compression: u8) {
     }
 }
 
-/// Whether the framing is one that both have. `codec/records/tests/kafka-clients.txt` shows that kafka-clients reads
-/// each of the others as we do.
+/// Whether the framing is one that both have. kafka-clients reads each of the others as we do. The names are those of
+/// lines in `codec/records/tests/kafka-clients.txt`.
 fn has_plain_framing(codec: Codec, payload: &[u8]) -> bool {
     const SNAPPY: &[u8] = b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
     let streams = payload.windows(8).filter(|window| *window == &SNAPPY[..8]).count();
@@ -78,7 +78,11 @@ fn has_plain_framing(codec: Codec, payload: &[u8]) -> bool {
         // snappy-two-streams, snappy-stream-version-0: it knows one header, of one version.
         Codec::Snappy => streams == 0 || streams == 1 && payload.starts_with(SNAPPY),
         // lz4-wrong-content-size, lz4-wrong-content-checksum: the C library checks both, and kafka-clients neither.
-        Codec::Lz4 => payload.get(4).is_some_and(|flags| flags & 0b1100 == 0),
+        // An uncompressed block without bytes is an end mark for kafka-clients, and the C library reads on.
+        Codec::Lz4 => {
+            payload.get(4).is_some_and(|flags| flags & 0b1100 == 0)
+                && !payload.windows(4).any(|word| word == [0, 0, 0, 0x80])
+        }
         Codec::Gzip | Codec::Zstd => true,
     }
 }

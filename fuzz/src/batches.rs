@@ -123,7 +123,7 @@ pub fn is_small(batches: &[OwnedBatch]) -> bool {
 }
 
 fn comes_back(batch: &OwnedBatch) {
-    // The writer has neither compression nor log append time in the old formats.
+    // In the old formats, compression and log append time belong to the wrapper, and each batch is one message in it.
     let batch = &match batch.magic {
         2 => batch.clone(),
         _ => OwnedBatch { codec: Codec::None, has_log_append_time: false, ..batch.clone() },

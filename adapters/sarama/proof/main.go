@@ -13,7 +13,7 @@ import (
 )
 
 func main() {
-	map[string]func(){"null": null, "appended": appended, "late": late}[os.Args[1]]()
+	map[string]func(){"null": null, "appended": appended, "late": late, "owned": owned}[os.Args[1]]()
 }
 
 // null describes a topic and receives a null config value.
@@ -30,6 +30,15 @@ func null() {
 	})
 	check(err)
 	fmt.Printf("a null value is read as %q\n", response.Resources[0].Configs[0].Value)
+}
+
+// owned reads a subscription of version 3 without topics or user data, which ends inside the count of owned partitions.
+func owned() {
+	metadata, err := hex.DecodeString("0003" + "00000000" + "ffffffff" + "0000")
+	check(err)
+	members, err := (&sarama.JoinGroupResponse{Members: []sarama.GroupMember{{MemberId: "m", Metadata: metadata}}}).GetMembers()
+	check(err)
+	fmt.Println("a cut subscription is read with the generation", members["m"].GenerationID)
 }
 
 // answer answers one request, whatever it is.

@@ -9,7 +9,9 @@ fn main() {
     source.modules("messages", |module, name| {
         *types.borrow_mut() += &format!("{module}::{name} ");
         let header = match name {
-            "RequestHeader" | "ResponseHeader" => "None".to_owned(),
+            "RequestHeader" | "ResponseHeader" | "ConsumerProtocolSubscription" | "ConsumerProtocolAssignment" => {
+                "None".to_owned()
+            }
             _ if name.ends_with("Request") => format!("Some(crate::header::<{module}::{name}, true>)"),
             _ => format!("Some(crate::header::<{module}::{name}, false>)"),
         };

@@ -50,10 +50,11 @@ pub fn is_ordinary(value: &Json, bytes: &[u8], version: ApiVersion) -> bool {
     list(&value["Batches"]).iter().all(is_ordinary) && write(value).is_ok_and(|written| written == bytes)
 }
 
-/// A number of up to `bits` bits. Each size is as likely as any other.
+/// A number of up to `bits` bits, at most 40. Each size is as likely as any other.
 fn spread(bits: u64, choose: Choose) -> u64 {
     let bits = choose(bits + 1);
-    choose(1 << bits)
+    // One choice has at most 31 bits.
+    (choose(1 << 20) << 20 | choose(1 << 20)) % (1 << bits)
 }
 
 fn bytes(choose: Choose) -> Json {

@@ -108,7 +108,7 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
     let first = u64::from(args.seed) << 32;
     let numbers = first..args.inputs.map_or(u64::MAX, |inputs| first + inputs);
     let since = || began.get_or_init(Instant::now).elapsed();
-    let is_over = || args.inputs.is_none() && since() >= Duration::from_secs(args.seconds);
+    let is_over = || since() >= Duration::from_secs(args.seconds) && args.inputs.is_none();
     let processes = if bytes.is_some() { 1 } else { cores() };
     let ran = in_parts(processes, |part| -> anyhow::Result<Option<String>> {
         let mut adapter = Adapter::start(launch.clone())?;

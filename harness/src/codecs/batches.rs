@@ -1,13 +1,12 @@
 //! The rules for record batches. Compressed bytes differ by encoder, so an encoder is judged by what its bytes hold.
 
 use cases::batches::{self, Comparison, Difference, compare, list};
-use codec::{ApiVersion, EncodeErrorKind};
+use codec::{ApiVersion, EncodeError};
 use serde_json::{Value as Json, json};
 use show::text::counted;
 
 use super::{Expected, Vector};
 use crate::judge::Judgement;
-use crate::peer::broke_protocol;
 use crate::rows::{At, Class, Reason, UNREADABLE, Verdict};
 
 /// The rule of the batches that a codec must also write.
@@ -18,25 +17,11 @@ pub(super) fn value(case: &Vector) -> Json {
     case.value().and_then(|value| batches::complete(&value, case.version).ok()).unwrap_or_default()
 }
 
-/// Judges the value that a codec read.
-pub(super) fn decoded(case: &Vector, reply: &Json) -> Judgement {
-    let comparison = match compare(&value(case), reply, case.version) {
-        Ok(comparison) => comparison,
-        Err(error)
-            if matches!(
-                error.kind,
-                EncodeErrorKind::Type(_) | EncodeErrorKind::Text(_) | EncodeErrorKind::UnknownField(_)
-            ) && !super::judge::is_other_number(reply, &error.path) =>
-        {
-            let what = format!("the value has the wrong JSON form: {error}");
-            return Judgement::of(Verdict::HarnessError, broke_protocol(&what));
-        }
-        Err(error) => {
-            return Judgement::against(Class::WrongValue, format!("the value does not fit the definition: {error}"));
-        }
-    };
+/// Judges the value that a codec read. Fails if the value does not fit the definition.
+pub(super) fn decoded(case: &Vector, reply: &Json) -> Result<Judgement, EncodeError> {
+    let comparison = compare(&value(case), reply, case.version)?;
     let is_empty = list(&comparison.got["Batches"]).iter().all(|batch| list(&batch["Records"]).is_empty());
-    match (case.rule.result, comparison.difference()) {
+    Ok(match (case.rule.result, comparison.difference()) {
         // A reader may take a damaged batch for one that was cut. It invents nothing.
         (Expected::Invalid, _) if is_empty => Judgement::variant("returned neither a record nor an error"),
         (Expected::Invalid, _) if case.rule.id == "batch-past-end" => {
@@ -48,7 +33,7 @@ pub(super) fn decoded(case: &Vector, reply: &Json) -> Judgement {
         (_, Some(difference)) => wrong(Class::WrongValue, "", difference, comparison),
         _ if comparison.hides_control => Judgement::variant("control records are not returned"),
         _ => Judgement::pass(),
-    }
+    })
 }
 
 /// Judges the bytes that a codec wrote.
@@ -135,7 +120,7 @@ pub(super) fn contradiction(case: &Vector) -> Option<String> {
     if (cut > 0) != (case.rule.id == "batch-cut") {
         return Some("the last batch must be cut under the rule batch-cut, and only there".to_owned());
     }
-    match decoded(case, &read) {
+    match decoded(case, &read).ok()? {
         _ if case.value().is_none() => {
             (case.rule.result == Expected::Valid).then(|| "a valid case needs a value".to_owned())
         }

@@ -6,7 +6,7 @@ use crate::judge::{Judgement, Subject, outcome_of};
 use crate::peer::{self, Answer, Said};
 use crate::rows::{At, Class, Level, Op, Outcome, Reason, Role, UNREADABLE, Verdict, word};
 use cases::Part;
-use codec::{AbsentFields, EncodeErrorKind, Value};
+use codec::{AbsentFields, EncodeError, EncodeErrorKind, Value};
 use serde_json::{Value as Json, json};
 use show::text::counted;
 use std::time::Duration;
@@ -252,7 +252,9 @@ fn find(case: &Vector, op: Op, seen: &Observation) -> Judgement {
         }
         Observation::Panicked(what) => Judgement::against(Class::Panic, format!("the codec panicked: {what}")),
         Observation::Rejected(why) => refused(case, why),
-        Observation::Value(value, _) if op == Op::Decode && case.is_batches() => batches::decoded(case, value),
+        Observation::Value(value, _) if op == Op::Decode && case.is_batches() => {
+            batches::decoded(case, value).unwrap_or_else(|error| misfit(value, &error))
+        }
         Observation::Bytes(bytes) if op == Op::Encode && case.is_batches() => batches::encoded(case, bytes),
         Observation::Value(value, left) if op == Op::Decode => decoded(case, value, *left),
         Observation::Bytes(bytes) if op != Op::Decode => encoded(case, op, bytes),
@@ -287,17 +289,7 @@ fn decoded(case: &Vector, json: &Json, left: i64) -> Judgement {
     let got = match case.layout.from_json(json, AbsentFields::Drop) {
         // Peers return unknown tags in wire order or sorted. The adapter chooses the order, so ignore it.
         Ok(got) => by_tag(got),
-        // The adapter writes the JSON, so a wrong JSON type is not the library's fault.
-        Err(error)
-            if matches!(error.kind, EncodeErrorKind::Type(_) | EncodeErrorKind::Text(_))
-                && !is_other_number(json, &error.path) =>
-        {
-            let what = format!("the value has the wrong JSON form: {error}");
-            return Judgement::of(Verdict::HarnessError, peer::broke_protocol(&what));
-        }
-        Err(error) => {
-            return Judgement::against(Class::WrongValue, format!("the value does not fit the definition: {error}"));
-        }
+        Err(error) => return misfit(json, &error),
     };
     let Some(bytes) = &case.bytes else { unreachable!("a case to decode has bytes") };
     // Valid bytes must be read completely.
@@ -317,8 +309,19 @@ fn decoded(case: &Vector, json: &Json, left: i64) -> Judgement {
     read(case, &got)
 }
 
+/// Judges a value that does not fit the definition.
+fn misfit(json: &Json, error: &EncodeError) -> Judgement {
+    // The adapter writes the JSON, so a wrong JSON type is not the library's fault.
+    if matches!(error.kind, EncodeErrorKind::Type(_) | EncodeErrorKind::Text(_)) && !is_other_number(json, &error.path)
+    {
+        let what = format!("the value has the wrong JSON form: {error}");
+        return Judgement::of(Verdict::HarnessError, peer::broke_protocol(&what));
+    }
+    Judgement::against(Class::WrongValue, format!("the value does not fit the definition: {error}"))
+}
+
 /// Whether the value at `path` is a number or numeric string that is not an int64 and so is wrong in any notation.
-pub(super) fn is_other_number(json: &Json, path: &str) -> bool {
+fn is_other_number(json: &Json, path: &str) -> bool {
     let Ok(path) = Path::parse(path) else { return false };
     let number: Option<f64> = path.find(json).next().and_then(|found| match found.json() {
         Json::String(digits) => digits.parse().ok(),

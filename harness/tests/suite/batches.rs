@@ -99,7 +99,7 @@ fn a_decoder_may_hide_markers_and_stop_at_another_format_but_lose_no_record() {
     assert_eq!(read("v2/each-magic", json!([at(0), at(1), at(2)])), VARIANT);
     assert_eq!(read("v2/each-magic", json!([at(0), at(1)])), lost);
     assert_eq!(read("v2/gap-between-batches", json!([at(3)])), lost);
-    assert_eq!(read("v2/one-record", json!([{ "Record": [] }])), (Verdict::HarnessError, None));
+    assert_eq!(read("v2/one-record", json!([{ "Records": {} }])), (Verdict::HarnessError, None));
 }
 
 #[test]

@@ -27,7 +27,7 @@ messages::for_each_message!(by_name);
 fn golden_bytes_are_written_again() {
     let cases = Cases::shared();
     let (mut written_again, mut with_unknown_tags) = (0, 0);
-    for case in &cases.vectors.cases {
+    for case in cases.vectors.cases.iter().filter(|case| !case.is_batches()) {
         let (Expected::Valid, PartLayout::Single(layout), Some(bytes)) = (case.rule.result, &case.layout, &case.bytes)
         else {
             continue;

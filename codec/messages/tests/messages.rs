@@ -1,6 +1,8 @@
 //! What is generated is held to the interpreter: the same bytes, and an error where there is one.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+mod decoders;
+
 use codec::{
     ApiVersion, EncodeErrorKind, Layout, MessageSpec, decode, deserialize, encode, hex, properties, serialize,
 };

@@ -1,15 +1,12 @@
 //! The decoders of the borrowed structs accept and return what the interpreter does.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
+//!
+//! This is a module of `messages.rs`, so that the serde code of each message is compiled only once.
 
+use super::odd;
 use codec::{AnomalyKind, ApiVersion, DecodeErrorKind, Layout, Tree, View};
 use codec::{decode_prefix_into, deserialize, encode, hex, properties};
 use messages::{Decode, DeleteTopicsRequest, Message, Undecodable};
 use std::fmt::Debug;
-
-mod odd {
-    use messages::{Decode, Input, Message, elements, payload};
-    include!(concat!(env!("OUT_DIR"), "/tests.rs"));
-}
 
 /// Decodes with both, and compares the length and the value. Returns whether the bytes were accepted.
 fn agree<'a, M>(layout: &'a Layout, bytes: &'a [u8], tree: &'a mut Tree) -> bool

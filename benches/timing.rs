@@ -93,7 +93,7 @@ impl<'f> Group<'f> {
     pub fn add_remote(&mut self, name: &'static str, mut calls: impl FnMut(u32) -> Duration + 'f) {
         // Let a JIT compiler and a garbage collector settle.
         let start = Instant::now();
-        while self.mode == Some(Mode::Time) && start.elapsed() < Duration::from_secs(1) {
+        while self.mode == Some(Mode::Time) && start.elapsed() < Duration::from_secs(2) {
             calls(100);
         }
         self.functions.push((name, Box::new(move |count, _| calls(count))));

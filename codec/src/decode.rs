@@ -431,7 +431,7 @@ impl<'a, P: Places> Usual<'a, P> {
         }
     }
 
-    /// Scans a string that is not known to be ASCII, and returns its end offset if it is UTF-8. This may cost a call,
+    /// Scans a string that is not known to be ASCII, and returns its end offset if it is UTF-8. This costs a call,
     /// which pays off only in a loop that does little else.
     #[inline(always)]
     fn other_text(&mut self, at: usize, compact: bool, texts: &mut Texts<'a>) -> Option<usize> {
@@ -448,11 +448,8 @@ impl<'a, P: Places> Usual<'a, P> {
         if end > self.input.len() {
             return None;
         }
-        if texts.known(from, end).is_none() {
-            self.ascii_until = ascii_ahead(self.input, self.ascii_until, from, end);
-            if end > self.ascii_until {
-                texts.get(from, end)?;
-            }
+        if end > self.ascii_until {
+            self.ascii_until = look_ahead_in_array(self.input, self.ascii_until, from, end, texts)?;
         }
         Some(end)
     }
@@ -477,6 +474,22 @@ fn look_ahead(input: &[u8], ascii_until: usize, from: usize, end: usize) -> Opti
     let ascii_until = ascii_ahead(input, ascii_until, from, end);
     let is_utf8 = ascii_until >= end || is_utf8_slow(input.get(ascii_until..end).unwrap_or_default());
     is_utf8.then_some(ascii_until)
+}
+
+/// Like `look_ahead`, for an array of strings. If one is not ASCII, the next ones are validated with it.
+#[inline(never)]
+fn look_ahead_in_array(
+    input: &[u8],
+    ascii_until: usize,
+    from: usize,
+    end: usize,
+    texts: &mut Texts<'_>,
+) -> Option<usize> {
+    if texts.known(from, end).is_some() {
+        return Some(ascii_until);
+    }
+    let ascii_until = ascii_ahead(input, ascii_until, from, end);
+    (ascii_until >= end || texts.get(from, end).is_some()).then_some(ascii_until)
 }
 
 /// Returns the new value of `ascii_until` for the string at `from..end`.

@@ -94,7 +94,6 @@ fn uvarint_at(bytes: &[u8], at: usize) -> Option<(u32, usize, u32)> {
     if first < 0x80 {
         return Some((first, at + 1, first));
     }
-    std::hint::cold_path();
     let second = u32::from(*bytes.get(at + 1)?);
     let two = first + (second << 7) - 0x80;
     if second < 0x80 {
@@ -212,11 +211,12 @@ impl Writer {
     #[inline(never)]
     fn grow(&mut self, at: usize, size: usize) {
         const LEAST: usize = 64;
+        const AHEAD: usize = 4_096;
         let needed = at.saturating_add(size);
         let twice = self.bytes.len() * 2 + LEAST;
         // Initialize space in proportion to the output, and allocate only when the capacity is used up.
         let capacity = self.bytes.capacity();
-        let size = if needed <= capacity { twice.min(capacity) } else { twice };
+        let size = if needed <= capacity { twice.min(capacity).min(needed + AHEAD) } else { twice };
         self.bytes.resize(size.max(needed), 0);
     }
 

@@ -88,8 +88,10 @@ fn read<'f>(group: &mut Group<'f>, shape: Shape, bytes: &'f Bytes, due: i64) {
     }
 }
 
+type Write<'f> = Box<dyn Fn(&mut Vec<u8>) + 'f>;
+
 fn write<'f>(group: &mut Group<'f>, produced: &'f [Produced], bytes: &Bytes) {
-    let mut into_buffer = |name, write: Box<dyn Fn(&mut Vec<u8>) + 'f>| {
+    let mut into_buffer = |name, write: Write<'f>| {
         let mut out = Vec::new();
         write(&mut out);
         assert!(out == *bytes, "{name}");

@@ -1,7 +1,9 @@
 """Record batches through kafka-python and aiokafka, which have the same classes for them."""
 
+from __future__ import annotations
+
 import importlib
-from typing import Any, Optional
+from typing import Any
 
 SUPPORTS = {"RecordBatch": {"decode": "0-2", "encode": "0-2"}}
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
@@ -32,7 +34,7 @@ def shown(value: Any) -> Any:
     return str(value) if type(value) is int and abs(value) > 1 << 53 else value
 
 
-def given(value: Optional[Json]) -> Optional[bytes]:
+def given(value: Json | None) -> bytes | None:
     return None if value is None else bytes.fromhex(value["hex"])
 
 
@@ -55,7 +57,7 @@ def read(package: str, data: bytes) -> Json:
             raise ValueError("the batch fails its CRC check")
         json = {name: shown(getattr(batch, own, None)) for name, own in FIELDS.items()}
         codec, timestamp_type = getattr(batch, "compression_type", None), getattr(batch, "timestamp_type", None)
-        json["Codec"] = CODECS[codec] if codec in range(len(CODECS)) else None
+        json["Codec"] = CODECS[codec] if isinstance(codec, int) and codec < len(CODECS) else None
         json["TimestampType"] = None if timestamp_type is None else TIMESTAMP_TYPES[timestamp_type]
         json["Records"] = []
         for record in batch:
@@ -86,13 +88,13 @@ def answer(package: str, asked: Json) -> Json:
     """The reply to a request about record batches. Both consumers pass every exception on to the application."""
     unusual = asked.get("unusual", [])
     if asked["op"] not in ("decode", "encode") or unusual:
-        return {"unsupported": "the builder cannot be given %s" % ", ".join(unusual) if unusual else "no such operation"}
+        return {"unsupported": "the builder cannot be given " + ", ".join(unusual) if unusual else "no such operation"}
     try:
         if asked["op"] == "decode":
             return {"value": read(package, bytes.fromhex(asked["bytes"]))}
         return {"bytes": b"".join(write(package, batch) for batch in asked["value"]["Batches"]).hex()}
-    except Exception as fault:
+    except Exception as fault:  # noqa: BLE001
         word = "panic" if isinstance(fault, (MemoryError, SystemError)) else "error"
         if "LZ4 is not supported for broker version" in str(fault):
             word = "unsupported"
-        return {word: ("%s: %s" % (type(fault).__name__, fault))[:1000]}
+        return {word: f"{type(fault).__name__}: {fault}"[:1000]}

@@ -5,4 +5,4 @@ from kafka.record.memory_records import MemoryRecords
 # A message of magic 0 with a right checksum. Its value claims two bytes and has one.
 batch = MemoryRecords(bytes.fromhex("0000000000000000 0000000f f921ec36 00 00 ffffffff 00000002 76")).next_batch()
 assert batch.validate_crc()
-print("a value of 2 bytes cut to 1 is read as %r" % next(iter(batch)).value)
+print(f"a value of 2 bytes cut to 1 is read as {next(iter(batch)).value!r}")

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Builds the adapter in the folder that is given, with a copy of Sarama that has the files of inside/ in it.
+# With `vet` after the folder, it lints that copy instead.
 set -e
 cd "$(dirname "$0")"
 here=$PWD build=$1
@@ -13,4 +14,8 @@ cp go.sum "$build/go.sum"
 cp go.mod "$build/go.mod"
 go mod edit -replace "conform.local/wire=$here/../go-wire" -replace "github.com/IBM/sarama=$build/sarama" "$build/go.mod"
 (cd "$build/sarama" && go mod edit -require conform.local/wire@v0.0.0)
+if [ "${2:-}" = vet ]; then
+    rm "$build"/sarama/*_test.go
+    exec go vet -modfile="$build/go.mod" github.com/IBM/sarama
+fi
 go build -modfile="$build/go.mod" -trimpath -buildvcs=false -o "$build/sarama-adapter" .

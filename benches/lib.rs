@@ -5,6 +5,7 @@ pub mod describe_configs;
 pub mod names;
 #[cfg(feature = "peers")]
 pub mod peers;
+#[cfg(feature = "peers")]
 pub mod timing;
 pub mod uvarints;
 pub mod yardstick;

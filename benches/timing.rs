@@ -1,8 +1,10 @@
-//! Times the functions of a group in turns, so that a machine that drifts slows all of them alike.
+//! Measures groups of functions. `cargo bench` times each with criterion, and takes criterion's options.
 //!
-//! A bench takes `[WORD]` to select groups by name. With `--test` it calls each function once. With `--instructions` it
-//! counts their instructions. If `RANK_FILE` is set, it appends each time to that file.
+//! If `RANK_FILE` is set, the functions of a group take turns instead, so that a machine that drifts slows all of them
+//! alike, and each time is appended to that file. `--instructions` counts their instructions. Both take `[WORD]` to
+//! select groups by name.
 
+use criterion::Criterion;
 use std::hint::black_box;
 use std::io::Write as _;
 use std::process::Command;
@@ -14,8 +16,8 @@ const ROUNDS: usize = 80;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Mode {
-    Time,
-    Test,
+    Criterion,
+    Turns,
     /// Runs under valgrind, and reads the counts from the files that it writes.
     Count,
 }
@@ -29,14 +31,16 @@ pub struct Bench {
 impl Bench {
     /// Reads the command line.
     pub fn from_arguments() -> Bench {
-        let (mut word, mut mode) = (String::new(), Mode::Time);
+        if std::env::var_os("RANK_FILE").is_none() && !std::env::args().any(|argument| argument == "--instructions") {
+            return Bench { word: String::new(), mode: Mode::Criterion };
+        }
+        let (mut word, mut mode) = (String::new(), Mode::Turns);
         for argument in std::env::args().skip(1) {
             match &*argument {
                 "--bench" => {}
-                "--test" => mode = Mode::Test,
                 "--instructions" => mode = Mode::Count,
                 _ if argument.starts_with('-') => {
-                    eprintln!("{argument}: a bench takes only [WORD] [--test|--instructions]");
+                    eprintln!("{argument}: ranking and counting take only [WORD]");
                     std::process::exit(2);
                 }
                 _ => word = argument,
@@ -86,14 +90,14 @@ impl<'f> Group<'f> {
 
     /// Whether functions in other processes take part.
     pub fn takes_remote(&self) -> bool {
-        matches!(self.mode, Some(Mode::Time | Mode::Test))
+        matches!(self.mode, Some(Mode::Criterion | Mode::Turns))
     }
 
     /// Adds a function of another process, which makes the given number of calls and times them itself.
     pub fn add_remote(&mut self, name: &'static str, mut calls: impl FnMut(u32) -> Duration + 'f) {
-        // Let a JIT compiler and a garbage collector settle.
+        // Let a JIT compiler and a garbage collector settle. Criterion has its own warm-up.
         let start = Instant::now();
-        while self.mode == Some(Mode::Time) && start.elapsed() < Duration::from_secs(2) {
+        while self.mode == Some(Mode::Turns) && start.elapsed() < Duration::from_secs(2) {
             calls(100);
         }
         self.functions.push((name, Box::new(move |count, _| calls(count))));
@@ -105,16 +109,26 @@ impl<'f> Group<'f> {
         let Some(mode) = self.mode else { return };
         self.functions.iter_mut().for_each(|(_, calls)| _ = calls(1, out));
         let results: Vec<String> = match mode {
-            Mode::Test => vec!["ok".to_owned(); self.functions.len()],
+            Mode::Criterion => return self.criterion(out),
             Mode::Count => self.functions.iter_mut().map(|(_, calls)| count(calls, out) + " instructions").collect(),
-            Mode::Time => self.times(out).iter().map(|time| format!("{time:.1} ns")).collect(),
+            Mode::Turns => self.times(out).iter().map(|time| format!("{time:.1} ns")).collect(),
         };
         let line = |((name, _), result): (&(&str, _), _)| format!("{} {name} {result}\n", self.name);
         let lines: String = self.functions.iter().zip(results).map(line).collect();
         print!("{lines}");
-        if let (Mode::Time, Some(path)) = (mode, std::env::var_os("RANK_FILE")) {
+        if let (Mode::Turns, Some(path)) = (mode, std::env::var_os("RANK_FILE")) {
             let file = std::fs::OpenOptions::new().create(true).append(true).open(path);
             file.and_then(|mut file| file.write_all(lines.as_bytes())).expect("RANK_FILE is writable");
+        }
+    }
+
+    fn criterion(&mut self, out: &mut Vec<u8>) {
+        let criterion = Criterion::default().warm_up_time(Duration::from_millis(300)).sample_size(50);
+        let mut criterion = criterion.measurement_time(Duration::from_secs(1)).configure_from_args();
+        let mut group = criterion.benchmark_group(&self.name);
+        for (name, calls) in &mut self.functions {
+            let mut time = |count: u64| calls(count.try_into().expect("no function is that fast"), out);
+            group.bench_function(*name, |bencher| bencher.iter_custom(&mut time));
         }
     }
 

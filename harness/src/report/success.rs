@@ -58,11 +58,17 @@ pub fn of_peer(row: &Row) -> Success {
 pub fn unselected_messages(matrix: &Matrix) -> Option<String> {
     // `certify` selects every message that the codec declares.
     let rows = matrix.rows().filter(|row| row.peer.role == Role::Codec && !row.peer.certified);
-    let selected = rows.flat_map(Row::outcomes).map(|outcome| &outcome.message).collect::<BTreeSet<_>>().len();
-    let all = definitions::with_payloads(definitions::bundled()).count();
+    let selected = messages(rows.flat_map(Row::outcomes));
+    let all = definitions::bundled().messages().count();
     (1..all).contains(&selected).then(|| {
         format!("This run has the codec cases of {selected} of {all} messages. --case 'codec/**' selects them all.")
     })
+}
+
+/// The number of messages that these outcomes are about. Payloads are no messages.
+fn messages<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> usize {
+    let names: BTreeSet<&str> = outcomes.map(|outcome| &*outcome.message).collect();
+    names.into_iter().filter(|name| definitions::payloads().message(name).is_none()).count()
 }
 
 /// A failure outranks an incomplete run, unless the owner of a broker has to repair it.
@@ -146,8 +152,15 @@ pub(super) fn scope(row: &Row) -> String {
     };
     match row.peer.role {
         Role::Codec => {
-            let all = definitions::with_payloads(definitions::bundled()).count();
-            format!("{} of {all} messages judged", distinct(|outcome| &outcome.message))
+            let judged = || row.outcomes().filter(|outcome| is_judged(outcome));
+            let has = |payload: &str| judged().any(|outcome| outcome.message.starts_with(payload));
+            let payloads = match (has("RecordBatch"), has("ConsumerProtocol")) {
+                (true, true) => ", record batches and the consumer protocol",
+                (true, false) => " and record batches",
+                (false, true) => " and the consumer protocol",
+                (false, false) => "",
+            };
+            format!("{} of {} messages{payloads} judged", messages(judged()), definitions::bundled().messages().count())
         }
         Role::Broker => {
             let judged = areas::of(row).iter().filter(|area| area.has_essentials).count();

@@ -143,6 +143,12 @@ fn the_commands_about_codecs_take_batches() {
     let (code, text) = run(&["explain", "codec/record-batch/v2/crc-zero"]);
     assert!(code == Some(0) && text.contains("its CRC is 00000000"), "{text}");
 
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().join("out");
+    let case = "codec/record-batch/v2/one-record";
+    let (code, text) = run(&["matrix", "--peer", "reference", "--case", case, "--out", out.to_str().unwrap()]);
+    assert!(code == Some(0) && text.contains("0 of 192 messages and record batches judged"), "{text}");
+
     let fuzz = |fault: &str| {
         run(&[
             "fuzz",

@@ -552,7 +552,7 @@ fn the_summary_says_how_each_peer_did_and_shows_what_is_new() {
         let at = lines.iter().position(|line| line.starts_with(beginning));
         at.unwrap_or_else(|| panic!("{beginning}: {text}"))
     };
-    assert_eq!(lines[of("✓ reference (codec)")], "✓ reference (codec): 2 of 195 messages judged, all 77 checks pass");
+    assert_eq!(lines[of("✓ reference (codec)")], "✓ reference (codec): 2 of 192 messages judged, all 77 checks pass");
     // A variant is allowed, which leaves two failures and one difference.
     let kmsg = of("✗ kmsg 1.15.1 (codec): 3 findings (2 fail, 1 differs) in 77 checks");
     assert!(lines[kmsg + 1].starts_with("    ✗ invents a value: "), "{text}");

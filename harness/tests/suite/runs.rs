@@ -835,7 +835,7 @@ fn the_github_action_gives_summary_annotation_and_badge() {
         assert_eq!(output.status.code(), Some(code), "{output:?}");
         let said = String::from_utf8_lossy(&output.stdout);
         assert_eq!(said.contains("::error title=Kafka protocol::"), code != 0, "{said}");
-        assert!(std::fs::read_to_string(&summary).unwrap().contains("1 of 195 messages judged"));
+        assert!(std::fs::read_to_string(&summary).unwrap().contains("1 of 192 messages judged"));
         let written: serde_json::Value =
             serde_json::from_str(&std::fs::read_to_string(report.join("badge.json")).unwrap()).unwrap();
         assert!(written.to_string().contains(badge), "{written}");

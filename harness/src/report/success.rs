@@ -154,13 +154,17 @@ pub(super) fn scope(row: &Row) -> String {
         Role::Codec => {
             let judged = || row.outcomes().filter(|outcome| is_judged(outcome));
             let has = |payload: &str| judged().any(|outcome| outcome.message.starts_with(payload));
-            let payloads = match (has("RecordBatch"), has("ConsumerProtocol")) {
-                (true, true) => ", record batches and the consumer protocol",
-                (true, false) => " and record batches",
-                (false, true) => " and the consumer protocol",
-                (false, false) => "",
-            };
-            format!("{} of {} messages{payloads} judged", messages(judged()), definitions::bundled().messages().count())
+            let (count, all) = (messages(judged()), definitions::bundled().messages().count());
+            let payloads = [("RecordBatch", "record batches"), ("ConsumerProtocol", "the consumer protocol")];
+            let mut parts: Vec<&str> = payloads.iter().filter(|(name, _)| has(name)).map(|(_, told)| *told).collect();
+            let of_messages = format!("{count} of {all} messages");
+            if count > 0 || parts.is_empty() {
+                parts.insert(0, &of_messages);
+            }
+            match parts.split_last() {
+                Some((last, first @ [_, ..])) => format!("{} and {last} judged", first.join(", ")),
+                _ => format!("{} judged", parts.concat()),
+            }
         }
         Role::Broker => {
             let judged = areas::of(row).iter().filter(|area| area.has_essentials).count();

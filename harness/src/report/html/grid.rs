@@ -48,7 +48,7 @@ const RESULTS: [(Verdict, &str, &str); 6] = [
     (Verdict::Differs, "differs", "in a way that does no harm"),
     (Verdict::Fail, "broken", "at least one fault that can harm users"),
     (Verdict::Flaky, "unclear", "a test gave no clear result"),
-    (Verdict::Unsupported, "missing", "it lacks the API"),
+    (Verdict::Unsupported, "missing", "it or our adapter lacks the API"),
     (Verdict::NotRun, "not tested", ""),
 ];
 

@@ -86,7 +86,7 @@ func (b *Bytes) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// Text is a string that may be no UTF-8.
+// Text is a string that may not be UTF-8.
 type Text string
 
 func (t Text) MarshalJSON() ([]byte, error) {

@@ -462,8 +462,8 @@ impl Way {
 }
 
 /// Combines the results of both directions. An author must normally write the exact bytes. Unknown tags and tagged
-/// fields with their default may be omitted, so for those cases decoding is enough. So it is for record batches, whose
-/// bytes differ by encoder.
+/// fields with their default may be omitted, so for those cases decoding is enough. The same holds for record
+/// batches, whose bytes differ by encoder.
 pub(super) fn standing(case: &Vector, decode: &Outcome, encode: &Outcome) -> Standing {
     let leaves_out = [Allowed::DefaultKeptOrDropped, Allowed::TagsDroppedOrKept];
     let may_leave_out = case.is_batches() || leaves_out.iter().any(|allowed| case.rule.outcomes.contains(allowed));

@@ -65,7 +65,7 @@ pub fn unselected_messages(matrix: &Matrix) -> Option<String> {
     })
 }
 
-/// The number of messages that these outcomes are about. Payloads are no messages.
+/// The number of messages that these outcomes are about. Payloads do not count.
 fn messages<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> usize {
     let names: BTreeSet<&str> = outcomes.map(|outcome| &*outcome.message).collect();
     names.into_iter().filter(|name| definitions::payloads().message(name).is_none()).count()

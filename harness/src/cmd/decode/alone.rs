@@ -1,4 +1,4 @@
-//! Prints what `--as` names: bytes that are no message.
+//! Prints what `--as` names: bytes that are not a message.
 
 use super::print::{Output, Screen};
 use super::{Args, As, Format, Hidden, input, segment};

@@ -1,4 +1,5 @@
-// Runs kfake, franz-go's test broker, on three ports of 127.0.0.1: plaintext, SASL, and TLS with client certificates.
+// Runs kfake, franz-go's test broker, on 127.0.0.1: in plaintext, with SASL, and with TLS and client certificates.
+// With several plaintext ports, the plaintext cluster has a node on each.
 package main
 
 import (
@@ -8,7 +9,9 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -18,7 +21,7 @@ const password = "login-never-shown"
 
 func main() {
 	if len(os.Args) != 5 {
-		log.Fatal("usage: kfake PORT SASL_PORT TLS_PORT PEM_FILE")
+		log.Fatal("usage: kfake PORT[,PORT...] SASL_PORT TLS_PORT PEM_FILE")
 	}
 	// kfake requires SASL or TLS for a whole cluster, so each port has its own. The main cluster starts last, because
 	// the suite checks only its port for readiness.
@@ -28,7 +31,7 @@ func main() {
 		kfake.BrokerConfigs(map[string]string{"connections.max.reauth.ms": "3000"}),
 		kfake.ListenFn(func(network, address string) (net.Listener, error) {
 			listener, err := net.Listen(network, address)
-			return guestListener{listener, "127.0.0.1:" + os.Args[1]}, err
+			return guestListener{listener, "127.0.0.1:" + strings.Split(os.Args[1], ",")[0]}, err
 		}),
 	}
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
@@ -55,8 +58,14 @@ func mutualTLS(file string) *tls.Config {
 	}
 }
 
-func start(port string, options ...kfake.Opt) *kfake.Cluster {
-	return must(kfake.NewCluster(append(options, kfake.NumBrokers(1), kfake.Ports(must(strconv.Atoi(port))))...))
+func start(list string, options ...kfake.Opt) *kfake.Cluster {
+	var ports []int
+	for port := range strings.SplitSeq(list, ",") {
+		ports = append(ports, must(strconv.Atoi(port)))
+	}
+	// The last node is the controller. The suite tests the first port, and only the controller creates topics.
+	slices.Reverse(ports)
+	return must(kfake.NewCluster(append(options, kfake.NumBrokers(len(ports)), kfake.Ports(ports...))...))
 }
 
 func must[T any](value T, err error) T {

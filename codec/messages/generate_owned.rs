@@ -5,7 +5,8 @@ use codec::{FieldDefault, FieldSpec, FieldType, Fixed, MessageKind, MessageSpec}
 use std::fmt::Write as _;
 
 /// The APIs that the suite's own client and server speak.
-const SPOKEN: &str = "AddOffsetsToTxn AddPartitionsToTxn AlterClientQuotas AlterConfigs ApiVersions ConsumerGroupDescribe \
+const SPOKEN: &str = "AddOffsetsToTxn AddPartitionsToTxn AlterClientQuotas AlterConfigs \
+    AlterPartitionReassignments ApiVersions ConsumerGroupDescribe ElectLeaders \
     ConsumerGroupHeartbeat CreateAcls CreatePartitions CreateTopics DeleteAcls DeleteGroups DeleteRecords DeleteTopics \
     DescribeAcls DescribeClientQuotas DescribeConfigs DescribeGroups DescribeTransactions EndTxn Fetch FindCoordinator \
     Heartbeat IncrementalAlterConfigs InitProducerId JoinGroup LeaveGroup ListGroups ListOffsets Metadata OffsetCommit \

@@ -160,10 +160,15 @@ fn lz4(mut rest: &[u8], magic: u8, output: &mut Output) -> Result<(), ReadError>
 /// Reads all frames, and verifies the size and the checksum that each declares.
 fn zstd(mut rest: &[u8], output: &mut Output) -> Result<(), ReadError> {
     const MAX_BLOCK: usize = 128 << 10;
+    const RESERVED: u8 = 0b0000_1000;
+    const HAS_SIZE: u8 = 0b1110_0000;
     while !rest.is_empty() {
         // A decoder that is used again would reserve the whole window that the frame declares.
         let (mut decoder, start) = (FrameDecoder::new(), output.bytes.len());
+        // The first byte of the header (RFC 8878, 3.1.1.1.1).
+        let descriptor = rest.get(4).copied().unwrap_or_default();
         match decoder.init(&mut rest) {
+            Ok(()) if descriptor & RESERVED != 0 => return Err("a frame sets the reserved bit".into()),
             Ok(()) => {}
             Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame { length, .. })) => {
                 take(&mut rest, length as usize)?;
@@ -182,8 +187,7 @@ fn zstd(mut rest: &[u8], output: &mut Output) -> Result<(), ReadError> {
         output.has_room(decoder.can_collect())?;
         output.read_from(&mut decoder)?;
         let content = &output.bytes[start..];
-        // The decoder reports 0 for a frame that declares no size.
-        if ![0, content.len() as u64].contains(&decoder.content_size()) {
+        if descriptor & HAS_SIZE != 0 && decoder.content_size() != content.len() as u64 {
             return Err(format!("a frame declares {} bytes, but has {}", decoder.content_size(), content.len()).into());
         }
         // ruzstd's feature `hash` would compute this too, but it also changes the frames that the cases send.

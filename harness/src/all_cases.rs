@@ -7,7 +7,7 @@ use crate::clients::{self, ClientCase, derived};
 use crate::codecs::{self, Files, Vector, Vectors};
 use crate::pattern::literal_start;
 use crate::rows::{CaseInfo, Level, Role};
-use crate::{api, files, output};
+use crate::{api, files, history, output};
 use anyhow::anyhow;
 use cases::{
     HowMany, kebab,
@@ -201,7 +201,7 @@ impl<'t> Texts<'t> {
         let sha256 = self.sha256();
         let cases = Cases::load(protocol, &self.clone().with_ids_like(&[]), &files, false, Box::new(|| sha256))?;
         let mut lints: Vec<String> = files.overlong().iter().map(ToString::to_string).collect();
-        let listed = cases.list();
+        let listed = cases.catalogue();
         let cited = listed.iter().flat_map(|case| &case.info.cite);
         let cited = cited.chain(releases::all().iter().flat_map(|change| &change.cite)).map(String::as_str).collect();
         lints.extend(cite::lints(self.citations, &cited));
@@ -210,6 +210,9 @@ impl<'t> Texts<'t> {
             contents.append(&mut codecs::rule_contents(self.rules)?);
             contents.append(&mut file::contents("broker", &self.broker)?);
             contents.append(&mut file::contents("client", &self.client)?);
+            // Their checkers are code, so only the ids are recorded.
+            let slugs = history::ANOMALIES.iter().map(|anomaly| anomaly.slug);
+            contents.extend(slugs.map(|slug| (format!("broker/stress/{slug}"), crate::case::ids::hash(slug.into()))));
             Ok::<_, String>(contents)
         };
         match contents() {
@@ -312,9 +315,26 @@ impl Cases {
         list
     }
 
+    /// Like [`Cases::list`], with the cases that only `stress` runs.
+    pub fn catalogue(&self) -> Vec<Listed> {
+        let (role, version) = (Role::Broker, ApiVersion(0));
+        let listed = |one: &history::Anomaly| Listed {
+            id: one.id(),
+            role,
+            api: history::API.to_owned(),
+            version,
+            level: one.level(),
+            info: one.info(),
+        };
+        let mut list = self.list();
+        list.extend(history::ANOMALIES.iter().map(listed));
+        list.sort_by(|a, b| a.id.cmp(&b.id));
+        list
+    }
+
     /// The description of each case, by id.
     pub fn infos(&self) -> BTreeMap<String, CaseInfo> {
-        self.list().into_iter().map(|case| (case.id, case.info)).collect()
+        self.catalogue().into_iter().map(|case| (case.id, case.info)).collect()
     }
 
     /// The JSON source of a broker or client case.

@@ -339,6 +339,11 @@ impl ApiFacts {
         }
     }
 
+    /// Whether the access depends on the body of the request.
+    pub(crate) fn access_varies(&self) -> bool {
+        !self.broker_write_if.is_empty() || !self.read_if.is_empty()
+    }
+
     /// The value of a field in requests that only read, if `read_if` prescribes one.
     pub fn value_to_read(&self, field: &str) -> Option<&Json> {
         let (_, matcher) = self.read_if.first()?.0.iter().find(|(path, _)| path.rsplit('.').next() == Some(field))?;
@@ -378,6 +383,9 @@ pub struct Area {
     /// Whether it is the first in the matrix.
     #[serde(default)]
     pub leads: bool,
+    /// Whether a report has it only if the run could test it.
+    #[serde(default)]
+    pub optional: bool,
     /// The users who rely on it.
     pub who: String,
 }

@@ -24,7 +24,6 @@ use crate::peer::{Answer, CLOSE, Said};
 use crate::rows::Level;
 
 pub use cluster::Cluster;
-pub(crate) use cluster::route_of;
 
 /// The error code for a version that the broker does not support.
 const UNSUPPORTED_VERSION: i64 = codec::UNSUPPORTED_VERSION as i64;

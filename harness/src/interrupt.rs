@@ -6,7 +6,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::io;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// Signals within this interval count as one. `timeout` signals both the process and its group, and a wrapper may
@@ -55,6 +55,24 @@ fn ignores_hangup() -> bool {
     ignored.is_some_and(|signals| signals >> (SIGHUP - 1) & 1 == 1)
 }
 
+static HOLDS: AtomicUsize = AtomicUsize::new(0);
+
+/// While one exists, only a second Ctrl-C ends the process. It is for work that leaves harm if it is cut short.
+pub(crate) struct Hold(());
+
+impl Hold {
+    pub fn new() -> Hold {
+        HOLDS.fetch_add(1, Ordering::Relaxed);
+        Hold(())
+    }
+}
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        HOLDS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
 /// Exits after three idle seconds, since the process may be blocked forever, for example on a pipe with no reader.
 /// Exits after 30 seconds even if it is busy. The result rows are already on disk by then.
 fn end_if_blocked() {
@@ -67,6 +85,10 @@ fn end_if_blocked() {
             break;
         }
         std::thread::sleep(Duration::from_secs(1));
+        while HOLDS.load(Ordering::Relaxed) > 0 {
+            std::thread::sleep(HEARD);
+            idle = 0;
+        }
         let now = worked();
         idle = if now.saturating_sub(before) < WORK { idle + 1 } else { 0 };
         before = now;

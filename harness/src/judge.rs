@@ -139,6 +139,7 @@ pub fn outcome_of(subject: Subject, peer: &str, judgement: Judgement, fails: Lev
         always_must: role == Role::Broker && judgement.class.is_some() && judgement.level == Some(Level::Must),
         in_baseline: false,
         frames: judgement.frames,
+        story: None,
         first: None,
         elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
     }

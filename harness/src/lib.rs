@@ -14,6 +14,7 @@ mod driver;
 pub mod explorer;
 pub mod files;
 pub mod format;
+mod history;
 pub mod interop;
 pub mod interrupt;
 pub mod judge;
@@ -31,6 +32,7 @@ pub mod rows;
 pub mod secrets;
 mod server;
 pub mod session;
+mod stress;
 pub mod tester;
 mod wire;
 

@@ -3,6 +3,7 @@
 mod addresses;
 mod batches;
 mod conversation;
+mod faults;
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -23,6 +24,7 @@ use crate::secrets::Secrets;
 use conversation::{Advertised, Conversation, Heard};
 
 pub use conversation::Remark;
+pub(crate) use faults::Fate;
 
 /// Larger frames are forwarded without being decoded.
 const READ: usize = 16 << 20;
@@ -137,6 +139,7 @@ struct Shared {
     /// Serializes decoding, which needs many times the frame's size in memory.
     at_work: Mutex<()>,
     stop: AtomicBool,
+    tamper: OnceLock<faults::Tamper>,
 }
 
 impl Proxy {
@@ -175,6 +178,7 @@ impl Proxy {
             secrets: Mutex::new(Secrets::of_environment().clone()),
             at_work: Mutex::default(),
             stop: AtomicBool::new(false),
+            tamper: OnceLock::new(),
         });
         let address = shared.listen(listen, (host.to_owned(), port))?;
         // A broker that we know by host name may advertise its IP address.
@@ -187,6 +191,11 @@ impl Proxy {
     /// Returns the address that the proxy listens on.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Lets `tamper` decide the fate of each request from now on.
+    pub(crate) fn tamper(&self, tamper: faults::Tamper) {
+        let _ = self.shared.tamper.set(tamper);
     }
 
     /// Waits for the events of the connections that a broker has just closed.
@@ -260,7 +269,7 @@ impl Shared {
     }
 
     /// Serves one client until the connection closes.
-    fn serve(self: &Arc<Shared>, client: TcpStream, (host, port): &(String, u16), advertised: Advertised) {
+    fn serve(self: &Arc<Shared>, client: TcpStream, upstream @ (host, port): &(String, u16), advertised: Advertised) {
         let number = self.connections.fetch_add(1, Ordering::Relaxed) + 1;
         let (Ok(client_address), Ok(own)) = (client.peer_addr(), client.local_addr()) else { return };
         let event = |broker, what, remarks| {
@@ -286,6 +295,7 @@ impl Shared {
         let connection = Connection {
             shared: self,
             own: own.ip(),
+            upstream,
             conversation: Mutex::new(Conversation::new(advertised)),
             is_lost: AtomicBool::new(false),
             client_ended_first: OnceLock::new(),
@@ -318,7 +328,8 @@ impl Shared {
             let _ = client.shutdown(Shutdown::Both);
             let _ = broker.shutdown(Shutdown::Both);
             locked(&self.sockets).remove(&number);
-            if connection.client_ended_first.get() == Some(&true) {
+            // With faults, the proxy itself closes connections.
+            if connection.client_ended_first.get() == Some(&true) || self.tamper.get().is_some() {
                 return event(What::Closed, Vec::new());
             }
             let conversation = locked(&connection.conversation);
@@ -420,6 +431,8 @@ struct Connection<'c> {
     shared: &'c Arc<Shared>,
     /// The local address that the client connected to. Rewritten broker addresses use it too.
     own: IpAddr,
+    /// The host and port of the broker.
+    upstream: &'c (String, u16),
     conversation: Mutex<Conversation>,
     /// Whether the proxy has stopped tracking frames. It then forwards all bytes as they arrive.
     is_lost: AtomicBool,
@@ -444,7 +457,7 @@ impl Connection<'_> {
             };
             buffer.extend_from_slice(&piece[..count]);
             held.fetch_add(count, Ordering::Relaxed);
-            let passed = self.pass_frames(&mut buffer, &mut unread, to, by_client);
+            let passed = self.pass_frames(&mut buffer, &mut unread, from, to, by_client);
             if !passed.is_ok_and(|passed| {
                 held.fetch_sub(passed, Ordering::Relaxed);
                 true
@@ -466,6 +479,7 @@ impl Connection<'_> {
         &self,
         buffer: &mut Vec<u8>,
         unread: &mut usize,
+        from: &TcpStream,
         mut to: &TcpStream,
         by_client: bool,
     ) -> io::Result<usize> {
@@ -486,7 +500,9 @@ impl Connection<'_> {
             match split_frame(rest, FRAME_SIZE_LIMIT) {
                 Ok(Some((frame, _))) => {
                     let Some(other) = self.hear(frame, by_client) else { continue };
-                    to.write_all(other.as_deref().unwrap_or(frame))?;
+                    let tamper = self.shared.tamper.get().filter(|_| by_client);
+                    let fate = tamper.map_or(Fate::Pass, |tamper| tamper(frame, self.upstream));
+                    fate.forward(other.as_deref().unwrap_or(frame), from, to)?;
                     done += frame.len();
                 }
                 Ok(None) => {

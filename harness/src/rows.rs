@@ -4,10 +4,12 @@ mod basis;
 mod blocked_by;
 mod reason;
 mod results;
+mod story;
 
 pub use self::basis::Basis;
 pub use self::reason::Reason;
 pub use self::results::Results;
+pub use self::story::{Operation, Period, Story, Timeline};
 use crate::format::Format;
 use crate::interrupt::interrupted;
 use crate::secrets::Secrets;
@@ -130,6 +132,9 @@ pub struct Peer {
     /// or `--` and the adapter's command. Options that select cases or output paths are omitted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub options: Vec<String>,
+    /// The course of its `stress` run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeline: Option<Timeline>,
 }
 
 impl Peer {
@@ -148,6 +153,7 @@ impl Peer {
             named: false,
             required: false,
             options: Vec::new(),
+            timeline: None,
         }
     }
 }
@@ -367,6 +373,9 @@ pub struct Outcome {
     /// The redacted conversation behind a broker's deviation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub frames: Vec<Frame>,
+    /// The operations that prove an anomaly of `stress`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub story: Option<Box<Story>>,
     /// The first judgement, if a retry had a different result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first: Option<Box<First>>,

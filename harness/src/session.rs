@@ -127,6 +127,11 @@ impl Candidate {
         !matches!(self, Candidate::Manifest(peer, _) if peer.manifest.only_named)
     }
 
+    /// Its row in the results of a run that judged it.
+    pub(crate) fn that_ran(&self) -> Peer {
+        self.row(Status::Ran, None)
+    }
+
     fn row(&self, status: Status, why: Option<String>) -> Peer {
         let (language, internal, options) = match self {
             Candidate::Reference => ("rust".to_owned(), false, Vec::new()),

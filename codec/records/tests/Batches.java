@@ -28,6 +28,13 @@ public class Batches {
         print("zstd-checksum", batch(ZSTD, 2, checked));
         print("zstd-wrong-checksum", batch(ZSTD, 2, flip(checked, -1)));
         print("zstd-wrong-content-size", batch(ZSTD, 2, flip(zstd, 5)));
+        // One raw block with both records, behind each frame header.
+        for (String header : new String[] {
+            "reserved-bit 2810", "unused-bit 3010", "content-size-0 2000", "long-content-size-0 800000000000", "no-content-size 0000",
+            "dictionary-0 210010", "dictionary-1 210110", "window-of-64-mib 0080", "window-of-256-mib 0090",
+        }) {
+            print("zstd-" + header.split(" ")[0], batch(ZSTD, 2, join(hex("28b52ffd" + header.split(" ")[1] + "810000"), AB)));
+        }
         print("zstd-truncated", batch(ZSTD, 2, cut(checked, 2)));
         print("zstd-trailing-bytes", batch(ZSTD, 2, join(zstd, new byte[8])));
 

@@ -8,7 +8,7 @@ use codec::{MessageKind, MessageSpec, Protocol};
 use super::judge::packed;
 use super::live::MECHANISMS;
 use super::message::{Request, encode_json};
-use super::{Case, Consent, Listener, Part, Send, Step, VARIABLES, Wrong, consent};
+use super::{Case, Consent, Listener, Part, Recipient, Send, Step, Upset, VARIABLES, Wrong, consent};
 use crate::case::cite;
 use crate::case::expect::{Expect, Path};
 use crate::case::file::LONGEST_MS;
@@ -61,8 +61,26 @@ impl Lint<'_> {
         if case.guest.is_some_and(|guest| case.steps.iter().all(|step| step.connection != guest)) {
             self.wrong("given.guest", "no step uses the guest's connection");
         }
+        if case.cluster.is_some_and(|cluster| !(1..=2).contains(&cluster.replicas)) {
+            self.wrong("given.cluster.replicas", "the scratch topic has 1 or 2 replicas");
+        }
+        if case.steps.iter().filter(|step| step.before.is_some()).count() > 1 {
+            self.wrong("steps", "only one step may have `before`");
+        }
         for (index, step) in case.steps.iter().enumerate() {
             let place = format!("steps[{index}]");
+            if (step.to.is_some() || step.before.is_some()) && case.cluster.is_none() {
+                self.wrong(place.as_str(), "`to` and `before` need `given.cluster`");
+            }
+            if case.cluster.is_some() && (step.pipelined || step.to.is_none() && step.connection > 0) {
+                self.wrong(place.as_str(), "a case for a cluster cannot use `pipelined` or `connection`");
+            }
+            if step.to == Some(Recipient::Successor) && case.steps[..=index].iter().all(|step| step.before.is_none()) {
+                self.wrong(place.as_str(), "there is a successor only after a step with `before`");
+            }
+            if step.before == Some(Upset::MoveLeader) && case.topic.is_none() {
+                self.wrong(place.as_str(), "`move-leader` needs a topic in `given`");
+            }
             if step.expect.is_none() {
                 self.wrong(place.as_str(), "a step must have `expect`");
             }
@@ -82,6 +100,9 @@ impl Lint<'_> {
         }
         for (index, step) in case.finally.iter().enumerate() {
             let place = format!("finally[{index}]");
+            if step.to.is_some() || step.before.is_some() {
+                self.wrong(place.as_str(), "a `finally` step goes to the node under test: remove `to` and `before`");
+            }
             if step.expect.is_some() || step.pipelined {
                 self.wrong(place.as_str(), "a `finally` step is not judged: remove `expect` and `pipelined`");
             }

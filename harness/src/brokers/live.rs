@@ -4,6 +4,7 @@
 //! the seed and the case, so two runs differ only in timing.
 
 mod access;
+mod cluster;
 mod conversation;
 mod durability;
 mod fuzz;
@@ -30,6 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, bail, ensure};
@@ -56,6 +58,7 @@ use crate::driver::group::Member;
 use crate::driver::{self, Driver, Node, Route, timeout_for};
 use crate::interrupt::interrupted;
 use crate::judge::{Judgement, outcome_of};
+use crate::peer::control::Control;
 use crate::peer::time_limit::{Urgency, WaitsLeft};
 use crate::peer::{Broker, Login, PeerVersion};
 use crate::rows::{BROKER_GONE, Class, Done, Level, Op, Outcome, Reason, Verdict, with_retries};
@@ -87,13 +90,15 @@ pub struct Target {
     pub pid: Option<u32>,
     /// Part of each scratch topic's name on an external broker, which may still have topics from earlier runs.
     pub run_id: Option<String>,
+    /// The means to break its nodes.
+    pub(crate) control: Option<Arc<dyn Control>>,
 }
 
 impl Target {
     /// Creates a target without TLS or login and with all optional fields unset.
     pub fn new(addresses: Vec<SocketAddr>, peer: impl Into<String>) -> Target {
         let (peer, access) = (peer.into(), Access::default());
-        Target { addresses, host: None, peer, release: None, access, pid: None, run_id: None }
+        Target { addresses, host: None, peer, release: None, access, pid: None, run_id: None, control: None }
     }
 
     /// Returns the target for a broker that the suite started from `peer`.
@@ -102,6 +107,7 @@ impl Target {
             release: peer.release(),
             access: broker.listeners().clone().into(),
             pid: Some(broker.pid()),
+            control: Some(broker.control()),
             ..Target::new(vec![broker.address()], peer.name())
         }
     }
@@ -497,6 +503,7 @@ impl<'p> LiveBroker<'p> {
         if !attempted {
             run.stop(Verdict::NotRun, "the broker did not accept the case's connection");
         }
+        run.heal();
         let mut judgement = run.judged();
         // No input may crash or hang a broker, at any level. Hostile input can do so even if the case passed.
         // A crash also closes connections, which must not pass for the close that a case expects.

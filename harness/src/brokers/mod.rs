@@ -2,6 +2,7 @@
 //! them, and [`live`] runs them.
 
 mod checks;
+mod cluster;
 pub(crate) mod consent;
 pub mod difference;
 mod environment;
@@ -33,6 +34,8 @@ use crate::case::file::{self, Head, Wrong, at};
 pub use crate::driver::consent::Consent;
 use crate::rows::Role;
 
+pub(crate) use cluster::route_of;
+pub use cluster::{Cluster, Recipient, Upset};
 pub use environment::blocked;
 pub(crate) use evidence::each_leaf;
 use template::{Part, Template, is_of_name, texts_in};
@@ -59,6 +62,8 @@ pub struct Case {
     pub records: Vec<Json>,
     /// The setup that involves a coordinator.
     pub coordinated: Coordinated,
+    /// Set if the case needs several nodes.
+    pub cluster: Option<Cluster>,
     /// The broker configs that the case depends on, by name.
     pub configs: BTreeMap<String, settings::Need>,
     /// The conversation.
@@ -106,6 +111,18 @@ impl Case {
     /// Whether the case sends a series of generated malformed requests.
     pub fn is_malformed(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.send, Send::Malformed))
+    }
+
+    /// Whether the case kills a node, so that no other case can run beside it.
+    pub(crate) fn kills(&self) -> bool {
+        self.steps.iter().any(|step| step.before.and_then(Upset::victim).is_some())
+    }
+
+    /// How many nodes the case needs. A majority must outlive the one that it kills.
+    fn nodes(&self) -> usize {
+        let has_third =
+            || self.uses("$bystander") || self.steps.iter().any(|step| step.to == Some(Recipient::Bystander));
+        self.cluster.map_or(1, |_| if self.kills() || has_third() { 3 } else { 2 })
     }
 
     /// The SASL tokens that the case sends.
@@ -194,6 +211,10 @@ pub struct Step {
     pub pipelined: bool,
     /// The zero-based index of the connection to use.
     pub connection: usize,
+    /// The node that gets the request, if it is not the node under test.
+    pub to: Option<Recipient>,
+    /// What happens to the cluster before the request.
+    pub before: Option<Upset>,
     /// Paths of the response values that later steps use, by variable name.
     pub keep: BTreeMap<String, Path>,
     /// The expected result, or `None` for a step that is not judged.
@@ -332,6 +353,7 @@ struct RawGiven {
     group: bool,
     member: bool,
     transaction: bool,
+    cluster: Option<Cluster>,
 }
 
 #[derive(Deserialize)]
@@ -351,6 +373,8 @@ struct RawStep {
     pipelined: bool,
     #[serde(default)]
     connection: usize,
+    to: Option<Recipient>,
+    before: Option<Upset>,
     #[serde(default)]
     keep: BTreeMap<String, Path>,
     expect: Option<Json>,
@@ -419,6 +443,7 @@ fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
             member: raw.given.member,
             transaction: raw.given.transaction,
         },
+        cluster: raw.given.cluster,
         configs: raw.needs,
         finally: read("finally", &raw.finally)?,
         variants: raw.variants.iter().enumerate().map(variant).collect::<Result<_, _>>()?,
@@ -447,6 +472,7 @@ fn examples(protocol: &Protocol, case: &Case) -> Result<BTreeMap<String, Json>, 
     ];
     let given = given.into_iter().filter(|(is_given, ..)| *is_given);
     let mut examples: BTreeMap<String, Json> = given.map(|(_, name, example)| (name.to_owned(), example)).collect();
+    examples.extend(case.cluster.iter().flat_map(|_| cluster::NODES).map(|name| (name.to_owned(), 1.into())));
     for (index, step) in case.steps.iter().enumerate() {
         let place = || format!("steps[{index}].keep");
         for (name, path) in &step.keep {
@@ -475,6 +501,9 @@ fn read_step(case_api: &str, place: &str, json: &Json) -> Result<Step, Wrong> {
             StepVersion::Exact(ApiVersion(at(inside("version"), number.ok_or("version must be a number or \"max\""))?))
         }
     };
+    if raw.to.is_some() && raw.connection != 0 {
+        return Err((inside("to"), "each node has a connection of its own: remove `connection`".to_owned()));
+    }
     Ok(Step {
         api: raw.api.unwrap_or_else(|| case_api.to_owned()),
         version,
@@ -484,7 +513,9 @@ fn read_step(case_api: &str, place: &str, json: &Json) -> Result<Step, Wrong> {
         cut: raw.cut,
         append: at(inside("append"), parse_hex(&raw.append))?,
         pipelined: raw.pipelined,
-        connection: raw.connection,
+        connection: raw.to.map_or(raw.connection, |to| to as usize),
+        to: raw.to,
+        before: raw.before,
         keep: raw.keep,
         expect: match raw.expect {
             Some(expect) => Some(at(inside("expect"), Expect::parse(&expect))?),

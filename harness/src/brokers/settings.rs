@@ -82,7 +82,7 @@ pub(super) fn fit(
 }
 
 /// Puts the partitions that a request creates on `node`. In a cluster, another node might lead them otherwise.
-pub(super) fn place_on(node: i64, body: &mut Json) {
+pub(super) fn place_on(replicas: &[i64], body: &mut Json) {
     for topic in body.get_mut("Topics").and_then(Json::as_array_mut).into_iter().flatten() {
         let (total, added) = (topic["NumPartitions"].as_i64(), topic["Count"].as_i64());
         if let Some(count @ 1..) =
@@ -90,10 +90,10 @@ pub(super) fn place_on(node: i64, body: &mut Json) {
         {
             (topic["NumPartitions"], topic["ReplicationFactor"]) = ((-1).into(), (-1).into());
             topic["Assignments"] =
-                (0..count).map(|index| json!({ "PartitionIndex": index, "BrokerIds": [node] })).collect();
+                (0..count).map(|index| json!({ "PartitionIndex": index, "BrokerIds": replicas })).collect();
         } else if let Some(count) = added.filter(|_| topic["Assignments"].is_null()) {
             // A scratch topic starts with one partition.
-            topic["Assignments"] = (1..count).map(|_| json!({ "BrokerIds": [node] })).collect();
+            topic["Assignments"] = (1..count).map(|_| json!({ "BrokerIds": replicas })).collect();
         }
     }
 }

@@ -117,6 +117,9 @@ pub struct Variables {
     /// In a cluster: the node on which the case's partitions are placed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<i64>,
+    /// The nodes that have their other replicas.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub followers: Vec<i64>,
     /// The broker's limits that the requests were fitted to, by config name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, i64>,
@@ -129,6 +132,11 @@ impl Variables {
     /// The scratch topic.
     pub fn topic(&self) -> String {
         format!("{}-topic", self.prefix)
+    }
+
+    /// The replicas of the case's partitions, with the leader first. Empty if the broker places them.
+    pub(super) fn replicas(&self) -> Vec<i64> {
+        self.leader.into_iter().chain(self.followers.iter().copied()).collect()
     }
 
     /// Whether the scratch topic has an id. Older brokers do not assign topic ids.

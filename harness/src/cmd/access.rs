@@ -193,8 +193,38 @@ fn secret(file: Option<&Path>, [variable, option]: [&str; 2], mechanism: &str, u
     if secret.is_empty() { Err(anyhow!("the password for {user} is empty")) } else { Ok(secret) }
 }
 
-/// Resolves `HOST:PORT`. Returns the host name and all its addresses.
-pub fn resolved(address: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
+/// Resolves `HOST:PORT`, or a bootstrap list of them with commas. Returns the host name and all addresses of the first
+/// that accepts a connection.
+pub fn resolved(list: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
+    const PATIENCE: std::time::Duration = std::time::Duration::from_secs(3);
+    let entries: Vec<&str> = list.split(',').map(str::trim).filter(|entry| !entry.is_empty()).collect();
+    if entries.len() <= 1 {
+        return resolved_one(entries.first().unwrap_or(&list));
+    }
+    let mut troubles = Vec::new();
+    let mut all: Vec<_> = entries.iter().map(|entry| resolved_one(entry)).collect();
+    if let Some(mistyped) = all.iter().position(|one| one.as_ref().is_err_and(|failure| failure.exit == Exit::Usage)) {
+        return all.swap_remove(mistyped);
+    }
+    for (entry, one) in entries.iter().zip(all) {
+        let trouble = match one {
+            Ok((host, addresses)) => {
+                let mut tried = addresses.iter().map(|address| std::net::TcpStream::connect_timeout(address, PATIENCE));
+                let mut last = ErrorKind::AddrNotAvailable;
+                if tried.any(|tried| tried.map_err(|error| last = error.kind()).is_ok()) {
+                    troubles.iter().for_each(|trouble| crate::output::tell(format_args!("skipped {trouble}")));
+                    return Ok((host, addresses));
+                }
+                format!("{entry}: {last}")
+            }
+            Err(failure) => failure.error.to_string(),
+        };
+        troubles.push(trouble);
+    }
+    Err(anyhow!("no node of the list is up: {}", troubles.join("; ")).into())
+}
+
+fn resolved_one(address: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
     let unresolved = |what: String| Failure { exit: Exit::Environment, error: anyhow!("{address}: {what}") };
     let addresses = address.to_socket_addrs().map_err(|error| match error.kind() {
         ErrorKind::InvalidInput => {

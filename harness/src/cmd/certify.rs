@@ -68,7 +68,7 @@ struct AdapterArgs {
 
 #[derive(clap::Args)]
 struct BrokerArgs {
-    /// The broker's address
+    /// The broker's address. Of a list with commas, the first node that is up is judged
     #[arg(value_name = "HOST:PORT")]
     address: String,
     #[command(flatten)]
@@ -145,7 +145,7 @@ impl FileArgs {
         let named: Vec<String> = known.iter().flat_map(|entry| entry.cases.clone()).collect();
         if !named.is_empty() {
             let ids: Vec<String> =
-                cases_like(&named, &select.vectors)?.list().into_iter().map(|case| case.id).collect();
+                cases_like(&named, &select.vectors)?.catalogue().into_iter().map(|case| case.id).collect();
             check_known(&known, &ids).map_err(wrong)?;
         }
         Ok(known)
@@ -411,6 +411,7 @@ mod tests {
         let harmless = cases.brokers.iter().filter(|case| !case.needs().contains(&Consent::Hostile));
         let ids: Vec<_> =
             harmless.flat_map(|case| case.head.versions.iter().map(|version| case.head.id(version))).collect();
+        let ids = [ids, crate::history::ANOMALIES.iter().map(|anomaly| anomaly.id()).collect()].concat();
         let areas = crate::api::areas();
         assert!(areas.iter().flat_map(|area| &area.needs).all(|need| areas.iter().any(|area| area.name == *need)));
         for glob in crate::api::areas().iter().flat_map(|area| area.essential.iter().chain(&area.cases)) {

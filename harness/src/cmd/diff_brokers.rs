@@ -144,7 +144,7 @@ pub fn run(args: Args) -> CommandResult {
     let known = Known::new(names, [brokers[0].facts(), brokers[1].facts()], &blanked);
     known.tell_versions(protocol)?;
     let is_new = |request: &Request, difference: &Difference| !known.has(request, difference);
-    let checks = cases.brokers.iter().filter(|case| case.needs().is_subset(&settings.consents));
+    let checks = cases.brokers.iter().filter(|case| case.needs().is_subset(&settings.consents) && !case.kills());
     let checks = checks.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
     let checks: Vec<_> = checks.filter(|(case, version)| selected.contains(&case.head.id(*version))).collect();
     let bar = crate::progress::counting(ProgressBar::new(args.generated + checks.len() as u64), "requests and cases");

@@ -24,7 +24,7 @@ pub struct Args {
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
     let cases = cases_like(std::slice::from_ref(&args.case), &[])?;
-    let list = cases.list();
+    let list = cases.catalogue();
     let Some(case) = list.iter().find(|case| case.id == args.case) else {
         return Err(unknown_case(&args.case));
     };

@@ -35,6 +35,9 @@ enum What {
     Broker {
         #[command(flatten)]
         which: Which,
+        /// With --check: test the rare faults, each by a `stress` run of 30 s with this seed
+        #[arg(long, value_name = "SEED", requires = "check")]
+        stress: Option<u64>,
         /// The port to listen on; 0 picks a free port
         #[arg(long = "listen", alias = "port", value_name = "PORT", default_value_t = 0, value_parser = super::options::local_port)]
         port: u16,
@@ -64,11 +67,15 @@ pub fn run(args: Args) -> CommandResult {
         }
         What::Codec(Which { check: true, .. }) => check_codec(),
         What::Codec(Which { fault, .. }) => serve_codec(fault.as_deref()),
-        What::Broker { which: Which { list: true, .. }, .. } => {
-            list(fake_broker::FAULTS.iter().map(|fault| (fault.name.to_owned(), fault.what, fault.reports)))
-        }
+        What::Broker { which: Which { list: true, .. }, .. } => list(
+            fake_broker::FAULTS
+                .iter()
+                .chain(fake_broker::RARE)
+                .map(|fault| (fault.name.to_owned(), fault.what, fault.reports)),
+        ),
+        What::Broker { stress: Some(seed), .. } => check_rare(seed),
         What::Broker { which: Which { check: true, .. }, .. } => check_broker(),
-        What::Broker { which: Which { fault, .. }, port } => serve_broker(fault.as_deref(), port),
+        What::Broker { which: Which { fault, .. }, port, .. } => serve_broker(fault.as_deref(), port),
         What::Client(Which { list: true, .. }) => {
             list(fake_client::FAULTS.iter().map(|fault| (fault.name.to_owned(), fault.what, fault.reports)))
         }
@@ -109,7 +116,8 @@ fn named<'f, F>(name: Option<&str>, faults: &'f [F], name_of: fn(&F) -> &str) ->
 
 /// Serves until the process is terminated.
 fn serve_broker(fault: Option<&str>, port: u16) -> CommandResult {
-    let (address, _) = fake_broker::start(port, named(fault, fake_broker::FAULTS, |fault| fault.name)?)?;
+    let all: Vec<_> = fake_broker::FAULTS.iter().chain(fake_broker::RARE).collect();
+    let (address, _) = fake_broker::start(port, named(fault, &all, |fault| fault.name)?.copied())?;
     output::print(&format!("{address}\n"))?;
     loop {
         std::thread::park();
@@ -130,6 +138,17 @@ fn check_broker() -> CommandResult {
         text += &format!("control: {}: {}\n", bad.case, bad.detail.as_deref().unwrap_or_default());
     }
     summary(text, found.iter().flatten().count(), faults.len(), control.is_empty())
+}
+
+/// Stresses each broker that has a rare fault, and the fault-free control.
+fn check_rare(seed: u64) -> CommandResult {
+    let (found, control) = fake_broker::check_rare(seed, Duration::from_secs(30))?;
+    let lines = fake_broker::RARE
+        .iter()
+        .zip(&found)
+        .map(|(fault, case)| format!("{} caught-by {}\n", fault.name, case.unwrap_or("NOTHING")));
+    let text = lines.chain(control.iter().map(|bad| format!("control: {bad}\n"))).collect();
+    summary(text, found.iter().flatten().count(), found.len(), control.is_empty())
 }
 
 /// Prints the results. Succeeds if every fault was caught and the control is clean.

@@ -22,6 +22,7 @@ const GROUPS: [(&str, &[(&str, &str)]); 6] = [
             ("fuzz", "Send generated and mutated input to a broker, codec or client"),
             ("diff-brokers", "Show how two brokers answer differently"),
             ("interop", "Run real clients against real brokers"),
+            ("stress", "Check that a broker keeps its records under load and faults"),
             ("durability", "Kill a broker while it takes writes"),
             ("proxy", "Check the traffic between your client and your broker"),
             ("broker", "Run a small scriptable broker for your tests"),

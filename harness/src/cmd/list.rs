@@ -35,7 +35,7 @@ pub fn run(args: Args) -> CommandResult {
     let patterns: Vec<String> = args.glob.into_iter().collect();
     let cases = cases_like(&patterns, &args.vectors)?;
     let globs = globs(&patterns)?;
-    let list = cases.list();
+    let list = cases.catalogue();
     let mut shown = 0;
     output::print_with(|out| {
         for case in list.iter().filter(|case| globs.is_empty() || globs.matches(&case.id)) {

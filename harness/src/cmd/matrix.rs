@@ -123,7 +123,7 @@ impl Select {
     }
 
     /// Returns the report folder. Without `--out`, creates a new one, so that runs do not overwrite each other.
-    fn folder(&self) -> anyhow::Result<PathBuf> {
+    pub(super) fn folder(&self) -> anyhow::Result<PathBuf> {
         if let Some(out) = &self.out {
             return Ok(out.clone());
         }
@@ -195,7 +195,7 @@ fn role(text: &str) -> anyhow::Result<Role> {
     serde_json::from_value(text.into()).map_err(|_| anyhow!("a role is codec, broker or client"))
 }
 
-fn level(text: &str) -> anyhow::Result<Level> {
+pub(super) fn level(text: &str) -> anyhow::Result<Level> {
     serde_json::from_value(text.into()).map_err(|_| anyhow!("a level is must, should or observed"))
 }
 
@@ -205,7 +205,7 @@ pub fn select_cases(cases: &Cases, roles: &[Role], select: &Select) -> Result<BT
     for text in select.case.iter().chain(&select.skip).filter(|text| !is_glob(text)) {
         let has = |list: &[Listed]| list.iter().any(|case| case.id == **text);
         // A skipped case may exist without having been loaded.
-        if !has(&list) && !has(&cases_like(std::slice::from_ref(text), &select.vectors)?.list()) {
+        if !has(&list) && !has(&cases_like(std::slice::from_ref(text), &select.vectors)?.catalogue()) {
             return Err(unknown_case(text));
         }
     }
@@ -216,6 +216,9 @@ pub fn select_cases(cases: &Cases, roles: &[Role], select: &Select) -> Result<BT
         .filter(|case| (wanted.is_empty() || wanted.matches(&case.id)) && !skipped.matches(&case.id))
         .map(|case| case.id)
         .collect();
+    if selected.is_empty() && select.case.iter().any(|text| text.starts_with("broker/stress/")) {
+        return Err(Failure::nothing_selected("only `kafka-conform stress` runs these cases"));
+    }
     if selected.is_empty() {
         return Err(Failure::nothing_selected("no case is selected: `kafka-conform list` shows all cases"));
     }

@@ -41,6 +41,7 @@ pub mod rejudge;
 pub mod replay;
 pub mod report;
 mod selection;
+mod stress;
 pub mod vectors;
 pub mod verify;
 
@@ -193,6 +194,7 @@ enum Command {
     Certify(certify::Args),
     DiffBrokers(diff_brokers::Args),
     Fuzz(fuzz::Args),
+    Stress(Box<stress::Args>),
     Durability(durability::Args),
     Proxy(proxy::Args),
     Interop(interop::Args),
@@ -227,6 +229,7 @@ impl Cli {
             Command::Certify(args) => certify::run(args),
             Command::DiffBrokers(args) => diff_brokers::run(args),
             Command::Fuzz(args) => fuzz::run(args),
+            Command::Stress(args) => stress::run(*args),
             Command::Durability(args) => durability::run(args),
             Command::Proxy(args) => proxy::run(args),
             Command::Interop(args) => interop::run(args),

@@ -44,7 +44,7 @@ Exit codes: 0 no deviation; 1 at least one; 2 usage error; 3 the proxy checked n
 write its output."
 )]
 pub struct Args {
-    /// The broker's address
+    /// The broker's address, or a list with commas
     #[arg(long, value_name = "HOST:PORT")]
     upstream: String,
     /// The address to listen on; port 0 picks a free port

@@ -24,15 +24,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Judge a run saved with --record again, using the current rules and without running its peers.
+/// Judge a run saved with --record, or the history of `stress`, again, using the current rules and without running its peers.
 ///
 /// If a case's input has changed since the recording, its verdict is not-run.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform matrix --peer kfake --record kept
-  kafka-conform rejudge kept --out report")]
+  kafka-conform rejudge kept --out report
+  kafka-conform rejudge conform-report/latest/history.jsonl")]
 pub struct Args {
-    /// The folder that was given to --record
+    /// The folder that was given to --record, or the report folder or history.jsonl of `stress`
     record: PathBuf,
     /// Output folder for the report
     #[arg(long, value_name = "DIR", default_value = "conform-report/rejudged")]
@@ -49,6 +50,10 @@ pub struct Args {
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
+    let history = if args.record.is_dir() { args.record.join(crate::history::FILE) } else { args.record.clone() };
+    if history.is_file() {
+        return super::stress::report(&history, &args.out, &args.adapters, Failure::of_usage);
+    }
     let unreadable = |what: String| Failure::usage(format!("{}: {what}", args.record.display()));
     let entries = fs::read_dir(&args.record).map_err(|error| unreadable(error.to_string()))?;
     let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();

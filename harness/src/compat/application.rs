@@ -52,7 +52,7 @@ pub fn nodes(ask: Ask<'_, String>) -> Result<BTreeMap<i64, (String, u16)>, Strin
 /// Finds the node for a request that names one partition, group or transactional id.
 pub fn route(api: &str, body: &Json, ask: Ask<'_, String>) -> Result<Route, String> {
     through(ask, |caller| {
-        let node = match crate::interop::route_of(api, body) {
+        let node = match crate::brokers::route_of(api, body) {
             driver::Route::Any => return Ok(Route::Any),
             driver::Route::Leader(topic, index) => admin::leader(caller, &topic, index),
             coordinated => admin::coordinator(caller, &coordinated),

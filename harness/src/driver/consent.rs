@@ -1,9 +1,9 @@
 //! Determines the consents that a request needs, from its effects as listed in `apis.toml`.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use codec::{FRAME_SIZE_LIMIT, MessageKind, MessageSpec, Protocol, Value, decode_frame, split_frame};
+use codec::{FRAME_SIZE_LIMIT, MessageKind, NodeRef, Protocol, Value, WireType, decode_frame, split_frame};
+use records::Budget;
 use serde::Deserialize;
 
 use super::call::NotSent;
@@ -85,17 +85,22 @@ fn of_frame(protocol: &Protocol, frame: &[u8]) -> BTreeSet<Consent> {
     let layout = || protocol.frame_layout(protocol.api_by_key(key, MessageKind::Request)?, version).ok();
     let body = layout().and_then(|layout| {
         let decoded = decode_frame(&layout, frame).ok()?;
-        (decoded.end == frame.len()).then(|| decoded.body().value())
+        let body = (decoded.end == frame.len()).then(|| decoded.body())?;
+        let value = facts.is_some_and(ApiFacts::access_varies).then(|| body.value());
+        Some((has_sound_records(body.root(), &mut Budget::default()), of_request(facts, value.as_ref())))
     });
-    match (&body, facts) {
-        (Some(body), _) => {
-            let unsound =
-                |spec: &&Arc<MessageSpec>| records::are_in(spec) && records::unpacked(spec, body.to_json()).is_err();
-            let hostile = protocol.api_by_key(key, MessageKind::Request).filter(unsound).map(|_| Consent::Hostile);
-            hostile.into_iter().chain([of_request(facts, Some(body))]).collect()
-        }
+    match (body, facts) {
+        (Some((is_sound, needed)), _) => (!is_sound).then_some(Consent::Hostile).into_iter().chain([needed]).collect(),
         (None, Some(_)) => BTreeSet::from([of_request(facts, None), Consent::Hostile]),
         // Kafka has no such API.
         (None, None) => BTreeSet::from([Consent::Hostile]),
+    }
+}
+
+/// Whether all record batches below a node are well-formed.
+fn has_sound_records(node: NodeRef, left: &mut Budget) -> bool {
+    match node.octets().filter(|_| matches!(node.wire(), Some(WireType::Bytes { records: true, .. }))) {
+        Some(bytes) => records::verify(bytes, left).is_ok(),
+        None => node.children().all(|child| has_sound_records(child, left)),
     }
 }

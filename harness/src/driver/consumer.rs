@@ -8,7 +8,7 @@ use records::{Budget, OwnedBatch, OwnedRecord};
 use super::call::{Caller, Error, Partition};
 
 /// The maximum size of a fetch, in bytes.
-const MOST: i32 = 1 << 20;
+pub const MOST: i32 = 1 << 20;
 
 /// What one fetch returned.
 #[derive(Debug, Default)]
@@ -17,48 +17,84 @@ pub struct Fetched {
     pub records: Vec<OwnedRecord>,
     /// The offset of the next fetch.
     pub next: i64,
-    /// `None` if the response lacks the partition, as a throttled one does (KIP-219).
-    pub high_watermark: Option<i64>,
     pub is_throttled: bool,
 }
 
 /// Fetches once, and waits up to 100 ms for records.
 pub fn fetch(caller: &mut dyn Caller, from: &Partition, offset: i64, read_committed: bool) -> Result<Fetched, Error> {
-    let partition =
-        FetchPartition { partition: from.index, fetch_offset: offset, partition_max_bytes: MOST, ..Default::default() };
-    let request = FetchRequest {
-        max_wait_ms: 100,
-        min_bytes: 1,
-        max_bytes: MOST,
-        isolation_level: read_committed.into(),
-        topics: vec![FetchTopic { topic: from.topic.clone(), topic_id: from.topic_id, partitions: vec![partition] }],
-        ..Default::default()
-    };
-    let response = caller.call_up_to(from.highest(12), from.leader(), &request)?;
-    let mut fetched = Fetched { next: offset, is_throttled: response.throttle_time_ms > 0, ..Fetched::default() };
-    if let Some(result) = response.responses.into_iter().flat_map(|topic| topic.partitions).next() {
-        let batches = OwnedBatch::read_all(&result.records.unwrap_or_default(), &mut Budget::default())?;
-        fetched.take(batches, result.aborted_transactions.unwrap_or_default());
-        fetched.high_watermark = Some(result.high_watermark);
+    let Encoded { batches, mut aborted, is_throttled, .. } =
+        fetch_encoded(caller, from, offset, Limits { read_committed, bytes: MOST, wait_ms: 100 })?;
+    let mut fetched = Fetched { records: Vec::new(), next: offset, is_throttled };
+    for batch in OwnedBatch::read_all(&batches, &mut Budget::default())? {
+        let (from, next) = (fetched.next, batch.next_offset());
+        if aborted.admits(batch.base_offset, batch.producer_id, batch.is_transactional, batch.is_control) {
+            // The broker returns a whole batch even if the offset points inside it.
+            fetched.records.extend(batch.records.into_iter().filter(|record| record.offset >= from));
+        }
+        fetched.next = from.max(next);
     }
     Ok(fetched)
 }
 
-impl Fetched {
-    fn take(&mut self, batches: Vec<OwnedBatch>, mut aborted: Vec<AbortedTransaction>) {
-        // The producers whose transaction is aborted at this point of the log.
-        let mut skipped: Vec<i64> = Vec::new();
-        for batch in batches {
-            skipped
-                .extend(aborted.extract_if(.., |one| one.first_offset <= batch.base_offset).map(|one| one.producer_id));
-            let (from, next) = (self.next, batch.next_offset());
-            if batch.is_control {
-                skipped.retain(|id| *id != batch.producer_id);
-            } else if !(batch.is_transactional && skipped.contains(&batch.producer_id)) {
-                // The broker returns a whole batch even if the offset points inside it.
-                self.records.extend(batch.records.into_iter().filter(|record| record.offset >= from));
-            }
-            self.next = from.max(next);
+/// What a fetch may return, and how long it may wait for it.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    pub read_committed: bool,
+    pub bytes: i32,
+    pub wait_ms: i32,
+}
+
+/// What one fetch returned, with its batches as they came.
+#[derive(Debug, Default)]
+pub struct Encoded {
+    pub batches: Vec<u8>,
+    pub aborted: Aborted,
+    /// `None` if the response lacks the partition, as a throttled one does (KIP-219).
+    pub high_watermark: Option<i64>,
+    pub is_throttled: bool,
+}
+
+pub fn fetch_encoded(caller: &mut dyn Caller, from: &Partition, offset: i64, limits: Limits) -> Result<Encoded, Error> {
+    let partition = FetchPartition {
+        partition: from.index,
+        fetch_offset: offset,
+        partition_max_bytes: limits.bytes,
+        ..Default::default()
+    };
+    let request = FetchRequest {
+        max_wait_ms: limits.wait_ms,
+        min_bytes: 1,
+        max_bytes: limits.bytes,
+        isolation_level: limits.read_committed.into(),
+        topics: vec![FetchTopic { topic: from.topic.clone(), topic_id: from.topic_id, partitions: vec![partition] }],
+        ..Default::default()
+    };
+    let response = caller.call_up_to(from.highest(12), from.leader(), &request)?;
+    let mut encoded = Encoded { is_throttled: response.throttle_time_ms > 0, ..Encoded::default() };
+    if let Some(result) = response.responses.into_iter().flat_map(|topic| topic.partitions).next() {
+        encoded.batches = result.records.unwrap_or_default();
+        encoded.aborted.listed = result.aborted_transactions.unwrap_or_default();
+        encoded.high_watermark = Some(result.high_watermark);
+    }
+    Ok(encoded)
+}
+
+/// The aborted transactions of one fetch.
+#[derive(Debug, Default)]
+pub struct Aborted {
+    /// Those that start later in the log.
+    listed: Vec<AbortedTransaction>,
+    /// The producers whose transaction is aborted at this point of the log.
+    skipped: Vec<i64>,
+}
+
+impl Aborted {
+    /// Whether an application sees the records of the next batch.
+    pub fn admits(&mut self, offset: i64, producer: i64, is_transactional: bool, is_control: bool) -> bool {
+        self.skipped.extend(self.listed.extract_if(.., |one| one.first_offset <= offset).map(|one| one.producer_id));
+        if is_control {
+            self.skipped.retain(|id| *id != producer);
         }
+        !(is_control || is_transactional && self.skipped.contains(&producer))
     }
 }

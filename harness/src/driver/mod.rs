@@ -6,6 +6,7 @@
 pub mod admin;
 pub mod application;
 mod call;
+pub mod cluster;
 pub mod consent;
 pub mod consumer;
 pub mod group;

@@ -37,7 +37,7 @@ impl Node {
     }
 
     /// Another node of the same cluster.
-    pub(super) fn sibling(&self, host: &str, port: i32) -> anyhow::Result<Node> {
+    pub fn sibling(&self, host: &str, port: i32) -> anyhow::Result<Node> {
         let addresses = (host.trim_matches(['[', ']']), u16::try_from(port)?).to_socket_addrs()?;
         Ok(Node::new(addresses.collect(), self.security.of_host(host)?, self.consents.clone()))
     }

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use codec::{EncodeErrorKind, ErrorCode};
 use messages::owned::*;
-use records::OwnedBatch;
+use records::{BatchHeader, OwnedBatch};
 
 use super::admin::{TIMEOUT_MS, only};
 use super::call::{Caller, Error, NotSent, Partition, Route};
+use super::group::Member;
 
 /// Writes encoded batches to all replicas, and returns the offset of the first record.
 pub fn append(
@@ -16,13 +17,26 @@ pub fn append(
     batches: Vec<u8>,
     transaction: Option<String>,
 ) -> Result<i64, Error> {
-    use produce_request::{PartitionProduceData, TopicProduceData};
-    let partition_data = vec![PartitionProduceData { index: to.index, records: Some(batches) }];
-    let topic_data = vec![TopicProduceData { name: to.topic.clone(), topic_id: to.topic_id, partition_data }];
-    let request = ProduceRequest { transactional_id: transaction, acks: -1, timeout_ms: TIMEOUT_MS, topic_data };
-    let topics = caller.call_up_to(to.highest(12), to.leader(), &request)?.responses;
-    let result = topics.into_iter().flat_map(|topic| topic.partition_responses).next();
-    Ok(result.ok_or(Error::Lacking(ProduceRequest::API, "has no result for the partition"))?.base_offset)
+    Producer { transactional_id: transaction, ..Producer::default() }.append(caller, to, batches)
+}
+
+/// The protocol of a producer's transactions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Transactions {
+    /// The newest versions, and a request for each partition. It works on any broker.
+    #[default]
+    Mixed,
+    /// Version 1: a request adds each partition, and all transactions have one epoch.
+    First,
+    /// Version 2 (KIP-890): a write adds its partition, and each transaction has an epoch of its own.
+    Second,
+}
+
+impl Transactions {
+    /// The highest version of an API that this protocol may use.
+    fn highest(self, last_of_first: i16) -> i16 {
+        if self == Transactions::First { last_of_first } else { i16::MAX }
+    }
 }
 
 /// A producer. The default has no id, so a broker cannot recognize a batch that it sends twice.
@@ -34,13 +48,25 @@ pub struct Producer {
     sequences: BTreeMap<Partition, i32>,
     /// The partitions of the open transaction.
     added: BTreeSet<Partition>,
+    pub protocol: Transactions,
+    /// Whether a write waits for the leader only, and not for all replicas.
+    pub trusts_leader: bool,
 }
 
 impl Producer {
     /// Starts an idempotent producer. With a transactional id, each batch belongs to a transaction.
     pub fn start(caller: &mut dyn Caller, transactional_id: Option<String>) -> Result<Producer, Error> {
+        Producer::start_with(caller, transactional_id, 60_000)
+    }
+
+    /// Like `start`, with the time after which the broker may abort a transaction.
+    pub fn start_with(
+        caller: &mut dyn Caller,
+        transactional_id: Option<String>,
+        transaction_timeout_ms: i32,
+    ) -> Result<Producer, Error> {
         let to = transactional_id.clone().map_or(Route::Any, Route::Transaction);
-        let request = InitProducerIdRequest { transactional_id, transaction_timeout_ms: 60_000, ..Default::default() };
+        let request = InitProducerIdRequest { transactional_id, transaction_timeout_ms, ..Default::default() };
         // Version 6 adds only two-phase commits (KIP-939).
         let started = caller.call_up_to(5, to, &request)?;
         let identity = (started.producer_id >= 0).then_some((started.producer_id, started.producer_epoch));
@@ -54,26 +80,100 @@ impl Producer {
     /// Writes a batch, and returns its offset, or -1 if the broker had it already. The sequence number advances only on
     /// success. So after an error in doubt, the next batch for this partition must be the same one.
     pub fn send(&mut self, caller: &mut dyn Caller, to: &Partition, mut batch: OwnedBatch) -> Result<i64, Error> {
-        self.add(caller, to)?;
-        let sequence = self.sequences.get(to).copied().unwrap_or(0);
-        if let Some(identity) = self.identity {
-            ((batch.producer_id, batch.producer_epoch), batch.base_sequence) = (identity, sequence);
-        }
-        batch.is_transactional = self.transactional_id.is_some();
+        let header = self.header(to);
+        (batch.producer_id, batch.producer_epoch) = (header.producer_id, header.producer_epoch);
+        (batch.base_sequence, batch.is_transactional) = (header.base_sequence, header.is_transactional);
         let bytes = batch.encode().map_err(|what| NotSent::from(EncodeErrorKind::Text(what)))?;
-        let offset = match append(caller, to, bytes, self.transactional_id.clone()) {
+        self.send_encoded(caller, to, bytes, batch.last_offset_delta + 1)
+    }
+
+    /// The header of the next batch for a partition.
+    pub fn header(&self, to: &Partition) -> BatchHeader {
+        let plain = BatchHeader { is_transactional: self.transactional_id.is_some(), ..BatchHeader::default() };
+        let Some((producer_id, producer_epoch)) = self.identity else { return plain };
+        BatchHeader {
+            producer_id,
+            producer_epoch,
+            base_sequence: self.sequences.get(to).copied().unwrap_or(0),
+            ..plain
+        }
+    }
+
+    /// Like `send`, for a batch of `count` records that has that header.
+    pub fn send_encoded(
+        &mut self,
+        caller: &mut dyn Caller,
+        to: &Partition,
+        batch: Vec<u8>,
+        count: i32,
+    ) -> Result<i64, Error> {
+        self.add(caller, to)?;
+        let offset = match self.append(caller, to, batch) {
             Err(Error::Refused(_, ErrorCode::DUPLICATE_SEQUENCE_NUMBER)) if self.is_idempotent() => -1,
             written => written?,
         };
         // Sequence numbers wrap to 0.
-        self.sequences.insert(to.clone(), sequence.wrapping_add(batch.last_offset_delta + 1) & i32::MAX);
+        let sequence = self.sequences.entry(to.clone()).or_default();
+        *sequence = sequence.wrapping_add(count) & i32::MAX;
         Ok(offset)
+    }
+
+    fn append(&self, caller: &mut dyn Caller, to: &Partition, batches: Vec<u8>) -> Result<i64, Error> {
+        use produce_request::{PartitionProduceData, TopicProduceData};
+        let partition_data = vec![PartitionProduceData { index: to.index, records: Some(batches) }];
+        let topic_data = vec![TopicProduceData { name: to.topic.clone(), topic_id: to.topic_id, partition_data }];
+        let (transactional_id, acks) = (self.transactional_id.clone(), if self.trusts_leader { 1 } else { -1 });
+        let request = ProduceRequest { transactional_id, acks, timeout_ms: TIMEOUT_MS, topic_data };
+        let topics = caller.call_up_to(to.highest(12).min(self.protocol.highest(11)), to.leader(), &request)?.responses;
+        let result = topics.into_iter().flat_map(|topic| topic.partition_responses).next();
+        Ok(result.ok_or(Error::Lacking(ProduceRequest::API, "has no result for the partition"))?.base_offset)
+    }
+
+    /// Commits a member's offset for a partition as a part of the open transaction.
+    pub fn send_offset(
+        &self,
+        caller: &mut dyn Caller,
+        member: &Member,
+        of: &Partition,
+        offset: i64,
+    ) -> Result<(), Error> {
+        use txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
+        let (transactional_id, group_id) = (self.transactional_id.clone().unwrap_or_default(), member.group.clone());
+        let (producer_id, producer_epoch) = self.identity.unwrap_or((-1, -1));
+        if self.protocol != Transactions::Second {
+            let (transactional_id, group_id) = (transactional_id.clone(), group_id.clone());
+            let to = Route::Transaction(transactional_id.clone());
+            caller.call(to, &AddOffsetsToTxnRequest { transactional_id, producer_id, producer_epoch, group_id })?;
+        }
+        let partition = TxnOffsetCommitRequestPartition {
+            partition_index: of.index,
+            committed_offset: offset,
+            ..Default::default()
+        };
+        let request = TxnOffsetCommitRequest {
+            transactional_id,
+            group_id: group_id.clone(),
+            producer_id,
+            producer_epoch,
+            generation_id_or_member_epoch: member.generation,
+            member_id: member.id.clone(),
+            group_instance_id: None,
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: of.topic.clone(),
+                topic_id: of.topic_id,
+                partitions: vec![partition],
+            }],
+        };
+        let topics =
+            caller.call_up_to(of.highest(5).min(self.protocol.highest(4)), Route::Group(group_id), &request)?.topics;
+        only::<TxnOffsetCommitRequest, _>(topics.into_iter().flat_map(|topic| topic.partitions)).map(drop)
     }
 
     /// Adds a partition to the open transaction, if that is due.
     fn add(&mut self, caller: &mut dyn Caller, to: &Partition) -> Result<(), Error> {
         use add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
-        let Some(id) = self.transactional_id.clone().filter(|_| !self.added.contains(to)) else { return Ok(()) };
+        let is_due = self.protocol != Transactions::Second && !self.added.contains(to);
+        let Some(id) = self.transactional_id.clone().filter(|_| is_due) else { return Ok(()) };
         let (producer_id, producer_epoch) = self.identity.unwrap_or((-1, -1));
         let topics = vec![AddPartitionsToTxnTopic { name: to.topic.clone(), partitions: vec![to.index] }];
         let request = AddPartitionsToTxnRequest {
@@ -103,7 +203,8 @@ impl Producer {
         let Some(transactional_id) = self.transactional_id.clone() else { return Ok(()) };
         let ((producer_id, producer_epoch), to) =
             (self.identity.unwrap_or((-1, -1)), Route::Transaction(transactional_id.clone()));
-        let ended = caller.call(to, &EndTxnRequest { transactional_id, producer_id, producer_epoch, committed })?;
+        let request = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed };
+        let ended = caller.call_up_to(self.protocol.highest(4), to, &request)?;
         self.added.clear();
         // From version 5 on, each transaction gets a new epoch, whose sequence numbers start at 0 (KIP-890).
         let next = (ended.producer_id, ended.producer_epoch);

@@ -31,13 +31,22 @@ pub struct Driver {
     places: BTreeMap<Route, i32>,
     /// When every wait ends. Without it, each API has its own timeout.
     pub deadline: Option<Instant>,
+    /// The node to which the last request was routed, if that is known.
+    pub last_node: Option<i32>,
 }
 
 impl Driver {
     /// Creates a client that asks the first of these nodes that it can reach for the others.
     pub fn new(bootstrap: Vec<Node>) -> Driver {
         let (listed, links, places) = Default::default();
-        Driver { bootstrap: bootstrap.into_iter().map(Link::new).collect(), listed, links, places, deadline: None }
+        Driver {
+            bootstrap: bootstrap.into_iter().map(Link::new).collect(),
+            listed,
+            links,
+            places,
+            deadline: None,
+            last_node: None,
+        }
     }
 
     /// Returns the id of the node that serves a route, or `None` if any node does.
@@ -65,6 +74,13 @@ impl Driver {
         Ok(Some(node))
     }
 
+    /// Looks its nodes up again, at the next bootstrap node. One that is cut off keeps naming itself.
+    pub fn ask_another(&mut self) {
+        self.reroute();
+        let count = self.bootstrap.len().min(1);
+        self.bootstrap.rotate_left(count);
+    }
+
     fn link(&mut self, node: i32) -> Result<&mut Link, NotSent> {
         let address =
             self.listed.get(&node).ok_or_else(|| NotSent::Unreachable(node, "it is not listed".to_owned()))?;
@@ -86,11 +102,17 @@ impl Driver {
         };
         let (deadline, mut sent) =
             (self.deadline, Err(NotSent::NoConnection(std::io::ErrorKind::NotFound.into()).into()));
-        for at in 0..self.bootstrap.len() {
-            sent = self.bootstrap[at].send(request, deadline);
+        for _ in 0..self.bootstrap.len() {
+            sent = self.bootstrap[0].send(request, deadline);
+            // A frozen node uses up the whole timeout, so the next request must start with another.
+            if is_down(&sent) || matches!(sent, Err(CallError::Unknown(..))) {
+                self.bootstrap.rotate_left(1);
+            }
             if !is_down(&sent) {
-                self.bootstrap.swap(0, at);
                 return sent;
+            }
+            if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                break;
             }
         }
         let others: Vec<i32> = self.listed.keys().copied().filter(|_| self.listed.len() > 1).collect();
@@ -101,7 +123,10 @@ impl Driver {
 
 impl Caller for Driver {
     fn send(&mut self, to: &Route, request: &Outgoing) -> Result<Answered, CallError> {
-        let (node, deadline) = (self.node_for(to).map_err(|error| NotSent::Before(error.into()))?, self.deadline);
+        let (node, deadline) = (self.node_for(to), self.deadline);
+        let only = self.listed.keys().next().copied().filter(|_| self.listed.len() == 1);
+        self.last_node = node.as_ref().ok().and_then(|node| node.or(only));
+        let node = node.map_err(|error| NotSent::Before(error.into()))?;
         let sent = match node.filter(|_| self.listed.len() > 1) {
             Some(node) => self.link(node).map_err(CallError::from).and_then(|link| link.send(request, deadline)),
             None => self.send_to_any(request),

@@ -5,28 +5,12 @@ use std::net::ToSocketAddrs as _;
 
 use anyhow::anyhow;
 use messages::owned::metadata_response::MetadataResponseBroker as Listed;
-use messages::owned::{FetchRequest, ListOffsetsRequest, ProduceRequest, Request as _};
 use serde_json::Value as Json;
 
 use super::settings;
 use crate::brokers::live::{LiveBroker, Target};
-use crate::driver::{Route, admin};
-
-/// The route of a request in JSON that names one partition, group or transactional id.
-pub(crate) fn route_of(api: &str, body: &Json) -> Route {
-    let (topic, partition) = match api {
-        ProduceRequest::API => ("/TopicData/0/Name", "/TopicData/0/PartitionData/0/Index"),
-        FetchRequest::API => ("/Topics/0/Topic", "/Topics/0/Partitions/0/Partition"),
-        ListOffsetsRequest::API => ("/Topics/0/Name", "/Topics/0/Partitions/0/PartitionIndex"),
-        _ => ("/", "/"),
-    };
-    let text = |place: &str| body.pointer(place)?.as_str().map(str::to_owned);
-    let index = body.pointer(partition).and_then(|index| index.as_i64()?.try_into().ok()).unwrap_or(0);
-    let group = || text("/GroupId").or_else(|| text("/Groups/0")).map(Route::Group);
-    let transaction =
-        || text("/TransactionalId").or_else(|| text("/V3AndBelowTransactionalId")).map(Route::Transaction);
-    text(topic).map(|topic| Route::Leader(topic, index)).or_else(group).or_else(transaction).unwrap_or(Route::Any)
-}
+use crate::brokers::route_of;
+use crate::driver::admin;
 
 /// A broker, and the nodes that it lists.
 pub struct Cluster<'b> {

@@ -93,7 +93,12 @@ impl PeerVersion {
     /// Whether the peer was built here before, possibly from older sources.
     pub fn is_built(&self) -> bool {
         let build = self.manifest.home.as_ref().map(|home| home.build_folder(&self.manifest, &self.version));
-        build.is_some_and(|build| build.join(format!("{}.stamp", self.name())).is_file())
+        build.is_some_and(|build| build.join(self.stamp()).is_file())
+    }
+
+    /// The name of the file that records a build.
+    fn stamp(&self) -> String {
+        format!("{}@{}.stamp", self.manifest.built_as(), self.version)
     }
 
     /// Builds the peer and the broker behind it, unless their sources are unchanged since the last build.
@@ -101,7 +106,7 @@ impl PeerVersion {
         if let Some(behind) = self.behind() {
             behind.build_if_changed()?;
         }
-        let stamp = self.build_folder()?.join(format!("{}.stamp", self.name()));
+        let stamp = self.build_folder()?.join(self.stamp());
         let source = self.source_hash()?;
         // Builds hold absolute paths, so one that was moved does not run.
         let (place, here) = (stamp.with_extension("place"), self.build_folder()?.to_string_lossy().into_owned());

@@ -262,7 +262,7 @@ pub fn withhold(results: &mut Results, manifest: &Manifest) {
         let is_reported = listed()
             .any(|entry| Some(entry.class) == outcome.class && entry.reported != "never" && entry.explains(outcome));
         if may_end_it && !is_reported {
-            (outcome.sent, outcome.at, outcome.frames) = (None, None, Vec::new());
+            (outcome.sent, outcome.at, outcome.frames, outcome.story) = (None, None, Vec::new(), None);
             (outcome.given, outcome.want, outcome.got) = (None, None, None);
             outcome.detail =
                 Some("The report omits the bytes until the maintainers have them. `replay` shows them.".to_owned());

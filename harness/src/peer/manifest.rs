@@ -93,6 +93,11 @@ pub struct Manifest {
     /// Its known deviations, each with a proof.
     #[serde(default)]
     pub known: Vec<Known>,
+    /// How a broker runs as several nodes. That makes another peer, whose name ends with `-cluster`.
+    pub(super) cluster: Option<Cluster>,
+    /// For such a peer: the name of the broker whose build it uses.
+    #[serde(skip)]
+    pub(super) cluster_of: Option<String>,
     /// The location of its files. `None` for an adapter that is known only by its command.
     #[serde(skip)]
     pub home: Option<Home>,
@@ -100,6 +105,26 @@ pub struct Manifest {
     #[serde(skip)]
     pub(super) broker_behind: Option<PeerVersion>,
 }
+
+/// The table `[cluster]`. A key that it lacks has the value of the single broker.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Cluster {
+    nodes: usize,
+    /// Whether one process serves all nodes.
+    #[serde(default)]
+    one_process: bool,
+    versions: Option<Vec<String>>,
+    files: Option<Vec<String>>,
+    prepare: Option<Vec<Vec<String>>>,
+    run: Option<Vec<String>>,
+    /// The deviations beside those of the single broker.
+    #[serde(default)]
+    known: Vec<Known>,
+}
+
+/// The largest cluster that the suite starts.
+const NODES: usize = 9;
 
 /// A tool that a peer needs.
 #[derive(Clone, Debug, Deserialize)]
@@ -138,6 +163,34 @@ fn java_major(text: &str) -> Option<u32> {
 }
 
 impl Manifest {
+    /// The peer that the table `[cluster]` describes.
+    fn as_cluster(&self) -> Option<Manifest> {
+        let (cluster, single) = (self.cluster.clone()?, self.clone());
+        Some(Manifest {
+            name: format!("{}-cluster", self.name),
+            role: vec![Role::Broker],
+            default: Vec::new(),
+            versions: cluster.versions.unwrap_or(single.versions),
+            files: cluster.files.unwrap_or(single.files),
+            prepare: cluster.prepare.unwrap_or(single.prepare),
+            run: cluster.run.unwrap_or(single.run),
+            known: [single.known, cluster.known].concat(),
+            cluster_of: Some(single.name),
+            ..single
+        })
+    }
+
+    /// How many nodes a broker has, and how many processes serve them.
+    pub(crate) fn nodes_and_processes(&self) -> (usize, usize) {
+        let cluster = self.cluster.as_ref().filter(|_| self.cluster_of.is_some());
+        cluster.map_or((1, 1), |cluster| (cluster.nodes, if cluster.one_process { 1 } else { cluster.nodes }))
+    }
+
+    /// The name under which it is built.
+    pub(super) fn built_as(&self) -> &str {
+        self.cluster_of.as_ref().unwrap_or(&self.name)
+    }
+
     /// Derives a manifest from the handshake of an adapter that has no `adapter.toml`.
     pub fn of_stranger(handshake: &Handshake, role: Role) -> Manifest {
         Manifest {
@@ -167,6 +220,8 @@ impl Manifest {
             reserves_gib: None,
             env: BTreeMap::new(),
             known: Vec::new(),
+            cluster: None,
+            cluster_of: None,
             home: None,
             broker_behind: None,
         }
@@ -193,7 +248,7 @@ impl Home {
     pub fn build_folder(&self, manifest: &Manifest, version: &str) -> PathBuf {
         match &manifest.build_folder {
             Some(shared) => self.builds.join(shared).join("shared"),
-            None => self.builds.join(&manifest.name).join(version),
+            None => self.builds.join(manifest.built_as()).join(version),
         }
     }
 }
@@ -274,7 +329,9 @@ fn at_home(
     is_embedded: bool,
 ) -> anyhow::Result<Vec<Manifest>> {
     let parsed = texts.into_iter().map(|(folder, text)| Ok((parse(&folder.join(FILE), &text)?, folder)));
-    let manifests = parsed.collect::<anyhow::Result<Vec<_>>>()?;
+    let mut manifests = parsed.collect::<anyhow::Result<Vec<_>>>()?;
+    let clusters = manifests.iter().filter_map(|(manifest, folder)| Some((manifest.as_cluster()?, folder.clone())));
+    manifests.extend(clusters.collect::<Vec<_>>());
     let shared: Vec<_> =
         manifests.iter().map(|(manifest, folder)| (manifest.build_folder.clone(), folder.clone())).collect();
     let at_home = |(mut manifest, folder): (Manifest, PathBuf)| {
@@ -341,6 +398,20 @@ fn parse(path: &Path, text: &str) -> anyhow::Result<Manifest> {
     if let Some(version) = manifest.default.iter().find(|version| !manifest.versions.contains(version)) {
         return Err(wrong("default", &format!("`default` has {version:?}, which `versions` lacks")));
     }
+    if let Some((Cluster { nodes, .. }, peer)) = manifest.cluster.as_ref().zip(manifest.as_cluster()) {
+        let unbuilt = peer.versions.iter().any(|version| !manifest.versions.contains(version));
+        for (is_wrong, what) in [
+            (!manifest.role.contains(&Role::Broker), "only a broker can have a cluster"),
+            (!(2..=NODES).contains(nodes), &format!("a cluster has 2 to {NODES} `nodes`")),
+            (peer.versions.is_empty() || unbuilt, "the `versions` of a cluster must be some of the broker's"),
+            (peer.run.is_empty(), "`run` is empty"),
+            (peer.files.iter().any(|file| leads_away(&file)), "`files` must be in the folder of the manifest"),
+        ] {
+            if is_wrong {
+                return Err(wrong("[cluster]", what));
+            }
+        }
+    }
     Ok(manifest)
 }
 
@@ -373,7 +444,7 @@ mod tests {
 
     #[test]
     fn each_known_deviation_is_about_cases_that_there_are() {
-        let list = crate::all_cases::Cases::shared().list();
+        let list = crate::all_cases::Cases::shared().catalogue();
         let all = manifests(&[]).unwrap();
         let peers =
             all.iter().flat_map(|peer| peer.versions.iter().map(move |version| format!("{}@{version}", peer.name)));
@@ -381,7 +452,9 @@ mod tests {
         let met: Vec<_> =
             peers.flat_map(|peer| scenarios.iter().map(move |one| format!("{peer}/{}", one.id))).collect();
         for manifest in &all {
-            for entry in &manifest.known {
+            // A cluster has the entries of its single broker, which may be about other versions.
+            let own = manifest.cluster.as_ref().filter(|_| manifest.cluster_of.is_some());
+            for entry in own.map_or(&manifest.known, |cluster| &cluster.known) {
                 for pattern in &entry.interop {
                     let globs = crate::pattern::Globs::new(std::slice::from_ref(pattern)).unwrap();
                     assert!(met.iter().any(|id| globs.matches(id)), "{}: {pattern}", manifest.name);
@@ -428,6 +501,22 @@ mod tests {
     }
 
     #[test]
+    fn a_cluster_is_a_peer_of_its_own_with_the_build_of_its_broker() {
+        let text = MINE.replace("codec", "broker") + "[cluster]\nnodes = 3\nrun = [\"node\"]\n";
+        let folder = outside(&text);
+        let all = manifests(&[folder.path().to_owned()]).unwrap();
+        let [single, cluster] = ["mine", "mine-cluster"].map(|name| all.iter().find(|one| one.name == name).unwrap());
+        assert_eq!([single.nodes_and_processes(), cluster.nodes_and_processes()], [(1, 1), (3, 3)]);
+        assert_eq!([&single.run[0], &cluster.run[0]], ["{dir}/run", "node"]);
+        let build = |manifest: &Manifest| manifest.home.as_ref().unwrap().build_folder(manifest, "1");
+        assert_eq!(build(single), build(cluster));
+        for (to, what) in [("nodes = 1", "2 to 9"), ("nodes = 3\nversions = [\"2\"]", "some of the broker's")] {
+            let wrong = outside(&text.replace("nodes = 3", to));
+            assert!(manifests(&[wrong.path().to_owned()]).unwrap_err().to_string().contains(what), "{to}");
+        }
+    }
+
+    #[test]
     fn a_broken_manifest_is_an_error_with_file_and_line() {
         for (from, to, line, what) in [
             ("language", "langauge", 3, "unknown field `langauge`"),
@@ -437,6 +526,7 @@ mod tests {
             ("\"mine\"", "\"mi@ne\"", 1, "must not contain `@`"),
             ("run = ", "build_folder = \"../x\"\nrun = ", 5, "without `/`"),
             ("run = ", "files = [\"../x\"]\nrun = ", 5, "must be in the folder"),
+            ("run\"]\n", "run\"]\n[cluster]\nnodes = 3\n", 6, "only a broker can have a cluster"),
             ("run = ", "default = [\"2\"]\nrun = ", 5, "`default` has \"2\""),
         ] {
             let folder = outside(&MINE.replace(from, to));

@@ -4,6 +4,7 @@
 mod adapter_check;
 mod broker;
 mod build;
+pub(crate) mod control;
 mod embedded;
 mod known;
 mod line;

@@ -104,8 +104,12 @@ pub fn of<'a>(row: &Row<'a>) -> Vec<Judged<'a>> {
     for (area, outcome) in row.outcomes().filter_map(|outcome| Some((area_of(outcome)?, outcome))) {
         by_area.entry(&area.name).or_default().push(outcome);
     }
-    let mut all: Vec<Judged> =
-        areas().iter().filter_map(|area| Some(judged(area, by_area.get(&*area.name)?))).collect();
+    let of_area = |area: &'static Area| {
+        let outcomes = by_area.get(&*area.name)?;
+        let is_tested = || outcomes.iter().any(|outcome| outcome.verdict != Verdict::Unsupported);
+        (!area.optional || is_tested()).then(|| judged(area, outcomes))
+    };
+    let mut all: Vec<Judged> = areas().iter().filter_map(of_area).collect();
     let broken: Vec<&'static str> = all.iter().filter(|one| one.is_broken()).map(|one| &*one.area.name).collect();
     for one in &mut all {
         one.broken_needs =

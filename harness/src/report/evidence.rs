@@ -54,7 +54,9 @@ pub fn cost(outcome: &Outcome) -> usize {
         // Pretty printing adds line ends and indentation.
         Some(value) => (value.to_string().len() * 2).min(SHOWN_TEXT),
     };
-    1000 + hex + json(&outcome.given) + json(&outcome.want) + json(&outcome.got)
+    let story = outcome.story.iter().flat_map(|story| &story.operations);
+    let story: usize = story.map(|one| 200 + one.process.len() + one.what.len() + one.bytes.len()).sum();
+    1000 + story + hex + json(&outcome.given) + json(&outcome.want) + json(&outcome.got)
 }
 
 /// Prepares an outcome's evidence. Everything is HTML-escaped except `note` and `values`.

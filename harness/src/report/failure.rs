@@ -18,6 +18,8 @@ const SHOWN: usize = 128;
 const BLANKED: &[u8] = b"****";
 /// How many differing values are listed.
 const VALUES: usize = 6;
+/// How many operations of an anomaly are listed.
+const OPERATIONS: usize = 20;
 
 /// Formats an outcome in about ten lines. The last line shows `again`, the command that reproduces it.
 pub fn text(outcome: &Outcome, case: Option<&CaseInfo>, again: &str) -> String {
@@ -35,6 +37,10 @@ pub fn text(outcome: &Outcome, case: Option<&CaseInfo>, again: &str) -> String {
     }
     if let Some(place) = place(outcome) {
         line(&format!("at {place}"));
+    }
+    for operation in outcome.story.iter().flat_map(|story| &story.operations).take(OPERATIONS) {
+        let node = operation.node.map(|node| format!(", at node {node}")).unwrap_or_default();
+        line(&format!("{:>12}  {}{node}: {}", operation.time(), operation.process, kept(operation.what.clone(), 1000)));
     }
     let (want, got) = (outcome.want.as_ref(), outcome.got.as_ref());
     let compared = want.and_then(bytes_in).zip(got.and_then(bytes_in));

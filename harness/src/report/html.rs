@@ -6,6 +6,7 @@
 
 mod grid;
 mod packed;
+mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -21,7 +22,7 @@ use super::success::{self, Success};
 use super::words::{self, deviates, id_text, plural, sign, word};
 use super::{areas, basis};
 use crate::case::expect::Path;
-use crate::rows::{CaseInfo, Class, Outcome, Role, Run, Verdict};
+use crate::rows::{CaseInfo, Class, Operation, Outcome, Role, Run, Verdict};
 use grid::Grid;
 use show::text;
 
@@ -55,6 +56,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
         legend: legend(&matrix.counts()),
         peers: matrix.rows().map(summary).collect(),
         faults: faults(matrix),
+        timelines: matrix.rows().filter_map(timeline::Drawing::of).collect(),
         kip569: super::kip569::lines(matrix),
         roles,
         catalogue,
@@ -84,6 +86,7 @@ struct Page<'a> {
     legend: Vec<LegendLine>,
     peers: Vec<SummaryLine<'a>>,
     faults: Vec<FaultLine<'a>>,
+    timelines: Vec<timeline::Drawing<'a>>,
     kip569: Vec<[String; 6]>,
     roles: Vec<RolePart<'a>>,
     /// See [`packed::pack`].
@@ -241,6 +244,7 @@ struct OutcomePart<'a> {
     place: Option<String>,
     detail: Option<&'a str>,
     evidence: Evidence,
+    operations: &'a [Operation],
 }
 
 struct CatalogueGroup<'a> {
@@ -508,6 +512,7 @@ fn case_part<'a>(
         place: words::place(outcome),
         detail: outcome.detail.as_deref(),
         evidence: evidence(outcome),
+        operations: outcome.story.as_ref().map_or(&[], |story| &story.operations),
     };
     CasePart {
         case,

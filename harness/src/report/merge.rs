@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use super::words::word;
 use crate::case::history::Release;
-use crate::rows::{Results, Role};
+use crate::rows::{Peer, Results, Role, Status};
 
 /// Returns the sorted union of several runs. The result has the seed of the first run, and is partial if any run is.
 ///
 /// Fails if there are no runs, or if they are not comparable because their levels differ or one release ran different
 /// cases. Runs of several releases count as runs of the earliest, so that reports mark the cases that changed. Also fails if two runs have the same peer in the same role, even if only in outcomes: a merge cannot choose between two
-/// judgements.
+/// judgements. A run of `stress` may join a run of the same peer's other cases.
 pub fn merge(runs: Vec<Results>) -> Result<Results, String> {
     let mut runs = runs.into_iter();
     let mut merged = runs.next().ok_or("nothing to merge: give at least one results.jsonl")?;
@@ -31,7 +31,7 @@ pub fn merge(runs: Vec<Results>) -> Result<Results, String> {
             ));
         }
         let known: BTreeSet<_> = peers(&merged).collect();
-        if let Some((role, peer)) = peers(&next).find(|peer| known.contains(peer)) {
+        if let Some((role, peer, _)) = peers(&next).find(|peer| known.contains(peer)) {
             return Err(format!("{peer} ({}) is in two of the runs: leave it out of one of them", word(role)));
         }
         if order.is_lt() {
@@ -41,7 +41,12 @@ pub fn merge(runs: Vec<Results>) -> Result<Results, String> {
         // No single command produced the merged run.
         merged.run.command = None;
         merged.run.partial |= next.run.partial;
-        merged.peers.extend(next.peers);
+        for peer in next.peers {
+            match merged.peers.iter_mut().find(|known| (known.role, &known.peer) == (peer.role, &peer.peer)) {
+                Some(known) => *known = joined(known.clone(), peer),
+                None => merged.peers.push(peer),
+            }
+        }
         merged.outcomes.extend(next.outcomes);
     }
     super::void::mark(&mut merged);
@@ -49,8 +54,19 @@ pub fn merge(runs: Vec<Results>) -> Result<Results, String> {
     Ok(merged)
 }
 
-/// The peers of a run. A peer's row is written last, so a killed run may name a peer only in its outcomes.
-fn peers(results: &Results) -> impl Iterator<Item = (Role, &str)> {
-    let judged = results.outcomes.iter().map(|outcome| (outcome.role, outcome.peer.as_str()));
-    results.peers.iter().map(|peer| (peer.role, peer.peer.as_str())).chain(judged)
+/// The peers of a run. A peer's row is written last, so a killed run may name a peer only in its outcomes. A run of
+/// `stress` has other cases than any other run, so each peer comes with whether it was stressed.
+fn peers(results: &Results) -> impl Iterator<Item = (Role, &str, bool)> {
+    let judged = results
+        .outcomes
+        .iter()
+        .map(|outcome| (outcome.role, outcome.peer.as_str(), outcome.api == crate::history::API));
+    results.peers.iter().map(|peer| (peer.role, peer.peer.as_str(), peer.timeline.is_some())).chain(judged)
+}
+
+/// The row of a peer that ran the cases in one run, and `stress` in another.
+fn joined(one: Peer, other: Peer) -> Peer {
+    let (stressed, judged) = if one.timeline.is_some() { (one, other) } else { (other, one) };
+    let why = judged.why.clone().or(stressed.why.map(|why| format!("under load, {why}")));
+    Peer { timeline: stressed.timeline, why, status: Status::Ran, ..judged }
 }

@@ -167,8 +167,10 @@ pub(super) fn scope(row: &Row) -> String {
             }
         }
         Role::Broker => {
-            let judged = areas::of(row).iter().filter(|area| area.has_essentials).count();
-            format!("{judged} of {} areas judged", api::areas().len())
+            let tested = areas::of(row);
+            let judged = tested.iter().filter(|area| area.has_essentials).count();
+            let usual = api::areas().iter().filter(|area| !area.optional).count();
+            format!("{judged} of {} areas judged", usual + tested.iter().filter(|one| one.area.optional).count())
         }
         Role::Client => format!("{} judged", counted(distinct(|outcome| &outcome.api), "API")),
     }

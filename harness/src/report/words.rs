@@ -110,6 +110,9 @@ pub fn place(outcome: &Outcome) -> Option<String> {
 
 /// The command that repeats the case of `outcome` against its `peer`. `program` is the path or name of this program.
 pub fn replay(program: &str, outcome: &Outcome, peer: &Peer) -> String {
+    if let Some(story) = &outcome.story {
+        return format!("{program} stress{}", options(&story.repeat));
+    }
     match peer.certified {
         // The terminal shows bytes only for failures, so choose the level at which this deviation fails.
         true if outcome.verdict == Verdict::Differs => {
@@ -120,7 +123,7 @@ pub fn replay(program: &str, outcome: &Outcome, peer: &Peer) -> String {
         true => certify(program, peer, &format!("--case {}", quote(&outcome.case))),
         false => {
             let [case, name] = [&outcome.case, &outcome.peer].map(|text| quote(text));
-            format!("{program} replay {case} --peer {name}{}", options(peer))
+            format!("{program} replay {case} --peer {name}{}", options(&peer.options))
         }
     }
 }
@@ -133,13 +136,13 @@ pub fn certify(program: &str, peer: &Peer, more: &str) -> String {
 /// A command that takes the role and the options of a certified peer.
 pub(super) fn command(program: &str, name: &str, peer: &Peer, more: &str) -> String {
     let more = if more.is_empty() { String::new() } else { format!(" {more}") };
-    format!("{program} {name} {}{more}{}", word(peer.role), options(peer))
+    format!("{program} {name} {}{more}{}", word(peer.role), options(&peer.options))
 }
 
 /// Quotes the options again, because results may be untrusted and people paste these commands into a shell.
-fn options(peer: &Peer) -> String {
+fn options(options: &[String]) -> String {
     let quoted = |option: &String| shell_words::split(option).map_or_else(|_| quote(option).into(), shell_words::join);
-    peer.options.iter().map(|option| format!(" {}", quoted(option))).collect()
+    options.iter().map(|option| format!(" {}", quoted(option))).collect()
 }
 
 /// Replaces spaces and all characters that a link would escape, for use in an HTML id or a file name.

@@ -76,6 +76,11 @@ pub struct ScriptFile {
 }
 
 impl ScriptFile {
+    /// A script that has this many nodes, and nothing else.
+    pub(crate) fn of_nodes(count: i32) -> ScriptFile {
+        ScriptFile { nodes: (1..=count).collect(), ..ScriptFile::default() }
+    }
+
     /// Validates the script.
     pub fn check(&self) -> Result<(), String> {
         self.resolve().map(drop).map_err(|error| error.to_string())

@@ -60,7 +60,7 @@ struct Turn<'t> {
 /// Returns the selected checks, least risky first, so that a broker that crashes has had the harmless ones.
 pub(super) fn checks<'c>(session: &'c Session) -> impl Iterator<Item = Check<'c>> {
     let mut cases: Vec<&Case> = session.cases.brokers.iter().collect();
-    cases.sort_by_cached_key(|case| (case.needs().last().copied(), case.is_malformed()));
+    cases.sort_by_cached_key(|case| (case.kills(), case.needs().last().copied(), case.is_malformed()));
     let checks = cases.into_iter().flat_map(|case| {
         let shared = Arc::default();
         let check = move |version| Check { case, version, parallel_outcome: None, other_version: Arc::clone(&shared) };
@@ -119,7 +119,7 @@ impl<'s> Schedule<'s> {
                 started.broker.stop();
             }
         }
-        let processes = processes_for(&locked(&self.serial));
+        let processes = processes_for(&locked(&self.serial)).div_ceil(peer.manifest.nodes_and_processes().1);
         let (running, at_work) = (Mutex::new(running), AtomicUsize::new(processes));
         let given_up = in_parts(processes, |_| -> anyhow::Result<Option<String>> {
             let (mut next, mut given_up, mut behind) = (None, None, None);
@@ -180,7 +180,7 @@ impl<'s> Schedule<'s> {
         const WORTH_IT: usize = 30;
         let allowed = &self.consents & &BTreeSet::from(PARALLEL);
         let mut serial = locked(&self.serial);
-        let can = |check: &Check| check.case.needs().is_subset(&allowed);
+        let can = |check: &Check| check.case.needs().is_subset(&allowed) && !check.case.kills();
         if serial.iter().filter(|check| can(check)).count() < WORTH_IT {
             return Queue::new();
         }

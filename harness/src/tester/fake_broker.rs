@@ -7,6 +7,7 @@ mod access;
 mod cluster;
 mod configs;
 mod groups;
+mod rare;
 mod records;
 mod topics;
 mod transactions;
@@ -21,6 +22,7 @@ use tempfile::NamedTempFile;
 
 pub use crate::server::ScriptFile as Script;
 pub use fault::Fault;
+pub(crate) use rare::{RARE, check_rare};
 
 use crate::brokers::live::{Access, LiveBroker, Settings, Target};
 use crate::brokers::{Case, Consent};
@@ -45,6 +47,7 @@ pub const FAULTS: &[Fault] = all_of![
     cluster::VERSIONS,
     access::LOGINS,
     cluster::NODES,
+    cluster::SEVERAL,
     topics::TOPICS,
     configs::CONFIGS
 ];
@@ -108,9 +111,9 @@ fn joined<T>(thread: thread::ScopedJoinHandle<'_, T>) -> T {
 
 /// Runs the case that targets a fault, newest version first.
 fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String>> {
-    let (broker, _identity) = meet(Some(fault))?;
     let (api, slug) = fault.case.split_once('/').unwrap_or_default();
     let about = cases.iter().filter(|case| case.head.slug == slug);
+    let (broker, _identity) = meet(Some(fault), about.clone().any(|case| case.cluster.is_some()))?;
     let versions = about.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
     let mut versions: Vec<_> = versions
         .filter(|(case, version)| case.head.id(*version) == format!("broker/{api}/v{version}/{slug}"))
@@ -124,12 +127,13 @@ fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String
 pub fn control(cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
     // Run malformed-request cases separately: their hundreds of concurrent requests would delay the other cases.
     let (malformed, others): (Vec<Case>, Vec<Case>) = cases.iter().cloned().partition(Case::is_malformed);
-    Ok([held_against(&others)?, held_against(&malformed)?].concat())
+    let (of_clusters, others): (Vec<Case>, Vec<Case>) = others.into_iter().partition(|case| case.cluster.is_some());
+    Ok([held_against(&others, false)?, held_against(&of_clusters, true)?, held_against(&malformed, false)?].concat())
 }
 
-fn held_against(cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
+fn held_against(cases: &[Case], is_cluster: bool) -> anyhow::Result<Vec<Outcome>> {
     let run = |part: usize| -> anyhow::Result<Vec<Outcome>> {
-        let (broker, _identity) = meet(None)?;
+        let (broker, _identity) = meet(None, is_cluster)?;
         let of_part = cases.iter().skip(part).step_by(PARTS);
         let all = of_part.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
         let outcomes = all.map(|(case, version)| broker.run_case(case, version));
@@ -145,8 +149,8 @@ fn held_against(cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
 }
 
 /// Starts a new broker and connects to it. Also returns the client's PEM file, which must outlive the cases.
-fn meet(fault: Option<&'static Fault>) -> anyhow::Result<(LiveBroker<'static>, NamedTempFile)> {
-    let (address, listeners) = start(0, fault)?;
+fn meet(fault: Option<&'static Fault>, is_cluster: bool) -> anyhow::Result<(LiveBroker<'static>, NamedTempFile)> {
+    let (address, listeners) = play(0, fault, Script::of_nodes(if is_cluster { 3 } else { 1 }))?;
     let mut identity = NamedTempFile::new()?;
     write!(identity, "{CLIENT}{AUTHORITY}")?;
     let target = Target {
@@ -173,7 +177,7 @@ mod tests {
     fn verdict<R: Api>(slug: &str, change: fn(&mut R::Response)) -> Verdict {
         let hook = Box::leak(Box::new(Wrong::<R>::Answer(change)));
         let fault = Fault { name: "", what: "", reports: &[], case: "", hook };
-        let (broker, _identity) = meet(Some(Box::leak(Box::new(fault)))).unwrap();
+        let (broker, _identity) = meet(Some(Box::leak(Box::new(fault))), false).unwrap();
         let case = Cases::shared().brokers.iter().find(|case| case.head.slug == slug).unwrap();
         broker.run_case(case, ApiVersion(1)).verdict
     }

@@ -42,6 +42,13 @@ impl Header {
         sized(&[&header.encode(self.own_version(MessageKind::Request)).expect("every version can hold it"), body])
     }
 
+    /// Returns the body of a request frame.
+    pub fn request_body(self, frame: &[u8]) -> Result<&[u8], DecodeErrorKind> {
+        let mut reader = Reader::at(frame, 4);
+        RequestHeader::decode_from(self.own_version(MessageKind::Request), &mut reader)?;
+        Ok(&frame[reader.position()..])
+    }
+
     /// Returns the correlation id and the body of a response frame.
     pub fn response_body(self, frame: &[u8]) -> Result<(i32, &[u8]), DecodeErrorKind> {
         let mut reader = Reader::at(frame, 4);

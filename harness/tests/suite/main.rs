@@ -35,6 +35,7 @@ mod scripted_broker;
 mod server;
 mod stored_files;
 mod stranger;
+mod stress;
 mod success;
 
 /// The binary that tests start.

@@ -24,6 +24,7 @@ fn peer(name: &str, role: Role, language: &str) -> Peer {
         unrestored: false,
         named: false,
         required: false,
+        timeline: None,
         options: Vec::new(),
     }
 }
@@ -59,6 +60,7 @@ fn pass(name: &str, version: i16, slug: &str) -> Outcome {
         always_must: false,
         in_baseline: false,
         frames: Vec::new(),
+        story: None,
         first: None,
         elapsed_ms: 3,
     }

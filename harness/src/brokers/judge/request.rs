@@ -92,8 +92,8 @@ impl Judge<'_> {
     pub(crate) fn fitted(&self, index: usize, json: &Json) -> Result<Json, Unmet> {
         let mut body = map(json, &|text| self.filled(text));
         fit(&self.case.steps[index].api, &mut body, &self.variables.limits, &|code| self.case.expects(index, code))?;
-        if let Some(node) = self.variables.leader.filter(|_| self.case.steps[index].api != self.case.head.api) {
-            place_on(node, &mut body);
+        if self.variables.leader.is_some() && self.case.steps[index].api != self.case.head.api {
+            place_on(&self.variables.replicas(), &mut body);
         }
         Ok(body)
     }

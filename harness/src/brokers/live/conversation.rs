@@ -25,8 +25,10 @@ use crate::brokers::mismatch::has_error;
 use crate::brokers::transcript::{FailedRequest, Presence, Received, RoundTrip, Stopped, Transcript, Variables, Why};
 use crate::brokers::{Case, Consent, Coordinated, Listener, Send, Step, StepVersion, Token, Wrongly};
 use crate::case::expect::Expect;
+use crate::driver::cluster::Health;
 use crate::interrupt::interrupted;
 use crate::judge::Judgement;
+use crate::peer::control::NodeAddress;
 use crate::peer::time_limit::{Urgency, pause};
 use crate::rows::Verdict;
 use crate::secrets::Secrets;
@@ -81,6 +83,8 @@ pub struct CaseRun<'r, 'p> {
     muted: BTreeMap<usize, Instant>,
     /// The login in progress.
     login: Option<Tokens>,
+    /// The node that the case killed, and the state of the cluster before.
+    pub(super) killed: Option<(NodeAddress, Health)>,
 }
 
 impl<'r, 'p> CaseRun<'r, 'p> {
@@ -101,6 +105,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             changes: Vec::new(),
             muted: BTreeMap::new(),
             login: None,
+            killed: None,
         }
     }
 
@@ -178,6 +183,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             let why = format!("the case needs {api} (advertised versions: {})", broker.advertised(api));
             return Some((Verdict::Unsupported, why));
         }
+        if let Some(lack) = self.lack_of_cluster() {
+            return Some(lack);
+        }
         if let Some(option) = case.lacking(&broker.settings.consents).first() {
             return Some((Verdict::NotRun, format!("requires {option}")));
         }
@@ -237,6 +245,10 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             }
             Err(_) => return false,
         };
+        if let Err(why) = self.reach_other_nodes(&mut connections) {
+            self.stop(Verdict::NotRun, why.to_string());
+            return true;
+        }
         self.conversed = true;
         self.converse(&mut connections);
         let sent: Vec<&Vec<u8>> = connections.iter().flat_map(Connection::sent).collect();
@@ -263,6 +275,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             self.transcript.variables.node = nodes.own;
             self.transcript.variables.other_node = Some(nodes.other);
         }
+        self.name_nodes()?;
         self.fit_to_settings().map_err(|unmet| unasked(unmet.to_string()))?;
         if let Some(configs) = &self.case.topic {
             self.topic_asked = true;
@@ -307,6 +320,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             // A group consists of any pipelined steps and the step after them.
             let length = steps[first..].iter().take_while(|step| step.pipelined).count() + 1;
             let end = (first + length).min(steps.len());
+            if let Err(why) = self.before(first, connections) {
+                return self.stop(Verdict::NotRun, why.to_string());
+            }
             if !self.group(connections, first, &steps[first..end]) {
                 return;
             }

@@ -152,19 +152,25 @@ impl CaseRun<'_, '_> {
             configs,
         };
         if needs_log
+            || self.case.cluster.is_some()
             || steps.iter().any(|step| Blocker::of(&step.api, ErrorCode::NOT_LEADER_OR_FOLLOWER.into()).is_some())
         {
             let nodes = self.broker.nodes().ok().filter(|nodes| nodes.count > 1);
-            self.transcript.variables.leader = nodes.and_then(|nodes| nodes.own);
-        }
-        if let Some(node) = self.transcript.variables.leader.and_then(|node| node.try_into().ok()) {
-            (topic.num_partitions, topic.replication_factor) = (-1, -1);
-            topic.assignments.push(CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![node] });
+            let replicas = self.case.cluster.map_or(usize::MAX, |cluster| cluster.replicas);
+            let broker_ids =
+                Vec::from_iter(nodes.iter().flat_map(|nodes| &nodes.near).take(replicas).map(|node| node.id));
+            let mut ids = broker_ids.iter().copied().map(i64::from);
+            (self.transcript.variables.leader, self.transcript.variables.followers) = (ids.next(), ids.collect());
+            if !broker_ids.is_empty() {
+                (topic.num_partitions, topic.replication_factor) = (-1, -1);
+                topic.assignments.push(CreatableReplicaAssignment { partition_index: 0, broker_ids });
+            }
         }
         let mut code = None;
         let created = self.broker.own(|broker| {
             let version = self.broker.creates_at.get();
-            match admin::create_topic(broker, &topic) {
+            let mut create = || self.broker.at_controller(broker, |broker| admin::create_topic(broker, &topic));
+            match create() {
                 // The response to a higher version was malformed, but the broker had created the topic.
                 Err(Error::Refused(_, ErrorCode::TOPIC_ALREADY_EXISTS)) if version != self.broker.creates_at.get() => {
                     Ok([0; 16])
@@ -172,7 +178,7 @@ impl CaseRun<'_, '_> {
                 // An earlier run with the same seed was killed before it cleaned up.
                 Err(Error::Refused(_, ErrorCode::TOPIC_ALREADY_EXISTS)) => {
                     self.broker.delete_topics(std::slice::from_ref(&name));
-                    admin::create_topic(broker, &topic)
+                    create()
                 }
                 created => created,
             }
@@ -254,7 +260,7 @@ impl CaseRun<'_, '_> {
     }
 
     /// The only partition of the scratch topic.
-    fn partition(&self) -> Partition {
+    pub(super) fn partition(&self) -> Partition {
         let variables = &self.transcript.variables;
         let topic_id = variables.topic_id.as_deref().and_then(codec::parse_uuid).unwrap_or_default();
         Partition { topic: variables.topic(), topic_id, index: 0 }

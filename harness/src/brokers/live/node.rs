@@ -14,6 +14,7 @@ use super::settings::BROKER;
 use crate::brokers::transcript::FailedRequest;
 use crate::driver::{Error, admin};
 use crate::parallel::locked;
+use crate::peer::control::NodeAddress;
 use crate::peer::time_limit::{HEARD, Urgency};
 
 /// The total timeout and the concurrency of DNS lookups. An unresponsive name server would take longer.
@@ -29,6 +30,8 @@ pub(super) struct Nodes {
     pub count: usize,
     /// An id that no broker in the cluster has.
     pub other: i64,
+    /// The broker under test and the next nodes by id, up to three. Empty if its id is unknown.
+    pub near: Vec<NodeAddress>,
 }
 
 /// The result of looking for the broker under test among the listed brokers.
@@ -63,7 +66,16 @@ impl LiveBroker<'_> {
         };
         // Leave a gap, because a broker that is down may have an id close to the listed ones.
         let other = if highest <= i64::from(i32::MAX) - 98 { highest + 98 } else { free_below(&brokers) };
-        Ok(self.nodes.get_or_init(|| Nodes { own, other, count: brokers.len() }))
+        let count = brokers.len();
+        let mut near = Vec::from_iter(brokers.into_iter().map(|one| NodeAddress {
+            id: one.node_id,
+            host: one.host,
+            port: one.port,
+        }));
+        near.sort_by_key(|node| (Some(i64::from(node.id)) < own, node.id));
+        near.dedup_by_key(|node| node.id);
+        near.truncate(if own.is_some() { 3 } else { 0 });
+        Ok(self.nodes.get_or_init(|| Nodes { own, other, count, near }))
     }
 
     /// Says why the broker's own id is not among these.

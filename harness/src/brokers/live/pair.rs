@@ -38,7 +38,9 @@ impl<'b, 'p> Pair<'b, 'p> {
     /// Creates a pair whose generated requests are limited by `consents`. If a case with records can run, its topic and
     /// records are created on both brokers.
     pub fn new(brokers: [&'b LiveBroker<'p>; 2], cases: &'b [Case], consents: BTreeSet<Consent>) -> Pair<'b, 'p> {
-        let has_records = |case: &&Case| !case.records.is_empty() && case.coordinated == Coordinated::default();
+        let has_records = |case: &&Case| {
+            !case.records.is_empty() && case.coordinated == Coordinated::default() && case.cluster.is_none()
+        };
         let given = |broker: &'b LiveBroker<'p>| {
             let case = cases.iter().find(has_records)?;
             let version = broker.advertised(&case.head.api).intersect(case.head.versions).highest()?;

@@ -127,7 +127,9 @@ impl LiveBroker<'_> {
 
     fn delete(&self, Scratch { kind, name, quota, .. }: &Scratch) -> bool {
         let deleted = self.own(|broker| match kind {
-            Kind::Topic => admin::delete_topics(broker, std::slice::from_ref(name)),
+            Kind::Topic => {
+                self.at_controller(broker, |broker| admin::delete_topics(broker, std::slice::from_ref(name)))
+            }
             Kind::Group => admin::delete_group(broker, name),
             Kind::Acl => admin::delete_acls(broker, name),
             Kind::Quota => admin::delete_quota(broker, quota),
@@ -160,7 +162,7 @@ impl LiveBroker<'_> {
 
     /// Deletes topics. The cleanup at the end of the run reports those that stay.
     pub(super) fn delete_topics(&self, names: &[String]) {
-        let _ = self.own(|broker| admin::delete_topics(broker, names));
+        let _ = self.own(|broker| self.at_controller(broker, |broker| admin::delete_topics(broker, names)));
     }
 }
 

@@ -73,6 +73,7 @@ impl<'a> Grid<'a> {
         let mut groups: Vec<(&str, Vec<Line>)> = in_order
             .map(|area| (&*area.name, area.apis.iter().filter_map(|api| apis.take(&**api)).map(line).collect()))
             .collect();
+        groups.push(("Under load", apis.take(crate::history::API).into_iter().map(line).collect()));
         groups.push(("Other", apis.into_iter().map(line).collect()));
         groups.retain(|(_, lines)| !lines.is_empty());
         let used: BTreeSet<&str> = groups
@@ -126,7 +127,11 @@ fn cell(row: &Row, success: &Success, api: &str) -> Option<Cell> {
         class: word(worst),
         sign: sign(worst),
         word: RESULTS.iter().find(|(verdict, ..)| *verdict == worst).map_or("", |(_, word, _)| word),
-        versions: if versions.is_empty() { versions } else { format!("v{versions}") },
+        versions: if versions.is_empty() || api == crate::history::API {
+            String::new()
+        } else {
+            format!("v{versions}")
+        },
         title: format!("{}, {api}: {}", row.peer.peer, counts.sentence()),
     })
 }

@@ -60,6 +60,18 @@ impl Model {
         require(log.leader() == call.node, ErrorCode::NOT_LEADER_OR_FOLLOWER).map(|()| log)
     }
 
+    /// After an error that a new leader explains: that leader, and its epoch (KIP-951).
+    pub(super) fn hint(
+        &mut self,
+        code: ErrorCode,
+        topic: &Done<String>,
+        index: i32,
+    ) -> Option<(MetadataResponseBroker, i32)> {
+        [ErrorCode::NOT_LEADER_OR_FOLLOWER, ErrorCode::FENCED_LEADER_EPOCH].contains(&code).then_some(())?;
+        let (leader, epoch) = self.log(topic.as_ref().ok()?, index).map(|log| (log.leader(), log.epoch())).ok()?;
+        Some((self.broker(leader), epoch))
+    }
+
     /// The sum of a key's bytes picks its coordinator, until that is moved.
     fn coordinator(&self, kind: i8, key: &str) -> i32 {
         let usual = self.up[key.bytes().map(usize::from).sum::<usize>() % self.up.len()];

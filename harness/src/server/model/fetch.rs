@@ -4,7 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use codec::ErrorCode;
-use messages::owned::fetch_response::{AbortedTransaction, FetchableTopicResponse, PartitionData as Data};
+use messages::owned::fetch_response::{
+    AbortedTransaction, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData as Data,
+};
 use messages::owned::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use messages::owned::{fetch_request::*, list_offsets_response::*, *};
 
@@ -98,15 +100,25 @@ impl Model {
 
     fn fetch_topics(&mut self, call: &mut Call, asked: &FetchRequest, topics: &[FetchTopic]) -> FetchResponse {
         let (mut missing, mut taken, stable) = (i64::from(asked.min_bytes), 0, asked.isolation_level == READ_COMMITTED);
+        let mut leaders = BTreeMap::new();
         let responses = each(topics, |topic| {
             let name = self.name_of(call, &topic.topic, call.id_since(13, topic.topic_id));
             let partitions = each(&topic.partitions, |one| {
                 let most = i64::from(one.partition_max_bytes).min(i64::from(asked.max_bytes) - taken as i64);
                 let read = name.clone().and_then(|name| self.read(call, &name, one, most, stable));
-                let data = read.unwrap_or_else(|error_code| {
+                let mut data = read.unwrap_or_else(|error_code| {
                     missing = 0;
                     Data { error_code, high_watermark: -1, records: Some(Vec::new()), ..default() }
                 });
+                if let Some((leader, leader_epoch)) =
+                    self.hint(data.error_code, &name, one.partition).filter(|_| call.version.0 >= 16)
+                {
+                    data.current_leader = LeaderIdAndEpoch { leader_id: leader.node_id, leader_epoch };
+                    leaders.insert(
+                        leader.node_id,
+                        NodeEndpoint { node_id: leader.node_id, host: leader.host, port: leader.port, rack: None },
+                    );
+                }
                 let length = data.records.as_ref().map_or(0, Vec::len);
                 // A partition with records counts as one byte of the minimum.
                 (missing, taken) = (missing - i64::from(length > 0), taken + length);
@@ -117,7 +129,8 @@ impl Model {
         if missing > 0 {
             call.waits = millis(asked.max_wait_ms);
         }
-        FetchResponse { responses, throttle_time_ms: self.throttle(call, "consumer_byte_rate", taken), ..default() }
+        let throttle_time_ms = self.throttle(call, "consumer_byte_rate", taken);
+        FetchResponse { responses, throttle_time_ms, node_endpoints: leaders.into_values().collect(), ..default() }
     }
 
     fn read(&mut self, call: &Call, topic: &str, asked: &FetchPartition, most: i64, stable: bool) -> Done<Data> {

@@ -1,5 +1,7 @@
 //! The APIs that change a log: Produce and DeleteRecords.
 
+use std::collections::BTreeMap;
+
 use codec::ErrorCode;
 use messages::owned::{delete_records_response::*, produce_request::*, produce_response::*, *};
 use records::{Budget, Codec, OwnedBatch, ReadError};
@@ -9,7 +11,7 @@ use super::{Call, Done, Model, default, each, require};
 
 impl Model {
     pub(super) fn produce(&mut self, call: &mut Call, asked: &ProduceRequest) -> ProduceResponse {
-        let mut bytes = 0;
+        let (mut bytes, mut leaders) = (0, BTreeMap::new());
         let responses = each(&asked.topic_data, |topic| {
             let name = self.name_of(call, &topic.name, call.id_since(13, topic.topic_id));
             let name = require((-1..=1).contains(&asked.acks), ErrorCode::INVALID_REQUIRED_ACKS).and(name);
@@ -18,7 +20,14 @@ impl Model {
                 bytes += records.len();
                 let written = self.write(call, &name, *index, records);
                 let (base_offset, log_append_time_ms) = written.unwrap_or((-1, -1));
-                let result = PartitionProduceResponse { index: *index, log_start_offset: 0, ..default() };
+                let mut result = PartitionProduceResponse { index: *index, log_start_offset: 0, ..default() };
+                if let Some((leader, leader_epoch)) = self.hint(ErrorCode::of(&written), &name, *index) {
+                    result.current_leader = LeaderIdAndEpoch { leader_id: leader.node_id, leader_epoch };
+                    leaders.insert(
+                        leader.node_id,
+                        NodeEndpoint { node_id: leader.node_id, host: leader.host, port: leader.port, rack: None },
+                    );
+                }
                 PartitionProduceResponse {
                     error_code: ErrorCode::of(&written),
                     base_offset,
@@ -29,7 +38,8 @@ impl Model {
             TopicProduceResponse { name: topic.name.clone(), topic_id: topic.topic_id, partition_responses }
         });
         call.is_silent = asked.acks == 0;
-        ProduceResponse { responses, throttle_time_ms: self.throttle(call, "producer_byte_rate", bytes), ..default() }
+        let throttle_time_ms = self.throttle(call, "producer_byte_rate", bytes);
+        ProduceResponse { responses, throttle_time_ms, node_endpoints: leaders.into_values().collect() }
     }
 
     /// Writes a batch. Returns its offset and its log append time, which is -1 unless the topic uses `LogAppendTime`.

@@ -4,7 +4,7 @@ use codec::ErrorCode;
 use messages::owned::*;
 
 use super::fault::{Fault, Wrong};
-use crate::server::model::Model;
+use crate::server::model::{Api as _, Model};
 use crate::server::tls::AUTHORITY;
 
 pub(super) const VERSIONS: &[Fault] = faults! {
@@ -116,6 +116,35 @@ pub(super) const NODES: &[Fault] = faults! {
             => "find-coordinator/unknown-key-type", Asked(|asked| asked.key_type = 0);
         "no-transactions": "no transaction has a coordinator", []
             => "find-coordinator/coordinator-of-a-transaction", Asked(|asked| if asked.key_type == 1 { asked.key_type = 99 });
+    }
+};
+
+pub(super) const SEVERAL: &[Fault] = faults! {
+    MetadataRequest {
+        "each-node-leads": "each node names itself as the leader", []
+            => "metadata/nodes-agree-on-the-leader", Instead(|model, call, asked| {
+                let answer = &mut asked.answer(model, call);
+                each!(answer.topics.partitions, |one| one.leader_id = call.node);
+                std::mem::take(answer)
+            });
+        "replica-listed-twice": "a partition has two replicas on one node", []
+            => "metadata/nodes-replicas-are-distinct", Answer(|answer| each!(answer.topics.partitions, |one| one.replica_nodes.fill(one.leader_id)));
+    }
+    ProduceRequest {
+        "follower-swallows-writes": "a follower acknowledges a write that nobody stores", []
+            => "produce/nodes-write-at-a-follower-counts", Answer(|answer| each!(answer.responses.partition_responses, |one| {
+                (one.error_code, one.base_offset) = (ErrorCode::NONE, one.base_offset.max(0));
+            }));
+        "follower-names-no-leader": "a follower does not say which node leads", []
+            => "produce/nodes-follower-names-the-leader", Answer(|answer| answer.node_endpoints.clear());
+    }
+    OffsetCommitRequest {
+        "other-node-swallows-commits": "a node that is not the coordinator acknowledges a commit that nobody stores", []
+            => "offset-commit/nodes-commit-at-another-node-counts", Hides(&[ErrorCode::NOT_COORDINATOR]);
+    }
+    HeartbeatRequest {
+        "other-node-knows-no-member": "a node that is not the coordinator calls the member unknown", []
+            => "heartbeat/nodes-only-the-coordinator-serves", Recodes(ErrorCode::NOT_COORDINATOR, ErrorCode::UNKNOWN_MEMBER_ID);
     }
 };
 

@@ -1,0 +1,321 @@
+//! `stress`: runs producers, transactions and groups on a broker under faults, and checks their history.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow};
+use indicatif::MultiProgress;
+
+use super::access::AccessArgs;
+use super::diff_brokers::{Side, side};
+use super::matrix::{Select, finish};
+use super::selection::cases_like;
+use super::{Adapters, CommandResult, Failure};
+use crate::all_cases::Cases;
+use crate::brokers::live::{LiveBroker, new_run_id, scratch_prefix};
+use crate::history::event::Part;
+use crate::history::workload::Settings;
+use crate::history::{self, FILE};
+use crate::interop::{self, Cluster};
+use crate::peer::control::ByCommand;
+use crate::peer::{Broker, check_name};
+use crate::record::paths;
+use crate::rows::{Level, Peer, Role, Run, word};
+use crate::session::{Candidate, check_folder, mark};
+use crate::stress::{Entry, Fault, Plan};
+use crate::{interrupt, output, progress};
+
+/// Check whether a broker loses, repeats or reorders records under load and faults.
+///
+/// Idempotent producers, transactions that commit and abort, an exactly-once copy and a consumer group run at the same
+/// time. The suite writes each operation to a history, reads all records again at the end, and checks the history. It
+/// leaves out what the broker does not support. Each second writes up to 10 MB to each replica; the topics are deleted
+/// at the end.
+#[derive(clap::Args)]
+#[command(after_help = "Faults:
+  delay, drop, cut, replay   on the way to any broker, through the suite's proxy (together: network)
+  kill, pause, isolate       of one node at a time, if the suite started it or has --control
+  move                       of the leaders of the suite's own partitions (together with the line above: nodes)
+  all                        each of these that the broker allows
+
+Examples:
+  kafka-conform stress 127.0.0.1:9092 --allow-writes
+  kafka-conform stress apache-kafka-cluster --faults all --seed 7
+  kafka-conform stress b1:9092,b2:9092 --allow-writes --faults all --allow-node-faults --control ./compose-control
+
+Exit codes: 0 no anomaly; 1 an anomaly; 2 usage error; 3 the run is incomplete, or the broker did not run.")]
+pub struct Args {
+    /// A broker from `peers list`, or the addresses of a running one, with commas
+    #[arg(value_name = "NAME|HOST:PORT")]
+    broker: String,
+    /// Allow the suite to create, fill and delete scratch topics and groups on a broker that it did not start
+    #[arg(long)]
+    allow_writes: bool,
+    /// How long the clients work
+    #[arg(long, value_name = "N", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    seconds: u64,
+    /// Seed for the records, the choices of the clients and the faults. Timing still differs between runs
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    seed: u64,
+    /// Output folder for the history and the report. By default, each run gets a new folder in conform-report
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// The faults to cause, with commas
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = faults)]
+    faults: Vec<Faults>,
+    /// Allow faults of nodes on a broker that the suite did not start. They disturb all its users
+    #[arg(long)]
+    allow_node_faults: bool,
+    /// A command that breaks and heals your nodes. It gets an action, and a node's id, host and port (docs/stress.md)
+    #[arg(long, value_name = "COMMAND", requires = "allow_node_faults")]
+    control: Option<String>,
+    /// Run only this work, with commas. Producers always run
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    work: Vec<Part>,
+    /// The most records to send in a second
+    #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(10..))]
+    rate: u64,
+    /// How long writes, or the final read, may make no progress without a fault
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    patience: u64,
+    /// Whom a write waits for. With 1, Kafka may lose records, so a loss only differs
+    #[arg(long, default_value = "all", value_parser = ["all", "1"])]
+    acks: String,
+    /// Set a config of the scratch topics; repeatable
+    #[arg(long, value_name = "NAME=VALUE", value_parser = config)]
+    topic_config: Vec<(String, String)>,
+    /// Use the transaction protocol from before KIP-890, as older clients do, even if the broker has the new one
+    #[arg(long)]
+    old_transactions: bool,
+    /// The lowest level at which an anomaly counts as a failure: must, should or observed
+    #[arg(long, value_name = "LEVEL", default_value = "must", value_parser = super::matrix::level)]
+    level: Level,
+    /// The name of a running broker in the report
+    #[arg(long, default_value = "broker", value_name = "NAME")]
+    name: String,
+    /// The version of a running broker in the report
+    #[arg(long, default_value = "unknown", value_name = "VERSION")]
+    broker_version: String,
+    #[command(flatten)]
+    output: super::options::Output,
+    #[command(flatten)]
+    adapters: Adapters,
+    #[command(flatten)]
+    access: AccessArgs,
+}
+
+/// One word of `--faults`. A group leaves out what cannot strike.
+#[derive(Clone)]
+struct Faults {
+    word: String,
+    meant: Vec<Fault>,
+}
+
+fn faults(text: &str) -> anyhow::Result<Faults> {
+    let all = [Fault::OF_NETWORK, Fault::OF_NODES].concat();
+    let meant = match text {
+        "all" => all.clone(),
+        "network" => Fault::OF_NETWORK.into(),
+        "nodes" => Fault::OF_NODES.into(),
+        _ => all.iter().copied().filter(|fault| word(fault) == text).collect(),
+    };
+    anyhow::ensure!(
+        !meant.is_empty(),
+        "the faults are {}, network, nodes and all",
+        Vec::from_iter(all.iter().map(word)).join(", ")
+    );
+    Ok(Faults { word: text.to_owned(), meant })
+}
+
+fn config(text: &str) -> anyhow::Result<(String, String)> {
+    let (name, value) = text.split_once('=').context("give NAME=VALUE, such as min.insync.replicas=3")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+impl Args {
+    fn is_external(&self) -> bool {
+        self.broker.contains(':')
+    }
+
+    /// Rejects what is wrong whatever the broker is like.
+    fn check(&self) -> Result<(), Failure> {
+        for (option, text) in [("--name", &self.name), ("--broker-version", &self.broker_version)] {
+            check_name(text).map_err(|why| Failure::usage(format!("{option} {why}")))?;
+        }
+        let of_nodes =
+            self.faults.iter().find(|faults| faults.meant.iter().any(|fault| Fault::OF_NODES.contains(fault)));
+        Err(Failure::usage(match (self.is_external(), of_nodes) {
+            (true, _) if !self.allow_writes => {
+                format!("the suite writes to {}: add --allow-writes, and use a test broker", self.broker)
+            }
+            (true, Some(Faults { word, .. })) if !self.allow_node_faults => {
+                format!(
+                    "--faults {word} disturbs all users of the broker: add --allow-node-faults, or choose --faults network"
+                )
+            }
+            (false, _) if self.control.is_some() => "--control is for a broker that you give by its address".to_owned(),
+            (_, None) if self.control.is_some() => {
+                "--control has no effect without a fault of nodes: add --faults nodes".to_owned()
+            }
+            _ if self.rate.saturating_mul(self.seconds) > history::MOST_RECORDS => {
+                format!("a history holds at most {} records: lower --rate or --seconds", history::MOST_RECORDS)
+            }
+            _ => return Ok(()),
+        }))
+    }
+
+    /// The faults that can strike this broker.
+    fn faults(&self, side: &Side, entry: &Entry) -> Result<BTreeSet<Fault>, Failure> {
+        let mut chosen = BTreeSet::new();
+        for (Faults { meant, .. }, fault) in
+            self.faults.iter().flat_map(|faults| faults.meant.iter().map(move |fault| (faults, *fault)))
+        {
+            match fault.obstacle(&side.target, entry.nodes.len()) {
+                None => drop(chosen.insert(fault)),
+                Some(why) if meant.len() > 1 => output::tell(format_args!("left out the fault {}: {why}", word(fault))),
+                Some(why) => return Err(Failure::usage(format!("--faults {}: {why}", word(fault)))),
+            }
+        }
+        Ok(chosen)
+    }
+
+    fn settings(&self, run_id: &str) -> Settings {
+        let usual = Settings::new(
+            &scratch_prefix(Some(run_id), [0; 6]),
+            self.seed,
+            self.rate,
+            Duration::from_secs(self.patience),
+        );
+        Settings {
+            parts: if self.work.is_empty() { usual.parts.clone() } else { self.work.iter().copied().collect() },
+            trusts_leader: self.acks == "1",
+            old_transactions: self.old_transactions,
+            topic_configs: BTreeMap::from_iter(self.topic_config.clone()),
+            ..usual
+        }
+    }
+
+    /// The arguments that repeat the run, each quoted for a shell. Defaults are left out.
+    fn repeated(&self) -> Vec<String> {
+        let list = |words: Vec<String>| words.join(",");
+        let valued = [
+            ("--seconds", self.seconds.to_string(), "60"),
+            ("--seed", self.seed.to_string(), "1"),
+            ("--faults", list(self.faults.iter().map(|faults| faults.word.clone()).collect()), ""),
+            ("--control", self.control.clone().unwrap_or_default(), ""),
+            ("--work", list(self.work.iter().map(word).collect()), ""),
+            ("--rate", self.rate.to_string(), "100000"),
+            ("--patience", self.patience.to_string(), "60"),
+            ("--acks", self.acks.clone(), "all"),
+            ("--level", word(self.level), "must"),
+        ];
+        let configs = self.topic_config.iter().map(|(name, value)| ("--topic-config", format!("{name}={value}"), ""));
+        let outside = self.adapters.outside.iter().map(|folder| ("--adapters", folder.display().to_string(), ""));
+        let valued = valued.into_iter().chain(configs).chain(outside).filter(|(_, value, default)| value != default);
+        let flags = [
+            ("--allow-writes", self.allow_writes),
+            ("--allow-node-faults", self.allow_node_faults),
+            ("--old-transactions", self.old_transactions),
+        ];
+        let flags = flags.into_iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| flag.to_owned());
+        let valued = valued.map(|(option, value, _)| format!("{option} {}", shell_words::quote(&value)));
+        self.reached().into_iter().chain(flags).chain(valued).map(without_machine).collect()
+    }
+
+    fn reached(&self) -> Vec<String> {
+        std::iter::once(shell_words::quote(&self.broker).into_owned()).chain(self.access.repeated()).collect()
+    }
+
+    fn peer(&self, side: &Side) -> Result<Peer, Failure> {
+        let name = side.started.as_ref().map(Broker::name);
+        let listed = self
+            .adapters
+            .candidates()?
+            .into_iter()
+            .find(|one| one.role() == Role::Broker && Some(&*one.name()) == name);
+        Ok(listed.as_ref().map(Candidate::that_ran).unwrap_or_else(|| Peer {
+            language: "unknown".to_owned(),
+            certified: true,
+            options: self.reached().into_iter().map(without_machine).collect(),
+            ..Peer::that_ran(format!("{}@{}", self.name, self.broker_version), Role::Broker)
+        }))
+    }
+}
+
+fn without_machine(option: String) -> String {
+    paths::option(
+        crate::secrets::Secrets::of_environment().blanked_text(&option),
+        &std::env::current_dir().unwrap_or_default(),
+    )
+}
+
+/// Runs the command.
+pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
+    args.check()?;
+    let control = args
+        .control
+        .as_deref()
+        .map(ByCommand::new)
+        .transpose()
+        .map_err(|why| Failure::usage(format!("--control: {why}")))?;
+    let options = args.access.options()?;
+    interrupt::catch_interrupts()?;
+    let select = Select { out: args.out.clone(), seed: args.seed, level: args.level, ..Select::default() };
+    let (cases, folder) = (cases()?, select.folder()?);
+    check_folder(&folder)?;
+    output::keep_asides(&folder, true);
+    let bar = progress::in_lines(
+        progress::spinner(&MultiProgress::new(), "starting".to_owned()),
+        indicatif::ProgressBar::message,
+    );
+    let mut side = bar.suspend(|| side(&args.broker, &options, &args.adapters))?;
+    side.target.control = control.map(|control| Arc::new(control) as _).or(side.target.control);
+    let run_id = side.target.run_id.clone();
+    let broker = LiveBroker::connect(side.target.clone(), definitions::bundled(), interop::settings())?;
+    let entry = Entry::of(&side.target)?;
+    let (faults, peer) = (bar.suspend(|| args.faults(&side, &entry))?, args.peer(&side)?);
+    // Connect now, because an interrupt would prevent that later.
+    let cluster = run_id.as_deref().map(|run_id| Cluster::of(&broker, Some(run_id)));
+    bar.suspend(|| cluster.iter().flat_map(Cluster::clean_up_after_killed_runs).for_each(output::tell));
+    let plan = Plan {
+        target: &side.target,
+        entry: &entry,
+        settings: args.settings(&run_id.unwrap_or_else(new_run_id)),
+        time: Duration::from_secs(args.seconds),
+        faults,
+        folder: &folder,
+        has_exited: &|| side.started.as_ref().is_some_and(Broker::has_exited),
+    };
+    let ran = plan.run(select.plan(1, false).row(&cases, true), peer, args.repeated(), &bar);
+    bar.finish_and_clear();
+    cluster.iter().flat_map(Cluster::clean_up).for_each(output::tell);
+    side.started.map(Broker::stop);
+    ran.map_err(|why| anyhow!("{}: {why:#}", args.broker))?;
+    report(&folder.join(FILE), &folder, &args.adapters, Failure::from)
+}
+
+fn cases() -> Result<Cases, Failure> {
+    cases_like(&["broker/stress/**".to_owned()], &[])
+}
+
+/// Judges a history, and writes the report. `unreadable` turns an error in the file into a failure.
+pub(super) fn report(
+    history: &Path,
+    out: &Path,
+    adapters: &Adapters,
+    unreadable: fn(anyhow::Error) -> Failure,
+) -> CommandResult {
+    let judged = history::judge(history).map_err(|why| unreadable(anyhow!("{}: {why:#}", history.display())))?;
+    let (cases, mut results) = (cases()?, judged.results);
+    results.run =
+        Run { suite: env!("CARGO_PKG_VERSION").to_owned(), cases_sha256: cases.sha256.clone(), ..results.run };
+    if !results.peers.iter().any(|peer| peer.certified) {
+        // A run may miss a rare fault, so it cannot show that a known one is gone.
+        mark(&mut results, &adapters.candidates()?, false, true);
+    }
+    output::print(&format!("{}\nhistory: {}\n\n", judged.summary, history.display()))?;
+    finish(&results, &cases, out, &[], None)
+}

@@ -1,0 +1,112 @@
+//! The anomalies of a history. Each is a case of the broker role, which only `stress` runs.
+//!
+//! They follow Jepsen's Kafka workload, with additions from Antithesis, Redpanda's kgo-verifier and Apache Kafka's system tests.
+
+use super::checks::{Checker, Found, copies, offsets, order, polls, progress, transactions, visibility};
+use super::event::Part;
+use crate::rows::{Basis, CaseInfo, Class, Level};
+
+/// What stands for the API in their ids and outcomes.
+pub const API: &str = "Stress";
+
+/// Where the others are the fault of the protocol, and not of the broker.
+pub(super) const LATE_END: &str = "late-end-txn";
+
+pub struct Anomaly {
+    pub slug: &'static str,
+    pub(super) class: Class,
+    /// The work without which it cannot show.
+    pub(super) needs: Part,
+    pub(super) check: Checker,
+    cite: &'static [&'static str],
+    requires: &'static str,
+    harm: &'static str,
+}
+
+impl Anomaly {
+    pub fn id(&self) -> String {
+        format!("broker/stress/v0/{}", self.slug)
+    }
+
+    pub fn level(&self) -> Level {
+        if self.slug == LATE_END { Level::Observed } else { Level::Must }
+    }
+
+    pub fn info(&self) -> CaseInfo {
+        let cite = self.cite.iter().map(|cite| cite.to_string()).collect();
+        CaseInfo { requires: self.requires.to_owned(), cite, basis: Some(Basis::Harm(self.harm.to_owned())) }
+    }
+
+    /// Whether it is wrong with any setting.
+    pub(super) fn is_never_legal(&self) -> bool {
+        ["phantom", "corruption"].contains(&self.slug)
+    }
+
+    /// Whether a quota can cause it.
+    pub(super) fn is_about_time(&self) -> bool {
+        ["unseen-write", "no-progress"].contains(&self.slug)
+    }
+}
+
+macro_rules! anomalies {
+    ($($slug:expr, $class:ident, $needs:ident, $check:expr, $cite:tt, $requires:literal, $harm:literal;)*) => {
+        &[$(Anomaly { slug: $slug, class: Class::$class, needs: Part::$needs, check: $check, cite: &$cite, requires: $requires, harm: $harm },)*]
+    };
+}
+
+pub const ANOMALIES: &[Anomaly] = anomalies! {
+    "lost-write", WrongValue, Produce, visibility::lost_write, ["ProduceRequest.Acks"],
+        "A consumer that reads past the place of a committed record gets that record.",
+        "An application loses data that the broker has acknowledged.";
+    "unseen-write", NoAnswer, Produce, visibility::unseen_write, ["ProduceRequest.Acks"],
+        "Once all faults are healed and all transactions have ended, a consumer can read up to the last committed record.",
+        "Consumers never get records that the broker has acknowledged.";
+    "duplicate", WrongValue, Produce, order::duplicate, ["KIP-98"],
+        "A record that the application sent once has one offset, whatever the producer retried.",
+        "An application processes a record twice.";
+    "inconsistent-offset", WrongValue, Produce, order::inconsistent_offset, ["ProduceResponse.Responses.PartitionResponses.BaseOffset"],
+        "All acknowledgements and reads put the same record at an offset.",
+        "Consumers of one partition see different records, and a committed offset means nothing.";
+    "non-monotonic-send", WrongValue, Produce, order::non_monotonic_send, ["KIP-98"],
+        "The acknowledged records of one producer are in the order in which it sent them.",
+        "An older update replaces a newer one.";
+    "poll-skip", WrongValue, Produce, polls::poll_skip, ["FetchResponse.Responses.Partitions.Records"],
+        "A fetch leaves out no record that another fetch returns between the same offsets.",
+        "A consumer misses records without an error.";
+    "non-monotonic-poll", WrongValue, Produce, polls::non_monotonic_poll, ["FetchResponse.Responses.Partitions.Records"],
+        "The offsets that a consumer gets only rise, unless it seeks.",
+        "A consumer processes records twice or out of order, or drops them as old.";
+    "phantom", InventedValue, Produce, visibility::phantom, ["FetchResponse.Responses.Partitions.Records"],
+        "A partition has only records that a producer sent to it.",
+        "An application acts on data that nobody wrote, or that belongs to others.";
+    "corruption", WrongValue, Produce, visibility::corruption, ["guide:record-batch"],
+        "Each batch is well-formed, and each record has the key, value and headers that were sent.",
+        "An application acts on wrong data, or its consumer stops at the batch.";
+    "falling-epoch", WrongValue, Produce, order::falling_epoch, ["guide:record-batch"],
+        "No batch has a lower leader epoch than an earlier batch of its partition.",
+        "Consumers and followers cannot tell where a log was truncated.";
+    "no-progress", NoAnswer, Produce, progress::no_progress, ["ProduceRequest.Acks"],
+        "While no fault is on, each partition takes writes.",
+        "Producers time out and drop their records.";
+    "aborted-read", WrongValue, Transactions, visibility::aborted_read, ["KIP-98"],
+        "A consumer of committed records gets none whose send failed or whose transaction did not commit.",
+        "An application acts on data that its writer took back.";
+    "precommitted-read", WrongValue, Transactions, transactions::precommitted_read, ["KIP-98"],
+        "A consumer of committed records gets none before its transaction asks to commit.",
+        "An application acts on data that its writer may still take back.";
+    "read-cycle", WrongValue, Transactions, transactions::read_cycle, ["KIP-98"],
+        "No committed transactions read each other's records in a cycle.",
+        "Results depend on each other, so that no order of the transactions explains them.";
+    "torn-transaction", WrongValue, Transactions, transactions::torn_transaction, ["KIP-98"],
+        "Consumers of committed records get all records of a transaction, or none.",
+        "An application sees half of a change.";
+    "wrong-copy", WrongValue, Copy, copies::wrong_copy, ["KIP-98", "TxnOffsetCommitRequest"],
+        "A copy that commits its offsets in transactions has each input once, and in order.",
+        "An application that should process each record exactly once skips or repeats some.";
+    "changed-offset", WrongValue, Groups, offsets::changed_offset, ["OffsetCommitRequest.Topics.Partitions.CommittedOffset"],
+        "A coordinator returns the offset that was committed last.",
+        "A consumer skips or repeats records after a rebalance.";
+    LATE_END, WrongValue, Transactions, |_| Found::default(), ["KAFKA-17754", "KIP-890"],
+        "An EndTxn that arrives late does not end the next transaction; before EndTxn version 5, no broker can prevent that.",
+        "Committed records are lost, aborted ones are read, and transactions are torn.";
+};

@@ -1,0 +1,197 @@
+//! The lines of `history.jsonl`. See docs/stress.md.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::format::Format;
+use crate::rows::{Peer, Run};
+
+/// Microseconds since the start. No two events have the same time, so it also identifies an operation.
+pub type Time = u64;
+/// The number of a record. Each is sent once.
+pub type Value = u64;
+/// An index into [`Head::partitions`].
+pub type Place = u16;
+/// An index into [`Head::processes`].
+pub type Process = u16;
+
+pub const SECOND: Time = 1_000_000;
+
+/// A kind of work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub enum Part {
+    /// Idempotent producers
+    Produce,
+    /// Transactions that commit and abort
+    Transactions,
+    /// Read-process-write, with offsets in transactions
+    Copy,
+    /// A group that rebalances, commits, and reads its commits back
+    Groups,
+}
+
+/// The first line.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Head {
+    pub format: Format,
+    pub run: Run,
+    pub peer: Peer,
+    /// The arguments of `stress` that repeat the run.
+    pub repeat: Vec<String>,
+    pub partitions: Vec<String>,
+    pub processes: Vec<String>,
+    /// The parts that did not run, each with the reason.
+    pub left_out: BTreeMap<Part, String>,
+    /// A setting with which Kafka may lose records, such as `acks 1`.
+    pub weakened_by: Option<String>,
+    /// How long writes may fail without a fault.
+    pub patience_seconds: u64,
+}
+
+/// Every other line.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Event {
+    pub at: Time,
+    pub process: Process,
+    /// The node that answered, or that a fault strikes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<i32>,
+    pub op: Op,
+}
+
+/// How an operation ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Phase {
+    Ok,
+    /// It certainly had no effect.
+    Failed,
+    /// It may take effect at any time, or never.
+    #[default]
+    Unknown,
+}
+
+/// Consecutive values at consecutive offsets of one batch: the first offset, the first value, their number, the leader
+/// epoch, and the header of the batch in hex.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Span(pub i64, pub Value, pub u32, pub i32, pub String);
+
+/// What is wrong with a record or a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Defect {
+    /// The record has no value of ours.
+    Foreign,
+    /// The record has the number of one of ours, but other bytes.
+    Changed,
+    /// The batch is malformed, or its checksum is wrong.
+    Unreadable,
+}
+
+/// An operation. Those that change something are written before they are sent, and end with `Done`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Op {
+    /// A batch of the next `count` values.
+    Send {
+        partition: Place,
+        first: Value,
+        count: u32,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        transaction: Option<Time>,
+        /// For a copy: the values that it stands for, each as the first and their number.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        copies: Vec<(Value, u32)>,
+    },
+    /// A transaction begins. Its time identifies it.
+    Begin,
+    Commit {
+        transaction: Time,
+    },
+    Abort {
+        transaction: Time,
+    },
+    /// A commit of a group's offset. `group` says whose it is.
+    SetOffset {
+        group: Part,
+        partition: Place,
+        offset: i64,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        transaction: Option<Time>,
+    },
+    /// The network sends an earlier EndTxn of `process` again, in a version without an epoch for each transaction.
+    Replay {
+        process: Process,
+        version: i16,
+        commits: bool,
+    },
+    /// The end of the operation that began at `of`.
+    Done {
+        of: Time,
+        phase: Phase,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        offset: Option<i64>,
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        error: String,
+        /// The header of a batch, or a whole request, in hex.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        bytes: String,
+    },
+    /// A fetch of committed records moved a consumer from the offset `from` to `next`.
+    Read {
+        partition: Place,
+        from: i64,
+        next: i64,
+        /// Whether the consumer chose `from`, and did not get there by its last read.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        seek: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        transaction: Option<Time>,
+        spans: Vec<Span>,
+    },
+    /// The first defect in a fetch, and the number of records that have one.
+    Defect {
+        partition: Place,
+        offset: i64,
+        defect: Defect,
+        count: u32,
+        what: String,
+        bytes: String,
+    },
+    /// A group's offset, or -1. The node had certainly seen the commit at `since`, and all that had ended by then.
+    GotOffset {
+        group: Part,
+        partition: Place,
+        offset: i64,
+        since: Time,
+    },
+    /// A fault begins.
+    Fault {
+        what: String,
+    },
+    /// The fault that began at `of` is over.
+    Healed {
+        of: Time,
+    },
+    /// An error that is no anomaly by itself.
+    Trouble {
+        part: Part,
+        what: String,
+    },
+    /// The broker no longer knows an idempotent producer, or its last batches.
+    Forgotten {
+        what: String,
+    },
+    /// A quota held back a request for longer than the suite waits.
+    Throttled,
+    /// The final read has ended. It reached the last record of each partition in `whole`.
+    Finished {
+        whole: Vec<Place>,
+    },
+    /// The run cannot go on.
+    Stopped {
+        why: String,
+    },
+}

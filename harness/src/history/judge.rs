@@ -1,0 +1,157 @@
+//! Judges a history file: one outcome for each anomaly.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::BufReader;
+use std::path::Path;
+use std::time::Duration;
+
+use codec::ApiVersion;
+use show::text::counted;
+
+use super::anomalies::{ANOMALIES, API, Anomaly, LATE_END};
+use super::checks::Tally;
+use super::event::{Head, Part, Phase};
+use super::load::History;
+use super::view::{Fate, View};
+use super::{story, timeline};
+use crate::judge::{Judgement, Subject, outcome_of};
+use crate::rows::{Level, Op, Outcome, Peer, Results, Role, Run, Story, Verdict};
+
+/// The most events that a finding shows.
+const EVENTS: usize = 20;
+
+pub struct Judged {
+    pub results: Results,
+    pub acknowledged: u64,
+    /// What the run did, in one sentence.
+    pub summary: String,
+    /// The first error that says that the broker lost the state of a producer.
+    pub forgotten: Option<String>,
+}
+
+/// Runs all checkers. Returns the occurrences of each anomaly, in the order of [`ANOMALIES`].
+pub(super) fn tallies(view: &View) -> Vec<Tally> {
+    let mut late = Tally::default();
+    let mut own = |anomaly: &Anomaly| {
+        let found = (anomaly.check)(view);
+        // One transaction shows as several anomalies.
+        if found.late.count > late.count {
+            late = found.late;
+        }
+        found.own
+    };
+    let mut all: Vec<Tally> = ANOMALIES.iter().map(&mut own).collect();
+    all[ANOMALIES.iter().position(|anomaly| anomaly.slug == LATE_END).expect("it is listed")] = late;
+    all
+}
+
+pub fn judge(path: &Path) -> anyhow::Result<Judged> {
+    let open = || File::open(path).map(|file| BufReader::with_capacity(1 << 20, file));
+    let (head, history) = History::load(open()?)?;
+    let view = View::of(&history);
+    let tallies = tallies(&view);
+    let times = |tally: &Tally| {
+        BTreeSet::from_iter(tally.proof.iter().flat_map(|proof| proof.events.iter().copied().take(EVENTS)))
+    };
+    let wanted: BTreeSet<_> = tallies.iter().flat_map(times).collect();
+    let events = if wanted.is_empty() { Default::default() } else { story::events(open()?, &wanted)? };
+    let outcome = |(anomaly, tally): (&Anomaly, &Tally)| {
+        let (api, message, case) = (API.to_owned(), API.to_owned(), anomaly.id());
+        let subject = Subject {
+            role: Role::Broker,
+            case,
+            api,
+            message,
+            version: ApiVersion(0),
+            op: Op::Exchange,
+            level: anomaly.level(),
+        };
+        let judgement = judgement(&head, &view, anomaly, tally);
+        let story = tally.proof.as_ref().filter(|_| judgement.verdict == Verdict::Fail).map(|proof| {
+            let events = Vec::from_iter(times(tally).iter().filter_map(|at| events.get(at)));
+            Box::new(Story { repeat: head.repeat.clone(), operations: story::told(&head, &events, &proof.what) })
+        });
+        Outcome { story, ..outcome_of(subject, &head.peer.peer, judgement, head.run.level, Duration::ZERO) }
+    };
+    let outcomes = ANOMALIES.iter().zip(&tallies).map(outcome).collect();
+    let timeline = Some(timeline::of(&history, ANOMALIES.iter().map(|anomaly| anomaly.slug).zip(&tallies)));
+    let partial = history.finished.is_none() && history.stopped.is_none();
+    let peer = Peer { why: history.stopped.clone(), timeline, role: Role::Broker, ..head.peer };
+    let mut results = Results { run: Run { partial, ..head.run }, peers: vec![peer], outcomes };
+    results.sort();
+    let acknowledged =
+        history.sends.iter().filter(|send| send.phase == Phase::Ok).map(|send| u64::from(send.count)).sum();
+    Ok(Judged { results, acknowledged, summary: summary(&view, acknowledged), forgotten: history.forgotten.clone() })
+}
+
+/// How often a part of the work had an effect that a checker could see.
+fn successes(view: &View, part: Part) -> usize {
+    let is_copy =
+        |number: usize| view.transactions[number].sends.iter().any(|send| !view.sends[*send].copies.is_empty());
+    let committed =
+        || (0..view.transactions.len()).filter(|number| view.fate_of_transaction(*number) == Fate::Committed);
+    match part {
+        Part::Produce => view.sends.iter().filter(|send| send.phase == Phase::Ok).count(),
+        Part::Transactions => committed().count(),
+        Part::Copy => committed().filter(|number| is_copy(*number)).count(),
+        Part::Groups => view.got_offsets.iter().filter(|got| got.offset >= 0).count(),
+    }
+}
+
+fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judgement {
+    if let Some(proof) = &tally.proof {
+        if view.is_throttled && anomaly.is_about_time() {
+            return Judgement::of(Verdict::NotRun, "a quota throttled the suite: raise it, or lower --rate");
+        }
+        let records = if tally.records > 1 { format!(", {}", counted(tally.records, "record")) } else { String::new() };
+        let weakness = head.weakened_by.as_ref().filter(|_| !anomaly.is_never_legal());
+        let excuse = match weakness {
+            _ if anomaly.slug == LATE_END => {
+                ". An earlier EndTxn arrived again, which its version cannot tell from a new one".to_owned()
+            }
+            Some(setting) => format!(". Kafka allows that with {setting}"),
+            None => String::new(),
+        };
+        let detail = format!("{} ({}{records}){excuse}", proof.what, counted(tally.count, "time"));
+        return Judgement { level: weakness.map(|_| Level::Observed), ..Judgement::against(anomaly.class, detail) };
+    }
+    let is_replayed = view.faults.iter().any(|fault| fault.what == "replay");
+    match (head.left_out.get(&anomaly.needs), successes(view, anomaly.needs)) {
+        (Some(why), 0) => Judgement::of(Verdict::Unsupported, why.clone()),
+        (_, 0) => {
+            let what = match anomaly.needs {
+                Part::Produce => "no write succeeded",
+                Part::Transactions => "no transaction committed",
+                Part::Copy => "no copy committed",
+                Part::Groups => "no committed offset was read back",
+            };
+            let why = view.troubles.get(&anomaly.needs).map_or("the run may be too short", String::as_str);
+            Judgement::of(Verdict::NotRun, format!("{what}: {why}"))
+        }
+        _ if view.finished.is_none() => Judgement::of(Verdict::NotRun, "the run ended before the final read"),
+        _ if anomaly.slug == LATE_END && !is_replayed => {
+            Judgement::of(Verdict::NotRun, "no request was sent again: that needs --faults replay, and some seconds")
+        }
+        _ => Judgement::pass(),
+    }
+}
+
+fn summary(view: &View, acknowledged: u64) -> String {
+    let ended = |fate| (0..view.transactions.len()).filter(|number| view.fate_of_transaction(*number) == fate).count();
+    let unknown = view.sends.iter().filter(|send| send.phase == Phase::Unknown).count() + ended(Fate::Open);
+    format!(
+        "{} acknowledged, {} of them committed; {} committed and {} not; {} read back; {}; {}",
+        counted(acknowledged, "record"),
+        view.sends
+            .iter()
+            .filter(|send| view.fate(send) == Fate::Committed)
+            .map(|send| u64::from(send.count))
+            .sum::<u64>(),
+        counted(ended(Fate::Committed), "transaction"),
+        ended(Fate::Void),
+        counted(view.got_offsets.len(), "offset"),
+        counted(view.faults.len(), "fault"),
+        counted(unknown, "unknown outcome"),
+    )
+}

@@ -1,0 +1,64 @@
+//! The bytes of a record. They follow from the seed and the record's number, so that any reader can check them.
+
+use std::io::Write as _;
+
+use codec::properties::choices;
+use records::{BatchWriter, NewRecord, Record};
+
+use crate::history::event::{Defect, Value};
+
+const LONGEST: usize = 20_000;
+const HEADER: &[u8] = b"number";
+
+/// A value is its number, a colon, and a part of one long text.
+pub struct Payloads {
+    seed: u64,
+    text: Vec<u8>,
+    buffer: Vec<u8>,
+}
+
+impl Payloads {
+    pub fn new(seed: u64) -> Payloads {
+        let mut choose = choices(seed);
+        Payloads { seed, text: (0..2 * LONGEST).map(|_| b'a' + choose(26) as u8).collect(), buffer: Vec::new() }
+    }
+
+    /// Returns the record's value, its key and the value of its header. Most values have 20 to 130 bytes.
+    fn of(&mut self, number: Value) -> (&[u8], Option<&[u8]>, Option<&[u8]>) {
+        let mut choose = choices((number ^ self.seed.rotate_left(32)).wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let longest = match choose(4096) {
+            0 => LONGEST,
+            1..64 => 1000,
+            _ => 110,
+        };
+        let (start, length) = (choose(LONGEST as u64) as usize, 12 + choose(longest as u64 - 12) as usize);
+        self.buffer.clear();
+        let _ = write!(self.buffer, "{number}:");
+        let digits = self.buffer.len() - 1;
+        self.buffer.extend_from_slice(&self.text[start..start + length]);
+        let key = (choose(4) > 0).then(|| &self.text[start..start + choose(9) as usize]);
+        (&self.buffer, key, (choose(16) == 0).then(|| &self.buffer[..digits]))
+    }
+
+    pub fn write(&mut self, batch: &mut BatchWriter, first: Value, count: u32) {
+        // On startup, Apache Kafka expires a producer whose last records are more than a day old.
+        let timestamp = chrono::Utc::now().timestamp_millis();
+        for offset in 0..count {
+            let (value, key, header) = self.of(first + Value::from(offset));
+            let record = NewRecord { offset: offset.into(), timestamp, key, value: Some(value) };
+            batch.push_with_headers(record, header.map(|header| (HEADER, Some(header))));
+        }
+    }
+
+    /// Returns the number that a record claims, and its defect if it has one.
+    pub fn check(&mut self, record: &Record) -> (Option<Value>, Option<Defect>) {
+        let digits = record.value.and_then(|value| value.get(..value.iter().take(20).position(|byte| *byte == b':')?));
+        let Some(number) = digits.and_then(|digits| str::from_utf8(digits).ok()?.parse().ok()) else {
+            return (None, Some(Defect::Foreign));
+        };
+        let (value, key, header) = self.of(number);
+        let is_same = (record.value, record.key) == (Some(value), key)
+            && record.headers().eq(header.map(|header| (HEADER, Some(header))));
+        (Some(number), (!is_same).then_some(Defect::Changed))
+    }
+}

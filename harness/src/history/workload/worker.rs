@@ -1,0 +1,259 @@
+//! One client: it sends requests, decides how each operation ended, and notes that.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use codec::properties::choices;
+use codec::{EncodeErrorKind, ErrorCode, hex};
+use records::{BatchHeader, BatchWriter};
+
+use super::Stage;
+use super::payload::Payloads;
+use crate::driver::producer::{Producer, Transactions};
+use crate::driver::{CallError, Caller, Driver, Error, NotSent, Partition};
+use crate::history::event::{Op, Part, Phase, Place, Process, Time, Value};
+use crate::interrupt::pause;
+
+/// The timeout of one request. It exceeds the time that the broker is given for a write.
+pub const REQUEST: Duration = Duration::from_secs(8);
+/// How long a step of a transaction or a group is repeated.
+pub const STEP: Duration = Duration::from_secs(10);
+const TRANSACTION_TIMEOUT_MS: i32 = 20_000;
+/// The size of a batch before its records.
+pub const BATCH_HEADER: usize = 61;
+
+/// A broker returns these only before it appends a batch. NOT_LEADER_OR_FOLLOWER can also come after (KAFKA-13574).
+const NOT_APPENDED: [ErrorCode; 10] = [
+    ErrorCode::CORRUPT_MESSAGE,
+    ErrorCode::INVALID_RECORD,
+    ErrorCode::INVALID_TIMESTAMP,
+    ErrorCode::MESSAGE_TOO_LARGE,
+    ErrorCode::RECORD_LIST_TOO_LARGE,
+    ErrorCode::UNSUPPORTED_COMPRESSION_TYPE,
+    ErrorCode::NOT_ENOUGH_REPLICAS,
+    ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
+    ErrorCode::UNKNOWN_PRODUCER_ID,
+    ErrorCode::INVALID_PRODUCER_EPOCH,
+];
+/// With these, the coordinator says that the transaction will not commit.
+const NOT_COMMITTED: [ErrorCode; 3] =
+    [ErrorCode::PRODUCER_FENCED, ErrorCode::INVALID_PRODUCER_EPOCH, ErrorCode::INVALID_TXN_STATE];
+const FORGOTTEN: [ErrorCode; 2] = [ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode::UNKNOWN_PRODUCER_ID];
+
+/// Whether a request that ended like this may have taken effect. `refusals` are the codes that rule that out.
+pub fn is_in_doubt(error: &Error, refusals: &[ErrorCode]) -> bool {
+    !matches!(error, Error::Call(CallError::NotSent(_))) && error.code().is_none_or(|code| !refusals.contains(&code))
+}
+
+pub fn phase<T>(result: &Result<T, Error>, was_in_doubt: bool) -> Phase {
+    match result {
+        Ok(_) => Phase::Ok,
+        Err(_) if was_in_doubt => Phase::Unknown,
+        Err(_) => Phase::Failed,
+    }
+}
+
+/// Whether the same request may succeed later.
+pub fn may_pass(error: &Error) -> bool {
+    match error {
+        Error::Call(CallError::NotSent(NotSent::Unsupported(_) | NotSent::NoConsent(_) | NotSent::Unencodable(_))) => {
+            false
+        }
+        Error::Call(_) => true,
+        // A batch that the broker cannot read stays unreadable.
+        Error::Refused(_, code) => *code != ErrorCode::CORRUPT_MESSAGE && (code.is_retriable() || error.is_transient()),
+        Error::Lacking(..) | Error::Records(_) => false,
+    }
+}
+
+/// How a send ended.
+pub struct Sent {
+    pub phase: Phase,
+    pub first: Value,
+    pub offset: Option<i64>,
+}
+
+pub struct Worker<'w> {
+    pub stage: &'w Stage<'w>,
+    pub process: Process,
+    pub name: String,
+    pub driver: Driver,
+    pub payloads: Payloads,
+    /// Whether it goes on after the others have ended.
+    pub is_last: bool,
+    part: Part,
+    choices: Box<dyn FnMut(u64) -> u64>,
+    last_trouble: String,
+}
+
+impl<'w> Worker<'w> {
+    pub fn new(stage: &'w Stage<'w>, process: Process, part: Part, name: String, driver: Driver) -> Worker<'w> {
+        let seed = stage.workload.settings.seed;
+        let choices =
+            Box::new(choices(seed.wrapping_mul(1000).wrapping_add(process.into()).wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+        Worker {
+            stage,
+            process,
+            name,
+            driver,
+            payloads: Payloads::new(seed),
+            is_last: false,
+            part,
+            choices,
+            last_trouble: String::new(),
+        }
+    }
+
+    pub fn goes_on(&self) -> bool {
+        !if self.is_last { self.stage.has_stopped() } else { self.stage.is_over() }
+    }
+
+    /// Returns a number below `bound`.
+    pub fn choose(&mut self, bound: u64) -> u64 {
+        (self.choices)(bound)
+    }
+
+    pub fn partition(&self, place: Place) -> &'w Partition {
+        &self.stage.workload.partitions[usize::from(place)]
+    }
+
+    /// Notes an operation that is about to begin.
+    pub fn begin(&self, op: Op) -> Time {
+        self.stage.log.note(self.process, None, op)
+    }
+
+    /// Notes what the last request returned.
+    pub fn note(&self, op: Op) -> Time {
+        self.stage.log.note(self.process, self.driver.last_node, op)
+    }
+
+    pub fn done<T>(&self, of: Time, phase: Phase, result: &Result<T, Error>) {
+        let error = result.as_ref().err().map(ToString::to_string).unwrap_or_default();
+        self.note(Op::Done { of, phase, offset: None, error, bytes: String::new() });
+    }
+
+    /// Does `work` once.
+    pub fn once<T>(
+        &mut self,
+        timeout: Duration,
+        work: impl FnOnce(&mut dyn Caller) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        self.driver.deadline = Some(Instant::now() + timeout);
+        work(&mut self.driver).inspect_err(|error| self.after(error))
+    }
+
+    fn after(&mut self, error: &Error) {
+        const DENIED: [ErrorCode; 2] = [ErrorCode::TOPIC_AUTHORIZATION_FAILED, ErrorCode::CLUSTER_AUTHORIZATION_FAILED];
+        match error {
+            Error::Call(CallError::NotSent(NotSent::Throttled(_))) => _ = self.note(Op::Throttled),
+            Error::Refused(_, code) if DENIED.contains(code) => {
+                self.stage.stop(format!(
+                    "{error}: grant the suite's user all rights on the topics and groups named conform-*"
+                ));
+            }
+            Error::Refused(_, ErrorCode::CONCURRENT_TRANSACTIONS | ErrorCode::UNSTABLE_OFFSET_COMMIT) => {}
+            _ => self.driver.ask_another(),
+        }
+        let what = error.to_string();
+        if what != self.last_trouble && !crate::interrupt::interrupted() {
+            self.note(Op::Trouble { part: self.part, what: what.clone() });
+            self.last_trouble = what;
+        }
+    }
+
+    /// Repeats `work` after each error that `may_retry` allows, for a time or until the work is over.
+    pub fn insist<T>(
+        &mut self,
+        time: Duration,
+        mut may_retry: impl FnMut(&Error) -> bool,
+        mut work: impl FnMut(&mut dyn Caller) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let (until, mut backoff) = (Instant::now() + time, Duration::from_millis(5));
+        loop {
+            match self.once(REQUEST, &mut work) {
+                Err(error) if may_retry(&error) && Instant::now() < until && self.goes_on() => pause(backoff),
+                done => return done,
+            }
+            backoff = (backoff * 2).min(Duration::from_millis(300));
+        }
+    }
+
+    /// Waits a little after an error that may come again at once.
+    pub fn back_off(&self) {
+        pause(Duration::from_millis(100));
+    }
+
+    /// Starts a producer. With a transactional id, that ends the open transaction of the last one.
+    pub fn start_producer(&mut self, transactional_id: Option<String>) -> Option<Producer> {
+        let workload = self.stage.workload;
+        let protocol = if transactional_id.is_some() { workload.transactions } else { Transactions::default() };
+        let start = |caller: &mut dyn Caller| match workload.is_idempotent || transactional_id.is_some() {
+            true => Producer::start_with(caller, transactional_id.clone(), TRANSACTION_TIMEOUT_MS),
+            false => Ok(Producer::default()),
+        };
+        let started = self.goes_on().then(|| self.insist(workload.settings.patience, may_pass, start))?;
+        let mut producer = started.inspect_err(|_| self.back_off()).ok()?;
+        (producer.protocol, producer.trusts_leader) = (protocol, workload.settings.trusts_leader);
+        Some(producer)
+    }
+
+    /// Sends `count` new values in one batch. Unless it succeeds or fails, the producer cannot go on.
+    pub fn send(
+        &mut self,
+        producer: &mut Producer,
+        place: Place,
+        count: u32,
+        transaction: Option<Time>,
+        copies: Vec<(Value, u32)>,
+    ) -> Sent {
+        let (workload, to) = (self.stage.workload, self.partition(place));
+        self.stage.wait_for_turn(count);
+        let (at, first) = self.stage.log.send(self.process, place, count, transaction, copies);
+        let (mut batch, codec) = (Vec::new(), workload.codecs[self.choose(workload.codecs.len() as u64) as usize]);
+        let mut writer = BatchWriter::new(&mut batch, BatchHeader { codec, ..producer.header(to) });
+        self.payloads.write(&mut writer, first, count);
+        let (mut was_in_doubt, is_idempotent) = (false, producer.is_idempotent());
+        let refusals: &[ErrorCode] = if workload.settings.has_replays { &[] } else { &NOT_APPENDED };
+        let may_retry = |error: &Error| {
+            was_in_doubt |= is_in_doubt(error, refusals);
+            may_pass(error) && (is_idempotent || !was_in_doubt)
+        };
+        let time = if transaction.is_some() { STEP } else { workload.settings.patience };
+        let encoded = writer.finish().map_err(|what| NotSent::from(EncodeErrorKind::Text(what)).into());
+        let sent = encoded.and_then(|()| {
+            self.insist(time, may_retry, |caller| producer.send_encoded(caller, to, batch.clone(), count as i32))
+        });
+        let (phase, offset) = (phase(&sent, was_in_doubt), sent.as_ref().ok().copied().filter(|offset| *offset >= 0));
+        let error = sent.as_ref().err().map(ToString::to_string).unwrap_or_default();
+        self.note(Op::Done {
+            of: at,
+            phase,
+            offset,
+            error: error.clone(),
+            bytes: hex(batch.get(..BATCH_HEADER).unwrap_or_default()),
+        });
+        match sent {
+            Ok(_) => _ = self.stage.acknowledged[usize::from(self.process)].fetch_add(1, Ordering::Relaxed),
+            Err(Error::Refused(_, code)) if FORGOTTEN.contains(&code) && transaction.is_none() => {
+                self.note(Op::Forgotten { what: error });
+            }
+            Err(_) => self.back_off(),
+        }
+        Sent { phase, first, offset }
+    }
+
+    /// Commits or aborts. Returns whether that succeeded, and whether the producer can go on.
+    pub fn end(&mut self, producer: &mut Producer, transaction: Time, commits: bool) -> (bool, bool) {
+        let at = self.begin(if commits { Op::Commit { transaction } } else { Op::Abort { transaction } });
+        let (mut was_in_doubt, mut may_arrive) = (false, false);
+        let may_retry = |error: &Error| {
+            was_in_doubt |= is_in_doubt(error, &NOT_COMMITTED);
+            may_arrive |= matches!(error, Error::Call(CallError::Unknown(..)));
+            may_pass(error)
+        };
+        let ended = self.insist(STEP, may_retry, |caller| producer.end(caller, commits));
+        self.done(at, phase(&ended, was_in_doubt), &ended);
+        // Only a new epoch keeps a request without a response from ending the next transaction (KAFKA-17754).
+        (ended.is_ok(), ended.is_ok() && !(may_arrive && producer.protocol == Transactions::First))
+    }
+}

@@ -1,0 +1,79 @@
+//! The ports of a broker's nodes, and the placeholders that stand for them in a manifest.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::sync::Arc;
+
+use super::links::Links;
+
+const NAMES: [&str; 6] = ["port", "port2", "port3", "sasl_port", "scram_port", "tls_port"];
+
+/// Free ports for each node. Nodes are numbered from 0 here, and from 1 in a manifest.
+pub(super) struct Ports {
+    ports: BTreeMap<(usize, &'static str), u16>,
+    /// The port of the relay to each port that has one.
+    relays: BTreeMap<u16, u16>,
+    links: Arc<Links>,
+    nodes: usize,
+    /// Keeps the ports taken, so that they differ from each other and from those of the relays.
+    held: Vec<TcpListener>,
+}
+
+impl Ports {
+    pub fn find(nodes: usize, links: Arc<Links>) -> io::Result<Ports> {
+        let mut found = Ports { ports: BTreeMap::new(), relays: BTreeMap::new(), links, nodes, held: Vec::new() };
+        for key in (0..nodes).flat_map(|node| NAMES.map(|name| (node, name))) {
+            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+            found.ports.insert(key, listener.local_addr()?.port());
+            found.held.push(listener);
+        }
+        Ok(found)
+    }
+
+    /// Lets the nodes bind their ports.
+    pub fn release(&mut self) {
+        self.held.clear();
+    }
+
+    pub fn address(&self, node: usize, name: &'static str) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.ports[&(node, name)]).into()
+    }
+
+    /// Replaces `{node}`, `{port}`, `{port@2}`, `{link:port@2}` and their like in a text of the node `own`.
+    pub fn fill(&mut self, own: usize, text: &str) -> io::Result<String> {
+        let mut text = text.replace("{node}", &(own + 1).to_string());
+        let nodes = (0..self.nodes).map(|node| (node, format!("@{}", node + 1))).chain([(own, String::new())]);
+        for (node, at) in nodes {
+            for name in NAMES {
+                let (port, link) = (self.ports[&(node, name)], format!("{{link:{name}{at}}}"));
+                text = text.replace(&format!("{{{name}{at}}}"), &port.to_string());
+                if text.contains(&link) {
+                    if !self.relays.contains_key(&port) {
+                        self.relays.insert(port, self.links.relay(node, port)?);
+                    }
+                    text = text.replace(&link, &self.relays[&port].to_string());
+                }
+            }
+        }
+        Ok(text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_nodes_agree_on_each_port_and_each_relay() {
+        let links = Arc::new(Links::default());
+        let mut ports = Ports::find(2, links.clone()).unwrap();
+        let [first, second] = [0, 1].map(|node| ports.address(node, "port2").port());
+        assert_eq!(ports.fill(1, "{node} {port2} {port2@1} {other}").unwrap(), format!("2 {second} {first} {{other}}"));
+        assert!(!links.exist());
+        let relay = ports.fill(0, "{link:port2@2}").unwrap();
+        assert_eq!(ports.fill(1, "{link:port2}").unwrap(), relay);
+        assert!(links.exist() && relay.parse::<u16>().unwrap() != second);
+        links.close();
+    }
+}

@@ -1,0 +1,138 @@
+//! Breaks and heals the nodes of a cluster: those that the suite started, or the user's through a command.
+
+use std::fmt::Debug;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+
+use super::process::Guarded;
+use crate::files;
+
+/// How long the user's command may take.
+const COMMAND_DEADLINE: Duration = Duration::from_secs(120);
+
+/// A way to take a node out of service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outage {
+    /// End its process without warning.
+    Kill,
+    /// Freeze its process.
+    Pause,
+    /// Cut its links to the other nodes. Clients may still reach it.
+    Isolate,
+}
+
+impl Outage {
+    /// The words for starting and for ending it, as the user's command gets them.
+    pub fn words(self) -> [&'static str; 2] {
+        match self {
+            Outage::Kill => ["kill", "start"],
+            Outage::Pause => ["pause", "resume"],
+            Outage::Isolate => ["isolate", "rejoin"],
+        }
+    }
+}
+
+/// A node, as Metadata lists it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeAddress {
+    pub id: i32,
+    pub host: String,
+    pub port: i32,
+}
+
+/// Acts on nodes.
+pub trait Control: Debug + Send + Sync + std::panic::RefUnwindSafe {
+    /// Whether it can do this to one node, and leave the others alone.
+    fn can(&self, outage: Outage) -> bool;
+
+    fn cause(&self, outage: Outage, node: &NodeAddress) -> anyhow::Result<()>;
+
+    /// Ends an outage. The node may need more time before it serves again.
+    fn heal(&self, outage: Outage, node: &NodeAddress) -> anyhow::Result<()>;
+
+    /// The command with which a person ends an outage that outlives the suite.
+    fn remedy(&self, _: Outage, _: &NodeAddress) -> Option<String> {
+        None
+    }
+}
+
+/// The user's command. It gets four more arguments: the action, and the node's id, host and port.
+#[derive(Debug)]
+pub struct ByCommand(Vec<String>);
+
+impl ByCommand {
+    /// Splits the command into words as a shell does.
+    pub fn new(command: &str) -> anyhow::Result<ByCommand> {
+        let words = shell_words::split(command)?;
+        anyhow::ensure!(!words.is_empty(), "the command is empty");
+        Ok(ByCommand(words))
+    }
+
+    fn words(&self, action: &str, node: &NodeAddress) -> anyhow::Result<Vec<String>> {
+        // The broker chose the host, and the command may pass it to a shell.
+        let is_plain = node.host.chars().all(|letter| letter.is_ascii_alphanumeric() || ".-_:[]".contains(letter));
+        anyhow::ensure!(
+            is_plain && !node.host.starts_with('-'),
+            "node {} advertises the host {:?}",
+            node.id,
+            node.host
+        );
+        let more = [action.to_owned(), node.id.to_string(), node.host.clone(), node.port.to_string()];
+        Ok(self.0.iter().cloned().chain(more).collect())
+    }
+
+    /// Ctrl-C does not end the command, because a half-done action may not be reversible.
+    fn run(&self, action: &str, node: &NodeAddress) -> anyhow::Result<()> {
+        let (words, log) = (self.words(action, node)?, tempfile::NamedTempFile::new()?);
+        let command = shell_words::join(&words);
+        let mut process = Guarded::spawn_logged(Command::new(&words[0]).args(&words[1..]), log.reopen()?)
+            .with_context(|| format!("starting {command}"))?;
+        match process.end(COMMAND_DEADLINE) {
+            Some(status) if status.success() => Ok(()),
+            Some(status) => {
+                let said = files::end_of_log(log.path()).unwrap_or_default();
+                let last = said.lines().rfind(|line| !line.trim().is_empty()).map(|line| format!(": {line}"));
+                bail!("{command} ended with {status}{}", last.unwrap_or_default())
+            }
+            None => bail!("{command} did not finish within {} s", COMMAND_DEADLINE.as_secs()),
+        }
+    }
+}
+
+impl Control for ByCommand {
+    fn can(&self, _: Outage) -> bool {
+        true
+    }
+
+    fn cause(&self, outage: Outage, node: &NodeAddress) -> anyhow::Result<()> {
+        self.run(outage.words()[0], node)
+    }
+
+    fn heal(&self, outage: Outage, node: &NodeAddress) -> anyhow::Result<()> {
+        self.run(outage.words()[1], node)
+    }
+
+    fn remedy(&self, outage: Outage, node: &NodeAddress) -> Option<String> {
+        self.words(outage.words()[1], node).ok().map(shell_words::join)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_that_a_shell_would_run_reaches_no_command() {
+        let control = ByCommand::new("./control 'my cluster'").unwrap();
+        let node = |host: &str| NodeAddress { id: 2, host: host.to_owned(), port: 9092 };
+        assert_eq!(
+            control.remedy(Outage::Pause, &node("b-2.local")).unwrap(),
+            "./control 'my cluster' resume 2 b-2.local 9092"
+        );
+        for host in ["a;reboot", "$(id)", "a b", "--all"] {
+            assert!(control.cause(Outage::Kill, &node(host)).unwrap_err().to_string().contains("advertises the host"));
+        }
+    }
+}

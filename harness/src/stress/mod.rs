@@ -1,0 +1,194 @@
+//! Runs a workload on a broker while faults strike, and writes its history.
+
+mod network;
+mod nodes;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use indicatif::ProgressBar;
+
+use self::network::Network;
+use self::nodes::Nodes;
+use crate::brokers::Consent;
+use crate::brokers::live::Target;
+use crate::driver::{Driver, Node, cluster};
+use crate::history::event::Op;
+use crate::history::workload::{SUITE, Settings, Stage, Workload};
+use crate::history::{FILE, Log};
+use crate::interrupt::pause;
+use crate::output;
+use crate::peer::control::{NodeAddress, Outage};
+use crate::report::explain;
+use crate::rows::{Peer, Run};
+use crate::wire::security::Security;
+
+/// A kind of fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fault {
+    Delay,
+    Drop,
+    Cut,
+    Replay,
+    Kill,
+    Pause,
+    Isolate,
+    Move,
+}
+
+impl Fault {
+    pub const OF_NETWORK: [Fault; 4] = [Fault::Delay, Fault::Drop, Fault::Cut, Fault::Replay];
+    pub const OF_NODES: [Fault; 4] = [Fault::Kill, Fault::Pause, Fault::Isolate, Fault::Move];
+
+    fn outage(self) -> Option<Outage> {
+        match self {
+            Fault::Kill => Some(Outage::Kill),
+            Fault::Pause => Some(Outage::Pause),
+            Fault::Isolate => Some(Outage::Isolate),
+            _ => None,
+        }
+    }
+
+    /// Says why this fault cannot strike a broker that has so many nodes.
+    pub fn obstacle(self, target: &Target, nodes: usize) -> Option<&'static str> {
+        match (self.outage(), &target.control) {
+            _ if nodes < 2 && [Fault::Isolate, Fault::Move].contains(&self) => Some("the broker has one node"),
+            (Some(_), None) => Some("the suite did not start the broker: add --control COMMAND"),
+            (Some(outage), Some(control)) if !control.can(outage) => {
+                Some("its manifest does not let the suite do that to one node")
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The faults in an order that depends on the seed, again and again, so that each comes once before any comes twice.
+fn in_turns(faults: &BTreeSet<Fault>, of_kind: [Fault; 4], seed: u64) -> impl Iterator<Item = Fault> + use<> {
+    let (mut order, mut choose) =
+        (Vec::from_iter(of_kind.into_iter().filter(|fault| faults.contains(fault))), choices(seed));
+    order.sort_by_cached_key(|_| choose(1 << 20));
+    order.into_iter().cycle()
+}
+
+/// Close seeds give unlike choices.
+fn choices(seed: u64) -> impl FnMut(u64) -> u64 {
+    codec::properties::choices(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29))
+}
+
+/// The ways into a broker.
+pub struct Entry {
+    /// The first is the address that the user gave.
+    first: Vec<std::net::SocketAddr>,
+    security: Security,
+    pub nodes: Vec<NodeAddress>,
+}
+
+impl Entry {
+    pub fn of(target: &Target) -> anyhow::Result<Entry> {
+        Entry::at(target.addresses.clone(), target.access.security.clone())
+    }
+
+    fn at(first: Vec<std::net::SocketAddr>, security: Security) -> anyhow::Result<Entry> {
+        let entry = Entry { first, security, nodes: Vec::new() };
+        Ok(Entry { nodes: cluster::nodes(&mut entry.driver())?, ..entry })
+    }
+
+    fn node(&self) -> Node {
+        Node::new(self.first.clone(), self.security.clone(), [Consent::Describe, Consent::Writes].into())
+    }
+
+    /// Each node of a cluster, or the only one at the user's address, because its port may be mapped.
+    fn each_node(&self) -> Vec<Node> {
+        let others = self
+            .nodes
+            .iter()
+            .filter(|_| self.nodes.len() > 1)
+            .filter_map(|one| self.node().sibling(&one.host, one.port).ok());
+        Some(Vec::from_iter(others)).filter(|nodes| !nodes.is_empty()).unwrap_or_else(|| vec![self.node()])
+    }
+
+    pub fn driver(&self) -> Driver {
+        Driver::new(self.each_node())
+    }
+
+    /// Fails if a node cannot be reached, because its partitions would look broken.
+    fn check(&self) -> anyhow::Result<()> {
+        self.nodes.iter().filter(|_| self.nodes.len() > 1).try_for_each(|node| {
+            let reach =
+                || anyhow::Ok(cluster::nodes(&mut Driver::new(vec![self.node().sibling(&node.host, node.port)?]))?);
+            reach().map(drop).with_context(|| {
+                format!("cannot reach node {} at {}:{}, which it advertises", node.id, node.host, node.port)
+            })
+        })
+    }
+}
+
+/// One run.
+pub struct Plan<'p> {
+    pub target: &'p Target,
+    pub entry: &'p Entry,
+    pub settings: Settings,
+    pub time: Duration,
+    pub faults: BTreeSet<Fault>,
+    /// The folder of the report.
+    pub folder: &'p Path,
+    /// Whether a process of the broker has exited by itself.
+    pub has_exited: &'p (dyn Fn() -> bool + Sync),
+}
+
+impl Plan<'_> {
+    /// Creates the topics, runs the workload and the faults, and heals the broker. The rest is the first line of the history.
+    pub fn run(self, run: Run, peer: Peer, repeat: Vec<String>, bar: &ProgressBar) -> anyhow::Result<()> {
+        let Plan { target, entry, settings, time, faults, folder, has_exited } = self;
+        entry.check()?;
+        let settings = Settings { has_replays: faults.contains(&Fault::Replay), ..settings };
+        let workload = Workload::prepare(settings, &mut entry.driver())?;
+        bar.suspend(|| workload.notes.iter().for_each(output::tell));
+        let has_network = Fault::OF_NETWORK.iter().any(|fault| faults.contains(fault));
+        let network =
+            has_network.then(|| Network::start(target, &workload)).transpose().context("cannot start the proxy")?;
+        let proxied =
+            network.as_ref().map(|network| Entry::at(vec![network.address()], Security::default())).transpose()?;
+        let (path, nodes) = (folder.join(FILE), Nodes::new(target, entry, folder)?);
+        crate::report::remove_pages(folder)?;
+        let log = Log::create(&path, &workload.head(run, peer, repeat)).map_err(|error| explain(&path, error))?;
+        let through = || proxied.as_ref().unwrap_or(entry).driver();
+        workload.run(&log, &through, &|| entry.driver(), |stage| {
+            std::thread::scope(|scope| {
+                scope.spawn(|| network.iter().for_each(|network| network.strike(stage, &faults)));
+                scope.spawn(|| network.iter().for_each(|network| network.replay(stage)));
+                scope.spawn(|| nodes.strike(stage, &faults));
+                watch(stage, time, bar, has_exited);
+                bar.set_message("healing the faults");
+            });
+            bar.set_message("reading all records again");
+        });
+        if has_exited() {
+            log.note(SUITE, None, Op::Stopped { why: EXITED.to_owned() });
+        }
+        Ok(log.close().map_err(|error| explain(&path, error))?)
+    }
+}
+
+const EXITED: &str = "a process of the broker exited by itself";
+
+/// Shows the progress until the time is up.
+fn watch(stage: &Stage, time: Duration, bar: &ProgressBar, has_exited: &dyn Fn() -> bool) {
+    let began = Instant::now();
+    while began.elapsed() < time && !stage.has_stopped() {
+        bar.set_message(format!(
+            "{} of {} s, {} records sent",
+            began.elapsed().as_secs(),
+            time.as_secs(),
+            stage.log.values()
+        ));
+        pause(time.saturating_sub(began.elapsed()).min(Duration::from_millis(500)));
+        if has_exited() {
+            stage.stop(EXITED.to_owned());
+        }
+    }
+    stage.end();
+}

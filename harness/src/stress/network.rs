@@ -1,0 +1,157 @@
+//! Faults of the network between the clients and any broker. They strike in episodes, one kind at a time.
+
+use std::collections::BTreeSet;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use codec::{ErrorCode, hex};
+use messages::owned::{EndTxnRequest, EndTxnResponse, Message as _, ProduceRequest, Request as _};
+
+use super::{Fault, choices, in_turns};
+use crate::brokers::Consent;
+use crate::brokers::live::Target;
+use crate::driver::{CallError, Node};
+use crate::history::event::{Op, Phase};
+use crate::history::workload::{SUITE, Stage, Workload};
+use crate::interrupt::{Urgency, pause};
+use crate::parallel::locked;
+use crate::proxy::{Fate, Proxy};
+use crate::rows::word;
+use crate::wire::header::{Header, start_of_header};
+
+/// The most requests that wait for their replay.
+const WAITING: usize = 64;
+
+/// A request to send again.
+struct Copy {
+    due: Instant,
+    frame: Vec<u8>,
+    broker: (String, u16),
+}
+
+/// What the proxy's threads share with those of the run.
+struct State {
+    episode: Option<Fault>,
+    choose: Box<dyn FnMut(u64) -> u64 + Send>,
+    copies: Vec<Copy>,
+    /// Without idempotence, a replayed write is a legal duplicate.
+    replays_writes: bool,
+}
+
+impl State {
+    fn fate(&mut self, frame: &[u8], broker: &(String, u16)) -> Fate {
+        let (key, choose) = (start_of_header(frame).map(|(key, ..)| key), &mut self.choose);
+        // Ends of transactions are rare, and have the most to lose.
+        let is_end = key == Some(EndTxnRequest::KEY);
+        let Some(fault) = self.episode.filter(|_| choose(if is_end { 6 } else { 60 }) == 0) else { return Fate::Pass };
+        let time = Duration::from_millis(10 << choose(8));
+        match fault {
+            Fault::Delay if choose(2) == 0 => return Fate::Delay(time),
+            Fault::Delay => return Fate::Linger(time),
+            Fault::Drop => return Fate::Drop(time / 2),
+            Fault::Cut => return Fate::Cut,
+            _ => {}
+        }
+        // Only these have a sequence number or an epoch, by which a broker can know a repeat.
+        if (is_end || key == Some(ProduceRequest::KEY) && self.replays_writes) && self.copies.len() < WAITING {
+            self.copies.push(Copy { due: Instant::now() + time / 4, frame: frame.to_vec(), broker: broker.clone() });
+        }
+        Fate::Pass
+    }
+}
+
+pub struct Network {
+    proxy: Proxy,
+    state: Arc<Mutex<State>>,
+    /// The broker, without the proxy.
+    direct: Node,
+}
+
+impl Network {
+    pub fn start(target: &Target, workload: &Workload) -> anyhow::Result<Network> {
+        let (choose, replays_writes) = (Box::new(choices(workload.settings.seed)), workload.is_idempotent);
+        let state = Arc::new(Mutex::new(State { episode: None, choose, copies: Vec::new(), replays_writes }));
+        let (address, listen) = (target.addresses[0], (Ipv4Addr::LOCALHOST, 0).into());
+        let host = target.host.clone().unwrap_or_else(|| address.ip().to_string());
+        let upstream = (&*host, address.port());
+        let proxy =
+            Proxy::start_with(target.access.clone(), definitions::bundled(), upstream, listen, false, Box::new(drop))?;
+        let shared = state.clone();
+        proxy.tamper(Box::new(move |frame, broker| locked(&shared).fate(frame, broker)));
+        let direct = Node::new(Vec::new(), target.access.security.clone(), [Consent::Describe, Consent::Writes].into());
+        Ok(Network { proxy, state, direct })
+    }
+
+    pub fn address(&self) -> SocketAddr {
+        self.proxy.address()
+    }
+
+    /// Switches the faults on and off until the work is over.
+    pub fn strike(&self, stage: &Stage, faults: &BTreeSet<Fault>) {
+        let seed = stage.workload.settings.seed;
+        let mut choose = choices(!seed);
+        for fault in in_turns(faults, Fault::OF_NETWORK, seed) {
+            stage.sleep(Duration::from_millis(500 + choose(2000)));
+            if stage.is_over() {
+                return;
+            }
+            let of = stage.log.note(SUITE, None, Op::Fault { what: word(fault) });
+            locked(&self.state).episode = Some(fault);
+            stage.sleep(Duration::from_millis(1500 + choose(2000)));
+            locked(&self.state).episode = None;
+            stage.log.note(SUITE, None, Op::Healed { of });
+        }
+    }
+
+    /// Sends each copy when it is due, on a new connection, until the work is over.
+    pub fn replay(&self, stage: &Stage) {
+        while !stage.is_over() {
+            let due = locked(&self.state).copies.extract_if(.., |copy| copy.due <= Instant::now()).next();
+            match due {
+                Some(copy) => drop(self.send(stage, &copy)),
+                None => pause(Duration::from_millis(5)),
+            }
+        }
+    }
+
+    fn send(&self, stage: &Stage, Copy { frame, broker, .. }: &Copy) -> Option<()> {
+        /// From this version on, each transaction has an epoch of its own (KIP-890).
+        const FENCED: i16 = 5;
+        let ((key, version, correlation_id), mut node) =
+            (start_of_header(frame)?, self.direct.sibling(&broker.0, broker.1.into()).ok()?);
+        let mut send = |api| node.exchange((api, version), frame, Duration::from_secs(8), Urgency::Case);
+        if key != EndTxnRequest::KEY || version.0 >= FENCED {
+            return send(if key == EndTxnRequest::KEY { EndTxnRequest::API } else { ProduceRequest::API })
+                .ok()
+                .map(drop);
+        }
+        let header = Header { key, version, correlation_id };
+        let request = EndTxnRequest::decode(version, header.request_body(frame).ok()?).ok()?;
+        let process = stage.workload.process_of(&request.transactional_id)?;
+        let of = stage.log.note(SUITE, None, Op::Replay { process, version: version.0, commits: request.committed });
+        let (phase, error) = match send(EndTxnRequest::API) {
+            Ok(response) => {
+                let body = header.response_body(&response).and_then(|(_, body)| EndTxnResponse::decode(version, body));
+                const REFUSALS: [ErrorCode; 4] = [
+                    ErrorCode::PRODUCER_FENCED,
+                    ErrorCode::INVALID_PRODUCER_EPOCH,
+                    ErrorCode::INVALID_TXN_STATE,
+                    ErrorCode::CONCURRENT_TRANSACTIONS,
+                ];
+                match body.map(|body| body.error_code) {
+                    Ok(ErrorCode::NONE) => (Phase::Ok, String::new()),
+                    Ok(code) => {
+                        (if REFUSALS.contains(&code) { Phase::Failed } else { Phase::Unknown }, format!("error {code}"))
+                    }
+                    Err(error) => (Phase::Unknown, error.to_string()),
+                }
+            }
+            Err(error) => {
+                (if matches!(error, CallError::NotSent(_)) { Phase::Failed } else { Phase::Unknown }, error.to_string())
+            }
+        };
+        stage.log.note(SUITE, None, Op::Done { of, phase, offset: None, error, bytes: hex(frame) });
+        Some(())
+    }
+}

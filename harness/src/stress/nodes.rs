@@ -1,0 +1,141 @@
+//! Faults of nodes. One node is out of service at a time, and the next only after the cluster is whole again.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, anyhow};
+
+use super::{Entry, Fault, choices, in_turns};
+use crate::brokers::live::Target;
+use crate::driver::Driver;
+use crate::driver::cluster::{Health, move_leader};
+use crate::history::event::Op;
+use crate::history::workload::{SUITE, Stage};
+use crate::peer::control::{Control, NodeAddress, Outage};
+use crate::rows::word;
+use crate::{interrupt, output};
+
+/// The file that has the command which ends the current outage, in case the suite is killed.
+const UNHEALED: &str = "unhealed.txt";
+/// How long a cluster may take to be whole again.
+const RECOVERY: Duration = Duration::from_secs(300);
+
+pub struct Nodes<'n> {
+    entry: &'n Entry,
+    control: Option<Arc<dyn Control>>,
+    unhealed: PathBuf,
+}
+
+impl<'n> Nodes<'n> {
+    pub fn new(target: &Target, entry: &'n Entry, folder: &Path) -> anyhow::Result<Nodes<'n>> {
+        let unhealed = folder.join(UNHEALED);
+        anyhow::ensure!(
+            !unhealed.exists(),
+            "an earlier run may have left a node out of service: run the command in {}, and delete that file",
+            unhealed.display()
+        );
+        Ok(Nodes { entry, control: target.control.clone(), unhealed })
+    }
+
+    /// Causes and heals faults until the work is over. An error stops the run.
+    pub fn strike(&self, stage: &Stage, faults: &BTreeSet<Fault>) {
+        if let Err(why) = self.in_turns(stage, faults)
+            && !interrupt::interrupted()
+        {
+            stage.stop(format!("{why:#}"));
+        }
+    }
+
+    fn in_turns(&self, stage: &Stage, faults: &BTreeSet<Fault>) -> anyhow::Result<()> {
+        let (seed, mut whole) = (stage.workload.settings.seed, None);
+        let (mut choose, mut drivers) = (
+            choices(seed ^ 1 << 40),
+            Vec::from_iter(self.entry.each_node().into_iter().map(|node| Driver::new(vec![node]))),
+        );
+        let count = self.entry.nodes.len().max(1) as u64;
+        let mut victim = choose(count);
+        // A new topic may lag for a moment, so the state to come back to is that from before the first fault.
+        stage.sleep(Duration::from_secs(2));
+        for fault in in_turns(faults, Fault::OF_NODES, seed) {
+            stage.sleep(Duration::from_millis(1000 + choose(2000)));
+            if stage.is_over() {
+                break;
+            }
+            let whole = match whole {
+                Some(whole) => whole,
+                None => *whole.insert(self.is_fit()?),
+            };
+            // Another node each time.
+            victim = (victim + 1 + choose(count - 1)) % count;
+            let node = &self.entry.nodes[victim as usize];
+            let of = stage.log.note(SUITE, fault.outage().map(|_| node.id), Op::Fault { what: word(fault) });
+            match (fault.outage(), &self.control) {
+                (Some(outage), Some(control)) => {
+                    self.break_and_heal(&**control, outage, node, || {
+                        stage.sleep(Duration::from_millis(1000 + choose(11_000)))
+                    })?;
+                }
+                _ => self.move_leaders(stage, &mut choose),
+            }
+            let is_whole = Health::wait(&mut drivers, Instant::now() + RECOVERY, |now| now.is_as_whole_as(whole));
+            anyhow::ensure!(
+                is_whole,
+                "the cluster was not whole again {} s after the fault `{}`",
+                RECOVERY.as_secs(),
+                word(fault)
+            );
+            stage.log.note(SUITE, None, Op::Healed { of });
+        }
+        Ok(())
+    }
+
+    /// Refuses a cluster that is already short of a replica, because one more outage could stop its other users.
+    fn is_fit(&self) -> anyhow::Result<Health> {
+        let (mut drivers, nodes) = ([self.entry.driver()], self.entry.nodes.len());
+        let whole = Health { nodes, lagging: 0, displaced: 0 };
+        let is_whole =
+            Health::wait(&mut drivers, Instant::now() + Duration::from_secs(30), |now| now.is_as_whole_as(whole));
+        is_whole.then_some(whole).context("a node is down or a replica is out of sync, so the suite breaks no node")
+    }
+
+    /// Heals the node even if causing the outage failed halfway, and after Ctrl-C.
+    fn break_and_heal(
+        &self,
+        control: &dyn Control,
+        outage: Outage,
+        node: &NodeAddress,
+        meanwhile: impl FnOnce(),
+    ) -> anyhow::Result<()> {
+        let remedy = control.remedy(outage, node);
+        if let Some(remedy) = &remedy {
+            std::fs::write(&self.unhealed, format!("{remedy}\n"))
+                .with_context(|| format!("writing {}", self.unhealed.display()))?;
+        }
+        let _hold = remedy.as_ref().map(|_| interrupt::Hold::new());
+        let caused = control.cause(outage, node).map(|()| meanwhile());
+        match (control.heal(outage, node), remedy) {
+            (Ok(()), _) => drop(std::fs::remove_file(&self.unhealed)),
+            (Err(why), Some(remedy)) => {
+                output::tell(format_args!("node {} may still be out of service. To heal it, run: {remedy}", node.id));
+                return Err(caused.err().unwrap_or(why));
+            }
+            (Err(why), None) => return Err(why),
+        }
+        caused.map_err(|why| anyhow!("the fault `{}` failed: {why:#}", outage.words()[0]))
+    }
+
+    /// Moves the leaders of some of the run's own partitions.
+    fn move_leaders(&self, stage: &Stage, choose: &mut dyn FnMut(u64) -> u64) {
+        let (mut driver, partitions) = (self.entry.driver(), &stage.workload.partitions);
+        for _ in 0..partitions.len() {
+            let (partition, until) =
+                (&partitions[choose(partitions.len() as u64) as usize], Instant::now() + Duration::from_secs(5));
+            if let Err(why) = move_leader(&mut driver, partition, until) {
+                return output::tell(format_args!("a leader did not move: {why}"));
+            }
+            stage.sleep(Duration::from_millis(choose(300)));
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Faults that strike one request or batch in hundreds. No case meets them, and `stress` must catch each.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use codec::ErrorCode;
+use indicatif::ProgressBar;
+use messages::owned::*;
+use records::{Budget, OwnedBatch};
+
+use super::fault::{Fault, Wrong};
+use crate::brokers::live::Target;
+use crate::history::workload::Settings;
+use crate::history::{self, FILE};
+use crate::rows::{Peer, Role, Run, Verdict};
+use crate::server::ScriptFile;
+use crate::server::Server;
+use crate::server::model::{Api as _, Call};
+use crate::stress::{Entry, Plan};
+
+/// Whether a number is one of those that are picked, one in `among`.
+fn is_picked(number: u64, among: u64) -> bool {
+    codec::properties::choices((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15))(among) == 0
+}
+
+fn now_and_then(call: &Call, among: u64) -> bool {
+    is_picked(call.number, among)
+}
+
+/// The same batches in every fetch.
+fn is_marked(batch: &OwnedBatch, among: u64) -> bool {
+    !batch.is_control && is_picked(batch.base_offset as u64, among)
+}
+
+fn change(bytes: &mut Vec<u8>, change: impl Fn(&mut Vec<OwnedBatch>)) {
+    let mut batches = OwnedBatch::read_all(bytes, &mut Budget::default()).unwrap_or_default();
+    let before = batches.clone();
+    change(&mut batches);
+    if batches != before {
+        *bytes = batches.iter().flat_map(|batch| batch.encode().unwrap_or_default()).collect();
+    }
+}
+
+fn fetched(answer: &mut FetchResponse, how: impl Fn(&mut Vec<OwnedBatch>)) {
+    each!(answer.responses.partitions.records, |bytes| change(bytes, &how));
+}
+
+/// The request with one in 300 batches changed.
+fn rarely_written(asked: &ProduceRequest, call: &Call, how: fn(&mut OwnedBatch)) -> ProduceRequest {
+    let asked = &mut asked.clone();
+    if now_and_then(call, 300) {
+        each!(asked.topic_data.partition_data.records, |bytes| change(bytes, |batches| batches
+            .iter_mut()
+            .for_each(how)));
+    }
+    asked.clone()
+}
+
+pub(crate) const RARE: &[Fault] = faults! {
+    ProduceRequest {
+        "rare-wrong-offset": "one acknowledgement in 300 names the next offset", []
+            => "stress/inconsistent-offset", Instead(|model, call, asked| {
+                let answer = &mut asked.answer(model, call);
+                each!(answer.responses.partition_responses, |one| one.base_offset += i64::from(now_and_then(call, 300)));
+                std::mem::take(answer)
+            });
+        "rare-duplicate": "one batch in 300 is stored twice", []
+            => "stress/duplicate", Instead(|model, call, asked| {
+                let again = rarely_written(asked, call, |batch| batch.producer_id = if batch.is_transactional { batch.producer_id } else { -1 });
+                let answer = asked.answer(model, call);
+                if again != *asked {
+                    again.answer(model, call);
+                }
+                answer
+            });
+        "rare-reordering": "the records of one batch in 300 are stored in reverse", []
+            => "stress/non-monotonic-send", Instead(|model, call, asked| rarely_written(asked, call, |batch| {
+                batch.records.reverse();
+                (0..).zip(&mut batch.records).for_each(|(offset, record)| record.offset = offset);
+            }).answer(model, call));
+        "rare-foreign-record": "one batch in 300 gets a record of somebody else", []
+            => "stress/phantom", Instead(|model, call, asked| {
+                rarely_written(asked, call, |batch| batch.records[0].value = Some(b"not yours".into())).answer(model, call)
+            });
+        "rare-flipped-bit": "one batch in 300 is stored with a flipped bit and a right checksum", []
+            => "stress/corruption", Instead(|model, call, asked| rarely_written(asked, call, |batch| {
+                batch.records[0].value.iter_mut().flatten().rev().take(1).for_each(|byte| *byte ^= 1);
+            }).answer(model, call));
+        "partition-gets-stuck": "after 2,000 requests, one partition takes no more writes", []
+            => "stress/no-progress", Instead(|model, call, asked| {
+                let mut asked = asked.clone();
+                let is_stuck = call.number > 2000 && asked.topic_data[0].partition_data[0].index == 0;
+                asked.acks = if is_stuck { 7 } else { asked.acks };
+                let answer = &mut asked.answer(model, call);
+                each!(answer.responses.partition_responses, |one| if is_stuck { one.error_code = ErrorCode::LEADER_NOT_AVAILABLE });
+                std::mem::take(answer)
+            });
+    }
+    FetchRequest {
+        "rare-loss": "one batch in 300 is never returned", []
+            => "stress/lost-write", Answer(|answer| fetched(answer, |batches| batches.retain(|batch| !is_marked(batch, 300))));
+        "rare-wall": "no fetch gets past one batch in 600", []
+            => "stress/unseen-write", Answer(|answer| fetched(answer, |batches| {
+                batches.truncate(batches.iter().take_while(|batch| !is_marked(batch, 600)).count());
+            }));
+        "rare-loss-in-a-transaction": "one transactional batch in 50 is never returned", []
+            => "stress/torn-transaction", Answer(|answer| fetched(answer, |batches| batches.retain(|batch| !(batch.is_transactional && is_marked(batch, 50)))));
+        "rare-newer-epoch": "one batch in 300 has a later leader epoch than the next", []
+            => "stress/falling-epoch", Answer(|answer| fetched(answer, |batches| {
+                batches.iter_mut().filter(|batch| is_marked(batch, 300)).for_each(|batch| batch.partition_leader_epoch += 1);
+            }));
+        "rare-skip": "one fetch in 100 lacks its first batch", []
+            => "stress/poll-skip", Instead(|model, call, asked| {
+                let mut answer = asked.answer(model, call);
+                if now_and_then(call, 100) {
+                    fetched(&mut answer, |batches| _ = batches.drain(..batches.len().min(1)));
+                }
+                answer
+            });
+        "rare-repeat": "one fetch in 100 has its first batch twice", []
+            => "stress/non-monotonic-poll", Instead(|model, call, asked| {
+                let mut answer = asked.answer(model, call);
+                if now_and_then(call, 100) {
+                    fetched(&mut answer, |batches| batches.extend(batches.first().cloned()));
+                }
+                answer
+            });
+        "rare-dirty-read": "one fetch in 100 returns open transactions", []
+            => "stress/precommitted-read", Instead(|model, call, asked| dirty(asked, now_and_then(call, 100)).answer(model, call));
+        "dirty-reads-in-spells": "for one in 8 runs of 200 requests, fetches return open transactions", []
+            => "stress/read-cycle", Instead(|model, call, asked| dirty(asked, is_picked(call.number / 200, 8)).answer(model, call));
+    }
+    EndTxnRequest {
+        "rare-commit-for-an-abort": "one abort in 20 commits", []
+            => "stress/aborted-read", Instead(|model, call, asked| {
+                EndTxnRequest { committed: asked.committed || now_and_then(call, 20), ..asked.clone() }.answer(model, call)
+            });
+    }
+    TxnOffsetCommitRequest {
+        "rare-offset-behind": "one offset in 20 of a transaction is stored too low", []
+            => "stress/wrong-copy", Instead(|model, call, asked| {
+                let asked = &mut asked.clone();
+                each!(asked.topics.partitions, |one| one.committed_offset /= 1 + i64::from(now_and_then(call, 20)));
+                asked.answer(model, call)
+            });
+    }
+    OffsetCommitRequest {
+        "rare-ignored-commit": "one commit in 50 is acknowledged, but not stored", []
+            => "stress/changed-offset", Instead(|model, call, asked| {
+                let mut asked = asked.clone();
+                let is_ignored = now_and_then(call, 50);
+                asked.generation_id_or_member_epoch += i32::from(is_ignored);
+                let answer = &mut asked.answer(model, call);
+                each!(answer.topics.partitions, |one| if is_ignored { one.error_code = ErrorCode::NONE });
+                std::mem::take(answer)
+            });
+    }
+};
+
+fn dirty(asked: &FetchRequest, is_dirty: bool) -> FetchRequest {
+    FetchRequest { isolation_level: if is_dirty { 0 } else { asked.isolation_level }, ..asked.clone() }
+}
+
+/// Stresses a new broker of three nodes, and returns the anomalies in the form of [`Fault::case`].
+fn caught_by_stress(fault: Option<&'static Fault>, seed: u64, time: Duration) -> anyhow::Result<BTreeSet<String>> {
+    const RATE: u64 = 4000;
+    // Only the faults that stall wait for this long.
+    const PATIENCE: Duration = Duration::from_secs(15);
+    let (server, folder) =
+        (Server::model(&ScriptFile::of_nodes(3), 0, fault.map(|fault| fault.hook))?, tempfile::tempdir()?);
+    let (target, settings) =
+        (&Target::new(vec![server.address()], "fake"), Settings::new("stress", seed, RATE, PATIENCE));
+    let plan = Plan {
+        target,
+        entry: &Entry::of(target)?,
+        settings,
+        time,
+        faults: [].into(),
+        folder: folder.path(),
+        has_exited: &|| false,
+    };
+    plan.run(Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker), Vec::new(), &ProgressBar::hidden())?;
+    let failures = history::judge(&folder.path().join(FILE))?
+        .results
+        .outcomes
+        .into_iter()
+        .filter(|outcome| outcome.verdict == Verdict::Fail);
+    Ok(failures.map(|outcome| outcome.case.replace("broker/stress/v0/", "stress/")).collect())
+}
+
+/// Says for each rare fault whether `stress` finds its anomaly. Also returns what it finds without a fault.
+pub(crate) fn check_rare(seed: u64, time: Duration) -> anyhow::Result<(Vec<Option<&'static str>>, BTreeSet<String>)> {
+    let found = crate::parallel::in_parts(RARE.len() + 1, |number| caught_by_stress(RARE.get(number), seed, time));
+    let mut found = found.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
+    let control = found.pop().unwrap_or_default();
+    Ok((
+        RARE.iter().zip(found).map(|(fault, found)| found.contains(fault.case).then_some(fault.case)).collect(),
+        control,
+    ))
+}

@@ -1,4 +1,4 @@
-# Judges every peer (one runner per role), runs all clients against each broker, and publishes the reports.
+# Judges every peer (one runner per role), runs all clients and `stress` against each broker, and publishes the reports.
 name: Nightly
 on:
   schedule: [{ cron: '17 2 * * *' }]
@@ -32,7 +32,9 @@ jobs:
           - apache-kafka-older@4.0.2
           - apache-kafka@4.3.2
           - apache-kafka@4.4.0
+          - apache-kafka-cluster
           - kfake
+          - kfake-cluster
           - mokapi
           - noida-db
           - seaweedfs
@@ -50,6 +52,15 @@ jobs:
           path: |
             target/runs/${{ matrix.broker }}
             !target/runs/${{ matrix.broker }}/local
+      # A broker that keeps its records in memory does not promise to survive a kill.
+      - run: tools/nightly-page stress "$BROKER" "$FAULTS"
+        if: always()
+        env:
+          BROKER: ${{ matrix.broker }}
+          FAULTS: ${{ startsWith(matrix.broker, 'apache-kafka') && 'all' || 'network' }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: { name: "stress-${{ matrix.broker }}", path: "target/runs/stress-${{ matrix.broker }}/results.jsonl" }
   page:
     needs: [judge, interop]
     if: always()

@@ -11,6 +11,7 @@ import sys
 import tempfile
 import time
 import zlib
+from concurrent.futures import ThreadPoolExecutor
 
 program, fault = sys.argv[1:]
 here = os.path.dirname(os.path.abspath(__file__))
@@ -312,6 +313,14 @@ def framed_snappy():
     for name, topic, framing in ("Plain", "t", ""), ("Framed", "a", "82534e4150505900 00000001 00000001 0000000a"):
         error = number(produce(topic=topic, attributes=2, records=f"{framing} 08 1c {RECORD}"), 0)
         print(f"{name} snappy: error {error}, and the value is", "kept" if first_batch(topic).endswith(b"\2v\0") else "lost")
+
+
+def interleaved() -> None:
+    """Four producers write batches of 50 records at the same time."""
+    batch = "".join(f"0e 00 00 {2 * delta:02x} 01 0276 00" for delta in range(50))
+    with ThreadPoolExecutor(4) as producers:
+        offsets = producers.map(lambda _: number(produce(records=batch, count=50, last=49), 2, 8), range(40))
+    print("Batches of 50 records were acknowledged at offsets that overlap:", any(offset % 50 for offset in offsets))
 
 
 def produce_old(version, count=1):

@@ -121,6 +121,8 @@ func main() {
 		partition := answer.Topics[0].Partitions[0]
 		fmt.Printf("EligibleLeaderReplicas is null: %t, LastKnownElr is null: %t\n",
 			partition.EligibleLeaderReplicas == nil, partition.LastKnownELR == nil)
+	case "aborted-in-full-fetch":
+		abortedInFullFetch()
 	case "null-records":
 		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), client)
 		check(err)

@@ -91,7 +91,7 @@ pub struct Target {
     /// Part of each scratch topic's name on an external broker, which may still have topics from earlier runs.
     pub run_id: Option<String>,
     /// The means to break its nodes.
-    pub(crate) control: Option<Arc<dyn Control>>,
+    pub control: Option<Arc<dyn Control>>,
 }
 
 impl Target {

@@ -484,7 +484,7 @@ impl Simulation {
         match kind {
             0..4 => self.send(process, partition, 1 + u32::from(size / 2), luck),
             4 if process > 2 && !self.open.contains_key(&process) => {
-                drop(self.open.insert(process, self.script.note(process, Op::Begin)))
+                self.open.insert(process, self.script.note(process, Op::Begin));
             }
             4 => drop(self.end(process, luck)),
             5 | 6 => drop(self.read(process, partition, (luck == 0).then_some(i64::from(size) * 3), luck.into())),

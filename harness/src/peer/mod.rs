@@ -4,7 +4,7 @@
 mod adapter_check;
 mod broker;
 mod build;
-pub(crate) mod control;
+pub mod control;
 mod embedded;
 mod known;
 mod line;

@@ -37,8 +37,11 @@ impl Outage {
 /// A node, as Metadata lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeAddress {
+    /// Its node id.
     pub id: i32,
+    /// The host that it advertises.
     pub host: String,
+    /// The port that it advertises.
     pub port: i32,
 }
 
@@ -47,6 +50,7 @@ pub trait Control: Debug + Send + Sync + std::panic::RefUnwindSafe {
     /// Whether it can do this to one node, and leave the others alone.
     fn can(&self, outage: Outage) -> bool;
 
+    /// Starts an outage.
     fn cause(&self, outage: Outage, node: &NodeAddress) -> anyhow::Result<()>;
 
     /// Ends an outage. The node may need more time before it serves again.

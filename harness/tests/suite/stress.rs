@@ -184,15 +184,15 @@ fn a_command_that_fails_stops_the_run_and_says_how_to_heal() {
     assert!(code == Some(3) && said.contains("unhealed.txt"), "{said}");
 }
 
-/// Apache Kafka 4.4.0 wrote this history. A commit was sent again, and ended a transaction that then aborted.
+/// This is the start of a run on Apache Kafka 4.4.0. A commit was sent again, and ended the next transaction.
 #[test]
 fn a_stored_history_is_judged_again() {
     let (folder, sample) =
         (tempfile::tempdir().unwrap(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases/0.2.0/history.jsonl"));
-    assert_eq!(run(folder.path(), &format!("rejudge '{sample}' --out out")).0, Some(0));
+    assert_eq!(run(folder.path(), &format!("rejudge '{sample}' --out out")).0, Some(3));
     let results = results(&folder.path().join("out"));
     assert_eq!(
         [verdict(&results, "late-end-txn"), verdict(&results, "aborted-read")],
-        [Verdict::Differs, Verdict::Pass]
+        [Verdict::Differs, Verdict::NotRun]
     );
 }

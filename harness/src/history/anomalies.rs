@@ -100,7 +100,7 @@ pub const ANOMALIES: &[Anomaly] = anomalies! {
     "torn-transaction", WrongValue, Transactions, transactions::torn_transaction, ["KIP-98"],
         "Consumers of committed records get all records of a transaction, or none.",
         "An application sees half of a change.";
-    "wrong-copy", WrongValue, Copy, copies::wrong_copy, ["KIP-98", "TxnOffsetCommitRequest"],
+    "wrong-copy", WrongValue, Copy, copies::wrong_copy, ["KIP-98", "TxnOffsetCommitRequest.Topics.Partitions.CommittedOffset"],
         "A copy that commits its offsets in transactions has each input once, and in order.",
         "An application that should process each record exactly once skips or repeats some.";
     "changed-offset", WrongValue, Groups, offsets::changed_offset, ["OffsetCommitRequest.Topics.Partitions.CommittedOffset"],

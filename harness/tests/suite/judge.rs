@@ -494,7 +494,7 @@ fn keys_are_given_once_in_every_file() {
         format!("{before}\"{key}\": null, \"{key}\":{after}")
     };
     let (rules, sources) = (twice(bundled().rules, "level"), twice(bundled().sources, "family"));
-    let (value, send) = (twice(bundled().codec[0].1, "value"), twice(bundled().broker[0].1, "Name"));
+    let (value, send) = (twice(bundled().codec[0].1, "value"), twice(bundled().broker[0].1, "GroupId"));
     let reply = twice(bundled().client[0].1, "ErrorCode");
     let replaced = |mut files: Vec<(&'static str, &'static str)>, text: String| {
         files[0].1 = text.leak();
@@ -505,7 +505,7 @@ fn keys_are_given_once_in_every_file() {
         (Texts { rules: &rules, ..bundled() }, "rules.json: ", "level"),
         (Texts { sources: &sources, ..bundled() }, "sources.json: ", "family"),
         (Texts { codec, ..bundled() }, "codec/alter-configs-request.json: ", "value"),
-        (Texts { broker, ..bundled() }, "broker/add-partitions-to-txn.json: ", "Name"),
+        (Texts { broker, ..bundled() }, "broker/add-offsets-to-txn.json: ", "GroupId"),
         (Texts { client: replaced(bundled().client, reply), ..bundled() }, "client/alter-configs.json: ", "ErrorCode"),
     ] {
         let lints = lints(texts);
@@ -517,7 +517,7 @@ fn keys_are_given_once_in_every_file() {
 #[test]
 fn what_lists_citations_lists_what_is_cited() {
     let citations = format!("{}hearsay\nKIP-1\n", Texts::bundled().citations);
-    let listed = Cases::shared().list();
+    let listed = Cases::shared().catalogue();
     let of_releases = releases::all().iter().flat_map(|change| &change.cite);
     let cited = listed.iter().flat_map(|case| &case.info.cite).chain(of_releases).map(String::as_str).collect();
     let lints = cite::lints(&citations, &cited);

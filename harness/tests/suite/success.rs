@@ -157,7 +157,7 @@ fn a_missing_peer_or_a_gap_counts_only_if_the_user_asked_for_that_peer() {
 #[test]
 fn the_headline_leads_with_findings_and_says_how_much_was_judged() {
     let rows = || [vec![run_row(), peer_row()], connects()].concat();
-    let areas = kafka_conform::api::areas().len();
+    let areas = kafka_conform::api::areas().iter().filter(|area| !area.optional).count();
     let text = all_outputs_agree(rows(), 0);
     assert!(text.starts_with(&format!("✓ mine 1 (broker): 1 of {areas} areas judged, all 2 checks pass\n")), "{text}");
     let one_cause = json!({ "verdict": "fail", "class": "wrong-value", "detail": "one cause" });

@@ -34,6 +34,7 @@ jobs:
           - apache-kafka@4.4.0
           - apache-kafka-cluster
           - kfake
+          - kfake-cluster
           - mokapi
           - noida-db
           - seaweedfs

@@ -193,6 +193,13 @@ impl Proxy {
         self.address
     }
 
+    /// Returns the address that the proxy has for each further node, with the host and port of that node.
+    pub(crate) fn further_nodes(&self) -> Vec<(SocketAddr, (String, u16))> {
+        let brokers = locked(&self.shared.brokers);
+        let further = brokers.iter().filter(|(_, port)| **port != self.address.port());
+        further.map(|(node, port)| (SocketAddr::new(self.address.ip(), *port), node.clone())).collect()
+    }
+
     /// Lets `tamper` decide the fate of each request from now on.
     pub(crate) fn tamper(&self, tamper: faults::Tamper) {
         let _ = self.shared.tamper.set(tamper);

@@ -36,6 +36,11 @@ impl Blocker {
         own.chain(&*OF_ANY_API).find(|blocker| i64::from(blocker.code) == code)
     }
 
+    /// Whether it depends on who asks. The others come from the state or the settings of a cluster.
+    pub(super) fn is_of_user(&self) -> bool {
+        OF_ANY_API.iter().any(|blocker| blocker.code == self.code)
+    }
+
     /// The text for reports: `error 29 TOPIC_AUTHORIZATION_FAILED: ` followed by the remedy.
     pub fn text(&self) -> String {
         format!("error {} {}: {}", self.code, error_name(self.code.into()).unwrap_or_default(), self.why)

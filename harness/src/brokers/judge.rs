@@ -227,14 +227,16 @@ impl Judge<'_> {
         let judged = judged.and_then(|()| self.has_kept(step, request, readable));
         // An ACL, policy or quota error does not excuse a violation that is always a `must`.
         let breaks = judged.as_ref().is_err_and(|mismatch| mismatch.must);
-        // On the guest's connection an ACL error is what the case tests.
         if let Some(answer) = readable
             && is_due(expect)
             && !breaks
-            && self.case.guest != Some(step.connection)
         {
             let expected: Vec<&Expect> = variants().map(|variant| &variant.expect).chain([expect]).collect();
-            if let Some(blocker) = blocker(&request.api, answer.body(), &expected) {
+            // On the guest's connection an ACL error is what the case tests.
+            let is_guest = self.case.guest == Some(step.connection);
+            if let Some(blocker) = blocker(&request.api, answer.body(), &expected)
+                && !(is_guest && blocker.is_of_user())
+            {
                 let plain = Mismatch::at_case_level(Class::WrongAnswer, blocker.text());
                 let blocked = Mismatch { blocked_by: Some(blocker.code), ..plain };
                 return Err(Box::new(self.explain(index, step, request, expect, received, readable, blocked)));

@@ -17,6 +17,7 @@ mod node;
 mod own_request;
 mod owner_configs;
 mod pair;
+mod placement;
 mod presence;
 mod propagation;
 mod read_on;
@@ -167,6 +168,8 @@ pub struct LiveBroker<'p> {
     member: RefCell<Option<Member>>,
     /// The cached failure to create that member.
     no_member: OnceCell<FailedRequest>,
+    /// Why the leader of a scratch topic did not move to the node under test.
+    immovable: OnceCell<String>,
     /// The coordinators that stayed unavailable: true for that of groups, false for that of transactions. Later cases do not wait for it again.
     no_coordinator: RefCell<BTreeSet<bool>>,
     /// Topic configs that make this broker store records unchanged, where it does not by default.
@@ -243,6 +246,7 @@ impl<'p> LiveBroker<'p> {
                 urgency: Cell::new(Urgency::Case),
                 member: RefCell::default(),
                 no_member: OnceCell::new(),
+                immovable: OnceCell::new(),
                 no_coordinator: RefCell::default(),
                 plain_log: OnceCell::new(),
                 creates_at: Cell::new(None),

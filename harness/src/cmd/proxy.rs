@@ -11,7 +11,7 @@ use codec::{ApiKey, ApiVersion, MessageKind, hex};
 use serde_json::json;
 use show::text::visible_line;
 use show::{Message, Parts};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -95,7 +95,11 @@ pub fn run(args: Args) -> CommandResult {
     let proxy = proxy.map_err(|error| anyhow::anyhow!("cannot listen on {}: {error}", args.listen))?;
     output::result(&format!("{}\n", proxy.address()), || json!({ "type": "listening", "address": proxy.address() }))?;
     let mut log = Log { shows: args.show, file, checked: 0, requests: BTreeMap::new(), remarks: BTreeMap::new() };
+    let mut told = BTreeSet::new();
     while !interrupted() {
+        for (address, (host, port)) in proxy.further_nodes().into_iter().filter(|(address, _)| told.insert(*address)) {
+            output::tell(visible_line(&format!("{address} leads to the node {host}:{port}")));
+        }
         match events.recv_timeout(Duration::from_millis(50)) {
             Ok(event) => log.take(event)?,
             Err(RecvTimeoutError::Timeout) => {}

@@ -82,13 +82,45 @@ pub fn elect_preferred(caller: &mut dyn Caller, partition: Option<&Partition>) -
 
 /// Makes another in-sync replica the leader of a partition, and returns its id. No data moves.
 pub fn move_leader(caller: &mut dyn Caller, partition: &Partition, deadline: Instant) -> Result<i32, Error> {
-    use alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
-    let topic = only::<MetadataRequest, _>(admin::metadata(caller, Some(&[&partition.topic]))?.topics)?;
-    let now =
-        only::<MetadataRequest, _>(topic.partitions.into_iter().filter(|one| one.partition_index == partition.index))?;
+    let now = state_of(caller, partition)?;
     let mut replicas = now.replica_nodes;
     let next = replicas.iter().position(|node| *node != now.leader_id && now.isr_nodes.contains(node));
     replicas.rotate_left(next.ok_or(Error::Lacking(MetadataRequest::API, "lists no follower that is in sync"))?);
+    change_leader(caller, partition, (now.leader_id, replicas), deadline)
+}
+
+/// Makes the first of `replicas` the leader of a partition. Some clusters ignore the list and elect just any other node,
+/// so it tries up to `tries` times.
+pub fn place(
+    caller: &mut dyn Caller,
+    partition: &Partition,
+    replicas: &[i32],
+    tries: usize,
+    deadline: Instant,
+) -> Result<(), Error> {
+    let mut leader = state_of(caller, partition)?.leader_id;
+    for _ in 0..tries {
+        if replicas.first() != Some(&leader) {
+            leader = change_leader(caller, partition, (leader, replicas.to_vec()), deadline)?;
+        }
+    }
+    let is_placed = replicas.first() == Some(&leader);
+    is_placed.then_some(()).ok_or(Error::Lacking(MetadataRequest::API, "names another leader after each election"))
+}
+
+fn state_of(caller: &mut dyn Caller, partition: &Partition) -> Result<MetadataResponsePartition, Error> {
+    let topic = only::<MetadataRequest, _>(admin::metadata(caller, Some(&[&partition.topic]))?.topics)?;
+    only::<MetadataRequest, _>(topic.partitions.into_iter().filter(|one| one.partition_index == partition.index))
+}
+
+/// Asks for these replicas and an election, and returns the node that has replaced the old leader.
+fn change_leader(
+    caller: &mut dyn Caller,
+    partition: &Partition,
+    (old, replicas): (i32, Vec<i32>),
+    deadline: Instant,
+) -> Result<i32, Error> {
+    use alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
     let partitions = vec![ReassignablePartition { partition_index: partition.index, replicas: Some(replicas) }];
     let topics = vec![ReassignableTopic { name: partition.topic.clone(), partitions }];
     let request = AlterPartitionReassignmentsRequest { timeout_ms: TIMEOUT_MS, topics, ..Default::default() };
@@ -102,9 +134,7 @@ pub fn move_leader(caller: &mut dyn Caller, partition: &Partition, deadline: Ins
         deadline,
         |_| true,
         || match admin::leader(caller, &partition.topic, partition.index)? {
-            leader if leader == now.leader_id => {
-                Err(Error::Lacking(MetadataRequest::API, "still names the old leader"))
-            }
+            leader if leader == old => Err(Error::Lacking(MetadataRequest::API, "still names the old leader")),
             leader => Ok(leader),
         },
     )

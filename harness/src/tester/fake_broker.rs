@@ -192,6 +192,39 @@ mod tests {
         assert_eq!(verdict, Verdict::Variant);
     }
 
+    /// Runs a case at its last version on three nodes.
+    fn on_a_cluster<R: Api>(id: &str, wrong: Wrong<R>) -> Outcome {
+        let fault = Fault { name: "", what: "", reports: &[], case: "", hook: Box::leak(Box::new(wrong)) };
+        let (broker, _identity) = meet(Some(Box::leak(Box::new(fault))), true).unwrap();
+        let case = Cases::shared().brokers.iter().find(|case| case.head.slug == id).unwrap();
+        broker.run_case(case, case.head.versions.iter().last().unwrap())
+    }
+
+    #[test]
+    fn a_topic_on_another_node_fails_no_case() {
+        for slug in ["allowed-user-is-served", "nodes-bystander-refuses", "records-in-order"] {
+            let misplaces = Wrong::<CreateTopicsRequest>::Asked(|asked| {
+                asked
+                    .topics
+                    .iter_mut()
+                    .flat_map(|topic| &mut topic.assignments)
+                    .for_each(|one| one.broker_ids.reverse())
+            });
+            let outcome = on_a_cluster(slug, misplaces);
+            assert_eq!(outcome.verdict, Verdict::NotRun, "{outcome:?}");
+            assert!(outcome.detail.unwrap().contains("the leader did not move"));
+        }
+    }
+
+    #[test]
+    fn too_few_replicas_are_no_fault_of_an_acl() {
+        let refuses = Wrong::<ProduceRequest>::Answer(|answer| {
+            let results = answer.responses.iter_mut().flat_map(|topic| &mut topic.partition_responses);
+            results.for_each(|one| one.error_code = ErrorCode::NOT_ENOUGH_REPLICAS);
+        });
+        assert_eq!(on_a_cluster("allowed-user-is-served", refuses).verdict, Verdict::NotRun);
+    }
+
     #[test]
     fn the_version_of_a_cleanup_step_does_not_skip_a_case() {
         let verdict = verdict::<ApiVersionsRequest>("old-versions-create-a-topic", |answer| {

@@ -119,6 +119,7 @@ impl CaseRun<'_, '_> {
     /// Does what has to happen before a step.
     pub(super) fn before(&mut self, index: usize, connections: &mut [Connection]) -> anyhow::Result<()> {
         let (step, broker) = (&self.case.steps[index], self.broker);
+        self.gather_before(index)?;
         match step.before.map(Upset::victim) {
             None => {}
             Some(None) => {

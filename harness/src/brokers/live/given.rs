@@ -197,6 +197,9 @@ impl CaseRun<'_, '_> {
                     return self.create_topic(own);
                 }
             }
+        }
+        self.gather(&name).map_err(unsent)?;
+        if needs_log {
             self.wait_for_log()?;
         }
         Ok(())

@@ -8,9 +8,10 @@ use std::fmt::Write as _;
 const SPOKEN: &str = "AddOffsetsToTxn AddPartitionsToTxn AlterClientQuotas AlterConfigs \
     AlterPartitionReassignments ApiVersions ConsumerGroupDescribe ElectLeaders \
     ConsumerGroupHeartbeat CreateAcls CreatePartitions CreateTopics DeleteAcls DeleteGroups DeleteRecords DeleteTopics \
-    DescribeAcls DescribeClientQuotas DescribeConfigs DescribeGroups DescribeTransactions EndTxn Fetch FindCoordinator \
-    Heartbeat IncrementalAlterConfigs InitProducerId JoinGroup LeaveGroup ListGroups ListOffsets Metadata OffsetCommit \
-    OffsetFetch OffsetForLeaderEpoch Produce RequestHeader ResponseHeader SaslAuthenticate SaslHandshake SyncGroup \
+    DescribeAcls DescribeClientQuotas DescribeConfigs DescribeGroups DescribeProducers DescribeTopicPartitions \
+    DescribeTransactions EndTxn Fetch FindCoordinator \
+    Heartbeat IncrementalAlterConfigs InitProducerId JoinGroup LeaveGroup ListGroups ListOffsets ListTransactions Metadata \
+    OffsetCommit OffsetDelete OffsetFetch OffsetForLeaderEpoch Produce RequestHeader ResponseHeader SaslAuthenticate SaslHandshake SyncGroup \
     TxnOffsetCommit";
 
 /// Returns the code for the spoken APIs, or for all. It ends with a macro that lists the messages.

@@ -102,6 +102,8 @@ func main() {
 		set(kmsg.ConfigResourceTypeBroker, "0", password, "secret")
 		config := describe(kmsg.ConfigResourceTypeBroker, "0", password)
 		fmt.Printf("%s: sensitive %t, value %q\n", password, config.IsSensitive, *config.Value)
+	case "assignment":
+		assignment()
 	case "same-count":
 		request := kmsg.NewPtrCreatePartitionsRequest()
 		request.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 1}}

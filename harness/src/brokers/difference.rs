@@ -206,12 +206,40 @@ fn without_chance(body: Json, is_leftover: &dyn Fn(&str) -> bool) -> Json {
 /// Returns all differences between two bodies, ignoring the order of elements.
 fn differences(one: &Json, other: &Json) -> Vec<Difference> {
     let mut found = Vec::new();
-    compare(one, other, "", &mut found);
+    compare(BODIES, one, other, "", &mut found);
     found
 }
 
-fn compare(one: &Json, other: &Json, path: &str, found: &mut Vec<Difference>) {
-    if common(one) == common(other) {
+/// Returns all differences between two views of a sequence's step, in which every field counts.
+pub(super) fn in_views(one: &Json, other: &Json) -> Vec<Difference> {
+    let mut found = Vec::new();
+    compare(Rules { is_free: |_| false, name_of: key_of }, one, other, "", &mut found);
+    found
+}
+
+/// Which fields are ignored, and how the elements of arrays are paired.
+#[derive(Clone, Copy)]
+struct Rules {
+    is_free: fn(&str) -> bool,
+    name_of: fn(&Json) -> String,
+}
+
+const BODIES: Rules = Rules { is_free, name_of };
+
+/// Names an element by the first of the usual keys that it has.
+fn key_of(element: &Json) -> String {
+    const KEYS: &str = "PartitionIndex Index Partition BaseOffset Offset Name Topic MemberId ProducerId TopicId";
+    let key = KEYS.split(' ').find_map(|key| Some((key, element.get(key).filter(|value| !value.is_null())?)));
+    let text = |value: &Json| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    key.map_or_else(|| name_of(element), |(key, value)| format!("{key}={}", text(value)))
+}
+
+fn compare(rules: Rules, one: &Json, other: &Json, path: &str, found: &mut Vec<Difference>) {
+    let (Rules { is_free, name_of }, common) = (rules, |value: &Json| common(value, rules.is_free));
+    let known_by = |element: &Json, index: usize| {
+        Some(name_of(element)).filter(|name| !name.is_empty()).unwrap_or(index.to_string())
+    };
+    if one == other || common(one) == common(other) {
         return;
     }
     match (one, other) {
@@ -223,7 +251,7 @@ fn compare(one: &Json, other: &Json, path: &str, found: &mut Vec<Difference>) {
             for name in ones.keys().chain(only_there).filter(counts) {
                 let value = |all: &Map<String, Json>| all.get(name).cloned().unwrap_or_default();
                 let dot = if path.is_empty() { "" } else { "." };
-                compare(&value(ones), &value(others), &format!("{path}{dot}{name}"), found);
+                compare(rules, &value(ones), &value(others), &format!("{path}{dot}{name}"), found);
             }
         }
         (Json::Array(ones), Json::Array(others)) => {
@@ -233,7 +261,7 @@ fn compare(one: &Json, other: &Json, path: &str, found: &mut Vec<Difference>) {
             pairs(&mut ones, &mut others, common);
             for ((index, one), (_, other)) in pairs(&mut ones, &mut others, |element| common(&name_of(element).into()))
             {
-                compare(&one, &other, &format!("{path}[{}]", known_by(&one, index)), found);
+                compare(rules, &one, &other, &format!("{path}[{}]", known_by(&one, index)), found);
             }
             let only = |(index, element): (usize, Json)| (format!("{path}[{}]", known_by(&element, index)), element);
             let ones = ones.into_iter().map(only).map(|(path, one)| Difference { path, values: [Some(one), None] });
@@ -267,12 +295,6 @@ fn pairs(
     found
 }
 
-/// The selector for an element in a path: its name, or else its index.
-fn known_by(element: &Json, index: usize) -> String {
-    let name = name_of(element);
-    if name.is_empty() { index.to_string() } else { name }
-}
-
 /// Names an element by its first string, or else its first number. Returns an empty string if it has neither.
 fn name_of(element: &Json) -> String {
     let text = first_text(element).map(|(name, value)| format!("{name}={value}"));
@@ -295,14 +317,14 @@ fn is_free(field: &str) -> bool {
 }
 
 /// Normalizes a value for comparison: removes broker-specific values and sorts arrays.
-fn common(value: &Json) -> Json {
+fn common(value: &Json, is_free: fn(&str) -> bool) -> Json {
     match value {
         Json::Object(fields) => {
             let fields = fields.iter().filter(|(name, _)| !is_free(name));
-            fields.map(|(name, value)| (name.clone(), common(value))).collect()
+            fields.map(|(name, value)| (name.clone(), common(value, is_free))).collect()
         }
         Json::Array(elements) => {
-            let mut elements: Vec<Json> = elements.iter().map(common).collect();
+            let mut elements: Vec<Json> = elements.iter().map(|element| common(element, is_free)).collect();
             elements.sort_by_cached_key(Json::to_string);
             elements.into()
         }

@@ -15,6 +15,7 @@ pub(crate) mod message;
 mod mismatch;
 pub mod releases;
 mod results;
+pub(crate) mod sequences;
 pub mod settings;
 mod template;
 pub mod transcript;

@@ -1,5 +1,7 @@
 //! `diff-brokers`: sends the same requests to two brokers and compares the responses.
 
+mod sequences;
+
 use super::access::{AccessArgs, resolved};
 use super::matrix::{Select, select_cases};
 use super::peers::build_one;
@@ -36,6 +38,9 @@ use std::path::{Path, PathBuf};
 /// of results, and values that a broker chooses itself (ids, timestamps, addresses, human-readable messages). A
 /// difference is reported only if it can be reproduced.
 ///
+/// With --sequences, it sends generated sequences instead, which write, read, join groups and commit. It shrinks each
+/// difference, and saves it as a case that expects what the first broker answered.
+///
 /// Either broker, or both, can be a folder written by `certify broker --record`, for example before an upgrade. The
 /// comparison then covers only the recorded cases, and generates no requests.
 ///
@@ -44,6 +49,7 @@ use std::path::{Path, PathBuf};
 #[command(after_help = "Examples:
   kafka-conform diff-brokers apache-kafka@3.9.2 apache-kafka@4.4.0
   kafka-conform diff-brokers apache-kafka@4.4.0 127.0.0.1:9092 --inputs 10000 --seed 7
+  kafka-conform diff-brokers apache-kafka@4.4.0 127.0.0.1:9092 --sequences 500 --allow-writes
   kafka-conform diff-brokers before after
   kafka-conform diff-brokers before 127.0.0.1:9092 --allow-writes
 
@@ -61,6 +67,12 @@ pub struct Args {
     /// Send the requests of these cases, by id or glob; repeatable. Defaults to all cases
     #[arg(long, value_name = "ID|GLOB", value_parser = super::selection::case_id)]
     case: Vec<String>,
+    /// Send this many generated sequences of about 30 steps, in place of single requests and cases
+    #[arg(long, value_name = "N", conflicts_with_all = ["generated", "case"], value_parser = clap::value_parser!(u64).range(1..))]
+    sequences: Option<u64>,
+    /// The folder for the cases that --sequences finds
+    #[arg(long, value_name = "DIR", default_value = "conform-cases", requires = "sequences")]
+    out: PathBuf,
     /// Allow the suite to create, use and delete scratch topics and groups on brokers that it did not start
     #[arg(long)]
     allow_writes: bool,
@@ -80,7 +92,12 @@ impl Args {
     fn settings(&self, is_ours: bool) -> Settings {
         let mut consents = BTreeSet::from([Consent::Describe]);
         consents.extend((is_ours || self.allow_writes).then_some(Consent::Writes));
-        consents.extend(is_ours.then_some(Consent::BrokerWrites));
+        // Sequences leave a broker's configs alone, but may break their batches.
+        consents.extend(is_ours.then_some(if self.sequences.is_some() {
+            Consent::Hostile
+        } else {
+            Consent::BrokerWrites
+        }));
         Settings { seed: self.seed, consents, level: Level::Must }
     }
 }
@@ -105,6 +122,21 @@ pub fn run(args: Args) -> CommandResult {
     let cases = cases_like(&["broker/**".to_owned()], &[])?;
     let selected = select_cases(&cases, &[Role::Broker], &select)?;
     let folders = [&args.one, &args.other].map(Path::new);
+    if args.sequences.is_some() {
+        if let Some(folder) = folders.iter().find(|folder| folder.is_dir()) {
+            return Err(Failure::usage(format!(
+                "--sequences needs two live brokers, but {} is a folder",
+                folder.display()
+            )));
+        }
+        if let Some(address) =
+            [&args.one, &args.other].into_iter().find(|name| name.contains(':') && !args.allow_writes)
+        {
+            return Err(Failure::usage(format!(
+                "sequences write to {address}: add --allow-writes, and use a test broker"
+            )));
+        }
+    }
     if folders.iter().any(|folder| folder.is_dir()) {
         return compare_with_record(&args, &cases.brokers, &selected);
     }
@@ -133,18 +165,51 @@ pub fn run(args: Args) -> CommandResult {
         })
     };
     let brokers = [connect(&sides[0])?, connect(&sides[1])?];
-    let names = [&*sides[0].target.peer, &*sides[1].target.peer];
+    let names = sides.each_ref().map(|side| side.target.peer.clone());
+    let names = [&*names[0], &*names[1]];
     if Pair::are_one_cluster([&brokers[0], &brokers[1]]) {
         let why = "both addresses are nodes of one cluster, so they differ in what each leads and coordinates";
         return Err(anyhow::anyhow!("nothing was compared: {why}. Compare brokers of two clusters").into());
     }
 
-    let mut pair = Pair::new([&brokers[0], &brokers[1]], &cases.brokers, BTreeSet::from([Consent::Describe]));
     let blanked = |text: String| brokers.iter().fold(text, |text, broker| broker.secrets().blanked_text(&text));
     let known = Known::new(names, [brokers[0].facts(), brokers[1].facts()], &blanked);
     known.tell_versions(protocol)?;
+    let done = match args.sequences {
+        Some(count) => {
+            brokers.iter().flat_map(LiveBroker::clean_up_after_killed_runs).for_each(output::tell);
+            let done = sequences::run(&mut sides, &settings, count, &args.out, &known);
+            brokers.iter().flat_map(LiveBroker::clean_up).for_each(output::tell);
+            Some(done?)
+        }
+        None => requests_and_cases(&args, &brokers, &settings, &cases.brokers, &selected, &known)?,
+    };
+    let exit = known.end(done.as_deref().unwrap_or("0 requests and cases"))?;
+    if exit == Exit::Expected && done.is_none() {
+        return Err(anyhow::anyhow!("nothing was compared: the selected cases need --allow-writes").into());
+    }
+    if exit == Exit::Expected && brokers.iter().any(|broker| broker.is_gone() || broker.given_up().is_some()) {
+        return Err(anyhow::anyhow!("a broker stopped answering: run `certify broker` to find the cause").into());
+    }
+    drop(brokers);
+    sides.into_iter().filter_map(|side| side.started).for_each(|broker| {
+        broker.stop();
+    });
+    Ok(exit)
+}
+
+/// Compares the responses to generated requests and to the selected cases. Returns what was compared, if anything was.
+fn requests_and_cases(
+    args: &Args,
+    brokers: &[LiveBroker; 2],
+    settings: &Settings,
+    cases: &[Case],
+    selected: &BTreeSet<String>,
+    known: &Known,
+) -> std::io::Result<Option<String>> {
+    let mut pair = Pair::new([&brokers[0], &brokers[1]], cases, BTreeSet::from([Consent::Describe]));
     let is_new = |request: &Request, difference: &Difference| !known.has(request, difference);
-    let checks = cases.brokers.iter().filter(|case| case.needs().is_subset(&settings.consents) && !case.kills());
+    let checks = cases.iter().filter(|case| case.needs().is_subset(&settings.consents) && !case.kills());
     let checks = checks.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
     let checks: Vec<_> = checks.filter(|(case, version)| selected.contains(&case.head.id(*version))).collect();
     let bar = crate::progress::counting(ProgressBar::new(args.generated + checks.len() as u64), "requests and cases");
@@ -165,18 +230,7 @@ pub fn run(args: Args) -> CommandResult {
         output::tell(format_args!("not compared: {requests} that only another node of the cluster can answer"));
     }
     pair.clean_up().into_iter().for_each(output::tell);
-    let exit = known.end(&done)?;
-    if exit == Exit::Expected && bar.position() == 0 {
-        return Err(anyhow::anyhow!("nothing was compared: the selected cases need --allow-writes").into());
-    }
-    if exit == Exit::Expected && brokers.iter().any(|broker| broker.is_gone() || broker.given_up().is_some()) {
-        return Err(anyhow::anyhow!("a broker stopped answering: run `certify broker` to find the cause").into());
-    }
-    drop(brokers);
-    sides.into_iter().filter_map(|side| side.started).for_each(|broker| {
-        broker.stop();
-    });
-    Ok(exit)
+    Ok((bar.position() > 0).then_some(done))
 }
 
 /// The differences found so far, and their known causes.
@@ -216,12 +270,20 @@ impl<'k> Known<'k> {
     }
 
     fn place(&self, asked: &str, difference: &Difference) -> String {
-        let values = self.in_order(difference.values.clone());
-        format!("{asked}: {}", Difference { values, ..difference.clone() }.about())
+        place(asked, difference, self.newer_first)
     }
 
     fn has(&self, request: &Request, difference: &Difference) -> bool {
         self.places.borrow().contains(&self.place(&asked(request, difference), difference))
+    }
+
+    /// Returns a function that says whether a change between the releases explains a difference.
+    fn explainer(&self) -> impl Fn(&Found) -> bool + Sync + use<> {
+        let (changes, newer_first) = (Vec::from_iter(self.changes.iter().map(|(change, _)| *change)), self.newer_first);
+        move |Found { request, difference, .. }| {
+            let place = place(&asked(request, difference), difference, newer_first);
+            changes.iter().any(|change| change.shows_at(&place))
+        }
     }
 
     /// Records a difference. Returns whether it is new and unexplained.
@@ -313,6 +375,15 @@ impl<'k> Known<'k> {
         })?;
         Ok(Exit::of_search(open > 0))
     }
+}
+
+/// The location of a difference, in the notation of `releases.toml`.
+fn place(asked: &str, difference: &Difference, newer_first: bool) -> String {
+    let mut older_first = difference.clone();
+    if newer_first {
+        older_first.values.reverse();
+    }
+    format!("{asked}: {}", older_first.about())
 }
 
 /// Names the request. Includes the version if the whole response differs, because the version decides whether a broker

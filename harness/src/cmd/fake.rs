@@ -2,6 +2,7 @@
 
 use super::selection::{bundled_cases, cases_like};
 use super::{CommandResult, Exit, Failure};
+use crate::brokers::live::Cause;
 use crate::output;
 use crate::peer::Answer;
 use crate::tester::fake_broker;
@@ -38,6 +39,9 @@ enum What {
         /// With --check: test the rare faults, each by a `stress` run of 30 s with this seed
         #[arg(long, value_name = "SEED", requires = "check")]
         stress: Option<u64>,
+        /// With --check: compare each faulty broker with the correct one in up to N generated sequences, and use no case
+        #[arg(long, value_name = "N", requires = "check", conflicts_with = "stress")]
+        sequences: Option<u64>,
         /// The port to listen on; 0 picks a free port
         #[arg(long = "listen", alias = "port", value_name = "PORT", default_value_t = 0, value_parser = super::options::local_port)]
         port: u16,
@@ -74,6 +78,7 @@ pub fn run(args: Args) -> CommandResult {
                 .map(|fault| (fault.name.to_owned(), fault.what, fault.reports)),
         ),
         What::Broker { stress: Some(seed), .. } => check_rare(seed),
+        What::Broker { sequences: Some(count), .. } => check_sequences(count),
         What::Broker { which: Which { check: true, .. }, .. } => check_broker(),
         What::Broker { which: Which { fault, .. }, port, .. } => serve_broker(fault.as_deref(), port),
         What::Client(Which { list: true, .. }) => {
@@ -149,6 +154,26 @@ fn check_rare(seed: u64) -> CommandResult {
         .map(|(fault, case)| format!("{} caught-by {}\n", fault.name, case.unwrap_or("NOTHING")));
     let text = lines.chain(control.iter().map(|bad| format!("control: {bad}\n"))).collect();
     summary(text, found.iter().flatten().count(), found.len(), control.is_empty())
+}
+
+/// Compares the faulty brokers with the correct one. No sequence logs in or kills a node, so four of five must do.
+fn check_sequences(count: u64) -> CommandResult {
+    let (found, control) = (fake_broker::hunt_all(fake_broker::FAULTS, count), fake_broker::hunt(None, count)?);
+    let steps = |cause: &Cause| Vec::from_iter(cause.sequence.moves.iter().map(|one| one.label())).join(", ");
+    let line = |(fault, cause): &(&fake_broker::Fault, Option<Box<Cause>>)| match cause {
+        Some(cause) => format!(
+            "{} caught-by {}{}\n",
+            fault.name,
+            steps(cause),
+            if cause.case.is_some() { "" } else { " (no case)" }
+        ),
+        None => format!("{} caught-by NOTHING\n", fault.name),
+    };
+    let text =
+        found.iter().map(line).chain(control.iter().map(|cause| format!("control: {}\n", steps(cause)))).collect();
+    let caught = found.iter().filter(|(_, cause)| cause.is_some()).count();
+    summary(text, caught, found.len(), control.is_none())?;
+    Ok(if caught * 5 >= found.len() * 4 && control.is_none() { Exit::Expected } else { Exit::Failed })
 }
 
 /// Prints the results. Succeeds if every fault was caught and the control is clean.

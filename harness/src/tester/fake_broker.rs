@@ -7,6 +7,7 @@ mod access;
 mod cluster;
 mod configs;
 mod groups;
+mod hunted;
 mod rare;
 mod records;
 mod topics;
@@ -22,6 +23,7 @@ use tempfile::NamedTempFile;
 
 pub use crate::server::ScriptFile as Script;
 pub use fault::Fault;
+pub(crate) use hunted::{hunt, hunt_all};
 pub(crate) use rare::{RARE, check_rare};
 
 use crate::brokers::live::{Access, LiveBroker, Settings, Target};

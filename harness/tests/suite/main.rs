@@ -32,6 +32,7 @@ mod runs;
 #[cfg(feature = "schemas")]
 mod schemas;
 mod scripted_broker;
+mod sequences;
 mod server;
 mod stored_files;
 mod stranger;

@@ -76,7 +76,9 @@ pub struct CaseRun<'r, 'p> {
     pub presence: Option<Presence>,
     /// Cleanup depends on whether a topic was requested and whether the conversation started.
     topic_asked: bool,
-    conversed: bool,
+    pub(super) conversed: bool,
+    /// Whether requests are changed to stay within the limits of the broker.
+    pub(super) fits_limits: bool,
     /// The configs of an external broker that the case may change.
     pub(super) changes: Vec<Change>,
     /// For each connection that the broker throttles: when it reads from it again.
@@ -102,6 +104,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             presence: None,
             topic_asked: false,
             conversed: false,
+            fits_limits: true,
             changes: Vec::new(),
             muted: BTreeMap::new(),
             login: None,

@@ -158,7 +158,7 @@ impl<'b, 'p> Pair<'b, 'p> {
 
 impl LiveBroker<'_> {
     /// Whether the broker is a node of a cluster and refers this request to another node.
-    fn sends_on(&self, request: &Request, received: &Received) -> bool {
+    pub(super) fn sends_on(&self, request: &Request, received: &Received) -> bool {
         is_for_another_node(self.protocol, request, received) && self.nodes().is_ok_and(|nodes| nodes.count > 1)
     }
 }

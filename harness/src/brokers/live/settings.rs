@@ -42,7 +42,7 @@ impl LiveBroker<'_> {
     }
 
     /// The broker's value of a config, if it describes it.
-    fn config(&self, name: &str) -> Option<&String> {
+    pub(super) fn config(&self, name: &str) -> Option<&String> {
         let read = || self.configs_of(BROKER, &self.nodes().ok()?.own?.to_string());
         self.configs.get_or_init(|| read().unwrap_or_default()).get(name)
     }
@@ -87,8 +87,9 @@ impl CaseRun<'_, '_> {
             _ => None,
         });
         let has_field = |api: &str, body: &str| limits_of(api).iter().any(|limit| body.contains(&limit.field));
-        let mut limited = bodies
-            .filter(|(_, step, body)| !limits_of(&step.api).is_empty() && has_field(&step.api, &body.to_string()));
+        let mut limited = bodies.filter(|(_, step, body)| {
+            self.fits_limits && !limits_of(&step.api).is_empty() && has_field(&step.api, &body.to_string())
+        });
         self.transcript.variables.limits = self.broker.limits(limited.clone().map(|(_, step, _)| &*step.api));
         limited
             .try_for_each(|(index, _, body)| self.judge(&self.broker.secrets.borrow()).fitted(index, body).map(drop))

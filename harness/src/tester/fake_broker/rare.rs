@@ -180,12 +180,19 @@ fn caught_by_stress(fault: Option<&'static Fault>, seed: u64, time: Duration) ->
         has_exited: &|| false,
     };
     plan.run(Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker), Vec::new(), &ProgressBar::hidden())?;
-    let failures = history::judge(&folder.path().join(FILE))?
-        .results
-        .outcomes
-        .into_iter()
-        .filter(|outcome| outcome.verdict == Verdict::Fail);
-    Ok(failures.map(|outcome| outcome.case.replace("broker/stress/v0/", "stress/")).collect())
+    let judged = history::judge(&folder.path().join(FILE))?;
+    let failures = judged.results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::Fail);
+    let found = BTreeSet::from_iter(failures.map(|outcome| outcome.case.replace("broker/stress/v0/", "stress/")));
+    if let Some(missed) = fault.filter(|fault| !found.contains(fault.case)) {
+        let kept = folder.keep().join(FILE);
+        crate::output::tell(format_args!(
+            "{} was missed: {}\nhistory: {}",
+            missed.name,
+            judged.summary,
+            kept.display()
+        ));
+    }
+    Ok(found)
 }
 
 /// Says for each rare fault whether `stress` finds its anomaly. Also returns what it finds without a fault.

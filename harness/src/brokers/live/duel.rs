@@ -1,0 +1,250 @@
+//! Plays one sequence on two brokers, step by step, each time on new scratch resources.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use anyhow::{anyhow, bail};
+use codec::ErrorCode;
+use serde_json::Value as Json;
+
+use super::LiveBroker;
+use super::conversation::CaseRun;
+use crate::api;
+use crate::brokers::Case;
+use crate::brokers::difference::{Difference, Found, in_views};
+use crate::brokers::message::{Answer, Request};
+use crate::brokers::sequences::saved::{TIMES, WHEN};
+use crate::brokers::sequences::view::Names;
+use crate::brokers::sequences::{AT_ONCE_MS, CLEANER, Common, DEADLINE_MS, Move, Sequence, Timing, VERSION};
+use crate::brokers::transcript::{Received, Stopped};
+use crate::brokers::{Consent, Step};
+use crate::case::expect::Datum;
+use crate::interrupt::{Urgency, interrupted, pause};
+use crate::wire::connection::Connection;
+
+/// A client sends the request again after these, and nothing has happened.
+const NOT_YET: [ErrorCode; 3] =
+    [ErrorCode::COORDINATOR_LOAD_IN_PROGRESS, ErrorCode::COORDINATOR_NOT_AVAILABLE, ErrorCode::CONCURRENT_TRANSACTIONS];
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// An API, its error codes, and the state in which it returned them.
+pub(super) type Reach = (&'static str, BTreeSet<i64>, u8);
+
+/// What a sequence showed. It ends at the first step after which the brokers may be in different states.
+#[derive(Default)]
+pub(super) struct Played {
+    /// The views of both responses to each step that was compared.
+    pub views: Vec<[Json; 2]>,
+    /// The differences, each after its step.
+    pub found: Vec<(usize, Found)>,
+    /// What the first broker reached.
+    pub reached: Vec<Reach>,
+}
+
+/// One broker's side of a sequence.
+struct Player<'r, 'p> {
+    run: CaseRun<'r, 'p>,
+    connections: [Option<Connection>; 2],
+    names: Names,
+}
+
+impl Common {
+    pub(super) fn of(brokers: [&LiveBroker; 2]) -> Common {
+        let versions = |facts: &api::ApiFacts| {
+            let defined = brokers[0].protocol.api(&facts.name, codec::MessageKind::Request)?.valid_versions;
+            let both = brokers.iter().fold(defined, |range, broker| range.intersect(broker.advertised(&facts.name)));
+            Some((facts.name.clone(), both))
+        };
+        let cleans = |broker: &LiveBroker| {
+            let pause = broker.config(CLEANER.0).and_then(|pause| pause.parse::<u64>().ok());
+            pause.is_some_and(|pause| pause <= CLEANER.1)
+        };
+        Common {
+            versions: api::all().iter().filter_map(versions).collect(),
+            compacts: brokers.into_iter().all(cleans),
+            may_break_batches: brokers.iter().all(|broker| broker.settings.consents.contains(&Consent::Hostile)),
+        }
+    }
+}
+
+/// Plays a sequence as this case, and removes what it created. Brokers get `pace_ms` for a change to take effect.
+pub(super) fn play(
+    brokers: [&LiveBroker; 2],
+    sequence: &Sequence,
+    case: &Case,
+    pace_ms: u64,
+) -> anyhow::Result<Played> {
+    let mut players = brokers.map(|broker| Player {
+        run: CaseRun::new(broker, case, VERSION),
+        connections: [None, None],
+        names: Names::default(),
+    });
+    let played =
+        players.iter_mut().try_for_each(Player::set_up).and_then(|()| steps(&mut players, &sequence.moves, pace_ms));
+    for Player { run, .. } in &players {
+        run.broker.urgency.set(Urgency::CleaningUp);
+        run.broker.on_one_connection(|| run.clean_up());
+        run.broker.urgency.set(Urgency::Case);
+    }
+    played
+}
+
+fn steps(players: &mut [Player; 2], moves: &[Move], pace_ms: u64) -> anyhow::Result<Played> {
+    let mut played = Played::default();
+    while played.views.len() < moves.len() {
+        let first = played.views.len();
+        let together = first..moves.len().min(first + 1 + usize::from(moves[first].timing == Timing::Blocks));
+        let mut sent = Vec::new();
+        for index in together.clone() {
+            pause(Duration::from_millis(moves[..index].last().map_or(0, |before| before.pause_ms(pace_ms))));
+            let [one, other] = players.each_mut().map(|player| player.send(index));
+            sent.push([one?, other?]);
+        }
+        let (began, mut goes_on) = (Instant::now(), true);
+        for (index, requests) in together.zip(sent) {
+            goes_on &= compare(players, (index, &moves[index]), requests, began, &mut played);
+        }
+        if !goes_on || interrupted() {
+            break;
+        }
+    }
+    // An interrupt ends all waits early.
+    played.found.retain(|_| !interrupted());
+    Ok(played)
+}
+
+/// Reads both responses to a step. Returns whether the brokers are still in the same state.
+fn compare(
+    players: &mut [Player; 2],
+    (index, asked): (usize, &Move),
+    requests: [Request; 2],
+    began: Instant,
+    played: &mut Played,
+) -> bool {
+    if asked.timing == Timing::Unanswered {
+        played.views.push(Default::default());
+        return true;
+    }
+    let until = |milliseconds| began + Duration::from_millis(milliseconds);
+    let soon = (asked.timing == Timing::MayWait).then(|| until(AT_ONCE_MS));
+    let early = players
+        .each_mut()
+        .map(|player| soon.map(|soon| player.receive(index, soon)).filter(|got| *got != Received::Silent));
+    let times = early.each_ref().map(|early| Some(TIMES[usize::from(early.is_none())].into()));
+    let mut early = early.into_iter();
+    let received = [0, 1].map(|side| {
+        let first = early.next().flatten().unwrap_or_else(|| players[side].receive(index, until(DEADLINE_MS)));
+        players[side].insist(index, asked, &requests[side], first)
+    });
+    let views = [0, 1].map(|side| players[side].view(index, asked, &requests[side], &received[side]));
+    let broker = players[0].run.broker;
+    let is_routed = (0..2).any(|side| players[side].run.broker.sends_on(&requests[side], &received[side]));
+    let mut differences = if is_routed { Vec::new() } else { in_views(&views[0], &views[1]) };
+    if differences.is_empty() && !is_routed && times[0] != times[1] {
+        differences.push(Difference { path: WHEN.to_owned(), values: times });
+    }
+    let codes = views.each_ref().map(|view| codes(asked.api, view));
+    let is_alike = codes[0] == codes[1] || broker.only_reads(&requests[0].frame);
+    let goes_on = !is_routed && is_alike && views.iter().all(Json::is_object);
+    let found = |difference| (index, Found::new(broker.protocol, requests[0].clone(), difference, received.each_ref()));
+    played.found.extend(differences.into_iter().map(found));
+    played.reached.push((asked.api, codes[0].iter().copied().collect(), asked.state));
+    played.views.push(views);
+    goes_on
+}
+
+/// The sorted error codes in the view of a response.
+fn codes(api: &str, view: &Json) -> Vec<i64> {
+    let paths = api::named(api).into_iter().flat_map(|facts| &facts.error_codes);
+    let mut codes = Vec::from_iter(paths.flat_map(|path| path.find(view)).filter_map(Datum::number));
+    codes.sort_unstable();
+    codes
+}
+
+impl Player<'_, '_> {
+    fn set_up(&mut self) -> anyhow::Result<()> {
+        let broker = self.run.broker;
+        self.run.fits_limits = false;
+        match broker.on_one_connection(|| self.run.set_up()) {
+            Ok(()) => self.run.conversed = true,
+            Err(Stopped::Unasked(_, why)) => bail!("{}: {why}", broker.target.peer),
+            Err(Stopped::Unprepared(lack, failed)) => bail!("{}: {lack}: {}", broker.target.peer, failed.what),
+        }
+        let variables = &self.run.transcript.variables;
+        let given =
+            variables.kept.iter().filter_map(|(name, value)| Some((value.as_str()?.to_owned(), format!("${name}"))));
+        let given = given.chain([(variables.topic(), "$topic".to_owned())]);
+        let near = broker.nodes().map_or(&[][..], |nodes| &nodes.near);
+        self.names = Names {
+            prefix: variables.prefix.clone(),
+            given: given.filter(|(value, _)| value.starts_with(&variables.prefix)).collect(),
+            ids: variables.topic_id.iter().map(|id| ("$topic_id".to_owned(), id.as_str().into())).collect(),
+            node: broker.nodes().ok().and_then(|nodes| nodes.own),
+            port: near.first().map(|own| own.port),
+            nodes: near.iter().map(|node| node.id.into()).collect(),
+            now: chrono::Utc::now().timestamp_millis(),
+        };
+        Ok(())
+    }
+
+    fn step(&self, index: usize) -> &Step {
+        &self.run.case.steps[index]
+    }
+
+    fn send(&mut self, index: usize) -> anyhow::Result<Request> {
+        let broker = self.run.broker;
+        self.run.gather_before(index)?;
+        let request =
+            self.run.judge(&broker.secrets.borrow()).request(index, self.step(index)).map_err(anyhow::Error::msg)?;
+        let connection = &mut self.connections[self.run.case.steps[index].connection];
+        let open =
+            || broker.open(Urgency::Case).map_err(|error| anyhow!("{}: no connection: {error}", broker.target.peer));
+        let opened = connection.take().map_or_else(open, Ok)?;
+        connection.insert(opened).send_as(&request.frame, &[]);
+        Ok(request)
+    }
+
+    fn receive(&mut self, index: usize, until: Instant) -> Received {
+        // The other broker may have used up the time, while this one's response has arrived.
+        let timeout = until.saturating_duration_since(Instant::now()).max(Duration::from_millis(5));
+        let connection = self.connections[self.step(index).connection].as_mut();
+        connection.map_or(Received::Closed, |connection| connection.receive(timeout))
+    }
+
+    /// Sends a request again while the broker is not ready for it.
+    fn insist(&mut self, index: usize, asked: &Move, request: &Request, mut received: Received) -> Received {
+        let (protocol, began) = (self.run.broker.protocol, Instant::now());
+        let is_not_yet = |received: &Received| {
+            let Received::Frame(frame) = received else { return false };
+            let is_waited = |code| NOT_YET.iter().any(|one| i64::from(*one) == code);
+            Answer::read(protocol, request, frame)
+                .is_ok_and(|answer| crate::brokers::judge::codes(asked.api, &answer).any(is_waited))
+        };
+        while is_not_yet(&received) && began.elapsed() < PATIENCE && !interrupted() && self.send(index).is_ok() {
+            received = self.receive(index, Instant::now() + Duration::from_millis(DEADLINE_MS));
+            pause(Duration::from_millis(10));
+        }
+        received
+    }
+
+    /// Keeps the variables of a response, and returns its view. Anything but a message becomes a text.
+    fn view(&mut self, index: usize, asked: &Move, request: &Request, received: &Received) -> Json {
+        let Received::Frame(frame) = received else { return received.describe().into() };
+        let answer = match Answer::read(self.run.broker.protocol, request, frame) {
+            Ok(answer) if answer.correlation_id != request.correlation_id => return "another correlation id".into(),
+            Ok(answer) if answer.left.is_some() => return "bytes after the response".into(),
+            Ok(answer) => answer,
+            Err(error) => return error.to_string().into(),
+        };
+        for (name, path) in &self.run.case.steps[index].keep {
+            if let Some(value) = path.find(answer.body()).next().map(Datum::json) {
+                self.names.ids.push((format!("${name}"), value.clone()));
+                self.run.transcript.variables.kept.insert(name.clone(), value);
+            }
+        }
+        match records::try_unpacked(&request.response, answer.body().json()) {
+            Ok(body) => self.names.view(asked, body),
+            Err(error) => format!("unreadable records: {error}").into(),
+        }
+    }
+}

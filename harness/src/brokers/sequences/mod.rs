@@ -1,0 +1,231 @@
+//! Generated sequences of requests, for `diff-brokers --sequences`. A sequence is a broker case without expectations.
+//! This module makes sequences and compares their responses, and `live` plays them.
+
+mod admin;
+mod groups;
+mod logs;
+pub(super) mod saved;
+mod scene;
+mod shrink;
+#[cfg(test)]
+mod tests;
+mod transactions;
+mod twist;
+pub(super) mod view;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::anyhow;
+use codec::{ApiVersion, Protocol, VersionRange};
+use messages::owned::{ApiVersionsRequest, Request as _};
+use serde_json::{Map, Value as Json, json};
+
+use self::scene::{Act, Scene};
+use super::Case;
+use super::template::texts_in;
+
+/// A sequence ends with the act that reaches this number of steps.
+const STEPS: usize = 30;
+/// How long a broker may take to answer a step, in milliseconds. A join may wait three seconds for other members.
+pub(super) const DEADLINE_MS: u64 = 5000;
+/// The `MaxWaitMs` of a Fetch whose time is compared, and the time until which its response comes "at once".
+const LONG_WAIT_MS: u64 = 1000;
+pub(super) const AT_ONCE_MS: u64 = 600;
+/// How long a broker may pause between two runs of its log cleaner, if sequences are to compact.
+pub(super) const CLEANER: (&str, u64) = ("log.cleaner.backoff.ms", 500);
+
+/// What both brokers offer.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Common {
+    /// The versions of each API.
+    pub versions: BTreeMap<String, VersionRange>,
+    /// Whether both clean their logs within [`CLEANER`].
+    pub compacts: bool,
+    /// Whether a batch may contradict itself.
+    pub may_break_batches: bool,
+}
+
+/// One request of a sequence. Strings of its body may contain variables.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Move {
+    pub api: &'static str,
+    pub version: i16,
+    pub body: Json,
+    /// The variables that its response sets, each with its path.
+    pub keep: Vec<(String, &'static str)>,
+    /// What is unusual about it, such as the field that was varied. Empty if nothing is.
+    pub oddity: String,
+    /// The body before a field was varied.
+    pub plain: Option<Json>,
+    /// A summary of the state that it is meant to meet.
+    pub state: u8,
+    pub timing: Timing,
+    /// Whether varying it would make later responses depend on the clock.
+    is_fixed: bool,
+}
+
+/// When a request is answered, and when it takes effect.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Timing {
+    #[default]
+    Plain,
+    /// It may take effect shortly after its response.
+    Lags,
+    /// It takes effect when the log cleaner runs next.
+    Compacts,
+    /// It has no response.
+    Unanswered,
+    /// Its response may wait for the next request, so it has a connection of its own.
+    Blocks,
+    /// Whether its response comes at once is compared too.
+    MayWait,
+}
+
+impl Move {
+    /// Names the kind of step.
+    pub fn label(&self) -> String {
+        format!("{} {}", self.api, self.oddity).trim_end().to_owned()
+    }
+
+    /// The pause before the next request, if brokers are given `pace_ms` for a change to take effect.
+    pub fn pause_ms(&self, pace_ms: u64) -> u64 {
+        match self.timing {
+            Timing::Plain | Timing::MayWait => 0,
+            Timing::Lags | Timing::Unanswered | Timing::Blocks => pace_ms,
+            Timing::Compacts => 2 * (CLEANER.1 + pace_ms),
+        }
+    }
+
+    fn uses(&self, variable: &str) -> bool {
+        texts_in(&self.body).iter().any(|text| text.strip_prefix('$') == Some(variable))
+    }
+
+    /// The step of a case.
+    fn to_json(&self) -> Map<String, Json> {
+        let mut step = Map::from_iter([("api", json!(self.api)), ("version", json!(self.version))].map(owned));
+        step.insert("send".to_owned(), self.body.clone());
+        if self.timing == Timing::Blocks {
+            step.extend([("connection", json!(1)), ("pipelined", json!(true))].map(owned));
+        }
+        if !self.keep.is_empty() {
+            step.insert("keep".to_owned(), self.keep.iter().cloned().collect());
+        }
+        step
+    }
+}
+
+fn owned((key, value): (&str, Json)) -> (String, Json) {
+    (key.to_owned(), value)
+}
+
+/// Requests on a new scratch topic, and on groups and transactions of their own.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sequence {
+    /// The configs of `$topic`.
+    pub configs: BTreeMap<String, String>,
+    pub moves: Vec<Move>,
+}
+
+impl Sequence {
+    /// Generates a sequence. The first seed chooses the topic and the kinds of act, and each further seed one act. So two
+    /// lists of seeds with the same start give sequences with the same start. Also returns the number of seeds used.
+    pub fn generate(protocol: &Protocol, common: &Common, seeds: &[u64]) -> (Sequence, usize) {
+        let mut scene = Scene::new(protocol, common, seeds[0]);
+        let configs = logs::configs(&mut scene);
+        // Leaving out whole families lets the others go deeper.
+        let families = [logs::ACTS, transactions::ACTS, groups::ACTS, admin::ACTS];
+        let chosen = 1 + scene.choose((1 << families.len()) - 1);
+        let families = families.into_iter().enumerate().filter(|(number, _)| chosen >> number & 1 == 1);
+        let acts = families.flat_map(|(_, acts)| acts).chain(logs::ALWAYS);
+        let acts: Vec<Act> = acts.flat_map(|(weight, act)| std::iter::repeat_n(*act, *weight)).collect();
+        let mut used = 1;
+        while used < seeds.len() && scene.moves.len() < STEPS && !scene.is_over {
+            scene.act(seeds[used], &acts);
+            used += 1;
+        }
+        (Sequence { configs, moves: scene.moves }, used)
+    }
+
+    /// The kinds of its steps, and the names of its configs.
+    pub fn labels(&self) -> BTreeSet<String> {
+        self.moves.iter().map(Move::label).chain(self.configs.keys().cloned()).collect()
+    }
+
+    /// Returns the start that ends with this step. A blocked request keeps the one that releases it.
+    pub fn up_to(&self, last: usize) -> Sequence {
+        let end = last + 1 + usize::from(self.moves[last].timing == Timing::Blocks);
+        Sequence { configs: self.configs.clone(), moves: self.moves.iter().take(end).cloned().collect() }
+    }
+
+    /// The requests that remove what it may have created, apart from `$topic`.
+    fn cleanup(&self, protocol: &Protocol, common: &Common) -> Vec<Move> {
+        let mut scene = Scene::new(protocol, common, 0);
+        for clean_up in [logs::clean_up, transactions::clean_up, groups::clean_up, admin::clean_up] {
+            clean_up(&mut scene, self);
+        }
+        scene.moves
+    }
+
+    /// Whether a step contains this text.
+    fn names(&self, text: &str) -> bool {
+        self.moves.iter().any(|one| texts_in(&one.body).contains(&text))
+    }
+
+    /// The variables that hold this kind of value.
+    fn variables(&self, kind: &str) -> Vec<String> {
+        let names = self.moves.iter().flat_map(|one| &one.keep).map(|(name, _)| format!("${name}"));
+        names.filter(|name| scene::kind_of(name) == Some(kind)).collect()
+    }
+
+    /// A case file with these steps. `head` has the keys that all cases share.
+    fn file(&self, protocol: &Protocol, common: &Common, api: &str, mut head: Json, steps: Vec<Json>) -> Json {
+        let mut given = json!({ "topic": self.configs });
+        for (key, names) in [("group", groups::NAMES), ("transaction", transactions::NAMES)] {
+            if names.iter().any(|name| self.names(name)) {
+                given[key] = true.into();
+            }
+        }
+        head["given"] = given;
+        head["steps"] = steps.into();
+        head["finally"] = self.cleanup(protocol, common).iter().map(|one| Json::from(one.to_json())).collect();
+        json!({ "api": api, "cases": [head] })
+    }
+
+    /// The case that plays it. The scratch names follow from `number`.
+    pub fn case(&self, protocol: &Protocol, common: &Common, number: u64) -> anyhow::Result<Case> {
+        let head = json!({ "id": format!("sequence-{number}"), "versions": "0", "level": "observed", "cite": [], "requires": "" });
+        let steps = self.moves.iter().map(|one| one.to_json().into()).collect();
+        let file = self.file(protocol, common, ApiVersionsRequest::API, head, steps).to_string();
+        only(super::load_linted(&[("sequence", &file)], protocol))
+    }
+}
+
+impl Common {
+    /// That of two brokers which offer everything.
+    fn all(protocol: &Protocol) -> Common {
+        let requests = protocol.messages().filter(|spec| spec.kind == codec::MessageKind::Request);
+        let versions = requests.map(|spec| (spec.api_name().to_owned(), spec.valid_versions)).collect();
+        Common { versions, compacts: true, may_break_batches: true }
+    }
+}
+
+/// Generates this many sequences for brokers that offer everything.
+fn samples(protocol: &Protocol, count: u64) -> impl Iterator<Item = Sequence> {
+    let common = Common::all(protocol);
+    (0..count)
+        .map(move |number| Sequence::generate(protocol, &common, &Vec::from_iter(number << 8..(number + 1) << 8)).0)
+}
+
+/// The APIs that sequences send.
+pub(crate) fn apis(protocol: &Protocol) -> BTreeSet<&'static str> {
+    samples(protocol, 300).flat_map(|sequence| sequence.moves).map(|one| one.api).collect()
+}
+
+/// The version at which [`Sequence::case`] runs.
+pub(super) const VERSION: ApiVersion = ApiVersion(0);
+
+fn only(loaded: Result<Vec<Case>, Vec<crate::case::Lint>>) -> anyhow::Result<Case> {
+    let first =
+        |errors: Vec<crate::case::Lint>| anyhow!("{}", errors.first().map(ToString::to_string).unwrap_or_default());
+    loaded.map_err(first)?.pop().ok_or_else(|| anyhow!("the file has no case"))
+}

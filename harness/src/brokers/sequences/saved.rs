@@ -1,0 +1,179 @@
+//! Turns a sequence into an ordinary case, which expects what the first broker answered.
+
+use std::collections::BTreeMap;
+
+use codec::Protocol;
+use serde_json::{Map, Value as Json, json};
+use sha2::{Digest as _, Sha256};
+
+use super::view::STAND_INS;
+use super::{AT_ONCE_MS, CLEANER, Common, Sequence, Timing};
+use crate::api;
+use crate::brokers::difference::Difference;
+use crate::brokers::template::texts_in;
+use crate::brokers::{Case, Consent};
+use crate::case::expect::Datum;
+
+/// The path of a difference in when a response comes, and its two values.
+pub(crate) const WHEN: &str = "the time of the response";
+pub(crate) const TIMES: [&str; 2] = ["at once", "after the wait"];
+/// The pause that a saved case gives a change to take effect.
+const PACE_MS: u64 = 300;
+
+/// A shrunk sequence, and what two brokers answered.
+pub(crate) struct Witness<'w> {
+    pub sequence: &'w Sequence,
+    /// The views of both responses to each step.
+    pub views: &'w [[Json; 2]],
+    /// The step that shows the difference.
+    pub step: usize,
+    pub difference: &'w Difference,
+    /// The name of the first broker.
+    pub reference: &'w str,
+}
+
+impl Witness<'_> {
+    /// Returns case files that may tell the brokers apart, the most precise first, each with its case.
+    pub fn cases(&self, protocol: &Protocol, common: &Common) -> Vec<(Json, Case)> {
+        self.endings().into_iter().filter_map(|ending| self.case(protocol, common, ending).ok()).collect()
+    }
+
+    /// The keys of the step that shows the difference.
+    fn endings(&self) -> Vec<Json> {
+        let Difference { path, values: [want, got] } = self.difference;
+        let usual = self.codes(self.step);
+        if path == WHEN {
+            let waits = want.as_ref().is_some_and(|want| want == TIMES[1]);
+            return vec![if waits {
+                json!({ "expect": "silent" })
+            } else {
+                json!({ "expect": usual, "deadline_ms": AT_ONCE_MS })
+            }];
+        }
+        if path.is_empty() {
+            return vec![json!({ "expect": usual })];
+        }
+        let own = Vec::from_iter(self.sequence.moves[self.step].keep.iter().map(|(name, _)| format!("${name}")));
+        let can_say = |value: &Json| is_plain(value) && !own.iter().any(|name| value == name);
+        let mut expected = Vec::new();
+        match (want, got) {
+            (Some(want), _) if can_say(want) => expected.push((path.clone(), want.clone())),
+            (Some(Json::Object(fields)), None) => {
+                let field = fields.iter().find(|(_, value)| value.is_string() && can_say(value));
+                expected.extend(field.map(|(name, value)| (format!("{path}.{name}"), value.clone())));
+            }
+            (None, _) => expected.push((path.clone(), json!({ "absent": true }))),
+            (_, Some(got)) if can_say(got) || got.is_null() => expected.push((path.clone(), json!({ "not": got }))),
+            _ => {}
+        }
+        // A selector may be ambiguous, so the next best is all values of one field, in any order.
+        let [want, got] = self.views[self.step].each_ref().map(columns);
+        let near = without_selectors(path);
+        let differing =
+            want.keys().chain(got.keys()).filter(|path| path.contains("[]") && want.get(*path) != got.get(*path));
+        let mut differing = Vec::from_iter(differing);
+        differing.sort_by_key(|path| !path.starts_with(&near));
+        let values = differing.into_iter().map(|path| (path.clone(), want.get(path).cloned().unwrap_or_default()));
+        expected.extend(
+            values.filter(|(_, values)| values.iter().all(can_say)).take(2).map(|(path, values)| (path, values.into())),
+        );
+        expected.into_iter().map(|(path, value)| json!({ "expect": { path: value } })).collect()
+    }
+
+    /// Expects the error codes that the first broker returned.
+    fn codes(&self, step: usize) -> Json {
+        let (asked, view) = (&self.sequence.moves[step], &self.views[step][0]);
+        if asked.timing == Timing::Unanswered {
+            return "nothing".into();
+        }
+        if !view.is_object() {
+            return view.clone();
+        }
+        let paths = api::named(asked.api).into_iter().flat_map(|facts| &facts.error_codes);
+        let expected = paths.filter_map(|path| {
+            let (text, codes) = (path.to_string(), Vec::from_iter(path.find(view).map(Datum::json)));
+            let first = codes.first()?.clone();
+            let value = match text.contains("[]") {
+                true if codes.iter().all(|code| *code == first) => json!({ "all": first }),
+                true => codes.into(),
+                false => first,
+            };
+            Some((text, value))
+        });
+        Json::Object(expected.collect())
+    }
+
+    fn case(&self, protocol: &Protocol, common: &Common, ending: Json) -> anyhow::Result<(Json, Case)> {
+        let (moves, last) = (&self.sequence.moves, &self.sequence.moves[self.step]);
+        let mut steps: Vec<Map<String, Json>> = moves.iter().map(super::Move::to_json).collect();
+        for (index, step) in steps.iter_mut().enumerate() {
+            let pause = moves[..index].last().map_or(0, |before| before.pause_ms(PACE_MS));
+            step.extend((pause > 0).then(|| ("after_ms".to_owned(), pause.into())));
+            step.insert("expect".to_owned(), self.codes(index));
+        }
+        steps[self.step].extend(ending.as_object().cloned().unwrap_or_default());
+        let text = json!([steps, self.sequence.configs]).to_string();
+        let id = format!("sequence-{}", codec::hex(&Sha256::digest(text)[..4]));
+        let what = if self.difference.path.is_empty() {
+            "the response".to_owned()
+        } else {
+            without_selectors(&self.difference.path)
+        };
+        let mut head = json!({
+            "id": id, "versions": last.version.to_string(), "level": "observed", "consent": "hostile",
+            "cite": [format!("{}Response", last.api)],
+            "requires": format!("After these steps, {what} is as on {}.", self.reference),
+        });
+        if moves.iter().any(|one| one.timing == Timing::Compacts) {
+            head["needs"] = json!({ CLEANER.0: { "at_most": CLEANER.1 } });
+        }
+        let mut file =
+            self.sequence.file(protocol, common, last.api, head, steps.into_iter().map(Json::from).collect());
+        forget_unused(&mut file);
+        let load = |file: &Json| super::only(crate::brokers::load(&[("sequence", &file.to_string())], protocol));
+        if !load(&file)?.needed.contains(&Consent::Hostile) {
+            file["cases"][0]["consent"] = "writes".into();
+        }
+        Ok((file.clone(), load(&file)?))
+    }
+}
+
+/// Removes the variables that no step uses.
+fn forget_unused(file: &mut Json) {
+    let texts = texts_in(file).join(" ");
+    for step in file["cases"][0]["steps"].as_array_mut().into_iter().flatten().filter_map(Json::as_object_mut) {
+        step.get_mut("keep").and_then(Json::as_object_mut).into_iter().for_each(|keep| {
+            keep.retain(|name, _| texts.contains(&format!("${name}")));
+        });
+        step.retain(|key, value| key != "keep" || *value != json!({}));
+    }
+}
+
+/// Whether a case can expect this value as it is.
+fn is_plain(value: &Json) -> bool {
+    !value.is_object() && !value.is_array() && !STAND_INS.iter().any(|text| value == text)
+}
+
+/// Turns `Topics[Name=t].Partitions[0].Offset` into `Topics[].Partitions[].Offset`.
+pub(crate) fn without_selectors(path: &str) -> String {
+    let pieces = path.split('[').map(|piece| piece.rsplit_once(']').map_or(piece, |(_, rest)| rest));
+    Vec::from_iter(pieces).join("[]")
+}
+
+/// The sorted values at each path without selectors.
+fn columns(view: &Json) -> BTreeMap<String, Vec<Json>> {
+    fn collect(path: &str, value: &Json, all: &mut BTreeMap<String, Vec<Json>>) {
+        match value {
+            Json::Object(fields) if !fields.contains_key("hex") => {
+                let dot = if path.is_empty() { "" } else { "." };
+                fields.iter().for_each(|(name, value)| collect(&format!("{path}{dot}{name}"), value, all));
+            }
+            Json::Array(elements) => elements.iter().for_each(|element| collect(&format!("{path}[]"), element, all)),
+            _ => all.entry(path.to_owned()).or_default().push(value.clone()),
+        }
+    }
+    let mut all = BTreeMap::new();
+    collect("", view, &mut all);
+    all.values_mut().for_each(|values| values.sort_by_cached_key(Json::to_string));
+    all
+}

@@ -1,0 +1,111 @@
+use messages::owned::{CreateAclsRequest, DeleteAclsRequest, FetchRequest, MetadataRequest, ProduceRequest};
+
+use super::view::Names;
+use super::*;
+use crate::brokers::Consent;
+use crate::brokers::difference::in_views;
+
+/// Each value of a body that is no struct and no array, after its field.
+fn leaves<'j>(field: &'j str, json: &'j Json) -> Vec<(&'j str, &'j Json)> {
+    match json {
+        Json::Object(fields) => fields.iter().flat_map(|(name, value)| leaves(name, value)).collect(),
+        Json::Array(elements) => elements.iter().flat_map(|element| leaves(field, element)).collect(),
+        _ => vec![(field, json)],
+    }
+}
+
+#[test]
+fn sequences_name_only_their_own_resources() {
+    let protocol = definitions::bundled();
+    let common = Common::all(protocol);
+    for sequence in samples(protocol, 1500) {
+        for one in sequence.moves.iter().chain(&sequence.cleanup(protocol, &common)) {
+            let spec = protocol.api(one.api, codec::MessageKind::Request).unwrap();
+            let fields = spec.fields.iter().chain(spec.structs.values().flat_map(|inner| &inner.fields));
+            let named = fields.filter(|field| field.entity_type.is_some() && field.name.as_ref() != "Name");
+            let named = Vec::from_iter(named.map(|field| &*field.name));
+            for (field, value) in leaves("", &one.body) {
+                let is_own = value.as_str().is_some_and(|text| text.trim_start_matches("User:").starts_with('$'));
+                let must_be_own = field.starts_with("ResourceName") || field.starts_with("Principal");
+                assert!(is_own || !must_be_own, "{one:?}");
+                assert!(is_own || !named.contains(&field) || value.is_null() || *value == -1, "{field} in {one:?}");
+            }
+            let topics = ["/Topics", "/TopicData"].into_iter().filter_map(|key| one.body.pointer(key)?.as_array());
+            let mut names = topics.flatten().filter_map(|topic| topic["Name"].as_str());
+            assert!(names.all(|name| name.starts_with('$')), "{one:?}");
+        }
+        if sequence.moves.iter().any(|one| one.api == CreateAclsRequest::API) {
+            assert!(sequence.cleanup(protocol, &common).iter().any(|one| one.api == DeleteAclsRequest::API));
+        }
+    }
+}
+
+#[test]
+fn without_the_consent_no_batch_is_broken() {
+    let protocol = definitions::bundled();
+    let common = Common { may_break_batches: false, ..Common::all(protocol) };
+    for number in 0..300 {
+        let (sequence, _) = Sequence::generate(protocol, &common, &Vec::from_iter(number << 8..(number + 1) << 8));
+        let case = sequence.case(protocol, &common, number).unwrap();
+        assert!(case.needed.iter().all(|consent| *consent <= Consent::Writes), "{sequence:?}");
+    }
+}
+
+#[test]
+fn seeds_with_the_same_start_give_the_same_first_steps() {
+    let protocol = definitions::bundled();
+    let bodies = |seeds: &[u64]| {
+        let moves = Sequence::generate(protocol, &Common::all(protocol), seeds).0.moves;
+        Vec::from_iter(moves.into_iter().map(|one| one.body))
+    };
+    let (short, long) = (bodies(&[1, 2, 3, 4, 5]), bodies(&[1, 2, 3, 4, 5, 6, 7, 8]));
+    assert!(!short.is_empty() && long.len() > short.len() && long.starts_with(&short));
+}
+
+#[test]
+fn shrinking_keeps_the_cause_and_the_steps_that_it_needs() {
+    let step = |api, body, keep: &[&str]| Move {
+        api,
+        body,
+        keep: keep.iter().map(|name| (name.to_string(), "")).collect(),
+        ..Move::default()
+    };
+    let mut moves = vec![step(MetadataRequest::API, json!({}), &[]); 12];
+    moves[2] = step(MetadataRequest::API, json!({}), &["id_a"]);
+    moves[7] = step(ProduceRequest::API, json!({ "TopicId": "$id_a" }), &[]);
+    moves[11] = Move {
+        oddity: "varying MinBytes".into(),
+        plain: Some(json!({})),
+        ..step(FetchRequest::API, json!({ "MinBytes": 0 }), &[])
+    };
+    let sequence = Sequence { configs: [("segment.ms".to_owned(), "1".to_owned())].into(), moves };
+    let shrunk = sequence.shrunk(&mut |smaller| {
+        smaller.moves.iter().any(|one| one.api == ProduceRequest::API).then(|| smaller.moves.len() - 1)
+    });
+    assert_eq!(Vec::from_iter(shrunk.moves.iter().map(Move::label)), ["Metadata", "Produce", "Fetch"]);
+    assert!(shrunk.configs.is_empty() && shrunk.moves[0].keep.len() == 1);
+}
+
+#[test]
+fn ids_may_differ_but_one_that_is_used_again_shows() {
+    let view = |first: i64, second: i64| {
+        let ids = vec![("$producer_a".to_owned(), first.into()), ("$producer_b".to_owned(), second.into())];
+        Names { prefix: "conform-1".to_owned(), ids, ..Names::default() }
+            .view(&Move::default(), json!({ "ProducerId": second }))
+    };
+    assert_eq!(in_views(&view(0, 1), &view(7000, 9000)), []);
+    assert_eq!(
+        in_views(&view(0, 1), &view(7000, 7000))[0].values,
+        ["$producer_b", "$producer_a"].map(|name| Some(name.into()))
+    );
+}
+
+#[test]
+fn a_listing_keeps_only_the_entries_of_the_sequence() {
+    let names = Names { prefix: "conform-1".to_owned(), ..Names::default() };
+    let listed = json!({ "Topics": [{ "Name": "orders" }, { "Name": "conform-1-plain" }] });
+    let asked =
+        |topics| Move { api: MetadataRequest::API, version: 9, body: json!({ "Topics": topics }), ..Move::default() };
+    assert_eq!(names.view(&asked(Json::Null), listed.clone()), json!({ "Topics": [{ "Name": "$prefix-plain" }] }));
+    assert_eq!(names.view(&asked(json!([])), listed)["Topics"][0]["Name"], "orders");
+}

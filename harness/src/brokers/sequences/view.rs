@@ -1,0 +1,154 @@
+//! Rewrites a response so that it is the same on two brokers that behave alike. A name or an id becomes the variable that
+//! holds it. So a broker that hands out an id again shows the older variable.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use messages::owned::{ListGroupsRequest, ListTransactionsRequest, MetadataRequest, Request as _};
+use serde_json::Value as Json;
+
+use super::Move;
+use super::scene::kind_of;
+
+/// Stand-ins for values that a broker chooses, and that no variable holds.
+pub(super) const STAND_INS: [&str; 6] = [AN_ID, ANOTHER_NODE, SOME_NODES, OWN_PORT, NOW, A_TEXT];
+const AN_ID: &str = "(an id)";
+const ANOTHER_NODE: &str = "(another node)";
+const SOME_NODES: &str = "(of the cluster)";
+const OWN_PORT: &str = "(its port)";
+const NOW: &str = "(about now)";
+const A_TEXT: &str = "(a text)";
+
+/// Fields that depend on the machine, on the size of the cluster or on the compressor, or that are meant for humans.
+const IGNORED: [&str; 11] = [
+    "Brokers",
+    "NodeEndpoints",
+    "ClusterId",
+    "ClientHost",
+    "ReplicationFactor",
+    "CoordinatorEpoch",
+    "ErrorMessage",
+    "BatchIndexErrorMessage",
+    "Crc",
+    "BatchLength",
+    "_tags",
+];
+/// Fields that no client reads beside an error.
+const RESULTS: [&str; 12] = [
+    "BaseOffset",
+    "LogAppendTimeMs",
+    "LogStartOffset",
+    "HighWatermark",
+    "LastStableOffset",
+    "AbortedTransactions",
+    "Records",
+    "LowWatermark",
+    "Offset",
+    "Timestamp",
+    "EndOffset",
+    "Configs",
+];
+/// A tombstone's time is a day ahead of the broker's clock.
+const NEAR_MS: i64 = 2 * 86_400_000;
+
+/// The values that one broker has for the variables of a sequence.
+#[derive(Debug, Default)]
+pub(crate) struct Names {
+    pub prefix: String,
+    /// The names that the setup chose, each with its variable.
+    pub given: BTreeMap<String, String>,
+    /// The ids that the broker chose, each after its variable, oldest first.
+    pub ids: Vec<(String, Json)>,
+    /// The id of the node under test.
+    pub node: Option<i64>,
+    /// The port that it advertises, and the ids of the next nodes.
+    pub port: Option<i32>,
+    pub nodes: Vec<i64>,
+    /// The time, in milliseconds since 1970.
+    pub now: i64,
+}
+
+impl Names {
+    /// Rewrites the body of the response to a move.
+    pub fn view(&self, asked: &Move, body: Json) -> Json {
+        let mut view = self.value("", body);
+        let is_all = |topics: &Json| topics.is_null() || asked.version == 0 && topics.get(0).is_none();
+        let key = match asked.api {
+            MetadataRequest::API if asked.body.get("Topics").is_some_and(is_all) => "Name",
+            ListGroupsRequest::API => "GroupId",
+            ListTransactionsRequest::API => "TransactionalId",
+            _ => return view,
+        };
+        // A listing also has what belongs to other users and other sequences.
+        let is_foreign = |entry: &Json| entry[key].as_str().is_some_and(|name| !name.starts_with('$'));
+        for list in
+            view.as_object_mut().into_iter().flat_map(|fields| fields.values_mut()).filter_map(Json::as_array_mut)
+        {
+            list.retain(|entry| !is_foreign(entry));
+        }
+        view
+    }
+
+    fn value(&self, field: &str, value: Json) -> Json {
+        let is_time = field.ends_with("Timestamp") || field.ends_with("TimeMs");
+        match (field, value) {
+            (_, Json::Object(mut fields)) => {
+                // The value of a transaction's marker is the epoch of its coordinator.
+                for (sign, field) in [("Port", "Host"), ("ControlType", "Value")] {
+                    if fields.get(sign).is_some_and(|value| !value.is_null()) {
+                        fields.shift_remove(field);
+                    }
+                }
+                if fields.get("NodeId").and_then(Json::as_i64).is_some_and(|node| node >= 0 && Some(node) != self.node)
+                {
+                    fields.shift_remove("Port");
+                }
+                if fields.get("ErrorCode").is_some_and(|code| *code != 0) {
+                    fields.retain(|name, _| !RESULTS.contains(&&**name));
+                }
+                let compared = fields.into_iter().filter(|(name, _)| !IGNORED.contains(&&**name));
+                compared
+                    .map(|(name, value)| (self.value(&name, value), name))
+                    .map(|(value, name)| (name, value))
+                    .collect()
+            }
+            // The comparison ignores the order of elements, but that of headers counts.
+            ("Headers", Json::Array(headers)) => Json::from(headers).to_string().into(),
+            ("ReplicaNodes" | "IsrNodes", Json::Array(nodes)) => {
+                let distinct = nodes.iter().map(Json::as_i64).collect::<BTreeSet<_>>().len();
+                if distinct == nodes.len() && distinct > 0 { SOME_NODES.into() } else { nodes.into() }
+            }
+            (_, Json::Array(elements)) => elements.into_iter().map(|element| self.value(field, element)).collect(),
+            ("ProducerId", value) if value != -1 => self.id(&["producer"], &value),
+            ("SessionId", value) if value != 0 => self.id(&["session"], &value),
+            ("TopicId", value) if value.as_str().and_then(codec::parse_uuid) != Some([0; 16]) => match value {
+                Json::String(id) if id == super::twist::NO_SUCH_ID => id.into(),
+                _ => self.id(&["topic", "id"], &value),
+            },
+            ("MemberId" | "Leader", Json::String(id)) if !id.is_empty() && id != format!("{}-other", self.prefix) => {
+                self.id(&["member"], &id.into())
+            }
+            ("LeaderId" | "NodeId" | "PreferredReadReplica", value) if value != -1 => {
+                if value.as_i64() == self.node { "$node" } else { ANOTHER_NODE }.into()
+            }
+            ("ControllerId", value) if value.as_i64().is_some_and(|id| self.nodes.len() != 1 || self.nodes == [id]) => {
+                SOME_NODES.into()
+            }
+            ("Port", value) if value.as_i64() == self.port.map(i64::from) => OWN_PORT.into(),
+            ("ThrottleTimeMs", value) if value.as_i64() > Some(0) => 0.into(),
+            ("Documentation", Json::String(text)) if !text.is_empty() => A_TEXT.into(),
+            (_, value) if is_time && value.as_i64().is_some_and(|time| time.abs_diff(self.now) < NEAR_MS as u64) => {
+                NOW.into()
+            }
+            (_, Json::String(text)) => {
+                self.given.get(&text).cloned().unwrap_or_else(|| text.replace(&self.prefix, "$prefix")).into()
+            }
+            (_, value) => value,
+        }
+    }
+
+    fn id(&self, kinds: &[&str], value: &Json) -> Json {
+        let holds =
+            |(name, own): &&(String, Json)| own == value && kind_of(name).is_some_and(|kind| kinds.contains(&kind));
+        self.ids.iter().find(holds).map_or(AN_ID, |(name, _)| name).into()
+    }
+}

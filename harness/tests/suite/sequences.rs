@@ -1,0 +1,44 @@
+//! `diff-brokers --sequences` as a user runs it, on in-memory brokers.
+
+use kafka_conform::tester::fake_broker::{self, FAULTS};
+
+use crate::promises::suite;
+
+fn broker(fault: Option<&str>) -> String {
+    let fault = fault.map(|name| FAULTS.iter().find(|fault| fault.name == name).unwrap());
+    fake_broker::start(0, fault).unwrap().0.to_string()
+}
+
+#[test]
+fn a_difference_becomes_a_case_that_tells_the_brokers_apart() {
+    let (folder, correct, faulty) = (tempfile::tempdir().unwrap(), broker(None), broker(Some("headers-dropped")));
+    let (code, printed, _) =
+        suite(folder.path(), &["diff-brokers", &correct, &faulty, "--sequences", "30", "--allow-writes"]);
+    assert_eq!(code, Some(1), "{printed}");
+    let shrunk = |line: &str| {
+        line.contains("in the sequence ") && line.matches("Produce").count() == 1 && line.matches("Fetch").count() == 1
+    };
+    assert!(printed.lines().any(shrunk), "{printed}");
+    let command = printed.split_once("To run them: kafka-conform ").unwrap().1.lines().next().unwrap();
+    for (address, due) in [(&correct, 0), (&faulty, 1)] {
+        let arguments = shell_words::split(&command.replace("HOST:PORT", address)).unwrap();
+        let (code, printed, said) = suite(folder.path(), &Vec::from_iter(arguments.iter().map(String::as_str)));
+        assert_eq!(code, Some(due), "{printed}{said}");
+    }
+}
+
+#[test]
+fn equal_brokers_have_no_difference() {
+    let folder = tempfile::tempdir().unwrap();
+    let arguments = ["diff-brokers", &broker(None), &broker(None), "--sequences", "40", "--allow-writes"];
+    let (code, printed, said) = suite(folder.path(), &arguments);
+    assert!(code == Some(0) && printed.contains("0 differences in the responses to 40 sequences"), "{printed}{said}");
+    assert!(!folder.path().join("conform-cases").exists());
+}
+
+#[test]
+fn sequences_need_the_consent_to_write() {
+    let folder = tempfile::tempdir().unwrap();
+    let (code, _, said) = suite(folder.path(), &["diff-brokers", &broker(None), &broker(None), "--sequences", "1"]);
+    assert!(code == Some(2) && said.contains("--allow-writes"), "{said}");
+}

@@ -104,6 +104,8 @@ func main() {
 		fmt.Printf("%s: sensitive %t, value %q\n", password, config.IsSensitive, *config.Value)
 	case "assignment":
 		assignment()
+	case "no-max-timestamp":
+		noMaxTimestamp()
 	case "same-count":
 		request := kmsg.NewPtrCreatePartitionsRequest()
 		request.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 1}}

@@ -13,6 +13,7 @@ mod lint;
 pub mod live;
 pub(crate) mod message;
 mod mismatch;
+pub(crate) mod reach;
 pub mod releases;
 mod results;
 pub(crate) mod sequences;

@@ -1,21 +1,30 @@
-//! `coverage`: finds rules that the codec cases do not test.
+//! `coverage`: finds what the codec cases or the broker cases do not test.
 
-use super::selection::loaded;
+use super::selection::{cases_like, loaded};
 use super::{CommandResult, Exit, Failure};
 use crate::all_cases::Cases;
+use crate::brokers::reach::Reach;
 use crate::output;
 use crate::tester::coverage::{Coverage, measure};
 
-/// Measure the coverage of the codec cases: every mutant (a layout with one fault) must be caught by a case
+/// Show what the codec cases or the broker cases do not test
+///
+/// For codecs, every mutant (a layout with one fault) must be caught by a case. For brokers, it lists the APIs that no
+/// written case sends, the request fields that none varies, the response fields that none asserts, and the error codes
+/// that none expects.
 #[derive(clap::Args)]
-#[command(after_help = "Example:
+#[command(after_help = "Examples:
   kafka-conform coverage DescribeConfigsResponse
+  kafka-conform coverage --role broker Fetch
 
-Exits with 1 if a mutant survives, which means that its rule is untested.")]
+Exits with 1 if a mutant survives, which means that its rule is untested. The lists for brokers exit with 0.")]
 pub struct Args {
     /// Measure only these messages
     #[arg(value_name = "MESSAGE")]
     messages: Vec<String>,
+    /// Whose cases to measure
+    #[arg(long, default_value = "codec", value_parser = ["codec", "broker"])]
+    role: String,
     #[command(flatten)]
     output: super::options::Output,
     /// Also print the case that caught each mutant
@@ -33,6 +42,9 @@ pub fn run(args: Args) -> CommandResult {
         .map(|name| super::layout::messages(protocol, name, None))
         .collect::<Result<Vec<_>, _>>()?;
     let names: Vec<String> = names.concat().iter().map(|spec| spec.name.to_string()).collect();
+    if args.role == "broker" {
+        return of_brokers(&names);
+    }
     let mut patterns = Vec::new();
     for name in &names {
         // The frames of all messages count for a header.
@@ -61,4 +73,27 @@ pub fn run(args: Args) -> CommandResult {
     text += &format!("{}\n", coverage.all);
     output::result(&text, || serde_json::json!(coverage))?;
     Ok(if coverage.untested.is_empty() { Exit::Expected } else { Exit::Failed })
+}
+
+/// Lists what the written broker cases leave out of these messages, or of all.
+fn of_brokers(messages: &[String]) -> CommandResult {
+    let mut cases = cases_like(&["broker/**".to_owned()], &[])?.brokers;
+    cases.retain(|case| case.head.file.ends_with(".json"));
+    let is_wanted = |spec: &codec::MessageSpec| messages.is_empty() || messages.iter().any(|name| **name == *spec.name);
+    let reach = Reach::of(definitions::bundled(), &cases, &is_wanted);
+    let shares = [
+        (&reach.apis, "APIs", "sent"),
+        (&reach.request_fields, "request fields", "varied"),
+        (&reach.response_fields, "response fields", "asserted"),
+        (&reach.error_codes, "error codes", "expected"),
+    ];
+    // An error code belongs to no message.
+    let shares = &shares[..if messages.is_empty() { 4 } else { 3 }];
+    let left =
+        shares.iter().flat_map(|(share, _, verb)| share.left.iter().map(move |name| format!("not {verb}: {name}\n")));
+    let sums = shares
+        .iter()
+        .map(|(share, what, verb)| format!("{} of {} {what} are {verb}\n", share.used, share.used + share.left.len()));
+    output::result(&left.chain(sums).collect::<String>(), || serde_json::json!(reach))?;
+    Ok(Exit::Expected)
 }

@@ -14,7 +14,7 @@ use crate::brokers::Case;
 use crate::brokers::difference::{Difference, Found, in_views};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::sequences::saved::{TIMES, WHEN};
-use crate::brokers::sequences::view::Names;
+use crate::brokers::sequences::view::{Names, level};
 use crate::brokers::sequences::{AT_ONCE_MS, CLEANER, Common, DEADLINE_MS, Move, Sequence, Timing, VERSION};
 use crate::brokers::transcript::{Received, Stopped};
 use crate::brokers::{Consent, Step};
@@ -136,7 +136,8 @@ fn compare(
         let first = early.next().flatten().unwrap_or_else(|| players[side].receive(index, until(DEADLINE_MS)));
         players[side].insist(index, asked, &requests[side], first)
     });
-    let views = [0, 1].map(|side| players[side].view(index, asked, &requests[side], &received[side]));
+    let mut views = [0, 1].map(|side| players[side].view(index, asked, &requests[side], &received[side]));
+    level(asked, &mut views);
     let broker = players[0].run.broker;
     let is_routed = (0..2).any(|side| players[side].run.broker.sends_on(&requests[side], &received[side]));
     let mut differences = if is_routed { Vec::new() } else { in_views(&views[0], &views[1]) };

@@ -188,13 +188,15 @@ impl Hunt<'_> {
 
     /// Finds the suspect that stops a broker when it runs alone, and shrinks it. The broker runs again afterwards.
     fn autopsy(&self, shared: &Shared, side: usize, suspects: &VecDeque<Sequence>) -> Option<Cause> {
-        (self.restart)(side).then_some(())?;
+        // Two brokers of one kind may both have stopped.
+        let revive = || (0..2).all(|side| self.connect(side).is_ok() || (self.restart)(side));
+        revive().then_some(())?;
         let kills = |sequence: &Sequence| {
             let brokers = [self.connect(0).ok()?, self.connect(1).ok()?];
             let (brokers, number) = (brokers.each_ref(), shared.runs.fetch_add(1, Ordering::Relaxed));
             let case = sequence.case(brokers[0].protocol, &Common::of(brokers), number).ok()?;
             let found = play(brokers, sequence, &case, SHRINKING_MS).ok().and_then(|mut played| played.found.pop());
-            (!interrupted() && self.connect(side).is_err() && (self.restart)(side)).then_some(found)?
+            (!interrupted() && self.connect(side).is_err() && revive()).then_some(found)?
         };
         let (step, suspect) = suspects.iter().find_map(|suspect| Some((kills(suspect)?.0, suspect)))?;
         let sequence = suspect.up_to(step).shrunk(&mut |smaller| Some(kills(smaller)?.0));

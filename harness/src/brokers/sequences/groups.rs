@@ -30,7 +30,9 @@ fn group(scene: &mut Scene) -> usize {
 }
 
 fn ask_to_join(scene: &mut Scene, group: usize, version: i16, (id, instance): (&str, Option<&str>)) -> Option<()> {
-    let names = scene.pick(&[&["range"][..], &["range", "sticky"], &["sticky", "range"]]);
+    // Members never tie in their vote, because a broker may break a tie in any way.
+    let own = format!("own-{}", scene.moves.len());
+    let names = scene.pick(&[&["range"][..], &["range", "sticky"], &[&own, "range"]]).to_vec();
     let protocols =
         Json::from_iter(names.iter().map(|name| json!({ "Name": name, "Metadata": { "hex": SUBSCRIPTION } })));
     let body = json!({

@@ -57,6 +57,9 @@ impl Witness<'_> {
         let can_say = |value: &Json| is_plain(value) && !own.iter().any(|name| value == name);
         let mut expected = Vec::new();
         match (want, got) {
+            (Some(want), _) if path.ends_with(".hex") => {
+                expected.push((path.trim_end_matches(".hex").to_owned(), json!({ "hex": want })));
+            }
             (Some(want), _) if can_say(want) => expected.push((path.clone(), want.clone())),
             (Some(Json::Object(fields)), None) => {
                 let field = fields.iter().find(|(_, value)| value.is_string() && can_say(value));

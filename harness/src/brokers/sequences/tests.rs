@@ -109,3 +109,20 @@ fn a_listing_keeps_only_the_entries_of_the_sequence() {
     assert_eq!(names.view(&asked(Json::Null), listed.clone()), json!({ "Topics": [{ "Name": "$prefix-plain" }] }));
     assert_eq!(names.view(&asked(json!([])), listed)["Topics"][0]["Name"], "orders");
 }
+
+#[test]
+fn a_broker_may_return_fewer_batches_but_not_none() {
+    let view = |count: i64| {
+        let batches = Json::from_iter((0..count).map(|offset| json!({ "BaseOffset": offset })));
+        json!({ "Responses": [{ "Topic": "$topic", "Partitions": [{ "PartitionIndex": 0, "Records": batches }] }] })
+    };
+    let differs = |limit: i32, counts: [i64; 2]| {
+        let mut views = counts.map(view);
+        view::level(
+            &Move { api: FetchRequest::API, body: json!({ "MaxBytes": limit }), ..Move::default() },
+            &mut views,
+        );
+        !in_views(&views[0], &views[1]).is_empty()
+    };
+    assert_eq!([differs(1 << 20, [1, 3]), differs(1 << 20, [3, 0]), differs(1, [1, 3])], [false, true, true]);
+}

@@ -1,6 +1,7 @@
 //! Makes a valid request nearly valid: it varies one field, which it chooses from the request's definition.
 
 use codec::{ApiVersion, FieldSpec, FieldType, MessageKind, MessageSpec};
+use messages::owned::{DescribeTopicPartitionsRequest, Request as _};
 use serde_json::{Value as Json, json};
 
 use super::scene::{Scene, kind_of};
@@ -72,6 +73,8 @@ pub(super) fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
     let mut spots = search.spots;
     // A request whose time counts keeps its wait.
     spots.retain(|spot| plain.timing != Timing::MayWait || spot.name != "MaxWaitMs");
+    // Without topics it lists those of others, and its limit would cut the list anywhere.
+    spots.retain(|spot| plain.api != DescribeTopicPartitionsRequest::API || spot.name != "Topics");
     let Spot { parent, key, name, values } = spots.get(scene.choose(spots.len()))?;
     let (mut body, value) = (plain.body.clone(), scene.pick(values));
     match body.pointer_mut(parent)? {

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use messages::owned::{ListGroupsRequest, ListTransactionsRequest, MetadataRequest, Request as _};
-use serde_json::Value as Json;
+use messages::owned::{FetchRequest, ListGroupsRequest, ListTransactionsRequest, MetadataRequest, Request as _};
+use serde_json::{Map, Value as Json};
 
 use super::Move;
 use super::scene::kind_of;
+use crate::case::expect::Path;
 
 /// Stand-ins for values that a broker chooses, and that no variable holds.
 pub(super) const STAND_INS: [&str; 6] = [AN_ID, ANOTHER_NODE, SOME_NODES, OWN_PORT, NOW, A_TEXT];
@@ -33,7 +34,7 @@ const IGNORED: [&str; 11] = [
     "_tags",
 ];
 /// Fields that no client reads beside an error.
-const RESULTS: [&str; 12] = [
+const RESULTS: [&str; 19] = [
     "BaseOffset",
     "LogAppendTimeMs",
     "LogStartOffset",
@@ -46,6 +47,13 @@ const RESULTS: [&str; 12] = [
     "Timestamp",
     "EndOffset",
     "Configs",
+    "ProducerId",
+    "ProducerEpoch",
+    "GenerationId",
+    "ProtocolType",
+    "ProtocolName",
+    "Leader",
+    "Assignment",
 ];
 /// A tombstone's time is a day ahead of the broker's clock.
 const NEAR_MS: i64 = 2 * 86_400_000;
@@ -151,4 +159,46 @@ impl Names {
             |(name, own): &&(String, Json)| own == value && kind_of(name).is_some_and(|kind| kinds.contains(&kind));
         self.ids.iter().find(holds).map_or(AN_ID, |(name, _)| name).into()
     }
+}
+
+/// Cuts the batches of each partition to the number that both brokers returned. Within the limits of a request a broker
+/// may return any number above none, and Apache Kafka stops at the end of a segment.
+pub(crate) fn level(asked: &Move, views: &mut [Json; 2]) {
+    const ROOMY: i64 = 1 << 20;
+    let limits = ["MaxBytes", "Topics[].Partitions[].PartitionMaxBytes"].map(Path::parse);
+    let is_roomy = |path: &Path| path.find(&asked.body).all(|limit| limit.number() >= Some(ROOMY));
+    if asked.api != FetchRequest::API || !limits.iter().flatten().all(is_roomy) {
+        return;
+    }
+    let [mut ones, others] = views.each_mut().map(partitions);
+    for (key, other) in others {
+        let Some(one) = ones.remove(&key) else { continue };
+        let counts =
+            [&one, &other].map(|partition| partition.get("Records").and_then(Json::as_array).map_or(0, Vec::len));
+        let common = counts[0].min(counts[1]);
+        for partition in [one, other].into_iter().filter(|_| common > 0 && counts[0] != counts[1]) {
+            partition
+                .get_mut("Records")
+                .and_then(Json::as_array_mut)
+                .into_iter()
+                .for_each(|batches| batches.truncate(common));
+            // The list covers the batches that were cut too.
+            partition.shift_remove("AbortedTransactions");
+        }
+    }
+}
+
+/// The partitions of a Fetch response, by their topic and index.
+fn partitions(view: &mut Json) -> BTreeMap<String, &mut Map<String, Json>> {
+    let mut all = BTreeMap::new();
+    for topic in view.get_mut("Responses").and_then(Json::as_array_mut).into_iter().flatten() {
+        let name = format!("{:?}", [topic.get("Topic"), topic.get("TopicId")]);
+        let partitions = topic.get_mut("Partitions").and_then(Json::as_array_mut).into_iter().flatten();
+        all.extend(
+            partitions
+                .filter_map(Json::as_object_mut)
+                .map(|one| (format!("{name} {:?}", one.get("PartitionIndex")), one)),
+        );
+    }
+    all
 }

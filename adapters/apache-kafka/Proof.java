@@ -1,5 +1,6 @@
-// Shows without the suite that Apache Kafka returns aborted records after a failover (docs/apache-kafka.md).
-// usage: java -cp 'JARS/*' AbortedAfterFailover.java, where JARS is a folder with the jars of a broker.
+// Shows faults of Apache Kafka with its own client, without the suite (docs/apache-kafka.md).
+// usage: java -cp 'JARS/*' Proof.java aborted-after-failover|hangs-after-a-kill
+// JARS is a folder with the jars of a broker.
 
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -14,19 +15,24 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.ListOffsetsOptions;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.ElectionType;
+import org.apache.kafka.common.IsolationLevel;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.TopicPartitionInfo;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.kafka.common.utils.Utils;
 
-public class AbortedAfterFailover {
+public class Proof {
     static final TopicPartition PARTITION = new TopicPartition("t", 0);
     static final List<Process> STARTED = new CopyOnWriteArrayList<>();
     /** The ports of the controller, and of the nodes 1 and 2. */
@@ -40,8 +46,56 @@ public class AbortedAfterFailover {
             PORTS[at] = sockets.get(at).getLocalPort();
         }
         for (var socket : sockets) socket.close();
-        data = Files.createTempDirectory("aborted-after-failover");
-        Runtime.getRuntime().addShutdownHook(new Thread(AbortedAfterFailover::cleanUp));
+        data = Files.createTempDirectory("kafka-proof");
+        Runtime.getRuntime().addShutdownHook(new Thread(Proof::cleanUp));
+        switch (arguments[0]) {
+            case "aborted-after-failover" -> abortedAfterFailover();
+            case "hangs-after-a-kill" -> hangsAfterAKill();
+            default -> throw new IllegalArgumentException("there is no proof " + arguments[0]);
+        }
+    }
+
+    /** Kills the only node while producers commit. The fault needs a kill between a commit and its markers. */
+    static void hangsAfterAKill() throws Exception {
+        var partitions = IntStream.range(0, 10).mapToObj(index -> new TopicPartition("t", index)).toList();
+        Process broker = start(1);
+        try (var admin = Admin.create(Map.of("bootstrap.servers", bootstrap()))) {
+            admin.createTopics(List.of(new NewTopic("t", partitions.size(), (short) 1))).all().get();
+            for (int kills = 0; kills < 12; kills++) {
+                // Each new producer waits for the end of its predecessor's transaction.
+                var producers = partitions.stream().map(partition -> producer(partition.toString())).toList();
+                Thread.sleep(2000);
+                var all = partitions.stream().collect(Collectors.toMap(one -> one, one -> OffsetSpec.latest()));
+                var ends = admin.listOffsets(all).all().get();
+                var stable = admin.listOffsets(all, new ListOffsetsOptions(IsolationLevel.READ_COMMITTED)).all().get();
+                var hanging = partitions.stream().filter(one -> stable.get(one).offset() < ends.get(one).offset()).toList();
+                if (!hanging.isEmpty()) {
+                    System.out.println("After " + kills + " kills, all transactions have ended, but one hangs in " + hanging);
+                    return;
+                }
+                partitions.forEach(one -> new Thread(() -> commitUntilClosed(producers.get(one.partition()), one)).start());
+                Thread.sleep(3000);
+                broker.destroyForcibly().waitFor();
+                producers.forEach(producer -> producer.close(Duration.ZERO));
+                broker = start(1);
+            }
+        }
+        System.out.println("No transaction hangs");
+    }
+
+    static void commitUntilClosed(KafkaProducer<String, String> producer, TopicPartition to) {
+        try {
+            while (true) {
+                producer.beginTransaction();
+                producer.send(new ProducerRecord<>(to.topic(), to.partition(), null, "v")).get();
+                producer.commitTransaction();
+            }
+        } catch (ExecutionException | InterruptedException | RuntimeException closed) {
+            // The broker was killed.
+        }
+    }
+
+    static void abortedAfterFailover() throws Exception {
         start(1);
         Process second = start(2);
         try (var admin = Admin.create(Map.of("bootstrap.servers", bootstrap()))) {
@@ -82,6 +136,7 @@ public class AbortedAfterFailover {
                 "log.cleaner.dedupe.buffer.size=2097152",
                 "offsets.topic.replication.factor=1",
                 "transaction.state.log.replication.factor=1",
+                "transaction.state.log.num.partitions=3",
                 "transaction.state.log.min.isr=1"));
             java("kafka.tools.StorageTool", "format", "-t", "abcdefghijklmnopqrstuv", "-c", file.toString()).waitFor();
         }
@@ -128,7 +183,7 @@ public class AbortedAfterFailover {
     }
 
     static KafkaProducer<String, String> producer(String id) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap(), "transactional.id", id);
+        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap(), "transactional.id", id, "linger.ms", 0);
         var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
         producer.initTransactions();
         return producer;

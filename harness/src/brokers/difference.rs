@@ -71,6 +71,16 @@ impl Difference {
         }
         about.trim_start().to_owned()
     }
+
+    /// Whether two clusters may differ so by chance: in the node that has a role, or in how far an internal topic has got.
+    pub(super) fn is_choice_of_a_cluster(&self) -> bool {
+        const ROLES: [&str; 5] = ["ControllerId", "LeaderId", "NodeId", "ReplicaNodes[]", "IsrNodes[]"];
+        let (about, is_internal) = (self.about(), self.path.contains("Name=__"));
+        let has_moved = is_internal && ["Offset", "HighWatermark", "Epoch"].iter().any(|end| about.ends_with(end));
+        // No node is -1.
+        let are_set = self.values.iter().all(|value| value.as_ref().is_some_and(Json::is_u64));
+        are_set && (has_moved || ROLES.iter().any(|role| about.ends_with(role)))
+    }
 }
 
 /// A request that two brokers answer differently.
@@ -432,5 +442,17 @@ mod tests {
         let one = seen(0, &["mine", "conform-0-members", "conform-7-group"]);
         assert_eq!(found(one.clone(), seen(1, &["conform-1-members", "mine"])), []);
         assert_eq!(found(one, seen(1, &["conform-1-members"])).len(), 1);
+    }
+
+    #[test]
+    fn clusters_choose_their_leaders_but_must_have_one() {
+        let is_choice = |path: &str, values: [i64; 2]| {
+            Difference { path: path.to_owned(), values: values.map(|value| Some(value.into())) }
+                .is_choice_of_a_cluster()
+        };
+        assert!(is_choice("ControllerId", [1, 3]) && is_choice("Topics[Name=t].Partitions[0].IsrNodes[0]", [1, 3]));
+        assert!(is_choice("Topics[TopicName=__cluster_metadata].Partitions[0].HighWatermark", [9, 7]));
+        assert!(!is_choice("Topics[Name=t].Partitions[0].LeaderId", [1, -1]));
+        assert!(!is_choice("Responses[Topic=t].Partitions[0].HighWatermark", [9, 7]));
     }
 }

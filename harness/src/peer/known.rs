@@ -179,7 +179,9 @@ pub fn known_of(peer: &PeerVersion, other: &str, scenario: &str) -> Option<Strin
 fn listed_for(peer: &PeerVersion, other: &str, scenario: &str, fits: impl Fn(&Known) -> bool) -> Option<String> {
     let met = format!("{other}/{scenario}");
     let is_it = |entry: &&Known| {
-        entry.is_for(&peer.version) && Globs::new(&entry.interop).is_ok_and(|globs| globs.matches(&met)) && fits(entry)
+        // What a client does wrong with a broker, it does wrong with a cluster of it.
+        let is_met = |globs: Globs| globs.matches(&met) || globs.matches(&met.replace("-cluster@", "@"));
+        entry.is_for(&peer.version) && Globs::new(&entry.interop).is_ok_and(is_met) && fits(entry)
     };
     peer.manifest.known.iter().find(is_it).map(|entry| format!("{}: {}", peer.manifest.name, entry.why))
 }
@@ -432,6 +434,7 @@ mod tests {
         let peer = |entry| PeerVersion { manifest: manifest(vec![entry]).into(), version: "1".to_owned() };
         let excuses = |peer: &PeerVersion, what| known_failure(peer, "other@2", "read", what).is_some();
         let (any, narrow) = (peer(entry.clone()), peer(caused(entry, "*unknown codec*")));
+        assert!(known_of(&any, "other-cluster@2", "read").is_some() && known_of(&any, "other-one@2", "read").is_none());
         assert!(excuses(&narrow, "the operation failed: unknown codec 4") && !excuses(&narrow, "a record is missing"));
         assert!(excuses(&any, "a record is missing"));
     }

@@ -112,7 +112,15 @@ impl<'b, 'p> Pair<'b, 'p> {
         });
         let is_routed = self.brokers.iter().zip(&received).any(|(broker, received)| broker.sends_on(request, received));
         self.unrouted.update(|count| count + u64::from(is_routed));
-        (if is_routed { Vec::new() } else { in_answers(self.protocol(), request, received.each_ref()) }, received)
+        let mut differences =
+            if is_routed { Vec::new() } else { in_answers(self.protocol(), request, received.each_ref()) };
+        differences.retain(|difference| self.counts(difference));
+        (differences, received)
+    }
+
+    fn counts(&self, difference: &Difference) -> bool {
+        let is_cluster = |broker: &&LiveBroker| broker.nodes().is_ok_and(|nodes| nodes.count > 1);
+        !(difference.is_choice_of_a_cluster() && self.brokers.iter().any(is_cluster))
     }
 
     /// The number of requests that were not compared, because they were meant for another node of a cluster.
@@ -151,7 +159,7 @@ impl<'b, 'p> Pair<'b, 'p> {
             }
         }
         let mut found = in_case(&judge, [&one, &other]);
-        found.retain(|found| is_new(&found.request, &found.difference));
+        found.retain(|found| self.counts(&found.difference) && is_new(&found.request, &found.difference));
         found
     }
 }

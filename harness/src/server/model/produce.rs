@@ -63,6 +63,8 @@ impl Model {
         require(bytes.len() <= set("max.message.bytes").parse().unwrap_or(1_048_588), ErrorCode::MESSAGE_TOO_LARGE)?;
         let has_keys = batch.records.iter().all(|record| record.key.is_some());
         require(has_keys || !set("cleanup.policy").contains("compact"), ErrorCode::INVALID_RECORD)?;
+        // Some producers leave it at -1.
+        batch.max_timestamp = batch.records.iter().map(|record| record.timestamp).max().unwrap_or(batch.max_timestamp);
         let newest = now.saturating_add(set("message.timestamp.after.max.ms").parse().unwrap_or(3_600_000));
         let oldest = now - set("message.timestamp.before.max.ms").parse().unwrap_or(i64::MAX);
         // A record without a timestamp has -1.

@@ -97,6 +97,10 @@ fn steps(players: &mut [Player; 2], moves: &[Move], pace_ms: u64) -> anyhow::Res
         let mut sent = Vec::new();
         for index in together.clone() {
             pause(Duration::from_millis(moves[..index].last().map_or(0, |before| before.pause_ms(pace_ms))));
+            // A varied request may leave the choice of nodes to a cluster, and moving a leader would change its epoch.
+            if moves[..index].last().is_some_and(|before| before.plain.is_none()) {
+                players.iter().try_for_each(|player| player.run.gather_before(index))?;
+            }
             let [one, other] = players.each_mut().map(|player| player.send(index));
             sent.push([one?, other?]);
         }
@@ -194,7 +198,6 @@ impl Player<'_, '_> {
 
     fn send(&mut self, index: usize) -> anyhow::Result<Request> {
         let broker = self.run.broker;
-        self.run.gather_before(index)?;
         let request =
             self.run.judge(&broker.secrets.borrow()).request(index, self.step(index)).map_err(anyhow::Error::msg)?;
         let connection = &mut self.connections[self.run.case.steps[index].connection];

@@ -20,7 +20,7 @@ use crate::interrupt::interrupted;
 use crate::parallel::locked;
 use crate::rows::{Level, Verdict};
 
-/// The pause after a change while searching, while shrinking, and in the two runs that confirm a difference.
+/// The pause after a change while searching, while shrinking, and in the runs that confirm a difference.
 const SEARCHING_MS: u64 = 25;
 const SHRINKING_MS: u64 = 100;
 const CONFIRMING_MS: [u64; 2] = [300, 1000];
@@ -319,7 +319,10 @@ impl Worker<'_> {
         let start = start.up_to(self.shows(&start, wanted, CONFIRMING_MS[0])?.0);
         let shrunk = start.clone().shrunk(&mut |smaller| Some(self.shows(smaller, wanted, SHRINKING_MS)?.0));
         // Shrinking may have turned the difference into a race.
-        let confirm = |sequence: Sequence| Some((self.shows(&sequence, wanted, CONFIRMING_MS[1])?, sequence));
+        let confirm = |sequence: Sequence| {
+            self.shows(&sequence, wanted, CONFIRMING_MS[0])?;
+            Some((self.shows(&sequence, wanted, CONFIRMING_MS[1])?, sequence))
+        };
         let ((step, played), sequence) = confirm(shrunk).or_else(|| confirm(start))?;
         let mut found = Vec::from_iter(played.found.into_iter().filter(|(at, _)| *at == step).map(|(_, found)| found));
         found.sort_by_key(|found| place(found) != wanted);

@@ -1,7 +1,7 @@
 //! Makes a valid request nearly valid: it varies one field, which it chooses from the request's definition.
 
 use codec::{ApiVersion, FieldSpec, FieldType, MessageKind, MessageSpec};
-use messages::owned::{DescribeTopicPartitionsRequest, Request as _};
+use messages::owned::{DescribeTopicPartitionsRequest, MetadataRequest, Request as _};
 use serde_json::{Value as Json, json};
 
 use super::scene::{Scene, kind_of};
@@ -82,8 +82,8 @@ pub(super) fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
         fields => fields[key] = value,
     }
     let oddity = format!("{} varying {name}", plain.oddity).trim_start().to_owned();
-    // With acks 1, consumers see the records only after the followers have them.
-    let timing = if name == "Acks" { Timing::Lags } else { plain.timing };
+    // With acks 1, consumers see the records only after the followers have them. Asking for a topic may create it.
+    let timing = if name == "Acks" || plain.api == MetadataRequest::API { Timing::Lags } else { plain.timing };
     Some(Move { body, oddity, timing, plain: Some(plain.body.clone()), ..plain.clone() })
 }
 
@@ -176,7 +176,8 @@ impl Search<'_, '_> {
         ];
         if self.scene.common.may_break_batches {
             fields.extend([
-                ("Magic", json!([1])),
+                // The old formats have no compressed form here.
+                ("Magic", if now("Codec").is_null() { json!([1]) } else { json!([]) }),
                 ("Crc", json!([1])),
                 ("IsControl", json!([true])),
                 ("LastOffsetDelta", json!([-1, 0, 7])),

@@ -135,10 +135,12 @@ impl Names {
             ("MemberId" | "Leader", Json::String(id)) if !id.is_empty() && id != format!("{}-other", self.prefix) => {
                 self.id(&["member"], &id.into())
             }
-            ("LeaderId" | "NodeId" | "PreferredReadReplica", value) if value != -1 => {
+            ("NodeId" | "PreferredReadReplica", value) if value != -1 => {
                 if value.as_i64() == self.node { "$node" } else { ANOTHER_NODE }.into()
             }
-            ("ControllerId", value) if value.as_i64().is_some_and(|id| self.nodes.len() != 1 || self.nodes == [id]) => {
+            ("ControllerId", value)
+                if value.as_i64().is_some_and(|id| id >= 0 && (self.nodes.len() != 1 || self.nodes == [id])) =>
+            {
                 SOME_NODES.into()
             }
             ("Port", value) if value.as_i64() == self.port.map(i64::from) => OWN_PORT.into(),

@@ -85,8 +85,7 @@ fn tell(Cause { found, sequence, case, kills }: &Cause, out: &Path, known: &Know
     let steps = Vec::from_iter(
         sequence.moves.iter().map(|one| format!("{} v{} {}", one.api, one.version, one.oddity).trim_end().to_owned()),
     );
-    let configs =
-        sequence.configs.iter().map(|(name, value)| format!(", on a topic with {name}={value}")).collect::<String>();
+    let configs = sequence.configs.iter().map(|(name, value)| format!(", with {name}={value}")).collect::<String>();
     let mut text = described(first, known.names, Some(&format!("the sequence {}{configs}", steps.join(", "))))
         .trim_end()
         .to_owned();

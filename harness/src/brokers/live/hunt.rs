@@ -52,7 +52,7 @@ pub(crate) enum News {
     /// One more sequence has run.
     Played,
     /// The first difference at a place that is explained.
-    Explained(Found),
+    Explained(Box<Found>),
     Cause(Box<Cause>),
 }
 
@@ -281,7 +281,7 @@ impl Worker<'_> {
             let mut memory = locked(&self.shared.memory);
             if (self.hunt.is_explained)(&found) {
                 if memory.explained.insert(format!("{} {}", found.request.api, found.difference.about())) {
-                    let _ = self.news.send(News::Explained(found));
+                    let _ = self.news.send(News::Explained(Box::new(found)));
                 }
                 continue;
             }

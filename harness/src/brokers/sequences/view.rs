@@ -138,7 +138,7 @@ impl Names {
             ("NodeId" | "PreferredReadReplica", value) if value != -1 => {
                 if value.as_i64() == self.node { "$node" } else { ANOTHER_NODE }.into()
             }
-            ("ControllerId", value)
+            ("ControllerId" | "LeaderId", value)
                 if value.as_i64().is_some_and(|id| id >= 0 && (self.nodes.len() != 1 || self.nodes == [id])) =>
             {
                 SOME_NODES.into()

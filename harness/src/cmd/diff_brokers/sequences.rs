@@ -44,7 +44,7 @@ pub(super) fn run(
                     true
                 };
             }
-            News::Explained(found) => known.tell(vec![found], None).map_err(Into::into),
+            News::Explained(found) => known.tell(vec![*found], None).map_err(Into::into),
             News::Cause(cause) => {
                 (causes, saved) = (causes + 1, saved + usize::from(cause.case.is_some()));
                 bar.suspend(|| tell(&cause, out, known))

@@ -148,6 +148,10 @@ pub fn run(args: Args) -> CommandResult {
         // Scratch topic names must be the same on both brokers, but differ between runs.
         let run_id = new_run_id();
         sides.iter_mut().for_each(|side| side.target.run_id = Some(run_id.clone()));
+        // Sequences do not compare names, and each broker needs a cleanup journal of its own.
+        while args.sequences.is_some() && sides[1].target.run_id == sides[0].target.run_id {
+            sides[1].target.run_id = Some(new_run_id());
+        }
     }
     if sides[0].target.peer == sides[1].target.peer {
         sides.iter_mut().zip(["first", "second"]).for_each(|(side, which)| side.target.peer += &format!(" ({which})"));

@@ -32,7 +32,10 @@ fn equal_brokers_have_no_difference() {
     let folder = tempfile::tempdir().unwrap();
     let arguments = ["diff-brokers", &broker(None), &broker(None), "--sequences", "40", "--allow-writes"];
     let (code, printed, said) = suite(folder.path(), &arguments);
-    assert!(code == Some(0) && printed.contains("0 differences in the responses to 40 sequences"), "{printed}{said}");
+    assert!(
+        code == Some(0) && printed.contains("\n0 differences in the responses to") && !said.contains("cannot"),
+        "{printed}{said}"
+    );
     assert!(!folder.path().join("conform-cases").exists());
 }
 

@@ -3,8 +3,8 @@
 use messages::owned::*;
 use serde_json::{Value as Json, json};
 
-use super::scene::{Acts, Scene, Topic};
-use super::twist::{NO_SUCH_ID, NO_SUCH_TOPIC};
+use super::scene::{Acts, NO_SUCH_ID, Scene, Topic};
+use super::twist::NO_SUCH_TOPIC;
 use super::{Sequence, Timing};
 
 pub(super) const ACTS: Acts = &[

@@ -140,7 +140,9 @@ impl Sequence {
         let acts: Vec<Act> = acts.flat_map(|(weight, act)| std::iter::repeat_n(*act, *weight)).collect();
         let mut used = 1;
         while used < seeds.len() && scene.moves.len() < STEPS && !scene.is_over {
+            let first = scene.moves.len();
             scene.act(seeds[used], &acts);
+            twist::twist(&mut scene, first);
             used += 1;
         }
         (Sequence { configs, moves: scene.moves }, used)

@@ -57,6 +57,14 @@ impl Witness<'_> {
         let can_say = |value: &Json| is_plain(value) && !own.iter().any(|name| value == name);
         let mut expected = Vec::new();
         match (want, got) {
+            // A view has them as one text.
+            (Some(Json::String(headers)), _) if path.ends_with(".Headers") => {
+                let headers: Vec<Json> = serde_json::from_str(headers).unwrap_or_default();
+                for field in ["Key", "Value"] {
+                    let values = Json::from_iter(headers.iter().map(|header| header[field].clone()));
+                    expected.push((format!("{path}[].{field}"), json!({ "in_order": values })));
+                }
+            }
             (Some(want), _) if path.ends_with(".hex") => {
                 expected.push((path.trim_end_matches(".hex").to_owned(), json!({ "hex": want })));
             }

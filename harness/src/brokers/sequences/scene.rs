@@ -9,7 +9,10 @@ use codec::{ApiVersion, FieldSpec, MessageKind, MessageSpec, Protocol};
 use messages::owned::Request;
 use serde_json::Value as Json;
 
-use super::{Common, Move, Timing, twist};
+use super::{Common, Move};
+
+/// A topic id that no broker has assigned.
+pub(super) const NO_SUCH_ID: &str = "6b61666b-612d-436f-ae66-6f726d2d3030";
 
 /// Adds a few steps to a scene. Returns `None` if the state or the brokers do not allow that.
 pub(super) type Act = fn(&mut Scene) -> Option<()>;
@@ -85,29 +88,18 @@ fn spread(seed: u64) -> Box<dyn FnMut(u64) -> u64> {
 impl<'s> Scene<'s> {
     pub fn new(protocol: &'s Protocol, common: &'s Common, seed: u64) -> Scene<'s> {
         let first = Topic { name: "$topic", id: "$topic_id".to_owned(), ends: vec![0] };
-        let second = Topic { name: "$prefix-second", id: twist::NO_SUCH_ID.to_owned(), ends: Vec::new() };
+        let second = Topic { name: "$prefix-second", id: NO_SUCH_ID.to_owned(), ends: Vec::new() };
         let state = State { topics: [first, second], clock: 1_700_000_000_000, ..State::default() };
         Scene { protocol, common, state, moves: Vec::new(), is_over: false, choices: spread(seed) }
     }
 
-    /// Adds one of these acts. Every third one gets a request that is only nearly valid.
+    /// Adds one of these acts, or nothing if the state does not allow it.
     pub fn act(&mut self, seed: u64, acts: &[Act]) {
         self.choices = spread(seed);
         let (state, count) = (self.state.clone(), self.moves.len());
         if self.pick(acts)(self).is_none() {
             (self.state, self.is_over) = (state, false);
-            return self.moves.truncate(count);
-        }
-        let at = count + self.choose(self.moves.len() - count);
-        let Some(one) = self.moves.get(at).filter(|one| !one.is_fixed).cloned().filter(|_| self.one_in(3)) else {
-            return;
-        };
-        let Some(odd) = twist::twisted(self, &one) else { return };
-        let is_paired = one.timing == Timing::Blocks || at > 0 && self.moves[at - 1].timing == Timing::Blocks;
-        // The valid request follows where it can, so that the state is as planned even if the other one fails.
-        match one.keep.is_empty() && !is_paired {
-            true => self.moves.insert(at, odd),
-            false => self.moves[at] = odd,
+            self.moves.truncate(count);
         }
     }
 

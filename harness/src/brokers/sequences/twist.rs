@@ -4,11 +4,9 @@ use codec::{ApiVersion, FieldSpec, FieldType, MessageKind, MessageSpec};
 use messages::owned::{DescribeTopicPartitionsRequest, MetadataRequest, Request as _};
 use serde_json::{Value as Json, json};
 
-use super::scene::{Scene, kind_of};
+use super::scene::{NO_SUCH_ID, Scene, kind_of};
 use super::{Move, Timing, groups, transactions};
 
-/// A topic id that no broker has assigned.
-pub(super) const NO_SUCH_ID: &str = "6b61666b-612d-436f-ae66-6f726d2d3030";
 /// A topic that no act creates. Asking about it may.
 pub(super) const NO_SUCH_TOPIC: &str = "$prefix-none";
 
@@ -65,8 +63,22 @@ struct Search<'t, 's> {
     spots: Vec<Spot>,
 }
 
+/// Every third time, makes one of the steps from `first` on only nearly valid.
+pub(super) fn twist(scene: &mut Scene, first: usize) -> Option<()> {
+    let at = first + scene.choose(scene.moves.len() - first);
+    let one = scene.moves.get(at).filter(|one| !one.is_fixed).cloned().filter(|_| scene.one_in(3))?;
+    let odd = twisted(scene, &one)?;
+    let is_paired = one.timing == Timing::Blocks || at > 0 && scene.moves[at - 1].timing == Timing::Blocks;
+    // The valid request follows where it can, so that the state is as planned even if the other one fails.
+    match one.keep.is_empty() && !is_paired {
+        true => scene.moves.insert(at, odd),
+        false => scene.moves[at] = odd,
+    }
+    Some(())
+}
+
 /// Returns the request with one other value.
-pub(super) fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
+fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
     let spec = scene.protocol.api(plain.api, MessageKind::Request)?;
     let mut search = Search { scene, spec, version: ApiVersion(plain.version), spots: Vec::new() };
     search.structure(&spec.fields, &plain.body, "");

@@ -7,7 +7,7 @@ use messages::owned::{FetchRequest, ListGroupsRequest, ListTransactionsRequest, 
 use serde_json::{Map, Value as Json};
 
 use super::Move;
-use super::scene::kind_of;
+use super::scene::{NO_SUCH_ID, kind_of};
 use crate::case::expect::Path;
 
 /// Stand-ins for values that a broker chooses, and that no variable holds.
@@ -129,7 +129,7 @@ impl Names {
             ("ProducerId", value) if value != -1 => self.id(&["producer"], &value),
             ("SessionId", value) if value != 0 => self.id(&["session"], &value),
             ("TopicId", value) if value.as_str().and_then(codec::parse_uuid) != Some([0; 16]) => match value {
-                Json::String(id) if id == super::twist::NO_SUCH_ID => id.into(),
+                Json::String(id) if id == NO_SUCH_ID => id.into(),
                 _ => self.id(&["topic", "id"], &value),
             },
             ("MemberId" | "Leader", Json::String(id)) if !id.is_empty() && id != format!("{}-other", self.prefix) => {

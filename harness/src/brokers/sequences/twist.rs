@@ -14,12 +14,15 @@ pub(super) const NO_SUCH_TOPIC: &str = "$prefix-none";
 const FAR_AHEAD: i64 = 4_102_444_800_000;
 
 /// Fields that keep their value. Another would reach beyond the scratch resources, or leave something open for ever.
-const FIXED: [&str; 13] = [
+const FIXED: [&str; 15] = [
     "ReplicaId",
     "ReplicaState",
     "BrokerIds",
     "SessionId",
     "KeyType",
+    // In a cluster, any node may coordinate another key.
+    "Key",
+    "CoordinatorKeys",
     "ResourceType",
     "ResourceTypeFilter",
     "ResourceName",

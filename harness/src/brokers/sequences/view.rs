@@ -110,6 +110,10 @@ impl Names {
                 {
                     fields.shift_remove("Port");
                 }
+                // A group's partition of an internal topic follows from its name.
+                if fields.get("Topic").and_then(Json::as_str).is_some_and(|topic| topic.starts_with("__")) {
+                    fields.shift_remove("Partitions");
+                }
                 if fields.get("ErrorCode").is_some_and(|code| *code != 0) {
                     fields.retain(|name, _| !RESULTS.contains(&&**name));
                 }

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
-use messages::owned::{CreatePartitionsRequest, CreateTopicsRequest, Request as _};
+use messages::owned::{CreatePartitionsRequest, CreateTopicsRequest, OffsetForLeaderEpochRequest, Request as _};
 
 use super::conversation::CaseRun;
 use crate::brokers::Send;
@@ -25,6 +25,11 @@ impl CaseRun<'_, '_> {
             // On some brokers any node serves any partition. Only the cases of a cluster care who is called the leader.
             if self.case.cluster.is_none() && broker.own(|node| admin::end_offset(node, &partition)).is_ok() {
                 continue;
+            }
+            if self.case.cluster.is_none() && self.case.head.api == OffsetForLeaderEpochRequest::API {
+                return Err(anyhow!(
+                    "another node leads the scratch topic, and an election would end its first epoch: test a single node to run the case"
+                ));
             }
             // Each failure can take seconds, and the next would be the same.
             let failed = broker.immovable.get().cloned().or_else(|| {

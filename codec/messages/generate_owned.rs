@@ -12,7 +12,8 @@ const SPOKEN: &str = "AddOffsetsToTxn AddPartitionsToTxn AlterClientQuotas Alter
     DescribeTransactions EndTxn Fetch FindCoordinator \
     Heartbeat IncrementalAlterConfigs InitProducerId JoinGroup LeaveGroup ListGroups ListOffsets ListTransactions Metadata \
     OffsetCommit OffsetDelete OffsetFetch OffsetForLeaderEpoch Produce RequestHeader ResponseHeader SaslAuthenticate SaslHandshake SyncGroup \
-    TxnOffsetCommit";
+    TxnOffsetCommit AlterUserScramCredentials DescribeUserScramCredentials ShareGroupDescribe ShareGroupHeartbeat \
+    StreamsGroupDescribe StreamsGroupHeartbeat";
 
 /// Returns the code for the spoken APIs, or for all. It ends with a macro that lists the messages.
 pub fn code(texts: &[String], all: bool) -> String {

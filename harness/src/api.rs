@@ -52,6 +52,8 @@ pub struct ApiFacts {
     /// Pairs lists of the request with the lists of the response that hold their results.
     #[serde(default)]
     pub answers: BTreeMap<Nesting, Nesting>,
+    #[serde(default)]
+    alike: Vec<String>,
     /// Error codes after which a request may be sent again, beside those of a leader or coordinator that is not ready.
     #[serde(default)]
     pub retriable: Vec<i64>,
@@ -273,7 +275,18 @@ fn some_json_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D:
     json_text(from).map(Some)
 }
 
+/// The error codes in the body of a response.
+pub(crate) fn codes<'v>(api: &str, body: Datum<'v>) -> impl Iterator<Item = i64> + use<'v> {
+    let paths = named(api).into_iter().flat_map(|facts| &facts.error_codes);
+    paths.flat_map(move |path| path.find(body)).filter_map(Datum::number)
+}
+
 impl ApiFacts {
+    /// The ranges of versions in which a request that succeeds has the same effect.
+    pub(crate) fn alike(&self) -> impl Iterator<Item = codec::VersionRange> {
+        self.alike.iter().filter_map(|range| range.parse().ok())
+    }
+
     /// The request field that lists the requested items at `version`.
     pub fn asks_in(&self, request: &MessageSpec, version: ApiVersion) -> Option<&str> {
         let names = self.operation.as_ref().and_then(|operation| operation.names.as_ref());

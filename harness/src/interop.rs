@@ -1,6 +1,7 @@
 //! Runs real clients against real brokers through the proxy. The suite verifies the effect of each client operation by
 //! querying the broker directly. `vectors/interop.json` defines the scenarios.
 
+pub(crate) mod application;
 mod cluster;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -27,6 +27,15 @@ const FREE: &[&str] = &[
     "Crc",
     "TotalBytes",
     "UsableBytes",
+    "LogDir",
+    "ClientHost",
+    "TokenId",
+    "Hmac",
+    // A group gets a new epoch whenever its coordinator happens to notice a change.
+    "MemberEpoch",
+    "GroupEpoch",
+    "AssignmentEpoch",
+    "EndpointInformationEpoch",
     // Advertised versions are compared separately.
     "ApiKeys",
 ];
@@ -195,13 +204,17 @@ fn renamed(text: &str, [one, other]: [&Variables; 2]) -> String {
     kept.map_or_else(|| text.replace(&other.prefix, &one.prefix), str::to_owned)
 }
 
-/// Removes incidental content from a body: loggers and leftovers from other cases.
+/// Removes incidental content from a body: loggers, the state of the quorum, and leftovers from other cases.
 fn without_chance(body: Json, is_leftover: &dyn Fn(&str) -> bool) -> Json {
     match body {
         Json::Object(mut fields) => {
             // There is a logger for each class that the process has loaded so far.
             if fields.get("ResourceType").is_some_and(|kind| *kind == BROKER_LOGGER) {
                 fields.remove("Configs");
+            }
+            // The quorum's log grows all the time.
+            if fields.contains_key("CurrentVoters") {
+                fields.retain(|name, _| name == ERROR_CODE);
             }
             fields.into_iter().map(|(name, value)| (name, without_chance(value, is_leftover))).collect()
         }

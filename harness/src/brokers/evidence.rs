@@ -15,6 +15,8 @@ use crate::secrets::{Secrets, names_secret};
 const FRAME_SHOWN: usize = 4096;
 /// The `ConfigType` of passwords (KIP-569).
 const PASSWORD: i64 = 9;
+/// The field with which anybody can log in as the owner of a delegation token.
+const TOKEN_KEY: &str = "Hmac";
 /// Fields that depend on the machine or the time.
 const MACHINE_FIELDS: &[&str] = &["Host", "Port", "ClusterId", "TopicId", "FinalizedFeaturesEpoch", "ThrottleTimeMs"];
 
@@ -91,7 +93,7 @@ impl Secrets {
 
     /// Adds the secrets that a response contains.
     pub fn shown_in(&mut self, answer: &Answer) {
-        if !answer.has_field("Value") {
+        if !answer.has_field("Value") && !answer.has_field(TOKEN_KEY) {
             return;
         }
         each_leaf(answer.root(), false, &mut |node, secret| {
@@ -145,8 +147,8 @@ pub(crate) fn each_leaf<'a>(node: NodeRef<'a>, within_secret: bool, visit: &mut 
     let secret = within_secret || node.structure().is_some() && is_secret_entry(Datum::Node(node));
     let mut children = node.children().peekable();
     if children.peek().is_none() {
-        let is_value = || node.layout_field().is_some_and(|field| &*field.name == "Value");
-        visit(node, secret && is_value());
+        let is = |name: &str| node.layout_field().is_some_and(|field| &*field.name == name);
+        visit(node, secret && is("Value") || is(TOKEN_KEY));
     }
     children.take_while(|_| !interrupted()).for_each(|child| each_leaf(child, secret, visit));
 }

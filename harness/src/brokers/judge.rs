@@ -78,6 +78,9 @@ impl Judge<'_> {
                 round_trip.received = answer.map_or_else(Received::Broken, Received::Frame);
             }
         }
+        for bytes in kept.variables.kept.values_mut().filter(|value| value.is_object()) {
+            *bytes = map_text(bytes, &|hex| secrets.blanked_text(hex));
+        }
         if let Some(after) = &mut kept.after {
             after.sent = secrets.blanked(std::mem::take(&mut after.sent));
         }
@@ -618,8 +621,7 @@ impl Taken {
 
 /// All error codes in a response.
 pub(super) fn codes(api: &str, answer: &Answer) -> impl Iterator<Item = i64> {
-    let paths = api::named(api).into_iter().flat_map(|facts| &facts.error_codes);
-    paths.flat_map(|path| path.find(answer.body())).filter_map(Datum::number)
+    api::codes(api, answer.body())
 }
 
 /// Returns a copy of `json` without unknown tagged fields.

@@ -201,6 +201,7 @@ impl Lint<'_> {
             // A variable has the type of the value that it keeps.
             let example = |text: &str| match text.strip_prefix('$').and_then(|name| self.case.examples.get(name)) {
                 Some(example) => example.clone(),
+                None if text == "$topic_id" => self.case.example(&text.into()),
                 None => text.into(),
             };
             let holds = |path: Path| {

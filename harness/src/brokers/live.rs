@@ -16,6 +16,7 @@ mod journal;
 mod leftovers;
 mod malformed;
 mod node;
+mod on_demand;
 mod own_request;
 mod owner_configs;
 mod pair;
@@ -173,6 +174,8 @@ pub struct LiveBroker<'p> {
     no_member: OnceCell<FailedRequest>,
     /// Why the leader of a scratch topic did not move to the node under test.
     immovable: OnceCell<String>,
+    /// How many partitions a topic gets that the broker creates on demand: 0 if it creates none.
+    partitions_on_demand: Cell<Option<usize>>,
     /// The coordinators that stayed unavailable: true for that of groups, false for that of transactions. Later cases do not wait for it again.
     no_coordinator: RefCell<BTreeSet<bool>>,
     /// Topic configs that make this broker store records unchanged, where it does not by default.
@@ -250,6 +253,7 @@ impl<'p> LiveBroker<'p> {
                 member: RefCell::default(),
                 no_member: OnceCell::new(),
                 immovable: OnceCell::new(),
+                partitions_on_demand: Cell::default(),
                 no_coordinator: RefCell::default(),
                 plain_log: OnceCell::new(),
                 creates_at: Cell::new(None),

@@ -13,6 +13,7 @@ mod lint;
 pub mod live;
 pub(crate) mod message;
 mod mismatch;
+mod negotiation;
 pub(crate) mod reach;
 pub mod releases;
 mod results;
@@ -458,11 +459,12 @@ fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
 /// Returns an example value for each variable that steps keep, with the type of its response field.
 fn examples(protocol: &Protocol, case: &Case) -> Result<BTreeMap<String, Json>, Wrong> {
     let Coordinated { group, member, transaction } = case.coordinated;
-    // Only a case that names a second group or transaction gets one.
+    // Only a case that names a second group, a second transaction or a secret gets one.
     let names = |name: &str| {
         let mut parts = case.steps.iter().chain(&case.finally).flat_map(|step| case.parts_in(step));
         parts.any(|part| matches!(part, Part::Unknown(word) if word.starts_with(name)))
     };
+    let is_kept = |name: &str| case.steps.iter().any(|step| step.keep.keys().any(|kept| kept.starts_with(name)));
     let given = [
         (case.guest.is_some(), GUEST, "example".into()),
         (group || member, GROUP, "example".into()),
@@ -471,6 +473,7 @@ fn examples(protocol: &Protocol, case: &Case) -> Result<BTreeMap<String, Json>, 
         (transaction, TRANSACTION, "example".into()),
         ((group || member) && names(OTHER_GROUP), OTHER_GROUP, "example".into()),
         (transaction && names(OTHER_TRANSACTION), OTHER_TRANSACTION, "example".into()),
+        (names(SECRET) && !is_kept(SECRET), SECRET, serde_json::json!({ "hex": "00" })),
     ];
     let given = given.into_iter().filter(|(is_given, ..)| *is_given);
     let mut examples: BTreeMap<String, Json> = given.map(|(_, name, example)| (name.to_owned(), example)).collect();
@@ -566,6 +569,9 @@ fn read_variant(place: &str, json: &Json, steps: usize) -> Result<Variant, Wrong
 
 /// The variable for the name of the unprivileged user.
 const GUEST: &str = "guest";
+
+/// The variable for bytes that nobody can guess, such as the password of a scratch user.
+const SECRET: &str = "secret";
 
 /// The variables that [`Coordinated`] provides.
 const GROUP: &str = "group";

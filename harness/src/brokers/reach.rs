@@ -1,27 +1,49 @@
 //! Measures what the written broker cases leave out: request fields, response fields and error codes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 use codec::{ErrorCode, FieldDefault, FieldSpec, MessageKind, MessageSpec, Protocol};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::environment::names;
 use super::{Case, Send};
 use crate::api;
+use crate::case::bundled;
 use crate::case::expect::Expect;
+use crate::pattern::matches;
 
 /// How many of some things the cases use, and the others.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Share {
     pub used: usize,
     pub left: Vec<String>,
+    /// Why no case has them, for those that `vectors/unreached.toml` lists.
+    pub reasons: BTreeMap<String, &'static str>,
 }
+
+/// An entry of `vectors/unreached.toml`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Unreached {
+    fields: Vec<String>,
+    why: String,
+}
+
+static UNREACHED: LazyLock<Vec<Unreached>> = LazyLock::new(|| {
+    let file = toml::from_str::<BTreeMap<String, Vec<Unreached>>>(bundled::text("unreached.toml"));
+    file.unwrap_or_else(|error| unreachable!("unreached.toml is tested: {error}")).into_values().flatten().collect()
+});
 
 impl Share {
     fn add(&mut self, is_used: bool, name: String) {
         self.used += usize::from(is_used);
-        self.left.extend((!is_used).then_some(name));
+        if !is_used {
+            let entry = UNREACHED.iter().find(|entry| entry.fields.iter().any(|glob| matches(glob, &name)));
+            self.reasons.extend(entry.map(|entry| (name.clone(), &*entry.why)));
+            self.left.push(name);
+        }
     }
 }
 
@@ -32,7 +54,7 @@ pub(crate) struct Reach {
     pub apis: Share,
     /// Used means that a case gives it another value than its default.
     pub request_fields: Share,
-    /// Used means that an expectation names it.
+    /// Used means that an expectation names it, or that the judge compares it with the request.
     pub response_fields: Share,
     pub error_codes: Share,
 }
@@ -68,7 +90,8 @@ impl Reach {
                 let is_varied = bodies.iter().any(|body| varies(body, &path, field));
                 reach.request_fields.add(is_varied, format!("{}.{path}", request.name));
             }
-            let asserted = BTreeSet::from_iter(expects.iter().flat_map(|expect| asserted(facts, expect)));
+            let asserted = expects.iter().flat_map(|expect| asserted(facts, expect));
+            let asserted = BTreeSet::from_iter(asserted.chain(facts.answers.values().flat_map(echoed)));
             for (path, _) in leaves(response, &response.fields).into_iter().filter(|_| is_wanted(response)) {
                 // A path may go on into the records of a field.
                 let is_asserted = asserted.iter().any(|one| *one == path || one.starts_with(&format!("{path}.")));
@@ -108,6 +131,16 @@ fn varies(json: &Json, path: &str, field: &FieldSpec) -> bool {
     }
 }
 
+/// The paths of the fields that identify results.
+fn echoed(lists: &api::Nesting) -> Vec<String> {
+    let mut path = String::new();
+    let keys = |list: &api::List| {
+        path += &format!("{}.", list.field);
+        list.keys.iter().map(|key| format!("{path}{key}")).collect::<Vec<_>>()
+    };
+    lists.0.iter().flat_map(keys).collect()
+}
+
 /// The paths of the fields that an expectation names, also in its selectors.
 fn asserted(facts: &api::ApiFacts, expect: &Expect) -> Vec<String> {
     let paths = match expect {
@@ -145,6 +178,21 @@ mod tests {
         let reach = Reach::of(definitions::bundled(), &cases, &|_| true);
         let left = ["Resources.ConfigurationKeys", "IncludeSynonyms", "IncludeDocumentation"];
         assert_eq!(reach.request_fields.left, left.map(|field| format!("DescribeConfigsRequest.{field}")));
-        assert_eq!((reach.apis.used, reach.response_fields.used, reach.error_codes.used), (1, 4, 1));
+        assert_eq!((reach.apis.used, reach.response_fields.used, reach.error_codes.used), (1, 5, 1));
+    }
+
+    #[test]
+    fn nine_fields_in_ten_are_reached_and_the_others_have_a_reason() {
+        let written = crate::all_cases::Cases::shared().brokers.iter().filter(|case| case.head.file.ends_with(".json"));
+        let reach = Reach::of(definitions::bundled(), &written.cloned().collect::<Vec<_>>(), &|_| true);
+        let shares = [reach.request_fields, reach.response_fields];
+        for share in &shares {
+            assert!(share.used >= 9 * share.left.len(), "{} are used, and {} left", share.used, share.left.len());
+            let unexplained = Vec::from_iter(share.left.iter().filter(|name| !share.reasons.contains_key(*name)));
+            assert!(unexplained.is_empty(), "add a case, or a reason to vectors/unreached.toml: {unexplained:?}");
+        }
+        for glob in UNREACHED.iter().flat_map(|entry| &entry.fields) {
+            assert!(shares.iter().flat_map(|share| &share.left).any(|name| matches(glob, name)), "{glob} is reached");
+        }
     }
 }

@@ -11,7 +11,7 @@ use crate::tester::coverage::{Coverage, measure};
 ///
 /// For codecs, every mutant (a layout with one fault) must be caught by a case. For brokers, it lists the APIs that no
 /// written case sends, the request fields that none varies, the response fields that none asserts, and the error codes
-/// that none expects.
+/// that none expects. Each field comes with the reason.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform coverage DescribeConfigsResponse
@@ -89,8 +89,10 @@ fn of_brokers(messages: &[String]) -> CommandResult {
     ];
     // An error code belongs to no message.
     let shares = &shares[..if messages.is_empty() { 4 } else { 3 }];
-    let left =
-        shares.iter().flat_map(|(share, _, verb)| share.left.iter().map(move |name| format!("not {verb}: {name}\n")));
+    let left = shares.iter().flat_map(|(share, _, verb)| {
+        let why = |name: &String| share.reasons.get(name).map(|why| format!(" ({why})")).unwrap_or_default();
+        share.left.iter().map(move |name| format!("not {verb}: {name}{}\n", why(name)))
+    });
     let sums = shares
         .iter()
         .map(|(share, what, verb)| format!("{} of {} {what} are {verb}\n", share.used, share.used + share.left.len()));

@@ -1,9 +1,12 @@
 //! `interop`: tests which clients work with which brokers.
 
+mod applications;
+mod traffic;
+
 use super::access::AccessArgs;
 use super::diff_brokers::{Side, side};
 use super::peers::build_one;
-use super::proxy::{about, lines};
+use super::proxy::lines;
 use super::{Adapters, CommandResult, Exit, Failure};
 use crate::brokers::live::{LiveBroker, Settings, Target, scratch_prefix};
 use crate::clients::needs;
@@ -12,19 +15,19 @@ use crate::interrupt::{self, interrupted};
 use crate::parallel::{in_parts, locked};
 use crate::pattern::{Globs, is_glob};
 use crate::peer::{self, Adapter, CLOSE, PeerVersion, known_failure};
-use crate::proxy::{Event, Proxy, What};
+use crate::proxy::{Event, What};
 use crate::report::interop::{self, Pair, SUITE, Tried, is_marked};
 use crate::rows::Role;
 use crate::session::Candidate;
-use crate::{api, capture, files, output};
+use crate::{api, output};
 use serde_json::{Map, Value as Json};
 use std::cell::Cell;
 use std::fs;
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Barrier, Mutex, PoisonError};
+use std::sync::{Barrier, Mutex, PoisonError};
 use std::time::Duration;
+use traffic::Traffic;
 
 /// Run real clients against real brokers, and show which pairs work together
 ///
@@ -38,6 +41,7 @@ use std::time::Duration;
   kafka-conform interop
   kafka-conform interop --client librdkafka --client kadm --broker apache-kafka@4.4.0 --broker kfake
   kafka-conform interop --broker 127.0.0.1:9092 --allow-writes
+  kafka-conform interop --broker 127.0.0.1:9092 --allow-writes --application '*'
 
 Exit codes: 0 all pairs work, apart from known deviations; 1 a new failure; 2 usage error; 3 a client, a broker or a scenario \
 did not run, or nothing was judged.")]
@@ -52,6 +56,10 @@ pub struct Args {
     /// A scenario, by name or glob; repeatable. Defaults to all scenarios
     #[arg(long = "scenario", value_name = "NAME|GLOB")]
     scenarios: Vec<String>,
+    /// Run a real application instead of the clients, and kill it once: kafka-streams, kafka-streams-new-protocol,
+    /// kafka-connect, share-consumer or flink. By name or glob; repeatable
+    #[arg(long = "application", value_name = "NAME|GLOB", conflicts_with_all = ["clients", "scenarios"])]
+    applications: Vec<String>,
     /// Allow the suite to create, alter and delete topics on brokers that it did not start
     #[arg(long)]
     allow_writes: bool,
@@ -72,18 +80,19 @@ const SPARE: Duration = Duration::from_secs(5);
 const AT_ONCE: usize = 4;
 /// The number of topics that a client creates in one scenario, including retries.
 const TOPICS: usize = 3;
-/// How long to wait for the last events of a scenario.
-const SETTLE: Duration = Duration::from_millis(50);
+/// The number of applications that run concurrently.
+const APPLICATIONS_AT_ONCE: usize = 2;
 /// The maximum number of events kept for each scenario.
 const EVENTS: usize = 2_000;
-/// The maximum number of message bytes kept for each scenario. Further messages leave a gap in the capture.
-const BYTES: usize = 32 << 20;
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
     let all = args.adapters.candidates()?;
-    let clients = selected(&all, Role::Client, &args.clients)?;
+    let (clients, applications) = match args.applications.is_empty() {
+        true => (selected(in_role(&all, Role::Client), &args.clients)?, Vec::new()),
+        false => (Vec::new(), selected(peer::applications(&args.adapters.outside)?, &args.applications)?),
+    };
     let (addresses, names): (Vec<String>, Vec<String>) =
         args.brokers.iter().cloned().partition(|broker| broker.contains(':'));
     if !addresses.is_empty() && !args.allow_writes {
@@ -91,7 +100,7 @@ pub fn run(args: Args) -> CommandResult {
     }
     let known = match names.is_empty() && !addresses.is_empty() {
         true => Vec::new(),
-        false => selected(&all, Role::Broker, &names)?,
+        false => selected(in_role(&all, Role::Broker), &names)?,
     };
     let brokers: Vec<String> = known.iter().map(PeerVersion::name).chain(addresses).collect();
     let globs = Globs::new(&args.scenarios).map_err(|error| Failure::usage(format!("{error:#}")))?;
@@ -100,8 +109,8 @@ pub fn run(args: Args) -> CommandResult {
     if scenarios.is_empty() {
         return Err(Failure::nothing_selected("no scenario is selected: vectors/interop.json lists the scenarios"));
     }
-    if clients.is_empty() || brokers.is_empty() {
-        let missing = if clients.is_empty() { "client" } else { "broker" };
+    if clients.is_empty() && applications.is_empty() || brokers.is_empty() {
+        let missing = if brokers.is_empty() { "broker" } else { "client" };
         let advice = "run this command in a checkout of kafka-conform, or add --adapters DIR";
         return Err(anyhow::anyhow!("nothing was judged: there is no {missing} to test; {advice}").into());
     }
@@ -114,13 +123,18 @@ pub fn run(args: Args) -> CommandResult {
     for name in &brokers {
         let peer = known.iter().find(|peer| peer.name() == *name);
         let lasts = peer.and_then(|peer| peer.manifest.cases_per_start).unwrap_or(usize::MAX);
+        // A broker that fails to run is reported only once.
+        let not_run = |why: String| {
+            vec![Pair { client: SUITE.to_owned(), broker: name.clone(), not_run: Some(why), ..Pair::default() }]
+        };
+        if !applications.is_empty() && !interrupted() {
+            let ran = side(name, &options, &args.adapters)
+                .and_then(|side| with_applications(name, peer, side, &applications, &args.out, bar));
+            pairs.extend(ran.unwrap_or_else(|failure| not_run(format!("{:#}", failure.error))));
+        }
         // A broker with a `cases_per_start` limit is restarted for each batch of clients.
         for some in clients.chunks((lasts / TOPICS / scenarios.len()).max(1)) {
             output::tell(format_args!("{name}: {} clients", some.len()));
-            // A broker that fails to run is reported only once.
-            let not_run = |why: String| {
-                vec![Pair { client: SUITE.to_owned(), broker: name.clone(), not_run: Some(why), ..Pair::default() }]
-            };
             pairs.retain(|pair| (pair.client.as_str(), &pair.broker) != (SUITE, name));
             pairs.extend(match interrupted() {
                 true => not_run("the run was interrupted".to_owned()),
@@ -145,13 +159,16 @@ pub fn run(args: Args) -> CommandResult {
     })
 }
 
-/// Returns the peers of a role that match `names`, or all of them if `names` is empty.
-fn selected(all: &[Candidate], role: Role, names: &[String]) -> Result<Vec<PeerVersion>, Failure> {
+fn in_role(all: &[Candidate], role: Role) -> Vec<PeerVersion> {
     let peers = all.iter().filter_map(|candidate| match candidate {
         Candidate::Manifest(peer, of) if *of == role => Some(peer.clone()),
         _ => None,
     });
-    let peers: Vec<PeerVersion> = peers.collect();
+    peers.collect()
+}
+
+/// Returns the peers that match `names`, or all of them if `names` is empty.
+fn selected(peers: Vec<PeerVersion>, names: &[String]) -> Result<Vec<PeerVersion>, Failure> {
     let matches = |name: &String| -> Result<Globs, Failure> {
         Globs::new(std::slice::from_ref(name)).map_err(|error| Failure::usage(format!("{error:#}")))
     };
@@ -161,12 +178,38 @@ fn selected(all: &[Candidate], role: Role, names: &[String]) -> Result<Vec<PeerV
             let known: Vec<String> = peers.iter().map(PeerVersion::name).collect();
             return Err(match is_glob(name) {
                 true => Failure::nothing_selected(format!("{name} selects nothing")),
-                false => Failure::unknown("client or broker", name, known.iter().map(String::as_str)),
+                false => Failure::unknown("peer", name, known.iter().map(String::as_str)),
             });
         }
     }
     let is_meant = |peer: &PeerVersion| globs.is_empty() || globs.iter().any(|glob| glob.matches(&peer.name()));
     Ok(peers.into_iter().filter(is_meant).collect())
+}
+
+/// Runs the applications against one broker.
+fn with_applications(
+    name: &str,
+    peer: Option<&PeerVersion>,
+    side: Side,
+    all: &[PeerVersion],
+    out: &Path,
+    bar: &indicatif::ProgressBar,
+) -> Result<Vec<Pair>, Failure> {
+    let print = |line| output::tell(format_args!("{name}: {line}"));
+    print(format!("{}, which take up to two minutes each", show::text::counted(all.len(), "application")));
+    let broker = LiveBroker::connect(side.target.clone(), definitions::bundled(), settings())?;
+    let cluster = Cluster::of(&broker, side.target.run_id.as_deref());
+    cluster.clean_up_after_killed_runs().into_iter().for_each(print);
+    let run = scratch_prefix(side.target.run_id.as_deref(), [0; 6]);
+    let host = applications::Host { name, peer, target: &side.target, out };
+    let mut pairs: Vec<Pair> = all.iter().map(|_| Pair::default()).collect();
+    each(pairs.iter_mut().zip(all).enumerate().collect(), APPLICATIONS_AT_ONCE, |(number, (pair, application))| {
+        *pair = host.run(application, &format!("{run}-{number}"));
+        bar.inc(1);
+    });
+    cluster.clean_up().into_iter().for_each(print);
+    side.started.map(peer::Broker::stop);
+    Ok(pairs)
 }
 
 /// Runs the scenarios against one broker, with the suite and with each client.
@@ -307,35 +350,8 @@ impl ClientTrial<'_> {
         let broker = LiveBroker::connect(self.target.clone(), definitions::bundled(), self.settings.clone())?;
         let adapter = Adapter::start(client.launch()?)?;
         let has = adapter.handshake().operations.clone();
-        let events: Arc<Mutex<(Vec<Event>, usize)>> = Arc::default();
-        let noted = events.clone();
-        let listener = Box::new(move |mut event: Event| {
-            let (noted, size) = &mut *locked(&noted);
-            if noted.len() == EVENTS {
-                return;
-            }
-            if let What::Frame { by_client, bytes, .. } = &event.what {
-                let (by_client, count) = (*by_client, bytes.len());
-                if *size + count > BYTES {
-                    event.what = What::Unread { by_client, count };
-                } else {
-                    *size += count;
-                }
-            }
-            noted.push(event);
-        });
-        let Some(address) = self.target.addresses.first() else { anyhow::bail!("the broker has no address") };
-        let host = self.target.host.clone().unwrap_or_else(|| address.ip().to_string());
-        let listen = (Ipv4Addr::LOCALHOST, 0).into();
-        let proxy = Proxy::start_with(
-            self.target.access.clone(),
-            definitions::bundled(),
-            (&host, address.port()),
-            listen,
-            true,
-            listener,
-        )?;
-        let bootstrap = proxy.address().to_string();
+        let traffic = Traffic::start(self.target, EVENTS)?;
+        let bootstrap = traffic.bootstrap();
         // A pool of idle adapters. If all are busy, another one is started.
         let idle = Mutex::new(vec![adapter]);
         // Whether a response crashed or hung an adapter.
@@ -374,20 +390,17 @@ impl ClientTrial<'_> {
             let meeting = Meeting { broker: &broker, topic: &topic, drive: &drive, restart: self.restart };
             let came = bundled().run(scenario, &meeting);
             self.bar.inc(1);
-            std::thread::sleep(SETTLE);
-            proxy.settle();
-            let (events, _) = std::mem::take(&mut *locked(&events));
+            let events = traffic.take();
             // Any reply from a client may quote secrets.
             let came = came.told(|what| broker.secrets().blanked_text(&what).replace(&topic, "$topic"));
-            let remarks = events.iter().flat_map(|event| event.remarks.iter().map(move |remark| (event, remark)));
-            pair.remarks.extend(remarks.map(|(event, remark)| format!("{}: {}", about(&event.what), remark.what)));
+            pair.remarks.extend(traffic::remarks(&events));
             let mut tried = Tried { id: scenario.id.clone(), came, ..Tried::default() };
             let may_be_shown = !ended.swap(false, Ordering::Relaxed);
             if let ScenarioResult::Fails(what) = &tried.came {
                 // Bytes that crash or hang a client must be disclosed to its maintainers first.
                 if may_be_shown {
                     tried.said = said(&events);
-                    tried.capture = Some(self.capture(scenario, &events)?);
+                    tried.capture = Some(traffic::save(self.out, [&client.name(), self.name, &scenario.id], &events)?);
                 }
                 let of_broker = |broker| known_failure(broker, &client.name(), &scenario.id, what);
                 tried.known =
@@ -406,14 +419,6 @@ impl ClientTrial<'_> {
         }
         idle.into_inner().unwrap_or_else(PoisonError::into_inner).into_iter().for_each(|adapter| _ = adapter.stop());
         Ok(())
-    }
-
-    /// Writes the scenario's traffic to a capture file and returns the file name.
-    fn capture(&self, scenario: &Scenario, events: &[Event]) -> anyhow::Result<String> {
-        let file = format!("{}--{}--{}.pcap", self.client.name(), self.name.replace([':', '/'], "-"), scenario.id);
-        let mut writer = capture::Writer::new(files::create(&self.out.join(&file))?)?;
-        events.iter().try_for_each(|event| event.write(&mut writer))?;
-        Ok(file)
     }
 }
 

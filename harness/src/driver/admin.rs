@@ -1,4 +1,4 @@
-//! Looks up, creates and deletes topics, groups, configs, ACLs and quotas.
+//! Looks up, creates and deletes topics, groups, configs, ACLs, quotas and users.
 
 use codec::ErrorCode;
 use messages::owned::describe_configs_response::DescribeConfigsResourceResult;
@@ -30,7 +30,21 @@ pub fn metadata(caller: &mut dyn Caller, topics: Option<&[&str]>) -> Result<Meta
 
 /// Returns the partitions of topics that exist, in order.
 pub fn partitions(caller: &mut dyn Caller, topics: &[&str]) -> Result<Vec<Partition>, Error> {
-    let (mut partitions, listed) = (Vec::new(), metadata(caller, Some(topics))?.topics);
+    let listed = metadata(caller, Some(topics))?;
+    partitions_in(caller, listed)
+}
+
+/// Like [`partitions`], and lets the broker create the topic.
+pub fn demand_topic(caller: &mut dyn Caller, name: &str) -> Result<Vec<Partition>, Error> {
+    let topics =
+        Some(vec![metadata_request::MetadataRequestTopic { name: Some(name.to_owned()), ..Default::default() }]);
+    let listed =
+        caller.ask(Route::Any, &MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() })?;
+    partitions_in(caller, listed)
+}
+
+fn partitions_in(caller: &mut dyn Caller, response: MetadataResponse) -> Result<Vec<Partition>, Error> {
+    let (mut partitions, listed) = (Vec::new(), response.topics);
     only::<MetadataRequest, _>(&listed)?;
     for topic in listed {
         caller.check::<MetadataRequest>(topic.error_code)?;
@@ -167,7 +181,55 @@ pub fn delete_group(caller: &mut dyn Caller, group: &str) -> Result<(), Error> {
             let _ = remove_member(caller, group, &leave.member_id);
         }
     }
+    let group_id = || group.to_owned();
+    let sharing = caller.ask(to.clone(), &ShareGroupDescribeRequest { group_ids: names.clone(), ..Default::default() });
+    for member in sharing.unwrap_or_default().groups.into_iter().flat_map(|group| group.members) {
+        let leave = ShareGroupHeartbeatRequest {
+            group_id: group_id(),
+            member_id: member.member_id,
+            member_epoch: -1,
+            ..Default::default()
+        };
+        let _ = caller.call(to.clone(), &leave);
+    }
+    let streaming =
+        caller.ask(to.clone(), &StreamsGroupDescribeRequest { group_ids: names.clone(), ..Default::default() });
+    for member in streaming.unwrap_or_default().groups.into_iter().flat_map(|group| group.members) {
+        let leave = StreamsGroupHeartbeatRequest {
+            group_id: group_id(),
+            member_id: member.member_id,
+            member_epoch: -1,
+            ..Default::default()
+        };
+        let _ = caller.call(to.clone(), &leave);
+    }
     delete(caller)
+}
+
+/// Returns the users that have SCRAM credentials: all, or this one.
+pub fn scram_users(
+    caller: &mut dyn Caller,
+    only: Option<&str>,
+) -> Result<Vec<describe_user_scram_credentials_response::DescribeUserScramCredentialsResult>, Error> {
+    let users = only.map(|name| vec![describe_user_scram_credentials_request::UserName { name: name.to_owned() }]);
+    let described = caller.ask(Route::Any, &DescribeUserScramCredentialsRequest { users })?;
+    caller.check::<DescribeUserScramCredentialsRequest>(described.error_code).map(|()| described.results)
+}
+
+/// Deletes all SCRAM credentials of a user.
+pub fn delete_scram_user(caller: &mut dyn Caller, name: &str) -> Result<(), Error> {
+    // A request may name a user only once.
+    for credential in scram_users(caller, Some(name))?.into_iter().flat_map(|user| user.credential_infos) {
+        let deletion = alter_user_scram_credentials_request::ScramCredentialDeletion {
+            name: name.to_owned(),
+            mechanism: credential.mechanism,
+        };
+        caller.call(
+            Route::Controller,
+            &AlterUserScramCredentialsRequest { deletions: vec![deletion], upsertions: Vec::new() },
+        )?;
+    }
+    Ok(())
 }
 
 /// Removes a member of the classic group protocol from its group.

@@ -32,6 +32,7 @@ pub struct Manifest {
     /// Its name; rows are `name@version`.
     pub name: String,
     /// The roles in which it is judged.
+    #[serde(default)]
     pub role: Vec<Role>,
     /// The language it is written in.
     pub language: String,
@@ -93,6 +94,8 @@ pub struct Manifest {
     /// Its known deviations, each with a proof.
     #[serde(default)]
     pub known: Vec<Known>,
+    /// Set for a peer that only `interop --application` runs. It has no role.
+    pub(crate) application: Option<Application>,
     /// How a broker runs as several nodes. That makes another peer, whose name ends with `-cluster`.
     pub(super) cluster: Option<Cluster>,
     /// For such a peer: the name of the broker whose build it uses.
@@ -121,6 +124,20 @@ pub(super) struct Cluster {
     /// The deviations beside those of the single broker.
     #[serde(default)]
     known: Vec<Known>,
+}
+
+/// The table `[application]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Application {
+    /// Its name in reports.
+    pub title: String,
+    /// The APIs without which it cannot run.
+    #[serde(default)]
+    pub needs: Vec<String>,
+    /// Whether it promises only to copy each record at least once.
+    #[serde(default)]
+    pub may_repeat: bool,
 }
 
 /// The largest cluster that the suite starts.
@@ -221,6 +238,7 @@ impl Manifest {
             env: BTreeMap::new(),
             known: Vec::new(),
             cluster: None,
+            application: None,
             cluster_of: None,
             home: None,
             broker_behind: None,
@@ -383,13 +401,18 @@ fn parse(path: &Path, text: &str) -> anyhow::Result<Manifest> {
         return Err(wrong("files", &format!("{file:?} must be in the folder of the manifest")));
     }
     for (key, is_empty) in [
-        ("role", manifest.role.is_empty()),
+        ("role", manifest.role.is_empty() && manifest.application.is_none()),
         ("versions", manifest.versions.is_empty()),
         ("run", manifest.run.is_empty()),
     ] {
         if is_empty {
             return Err(wrong(key, &format!("`{key}` is empty")));
         }
+    }
+    if let Some(api) =
+        manifest.application.iter().flat_map(|one| &one.needs).find(|api| crate::api::named(api).is_none())
+    {
+        return Err(wrong("needs", &format!("`needs` has {api:?}, which is no API")));
     }
     // A version is also used as a folder name.
     if manifest.versions.iter().any(|version| version.contains('/') || version == "..") {
@@ -449,8 +472,8 @@ mod tests {
         let peers =
             all.iter().flat_map(|peer| peer.versions.iter().map(move |version| format!("{}@{version}", peer.name)));
         let scenarios = &crate::interop::bundled().scenarios;
-        let met: Vec<_> =
-            peers.flat_map(|peer| scenarios.iter().map(move |one| format!("{peer}/{}", one.id))).collect();
+        let ids = || scenarios.iter().map(|one| &*one.id).chain([crate::interop::application::SCENARIO]);
+        let met: Vec<_> = peers.flat_map(|peer| ids().map(move |id| format!("{peer}/{id}"))).collect();
         for manifest in &all {
             // A cluster has the entries of its single broker, which may be about other versions.
             let own = manifest.cluster.as_ref().filter(|_| manifest.cluster_of.is_some());

@@ -19,6 +19,7 @@ pub use broker::{Broker, Listeners};
 pub use embedded::cache;
 pub use known::{Known, cause_of, known_failure, known_of, mark_known, withhold};
 pub use line::{LINE_LIMIT, Said, VALUES_LIMIT, longest_line};
+pub(crate) use manifest::Application;
 pub use manifest::{Manifest, PeerVersion, Requirement, checkout, manifests};
 
 use crate::interrupt::interrupted;
@@ -49,6 +50,20 @@ pub fn in_roles(outside: &[PathBuf]) -> anyhow::Result<Vec<(Role, PeerVersion)>>
             let peer = PeerVersion { manifest: manifest.clone(), version: version.clone() };
             all.extend(manifest.role.iter().map(|&role| (role, peer.clone())));
         }
+    }
+    Ok(all)
+}
+
+/// Each version of each peer that is an application.
+pub(crate) fn applications(outside: &[PathBuf]) -> anyhow::Result<Vec<PeerVersion>> {
+    let mut all = Vec::new();
+    for manifest in manifests(outside)?.into_iter().filter(|manifest| manifest.application.is_some()) {
+        all.extend(
+            manifest
+                .versions
+                .iter()
+                .map(|version| PeerVersion { manifest: manifest.clone(), version: version.clone() }),
+        );
     }
     Ok(all)
 }

@@ -12,7 +12,7 @@ use show::text::visible;
 
 use super::{NON_AFFILIATION, explain};
 use crate::files;
-use crate::interop::{Scenario, ScenarioResult, bundled};
+use crate::interop::{Scenario, ScenarioResult, application, bundled};
 use crate::rows::kept;
 
 /// The input of the page: one pair per line.
@@ -37,6 +37,9 @@ pub struct Pair {
     pub client: String,
     /// `name@version` or an address.
     pub broker: String,
+    /// Set if the client is an application: its name for readers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub title: Option<String>,
     /// The reason why no scenario ran.
     pub not_run: Option<String>,
     /// The results by scenario.
@@ -105,6 +108,26 @@ impl Pair {
     }
 }
 
+/// For each broker, how each application fared: the class, a sentence such as `Flink: runs`, and a link to a failure.
+fn applications(pairs: &[Pair]) -> BTreeMap<&str, Vec<Cell>> {
+    let mut all: BTreeMap<&str, Vec<Cell>> = BTreeMap::new();
+    for (pair, title) in pairs.iter().filter_map(|pair| Some((pair, pair.title.as_ref()?))) {
+        let tried = pair.scenarios.first();
+        let fate = match tried.map(|tried| &tried.came) {
+            Some(ScenarioResult::Works) => "runs".to_owned(),
+            Some(ScenarioResult::Fails(what)) => what.clone(),
+            Some(ScenarioResult::Lacks(what)) => format!("cannot run: {what}"),
+            Some(ScenarioResult::NotRun(why)) => format!("was not judged: {why}"),
+            None => format!("was not judged: {}", pair.not_run.as_deref().unwrap_or_default()),
+        };
+        let link =
+            pair.failures().next().map(|(tried, _)| place(&pair.client, &pair.broker, &tried.id)).unwrap_or_default();
+        let text = format!("{title}: {}", kept(fate, SHOWN));
+        all.entry(&pair.broker).or_default().push(Cell { class: pair.shown().0, text, link });
+    }
+    all
+}
+
 /// Whether any client passed or failed a scenario.
 pub fn has_verdict(pairs: &[Pair]) -> bool {
     let mut tried = pairs.iter().filter(|pair| pair.client != SUITE).flat_map(|pair| &pair.scenarios);
@@ -148,11 +171,13 @@ pub fn merge(out: &Path, files: &[PathBuf]) -> io::Result<()> {
     write(out, &pairs)
 }
 
-/// All clients and all brokers. The suite itself is first.
+/// All clients that are no applications, and all brokers. The suite itself is first.
 fn sides(pairs: &[Pair]) -> (Vec<&str>, Vec<&str>) {
     let all = |side: fn(&Pair) -> &String| pairs.iter().map(|pair| side(pair).as_str()).collect::<BTreeSet<_>>();
-    let clients = all(|pair| &pair.client).into_iter().filter(|client| *client != SUITE);
-    (std::iter::once(SUITE).chain(clients).collect(), all(|pair| &pair.broker).into_iter().collect())
+    let mut clients = Vec::from_iter(all(|pair| &pair.client));
+    clients.retain(|client| pairs.iter().any(|pair| pair.client == *client && pair.title.is_none()));
+    clients.sort_by_key(|client| *client != SUITE);
+    (clients, all(|pair| &pair.broker).into_iter().collect())
 }
 
 /// Groups brokers by the keys that `of` returns, so that each key is reported once.
@@ -189,19 +214,23 @@ pub fn terminal(pairs: &[Pair], out: &Path) -> String {
     let (clients, brokers) = sides(pairs);
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(std::iter::once("").chain(brokers.iter().copied()));
-    for client in clients {
+    for &client in &clients {
         let cell = |broker: &&str| pairs.iter().find(|pair| (&*pair.client, &*pair.broker) == (client, *broker));
         let cells = brokers.iter().map(|broker| cell(broker).map(|pair| pair.shown().1).unwrap_or_default());
         table.add_row(std::iter::once(client.to_owned()).chain(cells));
     }
-    let mut page = format!("{table}\n\n");
+    let mut page = if clients.is_empty() { String::new() } else { format!("{table}\n\n") };
+    for (broker, fates) in applications(pairs) {
+        let _ =
+            writeln!(page, "{broker}\n{}", fates.iter().map(|fate| format!("  {}\n", fate.text)).collect::<String>());
+    }
     for ((client, cause), shown) in faults(pairs) {
         let _ = writeln!(page, "{client}: {}", kept(cause.to_owned(), SHOWN));
         for (broker, tried) in shown {
             let _ = writeln!(page, "  {broker}, {}", tried.id);
         }
     }
-    for pair in pairs {
+    for pair in pairs.iter().filter(|pair| pair.title.is_none()) {
         let _ =
             pair.not_run.as_ref().map(|why| writeln!(page, "{} with {} did not run: {why}", pair.client, pair.broker));
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -225,6 +254,7 @@ struct Page<'a> {
     brokers: Vec<&'a str>,
     rows: Vec<(&'a str, Vec<Cell>)>,
     scenarios: usize,
+    applications: BTreeMap<&'a str, Vec<Cell>>,
     faults: Vec<Fault<'a>>,
     parted: Vec<Parted<'a>>,
     /// The proxy's remarks and the skipped scenarios.
@@ -267,7 +297,8 @@ struct Line<'a> {
 
 /// The behaviour that a scenario requires.
 fn requires(id: &str) -> &'static str {
-    bundled().scenarios.iter().find(|scenario| scenario.id == id).map_or("", |scenario| &scenario.requires)
+    let other = if id == application::SCENARIO { application::REQUIRES } else { "" };
+    bundled().scenarios.iter().find(|scenario| scenario.id == id).map_or(other, |scenario| &scenario.requires)
 }
 
 /// The HTML id of a failure.
@@ -341,6 +372,7 @@ fn render<'p>(pairs: &'p [Pair]) -> String {
             .map(|client| (client, brokers.iter().map(|broker| cell(client, broker)).collect()))
             .collect(),
         scenarios: bundled().scenarios.len(),
+        applications: applications(pairs),
         faults: faults(pairs).into_iter().map(fault).collect(),
         parted: parted.collect(),
         lists: [

@@ -223,6 +223,7 @@ fn leftovers(broker: &Broker) -> Vec<&'static str> {
         ("group", "00100000 00000007 ffff", "conform-"),
         ("ACL", "001d0001 00000007 ffff 01 ffff 01 ffff ffff 01 01", "conform-"),
         ("quota", "00300000 00000007 ffff 00000000 00", "conform-"),
+        ("user", "00320000 00000007 ffff 00 00 00", "conform-"),
         ("config", "00200001 00000007 ffff 00000001 04 0000 ffffffff 00", "message"),
     ];
     let has = |(_, request, name): &(&str, &str, &str)| String::from_utf8_lossy(&ask(broker, request)).contains(name);
@@ -257,12 +258,15 @@ fn nothing_is_left_of_runs_that_ended_or_were_killed() {
         ("topic", "{create-topics,produce}/**"),
         ("group", "{join-group,sync-group}/**"),
         ("group", "consumer-group-heartbeat/**"),
+        ("group", "share-group-heartbeat/**"),
+        ("group", "streams-group-describe/**"),
+        ("user", "alter-user-scram-credentials/**"),
         ("ACL", "{create,delete}-acls/**"),
         ("quota", "{fetch,produce}/*/*quota*"),
         ("config", "*alter-configs/*/*cluster-wide*"),
     ];
     let mut removed = String::new();
-    for (round, (kind, cases)) in (0..24).zip(kinds.into_iter().cycle()) {
+    for (round, (kind, cases)) in (0..18).zip(kinds.into_iter().cycle()) {
         let mut killed = run(cases).spawn().unwrap();
         sleep(Duration::from_millis(2_311 * round % 300));
         while !leftovers(&broker).contains(&kind) && killed.try_wait().unwrap().is_none() {}
@@ -278,6 +282,27 @@ fn nothing_is_left_of_runs_that_ended_or_were_killed() {
         assert!(removed.contains(kind), "no run was killed while it had a {kind}");
     }
     stop(broker);
+}
+
+#[test]
+#[ignore = "needs Java and Maven"]
+fn no_recording_has_a_token_or_a_scratch_password() {
+    let folder = tempfile::tempdir().unwrap();
+    let cases = "broker/{*-delegation-token/*/token-*,alter-user-scram-credentials/*/set-then-delete}";
+    let arguments = ["matrix", "--peer", "apache-kafka@4.4.0", "--case", cases, "--record", "record", "--out", "out"];
+    let (code, printed, said) = crate::promises::suite(folder.path(), &arguments);
+    assert_eq!(code, Some(0), "{printed}{said}");
+    let files = std::fs::read_dir(folder.path().join("record")).unwrap().flatten();
+    let lines: String = files.filter_map(|file| std::fs::read_to_string(file.path()).ok()).collect();
+    let mut seen = 0;
+    for line in lines.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok()) {
+        let kept = &line["record"]["variables"]["kept"];
+        for hex in [&kept["hmac"]["hex"], &kept["secret"]["hex"]].into_iter().filter_map(|hex| hex.as_str()) {
+            assert_eq!(hex.replace("2a", ""), "", "{}", line["case"]);
+            seen += 1;
+        }
+    }
+    assert_eq!(seen, 6, "three versions create a token, two expire one, and one sets a password");
 }
 
 pub(crate) fn stop(broker: Broker) {

@@ -12,7 +12,11 @@ fn outcome(replies: Json, id: &str) -> Outcome {
 }
 
 fn outcome_among(cases: &Cases, replies: Json, id: &str) -> Outcome {
-    let script = serde_json::from_value(json!({ "replies": replies })).unwrap();
+    outcome_with(cases, json!({ "replies": replies }), id)
+}
+
+fn outcome_with(cases: &Cases, script: Json, id: &str) -> Outcome {
+    let script = serde_json::from_value(script).unwrap();
     let (address, _) = fake_broker::play(0, None, script).unwrap();
     let settings = Settings { seed: 1, consents: [Consent::Describe, Consent::Writes].into(), level: Level::Should };
     let broker = LiveBroker::connect(Target::new(vec![address], "model@1"), definitions::bundled(), settings).unwrap();
@@ -43,6 +47,36 @@ fn a_retriable_error_of_the_first_write_is_retried() {
         }
     }
     assert_eq!(outcome(produce_error(3, json!(null)), "produce/v9/offsets-follow-one-another").verdict, Verdict::Fail);
+}
+
+#[test]
+fn a_broker_without_create_topics_is_judged_on_topics_that_it_creates_on_demand() {
+    let verdict = |replies: Json, id: &str| {
+        outcome_with(Cases::shared(), json!({ "caps": { "CreateTopics": "none" }, "replies": replies }), id).verdict
+    };
+    for id in
+        ["fetch/v13/records-in-order", "produce/v9/log-append-time", "offset-commit/v8/offset-and-metadata-are-kept"]
+    {
+        assert_eq!(verdict(json!([]), id), Verdict::Pass, "{id}");
+    }
+    assert_eq!(verdict(produce_error(2, json!(null)), "produce/v9/offsets-follow-one-another"), Verdict::Fail);
+    // With eight partitions, the one that the case takes for unknown exists.
+    let partitions = Vec::from_iter((0..8).map(|index| json!({ "PartitionIndex": index, "LeaderId": 1 })));
+    let many = json!([{ "api": "Metadata", "value": { "Topics": [{ "Partitions": partitions }] }, "unasked": true }]);
+    assert_eq!(verdict(many, "delete-records/v2/unknown-partition"), Verdict::Unsupported);
+}
+
+#[test]
+fn a_helping_step_goes_at_a_version_that_an_older_broker_has() {
+    let older = json!({ "caps": { "OffsetFetch": "1-3", "Produce": "3-7" } });
+    for id in ["offset-commit/v8/offset-and-metadata-are-kept", "end-txn/v3/committed-records-are-read"] {
+        assert_eq!(outcome_with(Cases::shared(), older.clone(), id).verdict, Verdict::Pass, "{id}");
+    }
+    // OffsetFetch has no leader epoch before version 5.
+    assert_eq!(
+        outcome_with(Cases::shared(), older, "txn-offset-commit/v3/leader-epoch-is-kept").verdict,
+        Verdict::Unsupported
+    );
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod adapter;
 mod apache_kafka;
+mod applications;
 mod architecture;
 mod attest;
 mod batches;

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use super::Judge;
 use crate::brokers::message::{Body, Request};
 use crate::brokers::settings::{Unmet, fit, place_on};
-use crate::brokers::{Send, Step, StepVersion};
+use crate::brokers::{Send, Step, StepVersion, negotiation};
 use crate::case::expect::{Expect, map};
 
 /// The placeholder for a login token in reports.
@@ -18,7 +18,7 @@ impl Judge<'_> {
     pub(super) fn version_of(&self, step: &Step) -> Option<ApiVersion> {
         match step.version {
             StepVersion::Case => Some(self.version),
-            StepVersion::Exact(version) => Some(version),
+            StepVersion::Exact(named) => Some(negotiation::version(self.protocol, self.facts, self.case, step, named)),
             StepVersion::Max => {
                 let highest = self.facts.highest(self.protocol, &step.api)?;
                 let highest = self.variables.sound_versions.get(&step.api).copied().map_or(highest, ApiVersion);

@@ -23,7 +23,7 @@ use crate::brokers::judge::{Deviation, Judge, codes, is_due, packed};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::mismatch::has_error;
 use crate::brokers::transcript::{FailedRequest, Presence, Received, RoundTrip, Stopped, Transcript, Variables, Why};
-use crate::brokers::{Case, Consent, Coordinated, Listener, Send, Step, StepVersion, Token, Wrongly};
+use crate::brokers::{Case, Consent, Coordinated, Listener, Send, Step, StepVersion, Token, Wrongly, negotiation};
 use crate::case::expect::Expect;
 use crate::driver::cluster::Health;
 use crate::interrupt::interrupted;
@@ -130,6 +130,10 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         self.judge(&self.broker.secrets.borrow()).request(index, step).ok()
     }
 
+    fn negotiated(&self, step: &Step, named: ApiVersion) -> ApiVersion {
+        negotiation::version(self.broker.protocol, &self.broker.facts, self.case, step, named)
+    }
+
     /// Judges the transcript so far.
     pub fn judged(&self) -> Judgement {
         self.judge(&self.broker.secrets.borrow()).judge(&self.transcript)
@@ -166,7 +170,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let has = |step: &Step| match step.version {
             StepVersion::Case => true,
             StepVersion::Max => broker.highest(&step.api).is_some(),
-            StepVersion::Exact(version) => case.unadvertised || broker.advertised(&step.api).contains(version),
+            StepVersion::Exact(named) => {
+                case.unadvertised || broker.advertised(&step.api).contains(self.negotiated(step, named))
+            }
         };
         // Topics with the case's prefix may stay, like its scratch topic. Other names could disturb later cases.
         let may_stay = |name: &String| name.starts_with(&self.transcript.variables.prefix);
@@ -176,7 +182,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let wants_node = self.case.uses("$node") || self.case.uses("$other_node");
         let own = [
             (METADATA, wants_node),
-            (CREATE_TOPICS, case.topic.is_some()),
+            (CREATE_TOPICS, case.topic.is_some() && (case.cluster.is_some() || broker.highest(METADATA).is_none())),
             (PRODUCE, !case.records.is_empty()),
             (JOIN_GROUP, case.coordinated.member),
             (FIND_COORDINATOR, case.coordinated != Coordinated::default()),
@@ -279,11 +285,15 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             self.transcript.variables.other_node = Some(nodes.other);
         }
         self.name_nodes()?;
+        self.draw_secret().map_err(|error| unasked(format!("there are no random numbers: {error}")))?;
         self.fit_to_settings().map_err(|unmet| unasked(unmet.to_string()))?;
         if let Some(configs) = &self.case.topic {
             self.topic_asked = true;
             let lack = "the scratch topic could not be created";
-            self.create_topic(configs).map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
+            match self.broker.highest(CREATE_TOPICS) {
+                Some(_) => self.create_topic(configs).map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?,
+                None => self.create_on_demand(configs)?,
+            }
             if self.case.steps.iter().any(|step| self.judge(&self.broker.secrets.borrow()).lacks_id(step)) {
                 let why = "the case needs a topic id, but the broker does not assign topic ids";
                 return Err(Stopped::Unasked(Verdict::Unsupported, why.to_owned()));
@@ -620,7 +630,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 continue;
             }
             let version = match step.version {
-                StepVersion::Exact(version) => Some(version),
+                StepVersion::Exact(named) => Some(self.negotiated(step, named)),
                 StepVersion::Case => Some(self.version),
                 StepVersion::Max => self.broker.highest(&step.api),
             };

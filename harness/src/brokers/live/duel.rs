@@ -160,8 +160,7 @@ fn compare(
 
 /// The sorted error codes in the view of a response.
 fn codes(api: &str, view: &Json) -> Vec<i64> {
-    let paths = api::named(api).into_iter().flat_map(|facts| &facts.error_codes);
-    let mut codes = Vec::from_iter(paths.flat_map(|path| path.find(view)).filter_map(Datum::number));
+    let mut codes = Vec::from_iter(api::codes(api, view.into()));
     codes.sort_unstable();
     codes
 }

@@ -17,7 +17,7 @@ use crate::api::Blocker;
 use crate::brokers::settings::fit;
 use crate::brokers::transcript::{FailedRequest, Why};
 use crate::brokers::{
-    Coordinated, GENERATION, GROUP, GUEST, MEMBER, OTHER_GROUP, OTHER_TRANSACTION, Step, TRANSACTION,
+    Coordinated, GENERATION, GROUP, GUEST, MEMBER, OTHER_GROUP, OTHER_TRANSACTION, SECRET, Step, TRANSACTION,
 };
 use crate::driver::group::Member;
 use crate::driver::{Caller, Error, Partition, Route, admin, producer, retrying};
@@ -129,19 +129,40 @@ impl CaseRun<'_, '_> {
         Ok(())
     }
 
-    /// Creates the scratch topic with these configs.
-    pub(super) fn create_topic(&mut self, configs: &BTreeMap<String, String>) -> Result<(), FailedRequest> {
-        let name = self.transcript.variables.topic();
-        let steps = &self.case.steps;
-        let needs_log = !self.case.records.is_empty() || steps.iter().any(|step| self.is_about_records(step));
-        let (own, mut configs) = (configs, configs.clone());
-        if needs_log {
+    /// Gives `$secret` a random value, which no report shows.
+    pub(super) fn draw_secret(&mut self) -> Result<(), getrandom::Error> {
+        if let Some(secret) = self.transcript.variables.kept.get_mut(SECRET).filter(|secret| secret.is_object()) {
+            let mut random = [0; 32];
+            getrandom::fill(&mut random)?;
+            self.broker.secrets.borrow_mut().add(&random);
+            *secret = json!({ "hex": codec::hex(&random) });
+        }
+        Ok(())
+    }
+
+    /// Whether the case writes or reads records.
+    pub(super) fn needs_log(&self) -> bool {
+        !self.case.records.is_empty() || self.case.steps.iter().any(|step| self.is_about_records(step))
+    }
+
+    /// The configs of the scratch topic: the case's own, and those that keep records as they are.
+    pub(super) fn topic_configs(&self, own: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+        let mut configs = own.clone();
+        if self.needs_log() {
             // The timestamps of our records are fixed, and years old.
             configs.entry("retention.ms".to_owned()).or_insert_with(|| "-1".to_owned());
             for (name, value) in self.broker.plain_log.get().into_iter().flatten() {
                 configs.entry(name.clone()).or_insert_with(|| value.clone());
             }
         }
+        configs
+    }
+
+    /// Creates the scratch topic with these configs.
+    pub(super) fn create_topic(&mut self, configs: &BTreeMap<String, String>) -> Result<(), FailedRequest> {
+        let name = self.transcript.variables.topic();
+        let steps = &self.case.steps;
+        let (own, configs, needs_log) = (configs, self.topic_configs(configs), self.needs_log());
         let configs =
             configs.into_iter().map(|(name, value)| CreatableTopicConfig { name, value: Some(value) }).collect();
         let mut topic = CreatableTopic {
@@ -212,6 +233,16 @@ impl CaseRun<'_, '_> {
         })
     }
 
+    /// Waits until the scratch topic has a config that was set after its creation.
+    pub(super) fn wait_for_config(&self, name: &str, value: &str) -> Result<(), FailedRequest> {
+        let topic = self.transcript.variables.topic();
+        self.wait_until_ready(DESCRIBE_CONFIGS, &|broker| {
+            let configs = admin::configs(broker, (TOPIC, &topic), Some(&[name]))?;
+            let is_set = configs.iter().any(|config| config.name == name && config.value.as_deref() == Some(value));
+            if is_set { Ok(()) } else { Err(Error::Lacking(DESCRIBE_CONFIGS, "lacks the new value")) }
+        })
+    }
+
     /// Repeats a request until it succeeds, or the wait times out. The case does not need the response, so only one that
     /// belongs to no request is an error.
     fn wait_until_ready(
@@ -256,7 +287,7 @@ impl CaseRun<'_, '_> {
     }
 
     /// Waits for the new topic's leader, which may reject reads and writes for a few milliseconds.
-    fn wait_for_log(&self) -> Result<(), FailedRequest> {
+    pub(super) fn wait_for_log(&self) -> Result<(), FailedRequest> {
         self.wait_until_ready(LIST_OFFSETS, &|broker| admin::end_offset(broker, &self.partition()).map(drop))
     }
 

@@ -22,6 +22,9 @@ use crate::rows::{Level, Verdict};
 
 /// The pause after a change while searching, while shrinking, and in the runs that confirm a difference.
 const SEARCHING_MS: u64 = 25;
+/// A race costs a second run, and a pause costs a broker nothing. So each race adds this to the pause of the search, and
+/// each sequence takes a millisecond off.
+const PER_RACE_MS: u64 = 25;
 const SHRINKING_MS: u64 = 100;
 const CONFIRMING_MS: [u64; 2] = [300, 1000];
 /// The most causes that are told apart at one place of a response.
@@ -95,6 +98,8 @@ struct Memory {
     /// The places whose cause a worker is looking for.
     claimed: HashSet<String>,
     failures_in_a_row: u64,
+    /// What races have added to the pause of the search.
+    slower_ms: u64,
     /// The latest sequences in which only one broker answered the last step.
     suspects: VecDeque<Sequence>,
     /// The labels of each sequence that stops a broker. No sequence that has them all runs again.
@@ -219,7 +224,8 @@ impl Worker<'_> {
             let (sequence, used) = Sequence::generate(self.brokers[0].protocol, &self.common, &seeds);
             seeds.truncate(used);
             let sequence = self.harmless(sequence);
-            let Some(played) = self.play(&sequence, SEARCHING_MS) else {
+            let pace_ms = SEARCHING_MS + locked(&self.shared.memory).slower_ms;
+            let Some(played) = self.play(&sequence, pace_ms) else {
                 locked(&self.shared.memory).tally.not_run += 1;
                 continue;
             };
@@ -230,6 +236,7 @@ impl Worker<'_> {
                 let is_new = memory.reached.len() > known;
                 memory.corpus.extend(is_new.then_some(seeds));
                 memory.tally.sequences += 1;
+                memory.slower_ms = memory.slower_ms.saturating_sub(1);
                 memory.tally.steps += played.views.len();
             }
             self.follow_up(&sequence, played.found);
@@ -295,6 +302,7 @@ impl Worker<'_> {
             let Some(cause) = cause else {
                 crate::output::verbose(format_args!("not confirmed: {place}"));
                 memory.tally.unsteady += usize::from(memory.failures_in_a_row == 0 && !interrupted());
+                memory.slower_ms = (memory.slower_ms + PER_RACE_MS).min(CONFIRMING_MS[0] - SEARCHING_MS);
                 // What follows may be its effect.
                 return;
             };

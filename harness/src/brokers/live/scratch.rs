@@ -1,10 +1,13 @@
-//! Lists and deletes the topics, groups, ACLs and quotas that runs create on an external broker.
+//! Lists and deletes the topics, groups, ACLs, quotas and users that runs create on an external broker.
 //!
 //! The name of each contains the id of its run. Transactional ids are not covered: the protocol cannot delete them, and
 //! the broker expires them.
 
 use messages::owned::describe_client_quotas_response::EntryData as Quota;
-use messages::owned::{DescribeAclsRequest, DescribeClientQuotasRequest, ListGroupsRequest, Request as _};
+use messages::owned::{
+    DescribeAclsRequest, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest, ListGroupsRequest,
+    Request as _,
+};
 use show::text::counted;
 
 use super::LiveBroker;
@@ -19,10 +22,11 @@ pub(super) enum Kind {
     Group,
     Acl,
     Quota,
+    User,
 }
 
 impl Kind {
-    pub const ALL: [Kind; 4] = [Kind::Topic, Kind::Group, Kind::Acl, Kind::Quota];
+    pub const ALL: [Kind; 5] = [Kind::Topic, Kind::Group, Kind::Acl, Kind::Quota, Kind::User];
 
     fn noun(self) -> &'static str {
         match self {
@@ -30,6 +34,7 @@ impl Kind {
             Kind::Group => "group",
             Kind::Acl => "ACL",
             Kind::Quota => "quota",
+            Kind::User => "user",
         }
     }
 
@@ -40,6 +45,7 @@ impl Kind {
             Kind::Group => ListGroupsRequest::API,
             Kind::Acl => DescribeAclsRequest::API,
             Kind::Quota => DescribeClientQuotasRequest::API,
+            Kind::User => DescribeUserScramCredentialsRequest::API,
         }
     }
 
@@ -55,6 +61,7 @@ impl Kind {
                 .map(|group| group.group_id)
                 .collect(),
             Kind::Acl => admin::acl_resources(broker)?,
+            Kind::User => admin::scram_users(broker, None)?.into_iter().map(|user| user.user).collect(),
             Kind::Quota => {
                 let quotas =
                     broker.call(Route::Any, &DescribeClientQuotasRequest::default())?.entries.into_iter().flatten();
@@ -133,6 +140,7 @@ impl LiveBroker<'_> {
             Kind::Group => admin::delete_group(broker, name),
             Kind::Acl => admin::delete_acls(broker, name),
             Kind::Quota => admin::delete_quota(broker, quota),
+            Kind::User => admin::delete_scram_user(broker, name),
         });
         deleted.is_ok()
     }

@@ -18,7 +18,7 @@ use crate::rows::PROGRAM;
 use crate::{files, output};
 
 /// The sequences that run at the same time.
-const WORKERS: usize = 16;
+const WORKERS: usize = 32;
 
 /// Runs the sequences. Returns what was compared, in words.
 pub(super) fn run(

@@ -148,14 +148,17 @@ impl Model {
         let entries = each(&asked.entries, |entry| {
             let entity = each(&entry.entity, |part| (part.entity_type.clone(), part.entity_name.clone()));
             let quotas = self.quotas.set.entry(entity.clone()).or_default();
-            for change in entry.ops.iter().filter(|_| !asked.validate_only) {
+            let are_known =
+                entry.ops.iter().all(|change| ["_rate", "_percentage"].iter().any(|end| change.key.ends_with(end)));
+            let error_code = if are_known { ErrorCode::NONE } else { ErrorCode::INVALID_REQUEST };
+            for change in entry.ops.iter().filter(|_| are_known && !asked.validate_only) {
                 match change.remove || !change.value.is_finite() {
                     true => quotas.remove(&change.key),
                     false => quotas.insert(change.key.clone(), change.value),
                 };
             }
             let parts = entity.into_iter().map(|(entity_type, entity_name)| EntityData { entity_type, entity_name });
-            EntryData { entity: parts.collect(), ..default() }
+            EntryData { entity: parts.collect(), error_code, error_message: super::message(error_code) }
         });
         AlterClientQuotasResponse { entries, ..default() }
     }

@@ -35,6 +35,9 @@ impl Move {
     }
 }
 
+/// A bit for each operation on a cluster: CREATE (5), and ALTER (7) to IDEMPOTENT_WRITE (12).
+const CLUSTER_OPERATIONS: i32 = 1 << 5 | 0b11_1111 << 7;
+
 impl Model {
     /// Moves a role. Nothing happens if the partition or the node does not exist.
     pub fn apply(&mut self, change: &Move) {
@@ -125,7 +128,17 @@ impl Model {
             MetadataResponseTopic { name, ..topic }
         });
         let brokers = self.addresses.keys().map(|node| self.broker(*node)).collect();
-        MetadataResponse { brokers, cluster_id: Some(CLUSTER.into()), controller_id: self.up[0], topics, ..default() }
+        let mut answer = MetadataResponse {
+            brokers,
+            cluster_id: Some(CLUSTER.into()),
+            controller_id: self.up[0],
+            topics,
+            ..default()
+        };
+        if asked.include_cluster_authorized_operations {
+            answer.cluster_authorized_operations = if call.is_guest { 0 } else { CLUSTER_OPERATIONS };
+        }
+        answer
     }
 
     fn topic_metadata(&mut self, call: &Call, name: &str, may_create: bool) -> Done<MetadataResponseTopic> {

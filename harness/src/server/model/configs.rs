@@ -134,11 +134,14 @@ impl Model {
 
     /// Applies the changes. For a call of AlterConfigs, the configs that they do not list are reset.
     pub(super) fn alter_configs(&mut self, call: &Call, asked: &Changes) -> IncrementalAlterConfigsResponse {
-        let responses = each(&asked.resources, |one| AlterConfigsResourceResponse {
-            error_code: ErrorCode::of(&self.alter(call, one, asked)),
-            resource_type: one.resource_type,
-            resource_name: one.resource_name.clone(),
-            ..default()
+        let responses = each(&asked.resources, |one| {
+            let (error_code, resource_name) = (ErrorCode::of(&self.alter(call, one, asked)), one.resource_name.clone());
+            AlterConfigsResourceResponse {
+                error_code,
+                error_message: super::message(error_code),
+                resource_type: one.resource_type,
+                resource_name,
+            }
         });
         IncrementalAlterConfigsResponse { responses, ..default() }
     }

@@ -5,18 +5,22 @@ use std::collections::BTreeSet;
 use codec::ErrorCode;
 use messages::owned::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use messages::owned::{ConsumerGroupHeartbeatRequest as Asked, ConsumerGroupHeartbeatResponse as Answer};
+use regex_lite::Regex;
 
-use super::{Call, Done, Model, TopicId, cluster, default, require};
+use super::groups::Identity;
+use super::{Call, Done, Model, TopicId, cluster, default, message, require};
 
-/// The member epochs with which a member joins and leaves.
+/// The member epochs with which a member joins and leaves, and with which a static one leaves for a while.
 const JOINS: i32 = 0;
 const LEAVES: i32 = -1;
+const PAUSES: i32 = -2;
 
 /// A member of such a group.
 #[derive(Debug, Default)]
 pub(super) struct Consumer {
-    group: String,
-    id: String,
+    pub(super) group: String,
+    pub(super) id: String,
+    instance: Option<String>,
     epoch: i32,
     topics: Vec<String>,
     /// The partitions that the member was assigned and has not released.
@@ -25,37 +29,56 @@ pub(super) struct Consumer {
 
 impl Model {
     /// Whether a member of either protocol may commit offsets.
-    pub(super) fn check_member(&mut self, call: &Call, group: &str, id: &str, epoch: i32) -> Done {
+    pub(super) fn check_member(&mut self, call: &Call, group: &str, member @ (id, _): Identity, epoch: i32) -> Done {
         self.coordinates(call, cluster::GROUP, group)?;
         match (self.clock.now(), self.consumers.iter().find(|one| one.group == group && one.id == id)) {
             (_, Some(member)) => require(epoch == member.epoch, ErrorCode::STALE_MEMBER_EPOCH),
-            (now, None) => self.group(call, group)?.check(id, epoch, now),
+            (now, None) => self.group(call, group)?.check(member, epoch, now),
         }
     }
 
     pub(super) fn consumer_heartbeat(&mut self, call: &Call, asked: &Asked) -> Answer {
-        self.hear_consumer(call, asked).unwrap_or_else(|error_code| Answer { error_code, ..default() })
+        self.hear_consumer(call, asked).unwrap_or_else(|error_code| Answer {
+            error_code,
+            error_message: message(error_code),
+            ..default()
+        })
     }
 
     fn hear_consumer(&mut self, call: &Call, asked: &Asked) -> Done<Answer> {
         let (group, epoch) = (&asked.group_id, asked.member_epoch);
         self.coordinates(call, cluster::GROUP, group)?;
+        let is_known = |name: &String| ["uniform", "range"].contains(&&**name);
+        require(asked.server_assignor.as_ref().is_none_or(is_known), ErrorCode::UNSUPPORTED_ASSIGNOR)?;
+        let pattern = asked
+            .subscribed_topic_regex
+            .as_ref()
+            .filter(|text| !text.is_empty())
+            .map(|text| Regex::new(&format!("^(?:{text})$")));
+        let pattern = pattern.transpose().or(Err(ErrorCode::INVALID_REGULAR_EXPRESSION))?;
         let id = if asked.member_id.is_empty() { call.member_id() } else { asked.member_id.clone() };
         let own = self.consumers.iter().position(|one| one.group == *group && one.id == id);
         let at = own.unwrap_or(self.consumers.len());
         if own.is_none() {
             require(epoch == JOINS, ErrorCode::UNKNOWN_MEMBER_ID)?;
-            self.consumers.push(Consumer { group: group.clone(), id: id.clone(), ..default() });
+            let instance = asked.instance_id.clone();
+            let is_taken =
+                self.consumers.iter().any(|one| one.group == *group && instance.is_some() && one.instance == instance);
+            require(!is_taken, ErrorCode::UNRELEASED_INSTANCE_ID)?;
+            self.consumers.push(Consumer { group: group.clone(), id: id.clone(), instance, ..default() });
         }
         let member = &mut self.consumers[at];
         match epoch {
-            LEAVES => {
+            LEAVES | PAUSES => {
                 self.consumers.remove(at);
-                return Ok(Answer { member_id: Some(id), member_epoch: LEAVES, ..default() });
+                return Ok(Answer { member_id: Some(id), member_epoch: epoch, ..default() });
             }
             JOINS => {
                 member.epoch += 1;
                 member.topics = asked.subscribed_topic_names.clone().unwrap_or_default();
+                // Only the topics that exist now count.
+                let matches = |name: &&String| pattern.as_ref().is_some_and(|pattern| pattern.is_match(name));
+                member.topics.extend(self.topics.keys().filter(matches).cloned());
             }
             _ => require(epoch == member.epoch, ErrorCode::FENCED_MEMBER_EPOCH)?,
         }

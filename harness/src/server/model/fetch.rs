@@ -138,6 +138,10 @@ impl Model {
         let is_zstd = self.own(TOPIC, topic).get("compression.type").is_some_and(|codec| codec == "zstd");
         let log = self.led(call, &Ok(topic.into()), asked.partition, asked.current_leader_epoch)?;
         let offset = asked.fetch_offset;
+        if let Some(end_offset) = log.end_of_epoch(asked.last_fetched_epoch).filter(|end| *end < offset) {
+            let diverging_epoch = fetch_response::EpochEndOffset { epoch: asked.last_fetched_epoch, end_offset };
+            return Ok(Data { high_watermark: log.end, diverging_epoch, records: Some(Vec::new()), ..default() });
+        }
         require((log.start..=log.end).contains(&offset), ErrorCode::OFFSET_OUT_OF_RANGE)?;
         require(!is_zstd || call.version.0 >= 10, ErrorCode::UNSUPPORTED_COMPRESSION_TYPE)?;
         let aborted = log.aborted.iter().filter(|(.., marker)| *marker >= offset);
@@ -159,19 +163,27 @@ impl Model {
             let partitions = each(&topic.partitions, |one| {
                 let partition_index = one.partition_index;
                 let found = self.led(call, &name, partition_index, one.current_leader_epoch).map(|log| {
-                    let mut records = log.records().map(|record| (record.offset, record.timestamp));
-                    match one.timestamp {
+                    let records = log.records().map(|record| (record.offset, record.timestamp));
+                    let found = match one.timestamp {
                         LATEST if asked.isolation_level == READ_COMMITTED => Some((log.stable_end(), -1)),
                         LATEST => Some((log.end, -1)),
                         EARLIEST => Some((log.start, -1)),
                         // The first record wins a tie.
                         MAX_TIMESTAMP => records.min_by_key(|(_, time)| Reverse(*time)),
-                        wanted => records.find(|(_, time)| *time >= wanted),
-                    }
+                        wanted => log.first_since(wanted),
+                    };
+                    found.map(|(offset, time)| (offset, time, log.epoch_at(offset)))
                 });
-                let (error_code, (offset, timestamp)) =
-                    (ErrorCode::of(&found), found.ok().flatten().unwrap_or((-1, -1)));
-                ListOffsetsPartitionResponse { partition_index, error_code, offset, timestamp, ..default() }
+                let (error_code, (offset, timestamp, leader_epoch)) =
+                    (ErrorCode::of(&found), found.ok().flatten().unwrap_or((-1, -1, -1)));
+                ListOffsetsPartitionResponse {
+                    partition_index,
+                    error_code,
+                    offset,
+                    timestamp,
+                    leader_epoch,
+                    ..default()
+                }
             });
             ListOffsetsTopicResponse { name: topic.name.clone(), partitions }
         });

@@ -12,8 +12,11 @@ use super::{Call, Done, Model, Place, access, cluster, default, each, millis, re
 /// An upper bound on the wait for other members.
 const WAITS: Duration = Duration::from_secs(1_800);
 
-/// An offset, and the metadata that came with it.
-pub(super) type Committed = (i64, Option<String>);
+/// An offset, and the leader epoch and the metadata that came with it.
+pub(super) type Committed = (i64, i32, Option<String>);
+
+/// A member id, and the instance id of a static member.
+pub(super) type Identity<'i> = (&'i str, &'i Option<String>);
 
 /// A group. Its first member leads it.
 #[derive(Debug, Default)]
@@ -63,9 +66,11 @@ impl Group {
         self.members.iter_mut().find(|member| member.id == id).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)
     }
 
-    /// Validates the member id and generation, and renews the member's session.
-    pub(super) fn check(&mut self, id: &str, generation: i32, now: Instant) -> Done {
+    /// Validates the member id, its instance id and the generation, and renews the member's session.
+    pub(super) fn check(&mut self, (id, instance): Identity, generation: i32, now: Instant) -> Done {
         self.expire(now);
+        let is_replaced = self.members.iter().any(|member| member.is_instance(instance) && member.id != id);
+        require(!is_replaced, ErrorCode::FENCED_INSTANCE_ID)?;
         self.member(id)?.heard = now;
         require(generation == self.generation, ErrorCode::ILLEGAL_GENERATION)
     }
@@ -192,9 +197,14 @@ impl Model {
         let protocol = leader.protocols.iter().map(|own| &own.name).find(is_shared).cloned().unwrap_or_default();
         let members = group.members.iter().filter(|_| leader.id == member_id).map(|member| {
             let metadata = member.metadata(&protocol).cloned().unwrap_or_default();
-            JoinGroupResponseMember { member_id: member.id.clone(), metadata, ..default() }
+            JoinGroupResponseMember {
+                member_id: member.id.clone(),
+                group_instance_id: member.instance.clone(),
+                metadata,
+            }
         });
         Ok(JoinGroupResponse {
+            skip_assignment: call.version.0 >= 9 && group.is_assigned && leader.id == member_id,
             generation_id: group.generation,
             leader: leader.id.clone(),
             members: members.collect(),
@@ -208,7 +218,7 @@ impl Model {
     pub(super) fn sync_group(&mut self, call: &mut Call, asked: &SyncGroupRequest) -> SyncGroupResponse {
         let now = self.clock.now();
         let synced = self.group(call, &asked.group_id).and_then(|group| {
-            group.check(&asked.member_id, asked.generation_id, now)?;
+            group.check((&asked.member_id, &asked.group_instance_id), asked.generation_id, now)?;
             if group.members[0].id == asked.member_id {
                 group.is_assigned = true;
                 for one in &asked.assignments {
@@ -227,9 +237,7 @@ impl Model {
     pub(super) fn heartbeat(&mut self, call: &Call, asked: &HeartbeatRequest) -> HeartbeatResponse {
         let now = self.clock.now();
         let done = self.group(call, &asked.group_id).and_then(|group| {
-            let checked = group.check(&asked.member_id, asked.generation_id, now);
-            let has_instance = group.members.iter().any(|member| member.is_instance(&asked.group_instance_id));
-            require(checked != Err(ErrorCode::UNKNOWN_MEMBER_ID) || !has_instance, ErrorCode::FENCED_INSTANCE_ID)?;
+            let checked = group.check((&asked.member_id, &asked.group_instance_id), asked.generation_id, now);
             checked.and(require(group.rebalance.is_none(), ErrorCode::REBALANCE_IN_PROGRESS))
         });
         HeartbeatResponse { error_code: ErrorCode::of(&done), ..default() }
@@ -248,6 +256,34 @@ impl Model {
             }))
         });
         LeaveGroupResponse { error_code: ErrorCode::of(&left), members: left.unwrap_or_default(), ..default() }
+    }
+
+    pub(super) fn list_groups(&self, call: &Call, asked: &ListGroupsRequest) -> ListGroupsResponse {
+        let ids = BTreeSet::from_iter(self.groups.keys().chain(self.consumers.iter().map(|member| &member.group)));
+        let listed = ids.into_iter().filter(|id| self.coordinates(call, cluster::GROUP, id).is_ok()).filter_map(|id| {
+            let (protocol, state, kind) = match self.groups.get(id) {
+                _ if self.consumers.iter().any(|member| member.group == *id) => ("consumer", "Stable", "consumer"),
+                Some(group) if group.rebalance.is_some() => ("consumer", "PreparingRebalance", "classic"),
+                Some(group) if !group.is_empty() && group.is_assigned => ("consumer", "Stable", "classic"),
+                Some(group) if !group.is_empty() => ("consumer", "CompletingRebalance", "classic"),
+                Some(group) if group.generation > 0 => ("consumer", "Empty", "classic"),
+                Some(group) if !group.offsets.is_empty() => ("", "Empty", "classic"),
+                // It was only asked about.
+                _ => return None,
+            };
+            let admits = |filter: &[String], word: &str| {
+                filter.is_empty() || filter.iter().any(|one| one.eq_ignore_ascii_case(word))
+            };
+            (admits(&asked.states_filter, state) && admits(&asked.types_filter, kind)).then(|| {
+                list_groups_response::ListedGroup {
+                    group_id: id.clone(),
+                    protocol_type: protocol.into(),
+                    group_state: state.into(),
+                    group_type: kind.into(),
+                }
+            })
+        });
+        ListGroupsResponse { groups: listed.collect(), ..default() }
     }
 
     pub(super) fn delete_groups(&mut self, call: &Call, asked: &DeleteGroupsRequest) -> DeleteGroupsResponse {

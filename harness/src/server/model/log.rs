@@ -72,6 +72,26 @@ impl Log {
         self.epochs.iter().chain([&self.end]).nth(epoch.try_into().ok()?).copied()
     }
 
+    /// The epoch in which an offset was written, or will be.
+    pub(super) fn epoch_at(&self, offset: i64) -> i32 {
+        self.epochs.partition_point(|end| *end <= offset) as i32
+    }
+
+    /// The offset and the time of the first record at or after a time. Like an index, it goes by the batch headers first.
+    pub(super) fn first_since(&self, time: i64) -> Option<(i64, i64)> {
+        let batches = self.batches.iter().filter(|(batch, _)| batch.magic < 2 || batch.max_timestamp >= time);
+        let mut records = batches.flat_map(|(batch, _)| &batch.records).filter(|record| record.offset >= self.start);
+        records.find(|record| record.timestamp >= time).map(|record| (record.offset, record.timestamp))
+    }
+
+    /// Changes the last batch.
+    pub fn change_last(&mut self, change: impl FnOnce(&mut OwnedBatch)) {
+        if let Some((batch, bytes)) = self.batches.last_mut() {
+            change(batch);
+            *bytes = encoded(batch);
+        }
+    }
+
     /// Appends a producer's batch, unless it is a duplicate. Returns its offset.
     pub(super) fn write(&mut self, batch: OwnedBatch) -> Done<i64> {
         let (offset, epoch) = (self.end, batch.producer_epoch);

@@ -65,6 +65,7 @@ apis! {
     HeartbeatRequest 0..=4 => heartbeat,
     LeaveGroupRequest 0..=5 => leave_group,
     SyncGroupRequest 0..=5 => sync_group,
+    ListGroupsRequest 0..=5 => list_groups,
     SaslHandshakeRequest 0..=1 => sasl_handshake,
     ApiVersionsRequest 0..=5 => api_versions,
     CreateTopicsRequest 0..=7 => create_topics,
@@ -89,6 +90,11 @@ apis! {
     AlterClientQuotasRequest 0..=1 => alter_quotas,
     DescribeTransactionsRequest 0..=0 => describe_transactions,
     ConsumerGroupHeartbeatRequest 0..=1 => consumer_heartbeat,
+}
+
+/// The message that goes with an error code.
+fn message(code: ErrorCode) -> Option<String> {
+    code.name().filter(|_| code != ErrorCode::NONE).map(str::to_owned)
 }
 
 /// Returns the names and versions of the supported APIs.

@@ -12,7 +12,8 @@ impl Model {
     pub(super) fn commit_offsets(&mut self, call: &Call, asked: &OffsetCommitRequest) -> OffsetCommitResponse {
         let (group, id, generation) = (&asked.group_id, &asked.member_id, asked.generation_id_or_member_epoch);
         let is_alone = self.group(call, group).is_ok_and(|group| group.is_empty()) && id.is_empty() && generation == -1;
-        let allowed = if is_alone { Ok(()) } else { self.check_member(call, group, id, generation) };
+        let allowed =
+            if is_alone { Ok(()) } else { self.check_member(call, group, (id, &asked.group_instance_id), generation) };
         let topics = each(&asked.topics, |topic| {
             let name = allowed.and(self.name_of(call, &topic.name, call.id_since(10, topic.topic_id)));
             let partitions = each(&topic.partitions, |one| {
@@ -20,7 +21,8 @@ impl Model {
                 let done = name.clone().and_then(|name| {
                     require(metadata.as_ref().map_or(0, String::len) <= LONGEST, ErrorCode::OFFSET_METADATA_TOO_LARGE)?;
                     let offsets = &mut self.group(call, group)?.offsets;
-                    Ok(offsets.insert((name, partition_index), (one.committed_offset, metadata)))
+                    Ok(offsets
+                        .insert((name, partition_index), (one.committed_offset, one.committed_leader_epoch, metadata)))
                 });
                 OffsetCommitResponsePartition { partition_index, error_code: ErrorCode::of(&done) }
             });
@@ -45,9 +47,20 @@ impl Model {
         let group = self.offsets_of(call, &group, asked.require_stable);
         let topics = each(&group.topics, |topic| {
             let partitions = each(&topic.partitions, |one| {
-                let OffsetFetchResponsePartitions { partition_index, committed_offset, metadata, error_code, .. } =
-                    one.clone();
-                OffsetFetchResponsePartition { partition_index, committed_offset, metadata, error_code, ..default() }
+                let OffsetFetchResponsePartitions {
+                    partition_index,
+                    committed_offset,
+                    committed_leader_epoch,
+                    metadata,
+                    error_code,
+                } = one.clone();
+                OffsetFetchResponsePartition {
+                    partition_index,
+                    committed_offset,
+                    committed_leader_epoch,
+                    metadata,
+                    error_code,
+                }
             });
             OffsetFetchResponseTopic { name: topic.name.clone(), partitions }
         });
@@ -56,14 +69,25 @@ impl Model {
 
     fn offsets_of(&self, call: &Call, asked: &OffsetFetchRequestGroup, stable: bool) -> OffsetFetchResponseGroup {
         let (id, served) = (&asked.group_id, self.coordinates(call, cluster::GROUP, &asked.group_id));
+        let members = || self.consumers.iter().filter(|member| member.group == *id);
+        let is_stranger = |asker: &String| members().next().is_some() && members().all(|member| member.id != *asker);
+        let served =
+            served.and(require(!asked.member_id.as_ref().is_some_and(is_stranger), ErrorCode::UNKNOWN_MEMBER_ID));
         let offsets = self.groups.get(id).filter(|_| served.is_ok()).map(|group| &group.offsets);
         let partition = |topic: &str, partition_index: i32| {
             let place = (topic.to_owned(), partition_index);
             let done = served.and(require(!stable || !self.is_unstable(id, &place), ErrorCode::UNSTABLE_OFFSET_COMMIT));
             let committed = offsets.and_then(|offsets| offsets.get(&place)).filter(|_| done.is_ok());
-            let (committed_offset, metadata) = committed.cloned().unwrap_or((-1, Some(String::new())));
+            let (committed_offset, committed_leader_epoch, metadata) =
+                committed.cloned().unwrap_or((-1, -1, Some(String::new())));
             let error_code = ErrorCode::of(&done);
-            OffsetFetchResponsePartitions { partition_index, committed_offset, metadata, error_code, ..default() }
+            OffsetFetchResponsePartitions {
+                partition_index,
+                committed_offset,
+                committed_leader_epoch,
+                metadata,
+                error_code,
+            }
         };
         let topics = match &asked.topics {
             // Version 1 has no error for the whole group, so each partition carries it.

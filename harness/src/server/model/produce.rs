@@ -9,6 +9,17 @@ use records::{Budget, Codec, OwnedBatch, ReadError};
 use super::catalog::TOPIC;
 use super::{Call, Done, Model, default, each, require};
 
+/// An error for each record that has no key.
+fn without_keys(bytes: &[u8]) -> Vec<BatchIndexAndErrorMessage> {
+    let records =
+        OwnedBatch::read_all(bytes, &mut Budget::default()).into_iter().flatten().flat_map(|batch| batch.records);
+    let error = |batch_index| BatchIndexAndErrorMessage {
+        batch_index,
+        batch_index_error_message: Some("the key is null".into()),
+    };
+    (0..).zip(records).filter(|(_, record)| record.key.is_none()).map(|(index, _)| error(index)).collect()
+}
+
 impl Model {
     pub(super) fn produce(&mut self, call: &mut Call, asked: &ProduceRequest) -> ProduceResponse {
         let (mut bytes, mut leaders) = (0, BTreeMap::new());
@@ -21,6 +32,14 @@ impl Model {
                 let written = self.write(call, &name, *index, records);
                 let (base_offset, log_append_time_ms) = written.unwrap_or((-1, -1));
                 let mut result = PartitionProduceResponse { index: *index, log_start_offset: 0, ..default() };
+                if let Ok(log) = name.clone().and_then(|name| self.log(&name, *index)) {
+                    result.log_start_offset = log.start;
+                }
+                result.error_message = super::message(ErrorCode::of(&written));
+                if written == Err(ErrorCode::INVALID_RECORD) && name.as_ref().is_ok_and(|name| self.is_compacted(name))
+                {
+                    result.record_errors = without_keys(records);
+                }
                 if let Some((leader, leader_epoch)) = self.hint(ErrorCode::of(&written), &name, *index) {
                     result.current_leader = LeaderIdAndEpoch { leader_id: leader.node_id, leader_epoch };
                     leaders.insert(
@@ -40,6 +59,10 @@ impl Model {
         call.is_silent = asked.acks == 0;
         let throttle_time_ms = self.throttle(call, "producer_byte_rate", bytes);
         ProduceResponse { responses, throttle_time_ms, node_endpoints: leaders.into_values().collect() }
+    }
+
+    fn is_compacted(&self, topic: &str) -> bool {
+        self.own(TOPIC, topic).get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
     }
 
     /// Writes a batch. Returns its offset and its log append time, which is -1 unless the topic uses `LogAppendTime`.
@@ -62,7 +85,7 @@ impl Model {
         require(batch.codec != Codec::Zstd || call.version.0 >= 7, ErrorCode::UNSUPPORTED_COMPRESSION_TYPE)?;
         require(bytes.len() <= set("max.message.bytes").parse().unwrap_or(1_048_588), ErrorCode::MESSAGE_TOO_LARGE)?;
         let has_keys = batch.records.iter().all(|record| record.key.is_some());
-        require(has_keys || !set("cleanup.policy").contains("compact"), ErrorCode::INVALID_RECORD)?;
+        require(has_keys || !self.is_compacted(&place.0), ErrorCode::INVALID_RECORD)?;
         // Some producers leave it at -1.
         batch.max_timestamp = batch.records.iter().map(|record| record.timestamp).max().unwrap_or(batch.max_timestamp);
         let newest = now.saturating_add(set("message.timestamp.after.max.ms").parse().unwrap_or(3_600_000));

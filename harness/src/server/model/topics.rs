@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use codec::ErrorCode;
+use messages::owned::create_partitions_request::CreatePartitionsTopic;
 use messages::owned::{create_partitions_response::*, create_topics_request::*, create_topics_response::*};
 use messages::owned::{delete_topics_response::*, *};
 use serde_json::Value as Json;
@@ -14,8 +15,8 @@ use super::{Call, Done, Model, Settings, TopicId, access, default, each, only_on
 
 #[derive(Debug)]
 pub struct Topic {
-    pub(super) id: TopicId,
-    pub(super) logs: Vec<Log>,
+    pub id: TopicId,
+    pub logs: Vec<Log>,
 }
 
 pub(super) fn check_name(name: &str) -> Done {
@@ -122,8 +123,7 @@ impl Model {
         if !topic.assignments.is_empty() {
             require((topic.num_partitions, topic.replication_factor) == (-1, -1), ErrorCode::INVALID_REQUEST)?;
             let is_right = |(index, one): (i32, &CreatableReplicaAssignment)| {
-                let known = self.up.iter().filter(|node| one.broker_ids.contains(node)).count();
-                one.partition_index == index && known > 0 && known == one.broker_ids.len()
+                one.partition_index == index && self.can_replicate(&one.broker_ids)
             };
             require((0..).zip(&topic.assignments).all(is_right), ErrorCode::INVALID_REPLICA_ASSIGNMENT)?;
             return Ok((each(&topic.assignments, |one| Log::new(one.broker_ids.clone())), own));
@@ -134,19 +134,33 @@ impl Model {
         Ok((self.spread(0..number_of_partitions(or_one(topic.num_partitions))?, replicas), own))
     }
 
+    /// Whether these are nodes that are up, each named once.
+    fn can_replicate(&self, replicas: &[i32]) -> bool {
+        !replicas.is_empty() && self.up.iter().filter(|node| replicas.contains(node)).count() == replicas.len()
+    }
+
     pub(super) fn create_partitions(&mut self, _: &Call, asked: &CreatePartitionsRequest) -> CreatePartitionsResponse {
-        let mut grow = |name: &str, count: i32| {
+        let mut grow = |CreatePartitionsTopic { name, count, assignments }: &CreatePartitionsTopic| {
             let logs = &self.topics.get(name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?.logs;
-            let mut new = self.spread(logs.len()..number_of_partitions(count)?, logs[0].replicas.len());
+            let mut new = self.spread(logs.len()..number_of_partitions(*count)?, logs[0].replicas.len());
             require(!new.is_empty(), ErrorCode::INVALID_PARTITIONS)?;
+            if let Some(all) = assignments {
+                let are_right = all.len() == new.len() && all.iter().all(|one| self.can_replicate(&one.broker_ids));
+                require(are_right, ErrorCode::INVALID_REPLICA_ASSIGNMENT)?;
+                new = each(all, |one| Log::new(one.broker_ids.clone()));
+            }
             if let Some(topic) = self.topics.get_mut(name).filter(|_| !asked.validate_only) {
                 topic.logs.append(&mut new);
             }
             Ok(())
         };
         let results = each(&asked.topics, |topic| {
-            let error_code = ErrorCode::of(&grow(&topic.name, topic.count));
-            CreatePartitionsTopicResult { name: topic.name.clone(), error_code, ..default() }
+            let error_code = ErrorCode::of(&grow(topic));
+            CreatePartitionsTopicResult {
+                name: topic.name.clone(),
+                error_code,
+                error_message: super::message(error_code),
+            }
         });
         CreatePartitionsResponse { results, ..default() }
     }

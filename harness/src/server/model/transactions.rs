@@ -25,6 +25,8 @@ pub(super) struct Transaction {
     timeout_ms: i32,
     /// When the open transaction times out, if one is open.
     pub(super) deadline: Option<Instant>,
+    /// When the last transaction began, in milliseconds since 1970.
+    began_ms: i64,
     /// Whether the last transaction was committed.
     was_committed: Option<bool>,
     partitions: BTreeSet<Place>,
@@ -71,8 +73,10 @@ impl Model {
     /// Opens a transaction on its coordinator, unless it is open.
     fn begin(&mut self, call: &Call, name: &str, producer: Producer) -> Done<&mut Transaction> {
         self.coordinates(call, TRANSACTION, name)?;
-        let (now, known) = (self.clock.now(), self.transaction(name, producer)?);
-        known.deadline.get_or_insert(now + millis(known.timeout_ms));
+        let (now, now_ms, known) = (self.clock.now(), self.clock.unix_ms(), self.transaction(name, producer)?);
+        if known.deadline.is_none() {
+            (known.deadline, known.began_ms) = (Some(now + millis(known.timeout_ms)), now_ms);
+        }
         Ok(known)
     }
 
@@ -121,23 +125,28 @@ impl Model {
         let allowed = match asked.generation_id_or_member_epoch {
             // The producer is no member of the group.
             -1 => self.coordinates(call, GROUP, group),
-            generation => match self.check_member(call, group, &asked.member_id, generation) {
-                Err(ErrorCode::STALE_MEMBER_EPOCH) => Err(ErrorCode::ILLEGAL_GENERATION),
-                checked => checked,
-            },
+            generation => {
+                match self.check_member(call, group, (&asked.member_id, &asked.group_instance_id), generation) {
+                    Err(ErrorCode::STALE_MEMBER_EPOCH) => Err(ErrorCode::ILLEGAL_GENERATION),
+                    checked => checked,
+                }
+            }
         };
         let topics = each(&asked.topics, |topic| {
             let name = self.name_of(call, &topic.name, call.id_since(6, topic.topic_id));
-            let done = allowed.and(self.transaction(&asked.transactional_id, producer)).and_then(|known| {
-                for one in &topic.partitions {
-                    let committed = (one.committed_offset, one.committed_metadata.clone());
-                    known.offsets.push((group.clone(), (name.clone()?, one.partition_index), committed));
-                }
-                Ok(())
+            let partitions = each(&topic.partitions, |one| {
+                let (partition_index, committed) = (
+                    one.partition_index,
+                    (one.committed_offset, one.committed_leader_epoch, one.committed_metadata.clone()),
+                );
+                let done = allowed.and(name.clone()).and_then(|name| {
+                    self.log(&name, partition_index)?;
+                    let known = self.transaction(&asked.transactional_id, producer)?;
+                    known.offsets.push((group.clone(), (name, partition_index), committed));
+                    Ok(())
+                });
+                TxnOffsetCommitResponsePartition { partition_index, error_code: ErrorCode::of(&done) }
             });
-            let error_code = ErrorCode::of(&done);
-            let result = |partition_index| TxnOffsetCommitResponsePartition { partition_index, error_code };
-            let partitions = each(&topic.partitions, |one| result(one.partition_index));
             TxnOffsetCommitResponseTopic { name: topic.name.clone(), topic_id: topic.topic_id, partitions }
         });
         TxnOffsetCommitResponse { topics, ..default() }
@@ -209,6 +218,7 @@ impl Model {
                 producer_id: known.id,
                 producer_epoch: known.epoch,
                 transaction_timeout_ms: known.timeout_ms,
+                transaction_start_time_ms: known.began_ms,
                 topics: Vec::from_iter(&known.partitions).chunk_by(|a, b| a.0 == b.0).map(topic).collect(),
                 ..none
             }

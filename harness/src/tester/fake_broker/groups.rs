@@ -87,6 +87,10 @@ pub(super) const GROUPS: &[Fault] = faults! {
         "metadata-of-any-size": "a commit with too much metadata gets no error", []
             => "offset-commit/too-much-metadata", Hides(&[ErrorCode::OFFSET_METADATA_TOO_LARGE]);
     }
+    ListGroupsRequest {
+        "only-joined-groups-listed": "a group that only has committed offsets is not listed", ["Azure/azure-event-hubs-for-kafka#100"]
+            => "list-groups/group-with-only-offsets", Answer(|answer| answer.groups.retain(|group| !group.protocol_type.is_empty()));
+    }
     OffsetFetchRequest {
         "unstable-offsets-of-groups": "a multi-group request gets offsets that an open transaction may change", []
             => "offset-fetch/offset-in-an-open-transaction", Asked(|asked| asked.require_stable &= asked.groups.is_empty());

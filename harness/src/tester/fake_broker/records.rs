@@ -5,7 +5,7 @@ use messages::owned::{metadata_request::MetadataRequestTopic, *};
 use records::{Budget, Codec, OwnedBatch};
 
 use super::fault::{Fault, Wrong};
-use crate::server::model::Api as _;
+use crate::server::model::{Api as _, Call, Model};
 
 pub(super) const LOGS: &[Fault] = faults! {
     ProduceRequest {
@@ -60,6 +60,8 @@ pub(super) const LOGS: &[Fault] = faults! {
             => "produce/count-too-high", Hides(&[ErrorCode::CORRUPT_MESSAGE, ErrorCode::INVALID_RECORD]);
         "extra-record-hidden": "a batch with more records than it claims gets no error", []
             => "produce/count-too-low", Hides(&[ErrorCode::CORRUPT_MESSAGE, ErrorCode::INVALID_RECORD]);
+        "max-timestamp-trusted": "a batch keeps the MaxTimestamp -1 of its producer, so a search by time misses it", ["redpanda-data/redpanda#25200"]
+            => "list-offsets/by-time-without-a-max-timestamp", Instead(keep_unset_max_timestamps);
         "append-time-hidden": "the response omits the log append time", []
             => "produce/log-append-time", Answer(|answer| each!(answer.responses.partition_responses, |one| one.log_append_time_ms = -1));
     }
@@ -72,6 +74,12 @@ pub(super) const LOGS: &[Fault] = faults! {
                 answer.responses.retain(|_| !asked.topics.is_empty());
                 answer
             });
+        "session-never-waits": "an incremental fetch that names no topic is answered at once", ["redpanda-data/redpanda#1123"]
+            => "fetch/session-waits-for-data", Asked(|asked| if asked.topics.is_empty() { asked.max_wait_ms = 0 });
+        "gaps-closed": "the records of a compacted batch are numbered without gaps", ["kroxylicious/kroxylicious#841"]
+            => "fetch/gap-in-a-compacted-topic", Answer(|answer| batches(answer, |batch| {
+                (batch.base_offset..).zip(&mut batch.records).for_each(|(offset, record)| record.offset = offset);
+            }));
         "session-never-forgets": "a fetch session keeps the partitions that the client removed", []
             => "fetch/forgotten-partition", Asked(|asked| asked.forgotten_topics_data.clear());
         "unknown-session-hidden": "a fetch in an unknown session gets no error", []
@@ -201,6 +209,23 @@ fn written(asked: &mut ProduceRequest, change: fn(&mut Vec<u8>)) {
         let crc = records::crc32c(&bytes[ATTRIBUTES_AT..]);
         bytes[ATTRIBUTES_AT - 4..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
     });
+}
+
+/// Writes batches, and gives each its MaxTimestamp -1 back.
+fn keep_unset_max_timestamps(model: &mut Model, call: &mut Call, asked: &ProduceRequest) -> ProduceResponse {
+    let answer = asked.answer(model, call);
+    for (topic, results) in asked.topic_data.iter().zip(&answer.responses) {
+        for (one, result) in topic.partition_data.iter().zip(&results.partition_responses) {
+            let sent = OwnedBatch::read_all(one.records.as_deref().unwrap_or_default(), &mut Budget::default());
+            let is_unset = sent.is_ok_and(|sent| sent.iter().any(|batch| batch.max_timestamp == -1));
+            let known =
+                model.topics.iter_mut().find(|(name, known)| **name == topic.name || known.id == topic.topic_id);
+            if let Some((_, known)) = known.filter(|_| is_unset && result.error_code == ErrorCode::NONE) {
+                known.logs[one.index as usize].change_last(|batch| batch.max_timestamp = -1);
+            }
+        }
+    }
+    answer
 }
 
 /// Clears the producer fields, so that each batch is treated as non-idempotent.

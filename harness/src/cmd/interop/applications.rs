@@ -1,0 +1,146 @@
+//! `interop --application`: runs real applications, and finds the request at which one stopped.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use codec::{ErrorCode, MessageKind};
+use show::{Message, Parts};
+
+use super::traffic::{self, Traffic};
+use crate::api::{self, Blocker};
+use crate::brokers::live::{LiveBroker, Target};
+use crate::cmd::peers::build_one;
+use crate::cmd::proxy::{about, lines};
+use crate::interop::application::{SCENARIO, Trial, Trouble};
+use crate::interop::{ScenarioResult, settings};
+use crate::interrupt::interrupted;
+use crate::peer::{Application, PeerVersion, known_failure};
+use crate::proxy::{Event, What};
+use crate::report::interop::{Pair, Tried};
+
+/// The maximum number of events kept for an application.
+const EVENTS: usize = 100_000;
+/// How many events up to the decisive one a failure shows.
+const SHOWN: usize = 12;
+
+/// The broker on which applications run.
+pub(super) struct Host<'h> {
+    pub name: &'h str,
+    /// Its manifest, if the suite started it.
+    pub peer: Option<&'h PeerVersion>,
+    pub target: &'h Target,
+    pub out: &'h Path,
+}
+
+impl Host<'_> {
+    /// Runs an application, whose resources get names that start with `prefix`.
+    pub fn run(&self, peer: &PeerVersion, prefix: &str) -> Pair {
+        let application = peer.manifest.application.as_ref().expect("only applications are selected");
+        let title = Some(application.title.clone());
+        let mut pair = Pair { client: peer.name(), broker: self.name.to_owned(), title, ..Pair::default() };
+        match self.judge(peer, application, prefix, &mut pair) {
+            Ok(tried) => pair.scenarios.push(tried),
+            Err(why) => pair.not_run = Some(format!("{why:#}")),
+        }
+        pair
+    }
+
+    fn judge(
+        &self,
+        peer: &PeerVersion,
+        application: &Application,
+        prefix: &str,
+        pair: &mut Pair,
+    ) -> anyhow::Result<Tried> {
+        anyhow::ensure!(!interrupted(), "the run was interrupted");
+        let connect = || LiveBroker::connect(self.target.clone(), definitions::bundled(), settings());
+        let broker = connect()?;
+        let tried = |came: ScenarioResult| {
+            let came = came.told(|what| broker.secrets().blanked_text(&what).replace(prefix, "$name"));
+            Tried { id: SCENARIO.to_owned(), came, ..Tried::default() }
+        };
+        if let Some(api) = application.needs.iter().find(|api| broker.advertised(api).is_none()) {
+            return Ok(tried(ScenarioResult::Lacks(format!("the broker does not advertise {api}"))));
+        }
+        build_one(peer).map_err(|failure| failure.error)?;
+        let (traffic, folder) = (Traffic::start(self.target, EVENTS)?, tempfile::tempdir()?);
+        let (launch, may_repeat, bootstrap) = (peer.launch()?, application.may_repeat, traffic.bootstrap());
+        let ran = Trial { launch, may_repeat, bootstrap, name: prefix, folder: folder.path() }.run(broker.driver());
+        let events = traffic.take();
+        pair.remarks.extend(traffic::remarks(&events));
+        let trouble = match ran {
+            Ok(()) => return Ok(tried(ScenarioResult::Works)),
+            Err(Trouble::Blocked(why)) => return Ok(tried(ScenarioResult::NotRun(format!("{why:#}")))),
+            Err(trouble) => trouble,
+        };
+        let (what, end) = match (&trouble, stop(&events)) {
+            (Trouble::Wrong(_), _) => (format!("ends with a wrong result: {trouble}"), events.len()),
+            (_, None) => return Ok(tried(ScenarioResult::NotRun(format!("it sent no request: {trouble}")))),
+            (_, Some(Stop { blocker: Some(blocker), .. })) => return Ok(tried(ScenarioResult::NotRun(blocker.text()))),
+            (_, Some(stop)) => (format!("stops at {}: {trouble}", stop.request), stop.index + 1),
+        };
+        let mut tried = tried(ScenarioResult::Fails(what));
+        // Bytes that hang an application or crash a broker must be disclosed to its maintainers first.
+        if !matches!(trouble, Trouble::Stalled(_)) && connect().is_ok() {
+            tried.said = events[end.saturating_sub(SHOWN)..end].iter().map(|event| lines(event, true)).collect();
+            tried.capture = Some(traffic::save(self.out, [&pair.client, self.name, SCENARIO], &events)?);
+        }
+        if let ScenarioResult::Fails(what) = &tried.came {
+            let of_broker = |broker| known_failure(broker, &pair.client, SCENARIO, what);
+            tried.known = known_failure(peer, self.name, SCENARIO, what).or_else(|| self.peer.and_then(of_broker));
+        }
+        Ok(tried)
+    }
+}
+
+/// The event at which an application stopped.
+struct Stop {
+    index: usize,
+    /// The API and version, with the error that the broker returned.
+    request: String,
+    /// Set if that error comes from the broker's environment.
+    blocker: Option<&'static Blocker>,
+}
+
+/// Finds the first response that deviates from the protocol. Without one, it finds the last thing that was new: the
+/// first exchange of an API, or the first of the errors with which an API ended.
+fn stop(events: &[Event]) -> Option<Stop> {
+    // For each API: its first request, its first response, and the first of its last errors.
+    let mut seen: BTreeMap<i16, (usize, Option<usize>, Option<(usize, ErrorCode)>)> = BTreeMap::new();
+    let at = |index: usize, code: Option<ErrorCode>| {
+        let about = about(&events[index].what);
+        let request = about.rsplit_once(' ').map_or(&*about, |(request, _)| request);
+        let error =
+            code.map(|code| format!(" (error {} {})", code.0, code.name().unwrap_or_default())).unwrap_or_default();
+        let blocker = code.and_then(|code| Blocker::of("", code.into()));
+        Stop { index, request: format!("{request}{error}"), blocker }
+    };
+    for (index, event) in events.iter().enumerate() {
+        let What::Frame { by_client, api: Some((key, _)), .. } = &event.what else { continue };
+        let (_, answered, failed) = seen.entry(key.0).or_insert((index, None, None));
+        if *by_client {
+            continue;
+        }
+        if event.remarks.iter().any(|remark| remark.deviates) {
+            return Some(at(index, None));
+        }
+        answered.get_or_insert(index);
+        *failed = error_in(event).map(|code| failed.filter(|(_, first)| *first == code).unwrap_or((index, code)));
+    }
+    let news = seen.into_values().map(|(asked, answered, failed)| match failed {
+        Some((index, code)) => (index, Some(code)),
+        None => (answered.unwrap_or(asked), None),
+    });
+    news.max_by_key(|(index, _)| *index).map(|(index, code)| at(index, code))
+}
+
+/// The first error code of a response.
+fn error_in(event: &Event) -> Option<ErrorCode> {
+    let What::Frame { api: Some((key, version)), bytes, .. } = &event.what else { return None };
+    let protocol = definitions::bundled();
+    let spec = protocol.api_by_key(*key, MessageKind::Response)?;
+    let message = Message::read(protocol, spec, *version, Parts { size: true, header: true }, bytes).ok()?;
+    let body = message.body()?.value().to_json();
+    let mut codes = api::codes(spec.api_name(), (&body).into());
+    codes.find(|code| *code != 0).and_then(|code| i16::try_from(code).ok()).map(ErrorCode)
+}

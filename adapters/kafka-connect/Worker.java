@@ -1,6 +1,7 @@
 import java.io.File;
 import java.util.HashMap;
 import java.util.Map;
+import org.apache.kafka.common.utils.internals.Exit;
 import org.apache.kafka.connect.cli.ConnectDistributed;
 import org.apache.kafka.connect.errors.NotFoundException;
 import org.apache.kafka.connect.runtime.Herder;
@@ -14,6 +15,8 @@ public final class Worker {
 
   public static void main(String[] args) throws Exception {
     Stop.atAnyFailure();
+    // Connect has logged the cause, and an orderly end would log errors of its own.
+    Exit.setExitProcedure((status, message) -> Runtime.getRuntime().halt(status));
     String name = args[1];
     Map<String, String> config = new HashMap<>(Map.of(
         "bootstrap.servers", args[0],

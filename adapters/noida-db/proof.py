@@ -180,6 +180,15 @@ try:
         answer = ask(28, 3, f"00 02 78 02 67 {producer} 0000 00000063 {len(member) + 1:02x} {member.hex()} 00"
                             "02 02 74 02 00000000 0000000000000007 ffffffff 01 00 00 00")
         print("TxnOffsetCommit by a member of generation 99: error", int.from_bytes(answer[-5:-3], "big"))
+    elif fault == "replaced-instance":
+        # The instance "one" joins twice, and gets a new member id each time.
+        for _ in range(2):
+            ask(11, 5, "0001 67 00002710 000003e8 0000 0003 6f6e65 0001 63 00000001 0001 72 00000001 00")
+        producer = start_transaction()
+        ask(25, 0, f"0001 78 {producer} 0000 0001 67")
+        answer = ask(28, 3, f"00 02 78 02 67 {producer} 0000 00000001 04 6f6c64 04 6f6e65"
+                            "02 02 74 02 00000000 0000000000000007 ffffffff 01 00 00 00")
+        print("TxnOffsetCommit by another member id of the instance one: error", int.from_bytes(answer[-5:-3], "big"))
     elif fault == "silent-leader":
         # RebalanceTimeoutMs is 1,000. The first member does not join again.
         first = join(1, "g", "range")[1][11:]

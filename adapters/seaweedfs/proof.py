@@ -363,6 +363,11 @@ def leave_versions():
     print("LeaveGroup version 4: the count of members is", answer[7] - 1)
 
 
+def absent_group():
+    answer = ask(12, 3, "0001 67 00000001 0001 6d ffff")
+    print("Heartbeat in a group that does not exist: error", int.from_bytes(answer[4:6], "big"))
+
+
 def empty_list():
     print("Metadata of no topic:", "answered with a topic" if text("t") in ask(3, 1, "00000000").hex() else "no topic")
 

@@ -95,6 +95,12 @@ try:
         apis = [old[at : at + 6] for at in range(6, len(old), 6)], [new[at : at + 6] for at in range(3, len(new), 7)]
         highest = [next(api[5] for api in answer if api[:2] == b"\0\x12") for answer in apis]
         print("ApiVersions version 0 lists itself up to {}, version 5 up to {}".format(*highest))
+    elif fault == "transaction-version":
+        answer = ask(proxy, 18, 3, "02 74 02 31 00", b"\0")
+        # The last mention of the feature is the finalized one, with its level.
+        level = answer[answer.rindex(b"transaction.version") + len("transaction.version") + 1]
+        highest = next(answer[at + 5] for at in range(3, len(answer), 7) if answer[at : at + 2] == bytes(2))
+        print(f"transaction.version is {level}, which needs Produce 12, and Produce ends at version {highest}")
     elif fault == "topic-id":
         request = "ffffffff 00000014 00000001 00100000 00 00000000 ffffffff 02 0000000000000000000000000000abcd"
         request += "02 00000000 ffffffff 0000000000000000 ffffffff ffffffffffffffff 00100000 00 00 01 01 00"

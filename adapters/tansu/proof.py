@@ -302,6 +302,10 @@ try:
         member = member_of_group()[9:]
         answer = ask(8, 5, f"0001 67 00000063 {member} 00000001 000174 00000001 00000000 0000000000000007 0000")
         print("OffsetCommit by a member of generation 99: error", answer[-1])
+    elif fault == "reassignments":
+        answer = ask(46, 0, "00001388 02 02 74 02 00000000 00 00", b"\0")
+        # After the throttle time, the error code and a message. A compact list has its length plus one.
+        print("Topics that are being reassigned, although nobody asked for that:", answer[7 + max(answer[7], 1)] - 1)
     elif fault == "commit-version-1":
         member, partition = member_of_group(), "00000001 000174 00000001 00000000 0000000000000007"
         # Version 1 has a commit timestamp, and version 2 a retention time.

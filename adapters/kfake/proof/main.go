@@ -127,6 +127,10 @@ func main() {
 			partition.EligibleLeaderReplicas == nil, partition.LastKnownELR == nil)
 	case "aborted-in-full-fetch":
 		abortedInFullFetch()
+	case "described-member":
+		describedMember()
+	case "absent-group":
+		absentGroup()
 	case "null-records":
 		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), client)
 		check(err)

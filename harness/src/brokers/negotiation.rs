@@ -4,6 +4,7 @@ use codec::{ApiVersion, ErrorCode, FieldSpec, MessageKind, MessageSpec, Protocol
 use serde_json::Value as Json;
 
 use super::environment::names;
+use super::message::encode_json;
 use super::transcript::Facts;
 use super::{Case, Send, Step};
 use crate::api;
@@ -17,6 +18,15 @@ pub(super) fn version(protocol: &Protocol, facts: &Facts, case: &Case, step: &St
         return named;
     }
     as_good(protocol, step, named).and_then(|others| others.intersect(advertised).highest()).unwrap_or(named)
+}
+
+/// Whether a step's body fits a version. One that the lint did not try may lack a field that the step needs.
+pub(super) fn fits(protocol: &Protocol, case: &Case, step: &Step, version: ApiVersion) -> bool {
+    let (Send::Value(body), Some(request)) = (&step.send, protocol.api(&step.api, MessageKind::Request)) else {
+        return true;
+    };
+    let encodes = |body| encode_json(protocol, &request.name, version, &body).is_ok();
+    request.valid_versions.highest() == Some(version) || records::packed(request, case.example(body)).is_ok_and(encodes)
 }
 
 /// The versions that behave like `named`, and have each field that the step sends, expects or keeps.

@@ -37,7 +37,7 @@ const ROUND: Duration = Duration::from_millis(100);
 /// Why an application did not end with the right result.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Trouble {
-    /// With the last line of its output.
+    /// With the last line of its output that starts with a word, so not a line of a stack trace.
     #[error("{0}")]
     Exited(String),
     #[error("its output stood still for {} s, with {}", PATIENCE.as_secs(), counted(*.0, "record"))]
@@ -108,8 +108,10 @@ impl Trial<'_> {
             }
             if let Some(status) = process.end(Duration::ZERO) {
                 let log = fs::read(self.folder.join("log")).unwrap_or_default();
-                let last =
-                    String::from_utf8_lossy(&log).lines().rfind(|line| !line.trim().is_empty()).map(str::to_owned);
+                let last = String::from_utf8_lossy(&log)
+                    .lines()
+                    .rfind(|line| line.starts_with(char::is_alphanumeric))
+                    .map(str::to_owned);
                 return Err(Trouble::Exited(last.unwrap_or_else(|| status.to_string())));
             }
             if moved.0 != topics.output.numbers() {

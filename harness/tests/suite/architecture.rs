@@ -284,7 +284,9 @@ fn the_nightly_tries_clients_with_every_broker() {
     for (path, text) in files("adapters", &["adapter.toml"]) {
         let manifest: toml::Table = text.parse().unwrap();
         let versions = manifest["versions"].as_array().unwrap();
-        for version in versions.iter().filter(|_| manifest["role"].to_string().contains("broker")) {
+        for version in
+            versions.iter().filter(|_| manifest.get("role").is_some_and(|role| role.to_string().contains("broker")))
+        {
             let (name, version) = (manifest["name"].as_str().unwrap(), version.as_str().unwrap());
             assert!(has(&format!("{name}@{version}")) || versions.len() == 1 && has(name), "{}", path.display());
             count += 1;

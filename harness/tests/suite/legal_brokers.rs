@@ -72,6 +72,9 @@ fn a_helping_step_goes_at_a_version_that_an_older_broker_has() {
     for id in ["offset-commit/v8/offset-and-metadata-are-kept", "end-txn/v3/committed-records-are-read"] {
         assert_eq!(outcome_with(Cases::shared(), older.clone(), id).verdict, Verdict::Pass, "{id}");
     }
+    // This step has no version of its own, and needs a field of version 8.
+    let unfit = outcome_with(Cases::shared(), older.clone(), "alter-client-quotas/v1/request-quota-of-offsets");
+    assert_eq!(unfit.detail.as_deref(), Some("the case needs OffsetFetch (advertised versions: 1-3)"));
     // OffsetFetch has no leader epoch before version 5.
     assert_eq!(
         outcome_with(Cases::shared(), older, "txn-offset-commit/v3/leader-epoch-is-kept").verdict,

@@ -638,13 +638,13 @@ fn an_area_works_only_if_its_essential_cases_pass() {
 fn an_area_claims_cases_of_other_apis_and_each_deviation_has_advice() {
     let results = certified_broker(vec![
         of_broker("Produce", "rate-above-the-quota", Verdict::Fail, "not throttled"),
-        of_broker("ElectLeaders", "case-of-the-user", Verdict::Fail, "closed"),
+        of_broker("UpdateFeatures", "case-of-the-user", Verdict::Fail, "closed"),
     ]);
     let (text, page) = (summary(&results), broker_page(&results));
     assert!(text.contains("Limit clients: is broken") && !text.contains("Write records"), "{text}");
     assert!(
         page.contains("<p>This affects operators who share bandwidth")
-            && page.contains("programs that call ElectLeaders")
+            && page.contains("programs that call UpdateFeatures")
     );
 }
 
@@ -683,9 +683,9 @@ fn verdict_of(results: &Results) -> String {
 #[test]
 fn the_verdict_names_faults_outside_all_areas_and_an_incomplete_run() {
     let inside = of_broker("Produce", "headers-are-kept", Verdict::Fail, "Headers is []");
-    let outside = of_broker("ElectLeaders", "case-of-the-user", Verdict::Fail, "no result");
+    let outside = of_broker("UpdateFeatures", "case-of-the-user", Verdict::Fail, "no result");
     let area = "is broken in \"Write records\" (it drops or changes record headers)";
-    let other = "gives a wrong answer in ElectLeaders";
+    let other = "gives a wrong answer in UpdateFeatures";
     for (outcomes, due) in [
         (vec![inside.clone()], area.to_owned()),
         (vec![outside.clone()], format!("is broken: it {other}")),

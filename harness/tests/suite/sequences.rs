@@ -16,7 +16,9 @@ fn a_difference_becomes_a_case_that_tells_the_brokers_apart() {
         suite(folder.path(), &["diff-brokers", &correct, &faulty, "--sequences", "30", "--allow-writes"]);
     assert_eq!(code, Some(1), "{printed}");
     let shrunk = |line: &str| {
-        line.contains("in the sequence ") && line.matches("Produce").count() == 1 && line.matches("Fetch").count() == 1
+        line.contains("in the sequence ")
+            && line.matches("Produce v").count() == 1
+            && line.matches("Fetch").count() == 1
     };
     assert!(printed.lines().any(shrunk), "{printed}");
     let command = printed.split_once("To run them: kafka-conform ").unwrap().1.lines().next().unwrap();

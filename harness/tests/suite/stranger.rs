@@ -357,6 +357,7 @@ fn cases_that_need_no_consent_change_nothing() {
         case.variants.clear();
         for step in &mut case.steps {
             (step.needs, step.within_ms) = (false, 0);
+            step.keep.clear();
             if let Some(Expect::Values(_) | Expect::Error(_)) = step.expect {
                 step.expect = Some(Expect::Values(BTreeMap::new()));
             }

@@ -169,7 +169,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
         let has = |step: &Step| match step.version {
             StepVersion::Case => true,
-            StepVersion::Max => broker.highest(&step.api).is_some(),
+            StepVersion::Max => {
+                broker.highest(&step.api).is_some_and(|version| negotiation::fits(broker.protocol, case, step, version))
+            }
             StepVersion::Exact(named) => {
                 case.unadvertised || broker.advertised(&step.api).contains(self.negotiated(step, named))
             }

@@ -225,9 +225,13 @@ impl Worker<'_> {
             seeds.truncate(used);
             let sequence = self.harmless(sequence);
             let pace_ms = SEARCHING_MS + locked(&self.shared.memory).slower_ms;
-            let Some(played) = self.play(&sequence, pace_ms) else {
-                locked(&self.shared.memory).tally.not_run += 1;
-                continue;
+            let played = match self.play(&sequence, pace_ms) {
+                Ok(played) => played,
+                Err(why) => {
+                    let tally = &mut locked(&self.shared.memory).tally;
+                    (tally.not_run, tally.why_not_run) = (tally.not_run + 1, Some(format!("{why:#}")));
+                    continue;
+                }
             };
             {
                 let mut memory = locked(&self.shared.memory);
@@ -265,7 +269,7 @@ impl Worker<'_> {
         seeds
     }
 
-    fn play(&self, sequence: &Sequence, pace_ms: u64) -> Option<Played> {
+    fn play(&self, sequence: &Sequence, pace_ms: u64) -> anyhow::Result<Played> {
         let case =
             sequence.case(self.brokers[0].protocol, &self.common, self.shared.runs.fetch_add(1, Ordering::Relaxed));
         let played = case.and_then(|case| play(self.brokers, sequence, &case, pace_ms));
@@ -278,7 +282,7 @@ impl Worker<'_> {
         memory.suspects.extend(last.map(|(step, _)| sequence.up_to(*step)));
         let too_many = memory.suspects.len().saturating_sub(2 * self.hunt.workers);
         memory.suspects.drain(..too_many);
-        played.inspect_err(|why| memory.tally.why_not_run = Some(format!("{why:#}"))).ok()
+        played
     }
 
     /// Looks for the cause of each new difference.
@@ -317,7 +321,7 @@ impl Worker<'_> {
 
     /// Plays a sequence. If it has a difference at the place, returns the step with the first, and all that was seen.
     fn shows(&self, sequence: &Sequence, wanted: &str, pace_ms: u64) -> Option<(usize, Played)> {
-        let mut played = (!self.is_over()).then(|| self.play(sequence, pace_ms))??;
+        let mut played = (!self.is_over()).then(|| self.play(sequence, pace_ms))?.ok()?;
         played.found.retain(|(_, found)| !(self.hunt.is_explained)(found));
         let step = played.found.iter().find(|(_, found)| place(found) == wanted)?.0;
         Some((step, played))

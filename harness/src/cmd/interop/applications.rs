@@ -73,7 +73,7 @@ impl Host<'_> {
             Err(Trouble::Blocked(why)) => return Ok(tried(ScenarioResult::NotRun(format!("{why:#}")))),
             Err(trouble) => trouble,
         };
-        let (what, end) = match (&trouble, stop(&events)) {
+        let (what, end) = match (&trouble, stop(&events, &trouble.to_string())) {
             (Trouble::Wrong(_), _) => (format!("ends with a wrong result: {trouble}"), events.len()),
             (_, None) => return Ok(tried(ScenarioResult::NotRun(format!("it sent no request: {trouble}")))),
             (_, Some(Stop { blocker: Some(blocker), .. })) => return Ok(tried(ScenarioResult::NotRun(blocker.text()))),
@@ -102,36 +102,62 @@ struct Stop {
     blocker: Option<&'static Blocker>,
 }
 
-/// Finds the first response that deviates from the protocol. Without one, it finds the last thing that was new: the
-/// first exchange of an API, or the first of the errors with which an API ended.
-fn stop(events: &[Event]) -> Option<Stop> {
-    // For each API: its first request, its first response, and the first of its last errors.
-    let mut seen: BTreeMap<i16, (usize, Option<usize>, Option<(usize, ErrorCode)>)> = BTreeMap::new();
-    let at = |index: usize, code: Option<ErrorCode>| {
+/// How an application used one API, as indexes of events.
+struct Use {
+    asked: usize,
+    answered: Option<usize>,
+    /// The first of the errors with which it ended.
+    failed: Option<(usize, ErrorCode)>,
+}
+
+impl Use {
+    /// The last thing about it that was new.
+    fn news(&self) -> (usize, Option<ErrorCode>) {
+        self.failed.map_or((self.answered.unwrap_or(self.asked), None), |(index, code)| (index, Some(code)))
+    }
+}
+
+/// Finds the first response that deviates from the protocol, or else the API that the application's last words name. Without
+/// either, it finds the last API that was new, or the first of the errors that came after it.
+fn stop(events: &[Event], last_words: &str) -> Option<Stop> {
+    let at = |(index, code): (usize, Option<ErrorCode>)| {
         let about = about(&events[index].what);
         let request = about.rsplit_once(' ').map_or(&*about, |(request, _)| request);
         let error =
             code.map(|code| format!(" (error {} {})", code.0, code.name().unwrap_or_default())).unwrap_or_default();
-        let blocker = code.and_then(|code| Blocker::of("", code.into()));
-        Stop { index, request: format!("{request}{error}"), blocker }
+        Stop {
+            index,
+            request: format!("{request}{error}"),
+            blocker: code.and_then(|code| Blocker::of("", code.into())),
+        }
     };
+    let mut uses: BTreeMap<i16, Use> = BTreeMap::new();
     for (index, event) in events.iter().enumerate() {
         let What::Frame { by_client, api: Some((key, _)), .. } = &event.what else { continue };
-        let (_, answered, failed) = seen.entry(key.0).or_insert((index, None, None));
+        let own = uses.entry(key.0).or_insert(Use { asked: index, answered: None, failed: None });
         if *by_client {
             continue;
         }
         if event.remarks.iter().any(|remark| remark.deviates) {
-            return Some(at(index, None));
+            return Some(at((index, None)));
         }
-        answered.get_or_insert(index);
-        *failed = error_in(event).map(|code| failed.filter(|(_, first)| *first == code).unwrap_or((index, code)));
+        own.answered.get_or_insert(index);
+        // Every new member gets this one.
+        if error_in(event) == Some(ErrorCode::MEMBER_ID_REQUIRED) {
+            (own.answered, own.failed) = (Some(index), None);
+            continue;
+        }
+        own.failed =
+            error_in(event).map(|code| own.failed.filter(|(_, first)| *first == code).unwrap_or((index, code)));
     }
-    let news = seen.into_values().map(|(asked, answered, failed)| match failed {
-        Some((index, code)) => (index, Some(code)),
-        None => (answered.unwrap_or(asked), None),
-    });
-    news.max_by_key(|(index, _)| *index).map(|(index, code)| at(index, code))
+    let is_named =
+        |key: &i16| api::with_key(*key).is_some_and(|api| last_words.contains(&format!(".{}Response", api.name)));
+    if let Some((_, named)) = uses.iter().find(|(key, _)| is_named(key)) {
+        return Some(at(named.news()));
+    }
+    let mut news = Vec::from_iter(uses.values().map(Use::news));
+    news.sort_unstable_by_key(|(index, _)| *index);
+    news.iter().rev().take_while(|(_, code)| code.is_some()).last().or(news.last()).copied().map(at)
 }
 
 /// The first error code of a response.

@@ -33,7 +33,7 @@ impl Model {
         self.coordinates(call, cluster::GROUP, group)?;
         match (self.clock.now(), self.consumers.iter().find(|one| one.group == group && one.id == id)) {
             (_, Some(member)) => require(epoch == member.epoch, ErrorCode::STALE_MEMBER_EPOCH),
-            (now, None) => self.group(call, group)?.check(member, epoch, now),
+            (now, None) => self.group(call, group)?.check_commit(member, epoch, now),
         }
     }
 

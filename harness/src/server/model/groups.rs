@@ -75,6 +75,12 @@ impl Group {
         require(generation == self.generation, ErrorCode::ILLEGAL_GENERATION)
     }
 
+    /// Like `check`. A member may commit during a rebalance, but not between its end and the assignment.
+    pub(super) fn check_commit(&mut self, member: Identity, generation: i32, now: Instant) -> Done {
+        self.check(member, generation, now)?;
+        require(self.is_assigned || self.rebalance.is_some(), ErrorCode::REBALANCE_IN_PROGRESS)
+    }
+
     pub(super) fn renew_sessions(&mut self, now: Instant) {
         self.members.iter_mut().for_each(|member| member.heard = now);
     }

@@ -162,7 +162,7 @@ impl Log {
 
     /// Returns the last stable offset: the start of the oldest open transaction, or else the end of the log.
     pub(super) fn stable_end(&self) -> i64 {
-        self.open.values().copied().min().unwrap_or(self.end)
+        self.open.values().copied().min().unwrap_or(self.end).max(self.start)
     }
 
     /// Applies the topic's retention and compaction settings.

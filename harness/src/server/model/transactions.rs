@@ -93,6 +93,7 @@ impl Model {
         let producer = (asked.v3_and_below_producer_id, asked.v3_and_below_producer_epoch);
         let results_by_topic_v3_and_below = each(&asked.v3_and_below_topics, |topic| {
             let done = self.name_of(call, &topic.name, None).and_then(|name| {
+                topic.partitions.iter().try_for_each(|index| self.log(&name, *index).map(drop))?;
                 let known = self.begin(call, &asked.v3_and_below_transactional_id, producer)?;
                 known.partitions.extend(topic.partitions.iter().map(|index| (name.clone(), *index)));
                 Ok(())

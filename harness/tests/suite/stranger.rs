@@ -218,6 +218,7 @@ fn answer(state: &mut State, frame: &[u8]) -> Option<Vec<u8>> {
         50 => {
             json!({ "Results": elements(&body, "Users").map(|user| json!({ "User": user["Name"] })).collect::<Json>() })
         }
+        55 => json!({ "Topics": body["Topics"] }),
         key if READS.contains(&key) => json!({}),
         other => {
             state.harm.push(format!("API {other} was called"));

@@ -65,6 +65,7 @@ public final class Adapter {
     /** The clients that outlive their operation. */
     private final Map<String, Admin> clients = new HashMap<>();
     private final Map<String, Records> ofRecords = new HashMap<>();
+    private final Sessions sessions = new Sessions();
 
     public static void main(String[] args) throws IOException {
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
@@ -110,6 +111,7 @@ public final class Adapter {
         if (hasAlterConfigs()) {
             operations.putObject("alter_configs").put("validate_only", true);
         }
+        Sessions.declare(answer.putArray("sessions"));
         return answer;
     }
 
@@ -128,6 +130,9 @@ public final class Adapter {
         "incremental_alter_configs", "Responses", "create_topics", "Topics", "delete_topics", "Responses", "create_partitions", "Results");
 
     private ObjectNode answer(String op, JsonNode asked) {
+        if (sessions.handles(op, asked)) {
+            return sessions.answer(op, asked);
+        }
         ObjectNode answer = JSON.createObjectNode();
         String name = asked.path("client").asText(null);
         try {
@@ -175,11 +180,17 @@ public final class Adapter {
         return Admin.create(settings);
     }
 
-    /** The settings that all clients share. */
+    /** The settings that the clients of all operations share. */
     static Map<String, Object> settings(JsonNode asked) {
+        Map<String, Object> settings = access(asked);
+        settings.put("request.timeout.ms", asked.path("timeout_ms").asInt(5000));
+        return settings;
+    }
+
+    /** Where a client connects, and how it logs in. */
+    static Map<String, Object> access(JsonNode asked) {
         Map<String, Object> settings = new HashMap<>();
         settings.put("bootstrap.servers", asked.path("bootstrap").asText());
-        settings.put("request.timeout.ms", asked.path("timeout_ms").asInt(5000));
         settings.put("security.protocol", (asked.has("sasl") ? "SASL_" : "") + (asked.has("tls") ? "SSL" : "PLAINTEXT"));
         if (asked.has("sasl")) {
             String mechanism = asked.path("sasl").path("mechanism").asText();

@@ -107,7 +107,7 @@ final class Records implements AutoCloseable {
             for (JsonNode one : asked.path("resources")) {
                 List<Future<RecordMetadata>> futures = new ArrayList<>();
                 for (JsonNode record : one.path("Records")) {
-                    futures.add(producer.send(record(one, record)));
+                    futures.add(producer.send(record(one.path("Topic").asText(), one.path("Partition").asInt(), record)));
                 }
                 sent.add(futures);
             }
@@ -141,14 +141,13 @@ final class Records implements AutoCloseable {
         }
     }
 
-    private static ProducerRecord<byte[], byte[]> record(JsonNode one, JsonNode record) {
+    static ProducerRecord<byte[], byte[]> record(String topic, Integer partition, JsonNode record) {
         List<Header> headers = new ArrayList<>();
         for (JsonNode header : record.path("Headers")) {
             headers.add(new RecordHeader(header.path("Key").asText(), bytes(header.path("Value"))));
         }
         Long timestamp = record.hasNonNull("Timestamp") ? record.path("Timestamp").asLong() : null;
-        return new ProducerRecord<>(one.path("Topic").asText(), one.path("Partition").asInt(), timestamp,
-            bytes(record.path("Key")), bytes(record.path("Value")), headers);
+        return new ProducerRecord<>(topic, partition, timestamp, bytes(record.path("Key")), bytes(record.path("Value")), headers);
     }
 
     private ArrayNode consume(JsonNode asked) {
@@ -176,7 +175,8 @@ final class Records implements AutoCloseable {
             for (long rest; left > 0 && (rest = end - System.nanoTime()) > 0; ) {
                 for (ConsumerRecord<byte[], byte[]> record : consumer.poll(Duration.ofNanos(rest))) {
                     TopicPartition partition = new TopicPartition(record.topic(), record.partition());
-                    show(record, partitions.computeIfAbsent(partition, unused -> result(results, partition)));
+                    ObjectNode result = partitions.computeIfAbsent(partition, unused -> result(results, partition));
+                    show(record, ((ArrayNode) result.get("Records")).addObject());
                     hasRecords = true;
                     left--;
                 }
@@ -203,8 +203,7 @@ final class Records implements AutoCloseable {
         return result;
     }
 
-    private static void show(ConsumerRecord<byte[], byte[]> record, ObjectNode result) {
-        ObjectNode shown = ((ArrayNode) result.get("Records")).addObject();
+    static void show(ConsumerRecord<byte[], byte[]> record, ObjectNode shown) {
         shown.put("Offset", record.offset()).put("Timestamp", record.timestamp());
         shown.set("Key", text(record.key()));
         shown.set("Value", text(record.value()));

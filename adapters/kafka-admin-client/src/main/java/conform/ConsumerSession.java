@@ -1,0 +1,106 @@
+package conform;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ArrayNode;
+import com.fasterxml.jackson.databind.node.JsonNodeFactory;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+
+/** A KafkaConsumer that lives across requests. */
+final class ConsumerSession implements Sessions.Session, ConsumerRebalanceListener {
+    private final KafkaConsumer<byte[], byte[]> consumer;
+    /** What the listener was told since the last poll. The consumer calls it in the application's thread. */
+    private final ArrayNode rebalances = JsonNodeFactory.instance.arrayNode();
+
+    ConsumerSession(JsonNode asked, Map<String, Object> settings) {
+        settings.put("enable.auto.commit", false);
+        if (asked.hasNonNull("request_timeout_ms")) {
+            int usual = (Integer) ConsumerConfig.configDef().defaultValues().get("fetch.max.wait.ms");
+            settings.put("fetch.max.wait.ms", Math.min(usual, asked.path("request_timeout_ms").asInt() / 2));
+        }
+        if (asked.hasNonNull("read_committed")) {
+            settings.put("isolation.level", asked.path("read_committed").asBoolean() ? "read_committed" : "read_uncommitted");
+        }
+        if (asked.hasNonNull("group")) {
+            settings.put("group.id", asked.path("group").asText());
+            settings.put("auto.offset.reset", "earliest");
+        }
+        Sessions.copy(asked, "protocol", settings, "group.protocol");
+        Sessions.copy(asked, "rebalance_timeout_ms", settings, "max.poll.interval.ms");
+        // In the protocol of KIP-848 the broker has these settings, and the consumer rejects them.
+        if (!asked.path("protocol").asText().equals("consumer")) {
+            Sessions.copy(asked, "session_timeout_ms", settings, "session.timeout.ms");
+            Sessions.copy(asked, "heartbeat_ms", settings, "heartbeat.interval.ms");
+        }
+        consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    }
+
+    @Override
+    public void perform(String op, JsonNode asked, ObjectNode value) {
+        switch (op) {
+            case "open" -> { }
+            case "assign" -> {
+                Map<TopicPartition, Long> offsets = new LinkedHashMap<>();
+                asked.path("partitions").forEach(one -> offsets.put(Sessions.partition(one), one.path("Offset").asLong()));
+                consumer.assign(offsets.keySet());
+                offsets.forEach(consumer::seek);
+            }
+            case "subscribe" -> {
+                List<String> topics = new ArrayList<>();
+                asked.path("topics").forEach(topic -> topics.add(topic.asText()));
+                consumer.subscribe(topics, this);
+            }
+            case "poll" -> poll(Duration.ofMillis(asked.path("timeout_ms").asLong()), value);
+            case "seek" -> consumer.seek(Sessions.partition(asked), asked.path("Offset").asLong());
+            case "commit" -> consumer.commitSync();
+            case "close" -> consumer.close();
+            default -> throw new UnsupportedOperationException("a consumer has no operation " + op);
+        }
+    }
+
+    private void poll(Duration timeout, ObjectNode value) {
+        ArrayNode records = value.putArray("Records");
+        try {
+            for (ConsumerRecord<byte[], byte[]> record : consumer.poll(timeout)) {
+                Records.show(record, records.addObject().put("Topic", record.topic()).put("Partition", record.partition()));
+            }
+        } catch (RuntimeException failed) {
+            Sessions.show(failed, value.putArray("Errors").addObject());
+        }
+        if (!rebalances.isEmpty()) {
+            value.putArray("Rebalances").addAll(rebalances);
+            rebalances.removeAll();
+        }
+    }
+
+    @Override
+    public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
+        note("assigned", partitions);
+    }
+
+    @Override
+    public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
+        note("revoked", partitions);
+    }
+
+    @Override
+    public void onPartitionsLost(Collection<TopicPartition> partitions) {
+        note("lost", partitions);
+    }
+
+    private void note(String change, Collection<TopicPartition> partitions) {
+        ArrayNode shown = rebalances.addObject().putArray(change);
+        partitions.forEach(one -> shown.addObject().put("Topic", one.topic()).put("Partition", one.partition()));
+    }
+}

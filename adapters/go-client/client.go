@@ -152,6 +152,8 @@ type Library[C any] struct {
 	Producer func(Asked) (Producer, error)
 	// Consume makes a consumer, reads with it, and closes it.
 	Consume func(Asked) ([]Result, error)
+	// Sessions is zero for an adapter without them.
+	Sessions Sessions
 }
 
 // kept are the client objects that later operations use again.
@@ -165,24 +167,45 @@ func (l Library[C]) Run() {
 	in, out := json.NewDecoder(bufio.NewReader(os.Stdin)), json.NewEncoder(os.Stdout)
 	out.SetEscapeHTML(false)
 	objects := kept[C]{map[string]C{}, map[producerKey]Producer{}}
+	sessions := map[string]session{}
 	for {
+		var line json.RawMessage
 		var a Asked
-		if err := in.Decode(&a); err == io.EOF || a.Op == "stop" {
+		err := in.Decode(&line)
+		if err == nil {
+			// The arguments of a session may not fit Asked. Its other fields are filled all the same.
+			err = json.Unmarshal(line, &a)
+		}
+		if err == io.EOF || a.Op == "stop" {
 			return
+		} else if a.Op == "open" || sessions[a.Client] != nil {
+			answer := l.Sessions.answer(sessions, a.Client, line)
+			answer["id"] = a.ID
+			out.Encode(answer)
+			continue
 		} else if err != nil || a.Op == "start" && a.Protocol != 1 {
 			fmt.Fprintf(os.Stderr, "%s adapter: invalid line for protocol 1: %v\n", l.Peer, err)
 			os.Exit(2)
 		}
 		if a.Op == "start" {
-			out.Encode(map[string]any{
-				"protocol": 1, "peer": l.Peer, "version": l.version(), "language": "go", "operations": l.Operations,
-			})
+			out.Encode(l.handshake())
 			continue
 		}
 		answer := l.answer(objects, a)
 		answer["id"] = a.ID
 		out.Encode(answer)
 	}
+}
+
+func (l Library[C]) handshake() map[string]any {
+	handshake := map[string]any{"protocol": 1, "peer": l.Peer, "version": l.version(), "language": "go"}
+	if l.Operations != nil {
+		handshake["operations"] = l.Operations
+	}
+	if l.Sessions.Features != nil {
+		handshake["sessions"] = l.Sessions.Features
+	}
+	return handshake
 }
 
 func (l Library[C]) version() string {

@@ -3,7 +3,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -11,10 +10,7 @@ import (
 
 	"conform.local/client"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 const topic, broker = 2, 4
@@ -48,7 +44,7 @@ func main() {
 			"consume": map[string]any{"read_committed": true, "group": true, "shows": []string{"Timestamp", "Headers"}},
 		},
 		Connect: func(a client.Asked) (*kadm.Client, error) {
-			made, err := kgo.NewClient(access(a)...)
+			made, err := kgo.NewClient(access(a.Servers(), a.SASL, a.TLS)...)
 			return kadm.NewClient(made), err
 		},
 		Call:     call,
@@ -56,22 +52,8 @@ func main() {
 		Close:    func(c *kadm.Client) { c.Close() },
 		Producer: newProducer,
 		Consume:  consume,
+		Sessions: sessions(kgo.ServerSideBalancer()),
 	}.Run()
-}
-
-// access returns the connection settings.
-func access(a client.Asked) []kgo.Opt {
-	options := []kgo.Opt{kgo.SeedBrokers(a.Servers()...), kgo.DialTLSConfig(a.TLS.Config)}
-	auth := scram.Auth{User: a.SASL.User, Pass: a.SASL.Password}
-	switch a.SASL.Mechanism {
-	case "PLAIN":
-		options = append(options, kgo.SASL(plain.Auth{User: a.SASL.User, Pass: a.SASL.Password}.AsMechanism()))
-	case "SCRAM-SHA-256":
-		options = append(options, kgo.SASL(auth.AsSha256Mechanism()))
-	case "SCRAM-SHA-512":
-		options = append(options, kgo.SASL(auth.AsSha512Mechanism()))
-	}
-	return options
 }
 
 func call(c *kadm.Client, a client.Asked) ([]client.Result, error) {
@@ -335,17 +317,6 @@ func alter(ctx context.Context, c *kadm.Client, a client.Asked, names map[int8][
 		results[r.Name] = outcome(r.Err, r.ErrMessage)
 	}
 	return results, err
-}
-
-// outcome converts a broker error or a library error to a result.
-func outcome(err error, message string) client.Result {
-	var known *kerr.Error
-	if errors.As(err, &known) {
-		return client.Result{"ErrorCode": known.Code, "ErrorMessage": message}
-	} else if err != nil {
-		return client.Result{"error": err.Error()}
-	}
-	return client.Result{"ErrorCode": 0}
 }
 
 func nodes(names []string) ([]int32, error) {

@@ -10,7 +10,7 @@ import (
 )
 
 func limits(a client.Asked) []kgo.Opt {
-	return append(access(a),
+	return append(access(a.Servers(), a.SASL, a.TLS),
 		kgo.RetryTimeout(a.Timeout()), kgo.RequestTimeoutOverhead(a.Timeout()),
 		// By default, the client waits 5 s between lookups of a new leader.
 		kgo.MetadataMinAge(100*time.Millisecond),
@@ -77,12 +77,6 @@ func (p producer) Write(a client.Asked) ([]client.Result, error) {
 	}
 	end := kgo.TransactionEndTry(!a.Abort && produced.FirstErr() == nil)
 	return results, client.Coded(p.EndTransaction(context.Background(), end), shownError)
-}
-
-func shownError(err error) client.Result {
-	shown := outcome(err, "")
-	delete(shown, "ErrorMessage")
-	return shown
 }
 
 func consume(a client.Asked) ([]client.Result, error) {

@@ -3,14 +3,9 @@ package main
 
 import (
 	"context"
-	"errors"
-	"strings"
 
 	"conform.local/client"
 	"github.com/segmentio/kafka-go"
-	"github.com/segmentio/kafka-go/sasl"
-	"github.com/segmentio/kafka-go/sasl/plain"
-	"github.com/segmentio/kafka-go/sasl/scram"
 )
 
 func main() {
@@ -38,7 +33,7 @@ func main() {
 			"consume": map[string]any{"read_committed": true, "group": true, "shows": []string{"Timestamp", "Headers"}},
 		},
 		Connect: func(a client.Asked) (*kafka.Client, error) {
-			login, err := mechanism(a)
+			login, err := mechanism(a.SASL)
 			transport := &kafka.Transport{DialTimeout: a.Timeout(), TLS: a.TLS.Config, SASL: login}
 			return &kafka.Client{Addr: kafka.TCP(a.Servers()...), Timeout: a.Timeout(), Transport: transport}, err
 		},
@@ -49,20 +44,8 @@ func main() {
 		},
 		Producer: newProducer,
 		Consume:  consume,
+		Sessions: sessions,
 	}.Run()
-}
-
-// mechanism is nil without a login.
-func mechanism(a client.Asked) (sasl.Mechanism, error) {
-	switch a.SASL.Mechanism {
-	case "PLAIN":
-		return plain.Mechanism{Username: a.SASL.User, Password: a.SASL.Password}, nil
-	case "SCRAM-SHA-256":
-		return scram.Mechanism(scram.SHA256, a.SASL.User, a.SASL.Password)
-	case "SCRAM-SHA-512":
-		return scram.Mechanism(scram.SHA512, a.SASL.User, a.SASL.Password)
-	}
-	return nil, nil
 }
 
 func call(c *kafka.Client, a client.Asked) ([]client.Result, error) {
@@ -72,21 +55,6 @@ func call(c *kafka.Client, a client.Asked) ([]client.Result, error) {
 		"create_topics": create, "delete_topics": remove, "list_topics": topics, "list_groups": groups, "list_offsets": offsets,
 	}[a.Op](ctx, c, a)
 	return results, client.Coded(err, outcome)
-}
-
-// outcome converts a library error to a result. The broker's message appears only in the error's text.
-func outcome(err error) client.Result {
-	var code kafka.Error
-	if errors.As(err, &code) {
-		result := client.Result{"ErrorCode": int16(code)}
-		if message, ok := strings.CutPrefix(err.Error(), code.Error()+": "); ok {
-			result["ErrorMessage"] = message
-		}
-		return result
-	} else if err != nil {
-		return client.Result{"error": err.Error()}
-	}
-	return client.Result{"ErrorCode": 0}
 }
 
 func describe(ctx context.Context, c *kafka.Client, a client.Asked) ([]client.Result, error) {

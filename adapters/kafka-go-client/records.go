@@ -19,7 +19,7 @@ type written struct {
 }
 
 func newProducer(a client.Asked) (client.Producer, error) {
-	login, err := mechanism(a)
+	login, err := mechanism(a.SASL)
 	return producer{&kafka.Writer{
 		Addr:         kafka.TCP(a.Servers()...),
 		Transport:    &kafka.Transport{DialTimeout: a.Timeout(), TLS: a.TLS.Config, SASL: login},
@@ -71,7 +71,7 @@ func (p producer) Write(a client.Asked) ([]client.Result, error) {
 }
 
 func consume(a client.Asked) ([]client.Result, error) {
-	login, err := mechanism(a)
+	login, err := mechanism(a.SASL)
 	if err != nil {
 		return nil, err
 	}

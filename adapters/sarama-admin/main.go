@@ -7,7 +7,6 @@ import (
 
 	"conform.local/client"
 	"github.com/IBM/sarama"
-	"github.com/xdg-go/scram"
 )
 
 func main() {
@@ -53,6 +52,7 @@ func main() {
 		Close:    func(c sarama.Client) { c.Close() },
 		Producer: newProducer,
 		Consume:  consume,
+		Sessions: sessions,
 	}.Run()
 }
 
@@ -64,30 +64,10 @@ func connect(a client.Asked) (sarama.Client, error) {
 }
 
 func configure(a client.Asked) *sarama.Config {
-	config := sarama.NewConfig()
-	config.Version = sarama.MaxVersion
+	config := access(a.SASL, a.TLS)
 	config.Net.DialTimeout, config.Net.ReadTimeout, config.Net.WriteTimeout = a.Timeout(), a.Timeout(), a.Timeout()
 	config.Metadata.Timeout = a.Timeout()
-	config.Net.TLS.Enable, config.Net.TLS.Config = a.TLS.Config != nil, a.TLS.Config
-	config.Net.SASL.Enable, config.Net.SASL.Mechanism = a.SASL.Mechanism != "", sarama.SASLMechanism(a.SASL.Mechanism)
-	config.Net.SASL.User, config.Net.SASL.Password = a.SASL.User, a.SASL.Password
-	config.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &conversation{mechanism: a.SASL.Mechanism} }
 	return config
-}
-
-// conversation is a login with SCRAM, which Sarama leaves to its caller. Its examples use the same package.
-type conversation struct {
-	mechanism string
-	*scram.ClientConversation
-}
-
-func (c *conversation) Begin(user, password, identity string) error {
-	hash := map[string]scram.HashGeneratorFcn{"SCRAM-SHA-256": scram.SHA256, "SCRAM-SHA-512": scram.SHA512}[c.mechanism]
-	login, err := hash.NewClient(user, password, identity)
-	if err == nil {
-		c.ClientConversation = login.NewConversation()
-	}
-	return err
 }
 
 // topics returns only names, because ClusterAdmin's own listing also requests the configs of all topics.
@@ -235,17 +215,9 @@ func alter(admin sarama.ClusterAdmin, a client.Asked) []client.Result {
 }
 
 func outcome(err error) client.Result {
-	var code sarama.KError
 	var refused *sarama.AlterConfigError
 	if errors.As(err, &refused) {
 		return client.Result{"ErrorCode": int16(refused.Err)}
-	} else if errors.As(err, &code) {
-		return client.Result{"ErrorCode": int16(code)}
-	} else if errors.Is(err, sarama.ErrSASLAuthenticationFailed) {
-		// If the broker sent an error message, errors.As does not find the code.
-		return client.Result{"ErrorCode": int16(sarama.ErrSASLAuthenticationFailed)}
-	} else if err != nil {
-		return client.Result{"error": err.Error()}
 	}
-	return client.Result{"ErrorCode": 0}
+	return brokerOutcome(err)
 }

@@ -1,0 +1,113 @@
+package client
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// MaxPoll is the most records that a poll may return.
+const MaxPoll = 500
+
+// Receiver is the consumer of a session. It may also be a Seeker.
+type Receiver interface {
+	Assign([]Position) error
+	Subscribe(topics []string) error
+	// Poll adds up to MaxPoll records to the inbox. It waits for the first until the context ends.
+	Poll(context.Context)
+	Commit() error
+	Close() error
+}
+
+// Seeker is a consumer that can change its position.
+type Seeker interface{ SeekTo(Position) error }
+
+// Incoming is a record that a poll returns.
+type Incoming struct {
+	Position
+	Key, Value Bytes
+	Headers    []Header `json:",omitempty"`
+}
+
+// Inbox collects the result of the next poll, and is safe for concurrent use.
+type Inbox struct {
+	show               func(error) Result
+	lock               sync.Mutex
+	records            []Incoming
+	rebalances, errors []Result
+}
+
+// Add adds a record. Only Poll may call it.
+func (in *Inbox) Add(record Incoming) {
+	in.lock.Lock()
+	defer in.lock.Unlock()
+	in.records = append(in.records, record)
+}
+
+// Rebalance notes that partitions were assigned, revoked or lost.
+func (in *Inbox) Rebalance(change string, partitions map[string][]int32) {
+	shown := []Result{}
+	for _, topic := range slices.Sorted(maps.Keys(partitions)) {
+		for _, partition := range partitions[topic] {
+			shown = append(shown, Result{"Topic": topic, "Partition": partition})
+		}
+	}
+	in.lock.Lock()
+	defer in.lock.Unlock()
+	in.rebalances = append(in.rebalances, Result{change: shown})
+}
+
+// Fail notes an error.
+func (in *Inbox) Fail(err error) {
+	in.lock.Lock()
+	defer in.lock.Unlock()
+	in.errors = append(in.errors, in.show(err))
+}
+
+func (in *Inbox) take() Result {
+	in.lock.Lock()
+	defer in.lock.Unlock()
+	taken := Result{"Records": append([]Incoming{}, in.records...)}
+	if in.rebalances != nil {
+		taken["Rebalances"] = in.rebalances
+	}
+	if in.errors != nil {
+		taken["Errors"] = in.errors
+	}
+	in.records, in.rebalances, in.errors = nil, nil, nil
+	return taken
+}
+
+type consumerSession struct {
+	receiver Receiver
+	inbox    *Inbox
+}
+
+func (s Sessions) openConsumer(settings Settings) (session, error) {
+	inbox := &Inbox{show: s.show}
+	receiver, err := s.Consumer(settings, inbox)
+	return consumerSession{receiver, inbox}, err
+}
+
+func (c consumerSession) perform(r request) (Result, error) {
+	seeker, seeks := c.receiver.(Seeker)
+	switch {
+	case r.Op == "assign":
+		return nil, c.receiver.Assign(r.Partitions)
+	case r.Op == "subscribe":
+		return nil, c.receiver.Subscribe(r.Topics)
+	case r.Op == "poll":
+		ctx, cancel := context.WithTimeout(context.Background(), r.Timeout.Duration())
+		defer cancel()
+		c.receiver.Poll(ctx)
+		return c.inbox.take(), nil
+	case r.Op == "seek" && seeks:
+		return nil, seeker.SeekTo(r.Position)
+	case r.Op == "commit":
+		return nil, c.receiver.Commit()
+	case r.Op == "close":
+		return nil, c.receiver.Close()
+	}
+	return nil, Unsupported("the consumer has no operation " + r.Op)
+}

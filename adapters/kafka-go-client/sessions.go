@@ -1,0 +1,188 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"conform.local/client"
+	"github.com/segmentio/kafka-go"
+)
+
+// The Writer has no idempotence, transactions or delivery timeout. The Reader tells nothing about rebalances.
+var sessions = client.Sessions{
+	Features: []string{"producer", "consumer", "seek", "read_committed", "group", "plain", "scram-sha-256", "scram-sha-512"},
+	Producer: newSender,
+	Consumer: newReceiver,
+	Outcome:  outcome,
+}
+
+type sender struct {
+	writer    *kafka.Writer
+	transport *kafka.Transport
+}
+
+func newSender(s client.Settings) (client.Sender, error) {
+	login, err := mechanism(s.SASL)
+	transport := &kafka.Transport{TLS: s.TLS.Config, SASL: login, MetadataTTL: s.MetadataAge.Duration()}
+	usual := &kafka.RoundRobin{}
+	return sender{&kafka.Writer{
+		Addr: kafka.TCP(s.Servers()...), Transport: transport, RequiredAcks: kafka.RequireAll, Async: true,
+		ReadTimeout: s.RequestTimeout.Duration(), WriteTimeout: s.RequestTimeout.Duration(),
+		Balancer: kafka.BalancerFunc(func(m kafka.Message, partitions ...int) int {
+			if named := m.WriterData.(*client.Outgoing).Partition; named != nil {
+				return int(*named)
+			}
+			return usual.Balance(m, partitions...)
+		}),
+		Completion: func(messages []kafka.Message, err error) {
+			for _, m := range messages {
+				m.WriterData.(*client.Outgoing).Done(int32(m.Partition), m.Offset, err)
+			}
+		},
+	}, transport}, err
+}
+
+func (s sender) Send(ctx context.Context, from *client.Outgoing) {
+	m := kafka.Message{Topic: from.Topic, Key: from.Key, Value: from.Value, WriterData: from}
+	for _, h := range from.Headers {
+		m.Headers = append(m.Headers, kafka.Header{Key: string(h.Key), Value: h.Value})
+	}
+	if err := s.writer.WriteMessages(ctx, m); err != nil {
+		from.Done(-1, -1, err)
+	}
+}
+
+// Close works in the background, because the writer waits for its records.
+func (s sender) Close() {
+	go func() {
+		s.writer.Close()
+		s.transport.CloseIdleConnections()
+	}()
+}
+
+// moreRecords is how long a poll goes on after its first record or error.
+const moreRecords = 2 * time.Millisecond
+
+type topicPartition struct {
+	topic     string
+	partition int
+}
+
+type receiver struct {
+	config kafka.ReaderConfig
+	inbox  *client.Inbox
+	// readers has one reader for a group, or one for each assigned partition.
+	readers []*kafka.Reader
+	// uncommitted has the last message of each partition that a poll has returned since the last commit.
+	uncommitted map[topicPartition]kafka.Message
+}
+
+func newReceiver(s client.Settings, inbox *client.Inbox) (client.Receiver, error) {
+	dialer := *kafka.DefaultDialer
+	login, err := mechanism(s.SASL)
+	dialer.TLS, dialer.SASLMechanism = s.TLS.Config, login
+	s.RequestTimeout.Override(&dialer.Timeout)
+	config := kafka.ReaderConfig{
+		Brokers: s.Servers(), Dialer: &dialer, GroupID: s.Group,
+		// MaxWait is the deadline of a fetch. The reader asks the broker for a shorter wait.
+		MaxWait: s.RequestTimeout.Duration(), ReadBatchTimeout: s.RequestTimeout.Duration(),
+		WatchPartitionChanges: s.MetadataAge != 0, PartitionWatchInterval: s.MetadataAge.Duration(),
+		SessionTimeout: s.SessionTimeout.Duration(), HeartbeatInterval: s.Heartbeat.Duration(),
+		RebalanceTimeout: s.RebalanceTimeout.Duration(),
+	}
+	if s.ReadCommitted {
+		config.IsolationLevel = kafka.ReadCommitted
+	}
+	return &receiver{config: config, inbox: inbox, uncommitted: map[topicPartition]kafka.Message{}}, err
+}
+
+func (r *receiver) Assign(positions []client.Position) error {
+	for _, p := range positions {
+		config := r.config
+		config.Topic, config.Partition = p.Topic, int(p.Partition)
+		reader := kafka.NewReader(config)
+		r.readers = append(r.readers, reader)
+		if err := reader.SetOffset(p.Offset); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *receiver) Subscribe(topics []string) error {
+	r.config.GroupTopics = topics
+	r.readers = append(r.readers, kafka.NewReader(r.config))
+	return nil
+}
+
+func (r *receiver) Poll(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	endSoon := sync.OnceFunc(func() { time.AfterFunc(moreRecords, cancel) })
+	var all sync.WaitGroup
+	for _, reader := range r.readers {
+		all.Go(func() {
+			defer endSoon()
+			for range max(client.MaxPoll/len(r.readers), 1) {
+				m, err := reader.FetchMessage(ctx)
+				if err != nil {
+					if !errors.Is(err, ctx.Err()) {
+						r.inbox.Fail(err)
+					}
+					return
+				}
+				r.take(m)
+				endSoon()
+			}
+		})
+	}
+	all.Wait()
+}
+
+func (r *receiver) take(m kafka.Message) {
+	at := client.Position{Topic: m.Topic, Partition: int32(m.Partition), Offset: m.Offset}
+	record := client.Incoming{Position: at, Key: m.Key, Value: m.Value}
+	for _, h := range m.Headers {
+		record.Headers = append(record.Headers, client.Header{Key: []byte(h.Key), Value: h.Value})
+	}
+	r.inbox.Add(record)
+	if r.config.GroupID != "" {
+		r.uncommitted[topicPartition{m.Topic, m.Partition}] = m
+	}
+}
+
+// SeekTo fails in a group, with the reader's own error.
+func (r *receiver) SeekTo(p client.Position) error {
+	for _, reader := range r.readers {
+		if config := reader.Config(); config.GroupID != "" || config.Topic == p.Topic && config.Partition == int(p.Partition) {
+			return reader.SetOffset(p.Offset)
+		}
+	}
+	return errors.New("the partition is not assigned")
+}
+
+func (r *receiver) Commit() error {
+	if len(r.uncommitted) == 0 {
+		return nil
+	}
+	err := r.readers[0].CommitMessages(context.Background(), slices.Collect(maps.Values(r.uncommitted))...)
+	if err == nil {
+		clear(r.uncommitted)
+	}
+	return err
+}
+
+// Close closes all readers at once, because each waits for its last fetch.
+func (r *receiver) Close() error {
+	errs := make([]error, len(r.readers))
+	var all sync.WaitGroup
+	for i, reader := range r.readers {
+		all.Go(func() { errs[i] = reader.Close() })
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}

@@ -6,6 +6,7 @@ The argument is the package. Both return most responses unchanged, but with thei
 import asyncio
 import importlib
 import importlib.metadata
+import importlib.util
 import inspect
 import pathlib
 import sys
@@ -14,10 +15,12 @@ import threading
 sys.path.append(str(pathlib.Path(__file__).parents[1] / "python-client"))
 import kafka_python
 from client import LOGINS, Unsupported, in_order, serve
+from kafka_python_sessions import Aiokafka, KafkaPython, sessions
 
 PACKAGE = sys.argv[1]
 package = importlib.import_module(PACKAGE)
-admin = importlib.import_module(PACKAGE + ".admin")
+# Early releases of aiokafka have no admin client.
+admin = importlib.util.find_spec(PACKAGE + ".admin") and importlib.import_module(PACKAGE + ".admin")
 errors = importlib.import_module(PACKAGE + ".errors")
 
 NAMES = {
@@ -120,7 +123,7 @@ def list_offsets(consumer, asked):
 
 def failure(error):
     # aiokafka raises NotImplementedError for versions that it does not support.
-    if isinstance(error, (errors.IncompatibleBrokerVersion, NotImplementedError)):
+    if isinstance(error, (getattr(errors, "IncompatibleBrokerVersion", ()), NotImplementedError)):
         return {"refused": str(error)}
     if isinstance(error, errors.BrokerResponseError):
         return {"error": str(error), "code": error.errno}
@@ -148,7 +151,7 @@ if PACKAGE == "aiokafka":
             settings["ssl_context"] = create_ssl_context(cafile=settings.pop("ssl_cafile"))
         consumer = package.AIOKafkaConsumer
         kinds = {"produce": package.AIOKafkaProducer, "consume": consumer, "list_offsets": consumer}
-        client = kinds.get(asked["op"], admin.AIOKafkaAdminClient)(**settings)
+        client = (kinds.get(asked["op"]) or admin.AIOKafkaAdminClient)(**settings)
         try:
             await client.start()
         except BaseException:
@@ -157,7 +160,7 @@ if PACKAGE == "aiokafka":
         return client
 
     async def stop(client):
-        await (client.close() if isinstance(client, admin.AIOKafkaAdminClient) else client.stop())
+        await (client.stop() if hasattr(client, "stop") else client.close())
 
     def connect(asked):
         return call(start(asked))
@@ -169,6 +172,7 @@ if PACKAGE == "aiokafka":
         return call(on_loop(function, *given, **named))
 
     records = kafka_python.operations(package.TopicPartition, failure, kafka_python.send_aio, "getmany", wait)
+    library = Aiokafka(package, loop, wait)
 else:
 
     def call(value):
@@ -192,25 +196,30 @@ else:
         client.close()
 
     records = kafka_python.operations(package.TopicPartition, failure)
+    library = KafkaPython(package)
 
 
 shows = ["ErrorMessage", "Value", "ReadOnly", "IsDefault", "ConfigSource", "IsSensitive", "Synonyms", "Source"]
 of_topics = ["ErrorCode", "IsInternal", "Partitions", "PartitionIndex", "LeaderId", "ReplicaNodes", "IsrNodes"]
+of_admin = {
+    "describe_configs": ({"keys": True, "synonyms": True, "shows": shows}, describe),
+    "alter_configs": ({"shows": ["ErrorMessage"]}, alter),
+    "create_topics": ({"validate_only": True, "shows": ["ErrorMessage"]}, create),
+    "delete_topics": ({"shows": []}, delete),
+    "list_topics": ({**LOGINS, "shows": of_topics}, list_topics),
+    "list_groups": ({"shows": ["ProtocolType"]}, list_groups),
+    "describe_cluster": ({"shows": ["Host", "Port", "Rack"]}, describe_cluster),
+}
 serve(
     peer={"aiokafka": "aiokafka-admin", "kafka": "kafka-python-2-admin"}[PACKAGE],
     version=importlib.metadata.version({"kafka": "kafka-python"}.get(PACKAGE, PACKAGE)),
     operations={
-        "describe_configs": ({"keys": True, "synonyms": True, "shows": shows}, describe),
-        "alter_configs": ({"shows": ["ErrorMessage"]}, alter),
-        "create_topics": ({"validate_only": True, "shows": ["ErrorMessage"]}, create),
-        "delete_topics": ({"shows": []}, delete),
-        "list_topics": ({**LOGINS, "shows": of_topics}, list_topics),
-        "list_groups": ({"shows": ["ProtocolType"]}, list_groups),
-        "describe_cluster": ({"shows": ["Host", "Port", "Rack"]}, describe_cluster),
+        **(of_admin if admin else {}),
         "list_offsets": ({"shows": ["Offset"]}, list_offsets),
         **records,
     },
     connect=connect,
     close=close,
     failure=failure,
+    sessions=sessions(library),
 )

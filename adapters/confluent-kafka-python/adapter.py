@@ -7,30 +7,23 @@ import sys
 import confluent_kafka
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import (
-    AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ConfigSource, NewPartitions, NewTopic, OffsetSpec, ResourceType,
+    AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ConfigSource, NewPartitions, NewTopic, ResourceType,
 )
 
-sys.path.append(str(pathlib.Path(__file__).parents[1] / "python-client"))
+sys.path += [str(pathlib.Path(__file__).parent), str(pathlib.Path(__file__).parents[1] / "python-client")]
 import client as records
-from client import LOGINS, Unsupported, security_protocol, serve, to_text
+from client import LOGINS, Unsupported, serve, to_text
+from confluent_sessions import LOCAL_CODES_END, access, sessions
 
-# librdkafka's local error codes are below this value.
-LOCAL_CODES_END = -100
+# Releases before 2.3 have neither this nor the calls list_offsets and describe_cluster.
+OffsetSpec = getattr(confluent_kafka.admin, "OffsetSpec", None)
 # With these errors, the library refuses a call before it sends anything.
 REFUSALS = (KafkaError._UNSUPPORTED_FEATURE, KafkaError._INVALID_ARG, KafkaError._CONFLICT)
 
 
 def connect(asked):
     limit = asked["timeout_ms"]
-    settings = {
-        "bootstrap.servers": asked["bootstrap"], "socket.timeout.ms": limit, "log_level": 0,
-        "security.protocol": security_protocol(asked),
-    }
-    if "sasl" in asked:
-        sasl = asked["sasl"]
-        settings.update({"sasl.mechanism": sasl["mechanism"], "sasl.username": sasl["user"], "sasl.password": sasl["password"]})
-    if "tls" in asked:
-        settings["ssl.ca.location"] = asked["tls"]["ca"]
+    settings = {**access(asked), "socket.timeout.ms": limit}
     if asked["op"] == "produce":
         settings = {**settings, "message.timeout.ms": limit, "compression.type": asked.get("codec", "none")}
         if "transactional_id" not in asked:
@@ -253,6 +246,10 @@ def consume(client, asked):
 
 of_configs = ["ErrorMessage", "Value", "ReadOnly", "IsDefault", "ConfigSource", "IsSensitive", "Synonyms", "Source"]
 of_listed = ["ErrorCode", "Partitions", "PartitionIndex", "LeaderId", "ReplicaNodes", "IsrNodes"]
+of_later_releases = {
+    "describe_cluster": ({"shows": ["Host", "Port", "Rack"]}, describe_cluster),
+    "list_offsets": ({"shows": ["Offset", "Timestamp"]}, list_offsets),
+}
 serve(
     peer="confluent-kafka-python",
     version=confluent_kafka.__version__,
@@ -265,13 +262,13 @@ serve(
         "create_partitions": ({"validate_only": True, "shows": ["ErrorMessage"]}, create_partitions),
         "list_topics": ({**LOGINS, "shows": of_listed}, list_topics),
         "list_groups": ({"shows": []}, list_groups),
-        "describe_cluster": ({"shows": ["Host", "Port", "Rack"]}, describe_cluster),
-        "list_offsets": ({"shows": ["Offset", "Timestamp"]}, list_offsets),
+        **(of_later_releases if OffsetSpec else {}),
         "produce": (records.PRODUCES, produce),
         "consume": ({"read_committed": True, "group": True, "shows": ["Timestamp", "Headers"]}, consume),
     },
     connect=connect,
-    # An AdminClient closes when its last reference is dropped.
-    close=lambda client: isinstance(client, AdminClient) or client.close(),
+    # An AdminClient closes when its last reference is dropped, and so does the Producer of early releases.
+    close=lambda client: isinstance(client, AdminClient) or not hasattr(client, "close") or client.close(),
     failure=failure,
+    sessions=sessions(),
 )

@@ -41,9 +41,11 @@ export const security = ({ sasl, tls }) => ({
 
 // Each entry of `operations` has the options for the handshake, and `call(client, asked)`, which returns the value. An
 // operation may `connect` a different kind of client. `failure(error)` converts a library error to a reply.
-export const serve = async ({ peer, version, operations, connect, close, failure }) => {
+// `sessions` is a `Sessions` of sessions.mjs, if there are any.
+export const serve = async ({ peer, version, operations, connect, close, failure, sessions }) => {
   const clients = new Map()
   const perform = async asked => {
+    if (sessions?.takes(asked)) return sessions.perform(asked)
     const { op, client: name } = asked
     if (op === 'close' && clients.has(name)) {
       for (const client of clients.get(name).values()) await close(client)
@@ -76,7 +78,9 @@ export const serve = async ({ peer, version, operations, connect, close, failure
       process.exit(2)
     }
     const declared = Object.entries(operations).map(([name, { call, connect, ...options }]) => [name, options])
-    const handshake = { protocol: 1, peer, version, language: 'javascript', operations: Object.fromEntries(declared) }
+    const handshake = {
+      protocol: 1, peer, version, language: 'javascript', operations: Object.fromEntries(declared), sessions: sessions?.features,
+    }
     console.log(JSON.stringify(asked.op === 'start' ? handshake : { id: asked.id, ...(await perform(asked)) }))
   }
   process.exit(0)

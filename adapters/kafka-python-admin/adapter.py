@@ -11,6 +11,7 @@ from kafka.errors import BrokerResponseError, IncompatibleBrokerVersion
 sys.path.append(str(pathlib.Path(__file__).parents[1] / "python-client"))
 import kafka_python
 from client import LOGINS, serve
+from kafka_python_sessions import KafkaPython, sessions
 
 
 def connect(asked):
@@ -180,4 +181,5 @@ serve(
     connect=connect,
     close=lambda client: client.close(),
     failure=failure,
+    sessions=sessions(KafkaPython(kafka)),
 )

@@ -5,6 +5,7 @@ import { createRequire } from 'node:module'
 
 import { Say, inOrder, security, serve } from '../javascript/client.mjs'
 import { Shown, sendWithin, toBytes, toHeaders, toNumber, toObject, toText } from '../javascript/records.mjs'
+import { sessions } from './sessions.mjs'
 
 const require = createRequire(process.argv[2] + '/')
 const { CompressionCodecs, CompressionTypes, ConfigResourceTypes, Kafka, logLevel } = require('kafkajs')
@@ -205,4 +206,5 @@ await serve({
   connect: asked => connected(kafka(asked).admin()),
   close: admin => admin.disconnect(),
   failure,
+  sessions: sessions(require('kafkajs')),
 })

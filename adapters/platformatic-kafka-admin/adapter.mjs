@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs'
 
 import { Say, inOrder, named, security, serve } from '../javascript/client.mjs'
 import { Shown, sendWithin, toBytes, toNumber, toText } from '../javascript/records.mjs'
+import { sessions } from './sessions.mjs'
 
 const folder = process.argv[2]
 const { Admin, Consumer, Producer } = await import(`${folder}/dist/index.js`)
@@ -197,4 +198,5 @@ await serve({
   connect: asked => new Admin(settings(asked)),
   close: admin => admin.close(),
   failure,
+  sessions: sessions({ Consumer, Producer }),
 })

@@ -22,15 +22,17 @@ class Refused(Exception):
     """The client refused the call before it sent anything."""
 
 
-def serve(peer, version, operations, connect, close, failure):
+def serve(peer, version, operations, connect, close, failure, sessions=None):
     """Speaks the adapter protocol until it is told to stop.
 
     `operations` has the options and the function of each operation. The function gets the client object and the request, and
-    returns the value. `failure` converts a library exception to a reply.
+    returns the value. `failure` converts a library exception to a reply. `sessions` is a `sessions.Sessions`, if there are any.
     """
     clients = {}
 
     def perform(asked):
+        if sessions and sessions.takes(asked):
+            return sessions.perform(asked)
         name, operation = asked.get("client"), asked["op"]
         if operation == "close" and name in clients:
             for client in clients.pop(name).values():
@@ -67,6 +69,8 @@ def serve(peer, version, operations, connect, close, failure):
                 sys.exit("only protocol 1 is supported")
             answer = {"protocol": 1, "peer": peer, "version": version, "language": "python"}
             answer["operations"] = {name: options for name, (options, _) in operations.items()}
+            if sessions:
+                answer["sessions"] = sessions.features
         else:
             answer = {"id": asked.get("id"), **perform(asked)}
         print(json.dumps(answer), flush=True)

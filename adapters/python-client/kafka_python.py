@@ -6,17 +6,20 @@ import client as records
 from client import Refused, security_protocol, to_text
 
 
-def settings(asked):
-    """The settings of a client that all releases have."""
-    shared = {
-        "bootstrap_servers": asked["bootstrap"].split(","), "request_timeout_ms": asked["timeout_ms"],
-        "security_protocol": security_protocol(asked),
-    }
+def access(asked: dict) -> dict:
+    """The settings with which any client reaches the brokers."""
+    shared = {"bootstrap_servers": asked["bootstrap"].split(","), "security_protocol": security_protocol(asked)}
     if "sasl" in asked:
         sasl = asked["sasl"]
         shared.update(sasl_mechanism=sasl["mechanism"], sasl_plain_username=sasl["user"], sasl_plain_password=sasl["password"])
     if "tls" in asked:
         shared["ssl_cafile"] = asked["tls"]["ca"]
+    return shared
+
+
+def settings(asked):
+    """The settings of a client that all releases have."""
+    shared = {**access(asked), "request_timeout_ms": asked["timeout_ms"]}
     if asked["op"] == "produce":
         in_transaction = "transactional_id" in asked
         return {

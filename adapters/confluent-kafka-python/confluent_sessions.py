@@ -1,0 +1,182 @@
+"""Sessions of the Producer and the Consumer of confluent-kafka."""
+
+from __future__ import annotations
+
+import functools
+from typing import Any
+
+import confluent_kafka
+from client import security_protocol
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from sessions import LOGINS, MOST_RECORDS, News, Sessions, fetch_wait, given, receipt, received, to_send
+
+# librdkafka's local error codes are below this value.
+LOCAL_CODES_END = -100
+# The library's default. It allows no longer timeout for a request or a record in a transaction.
+TRANSACTION_TIMEOUT_MS = 60_000
+
+
+def access(asked: dict) -> dict:
+    """The settings with which any client reaches the brokers."""
+    settings = {"bootstrap.servers": asked["bootstrap"], "log_level": 0, "security.protocol": security_protocol(asked)}
+    if "sasl" in asked:
+        sasl = asked["sasl"]
+        settings.update({"sasl.mechanism": sasl["mechanism"], "sasl.username": sasl["user"], "sasl.password": sasl["password"]})
+    if "tls" in asked:
+        settings["ssl.ca.location"] = asked["tls"]["ca"]
+    return settings
+
+
+def shared(asked: dict) -> dict:
+    names = {"request_timeout_ms": "socket.timeout.ms", "metadata_age_ms": "topic.metadata.refresh.interval.ms"}
+    return {**access(asked), **given(asked, names)}
+
+
+def failure(error: Exception) -> dict:
+    cause = error.args[0] if isinstance(error, KafkaException) else None
+    if not isinstance(cause, KafkaError):
+        return {"error": f"{type(error).__name__}: {error}"}
+    reply = {"error": f"{cause.name()}: {cause.str()}"}
+    code = {"code": cause.code()} if cause.code() > LOCAL_CODES_END else {}
+    return {**reply, **code, **({"retriable": True} if cause.retriable() else {})}
+
+
+def at_offset(one: dict) -> TopicPartition:
+    return TopicPartition(one["Topic"], one["Partition"], one["Offset"])
+
+
+class ProducerSession:
+    def __init__(self, asked: dict) -> None:
+        names = {"request_timeout_ms": "request.timeout.ms", "delivery_timeout_ms": "delivery.timeout.ms"}
+        settings = {**shared(asked), **given(asked, names), "acks": "all"}
+        if asked.get("idempotent"):
+            settings["enable.idempotence"] = True
+        if "transactional_id" in asked:
+            settings["transactional.id"] = asked["transactional_id"]
+            for name in settings.keys() & {"socket.timeout.ms", "delivery.timeout.ms"}:
+                settings[name] = min(settings[name], TRANSACTION_TIMEOUT_MS)
+        self.producer = Producer(settings)
+        # An element is empty until its record has succeeded or failed.
+        self.sent: list[dict] = []
+        if "transactional_id" in asked:
+            self.producer.init_transactions()
+
+    def send(self, asked: dict) -> None:
+        def delivered(outcome: dict, error: KafkaError | None, message: Any) -> None:
+            outcome.update(failure(KafkaException(error)) if error else receipt(message.partition(), message.offset()))
+
+        for record in asked["records"]:
+            outcome: dict = {}
+            self.sent.append(outcome)
+            try:
+                self.producer.produce(**to_send(record), on_delivery=functools.partial(delivered, outcome))
+            except (BufferError, KafkaException) as error:
+                outcome.update(failure(error))
+
+    def flush(self, _: dict) -> dict:
+        sent, self.sent = self.sent, []
+        try:
+            self.producer.flush()
+        except KafkaException as error:
+            # A fatal error interrupts the call. The reports of the records are still in the queue.
+            self.producer.flush()
+            return {"Sent": [outcome or failure(error) for outcome in sent]}
+        return {"Sent": [outcome or {"error": "flush returned without a delivery report"} for outcome in sent]}
+
+    def begin(self, _: dict) -> None:
+        self.producer.begin_transaction()
+
+    def commit_transaction(self, _: dict) -> None:
+        self.producer.commit_transaction()
+
+    def abort_transaction(self, _: dict) -> None:
+        self.producer.abort_transaction()
+
+    def send_offsets(self, asked: dict) -> None:
+        # Only a consumer can make the metadata of a group. This one has no brokers, so it sends nothing.
+        outsider = Consumer({"group.id": asked["group"], "log_level": 0})
+        group = outsider.consumer_group_metadata()
+        outsider.close()
+        self.producer.send_offsets_to_transaction([at_offset(one) for one in asked["offsets"]], group)
+
+    def close(self, _: dict) -> None:
+        # The producer closes when its last reference is dropped. Its own `close` would wait for the records.
+        self.producer.purge(blocking=False)
+
+
+class ConsumerSession:
+    def __init__(self, asked: dict) -> None:
+        # The library requires a group id even if it joins no group.
+        settings = {
+            **shared(asked), "group.id": asked.get("group", "none"), "enable.auto.commit": False,
+            "fetch.wait.max.ms": fetch_wait(asked),
+        }
+        if "group" in asked:
+            settings["auto.offset.reset"] = "earliest"
+        if "read_committed" in asked:
+            settings["isolation.level"] = "read_committed" if asked["read_committed"] else "read_uncommitted"
+        if asked.get("protocol") == "consumer":
+            settings["group.protocol"] = "consumer"
+        else:
+            settings.update(given(asked, {"session_timeout_ms": "session.timeout.ms", "heartbeat_ms": "heartbeat.interval.ms"}))
+            if "rebalance_timeout_ms" in asked:
+                # It may not be below the session timeout, which is 45 s by default.
+                settings["max.poll.interval.ms"] = max(asked["rebalance_timeout_ms"], asked.get("session_timeout_ms", 45_000))
+        self.consumer = Consumer(settings)
+        self.news = News()
+        self.records: list[dict] = []
+
+    def assign(self, asked: dict) -> None:
+        self.consumer.assign([at_offset(one) for one in asked["partitions"]])
+
+    def subscribe(self, asked: dict) -> None:
+        def told(change: str, _: Consumer, partitions: list[TopicPartition]) -> None:
+            self.news.rebalanced(change, partitions)
+            if change != "assigned":
+                # The next owner starts at the committed offset, so it gets the records that this poll has gathered.
+                gone = {(one.topic, one.partition) for one in partitions}
+                self.records = [one for one in self.records if (one["Topic"], one["Partition"]) not in gone]
+
+        changes = {"on_assign": "assigned", "on_revoke": "revoked", "on_lost": "lost"}
+        self.consumer.subscribe(asked["topics"], **{name: functools.partial(told, change) for name, change in changes.items()})
+
+    def poll(self, asked: dict) -> dict:
+        self.records = []
+        limit = asked["timeout_ms"] / 1000
+        try:
+            while len(self.records) < MOST_RECORDS and (message := self.consumer.poll(limit)) is not None:
+                if message.error():
+                    raise KafkaException(message.error())
+                self.records.append(received(message.topic(), message.partition(), message.offset(), message.key(), message.value()))
+                limit = 0
+        except KafkaException as error:
+            self.news.errors.append(failure(error))
+        return self.news.polled(self.records)
+
+    def seek(self, asked: dict) -> None:
+        self.consumer.seek(at_offset(asked))
+
+    def commit(self, _: dict) -> None:
+        try:
+            partitions = self.consumer.commit(asynchronous=False)
+        except KafkaException as error:
+            # This is how the library says that there is nothing to commit.
+            if error.args[0].code() == KafkaError._NO_OFFSET:
+                return
+            raise
+        for one in partitions:
+            if one.error:
+                raise KafkaException(one.error)
+
+    def close(self, _: dict) -> None:
+        self.consumer.close()
+
+
+def sessions() -> Sessions:
+    features = [
+        "producer", "idempotent", "transactions", "send_offsets", "delivery_timeout", "consumer", "seek", "read_committed", "group",
+    ]
+    # KIP-848 is ready for production since librdkafka 2.12.
+    if confluent_kafka.libversion()[1] >= 0x020C0000:
+        features.append("consumer_protocol")
+    return Sessions(features + LOGINS, ProducerSession, ConsumerSession, failure)

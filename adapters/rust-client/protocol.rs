@@ -200,6 +200,11 @@ pub trait Peer {
     fn records(&self, _message: &Value) -> Option<Result<Vec<Value>, Failure>> {
         None
     }
+
+    /// The reply to a message for a session, without its `id`. None if the message is for no session.
+    fn session(&self, _message: &Value) -> Option<Value> {
+        None
+    }
 }
 
 /// Serves the lines of standard input until `stop` or the end of input. Returns the exit code of the process: 0, or 2
@@ -263,6 +268,9 @@ fn with_id(message: &Value, outcome: Value) -> Option<Value> {
 
 /// Handles one message. Returns the reply's fields, except `id`.
 fn operate<P: Peer>(peer: &P, clients: &mut BTreeMap<String, P::Client>, message: &Value) -> Value {
+    if let Some(reply) = peer.session(message) {
+        return reply;
+    }
     let name = message.get("client").and_then(Value::as_str);
     if message["op"] == "close" {
         return match name.and_then(|name| clients.remove(name)) {

@@ -121,17 +121,21 @@ pub fn call(
 impl Access {
     /// The settings of every client.
     pub fn settings(&self, timeout_ms: u32) -> Vec<(&'static str, String)> {
+        let mut settings = self.connection();
+        settings.push(("socket.timeout.ms", timeout_ms.to_string()));
+        settings
+    }
+
+    /// The settings that say where to connect and how to log in.
+    pub fn connection(&self) -> Vec<(&'static str, String)> {
         let protocol = match (&self.sasl, &self.tls) {
             (None, None) => "plaintext",
             (None, Some(_)) => "ssl",
             (Some(_), None) => "sasl_plaintext",
             (Some(_), Some(_)) => "sasl_ssl",
         };
-        let mut settings = vec![
-            ("bootstrap.servers", self.bootstrap.clone()),
-            ("socket.timeout.ms", timeout_ms.to_string()),
-            ("security.protocol", protocol.to_owned()),
-        ];
+        let mut settings =
+            vec![("bootstrap.servers", self.bootstrap.clone()), ("security.protocol", protocol.to_owned())];
         if let Some(sasl) = &self.sasl {
             settings.extend([
                 ("sasl.mechanism", sasl.mechanism.clone()),

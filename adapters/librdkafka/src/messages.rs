@@ -11,20 +11,20 @@ use serde_json::{Value, json};
 use crate::admin::failure;
 use crate::native::{self, Client, Owned, text};
 use crate::protocol::Failure;
-use crate::records::{Asked, Bytes, Record, Resource, Shown, shown};
+use crate::records::{Asked, Bytes, Record, Shown, shown};
 
 // Like the crate's struct, but with an integer error code: a Rust enum must not hold an unlisted value.
 #[repr(C)]
-struct Message {
-    error: c_int,
-    topic: *mut rd::rd_kafka_topic_t,
-    partition: i32,
+pub(crate) struct Message {
+    pub(crate) error: c_int,
+    pub(crate) topic: *mut rd::rd_kafka_topic_t,
+    pub(crate) partition: i32,
     payload: *mut c_void,
     payload_len: usize,
     key: *mut c_void,
     key_len: usize,
-    offset: i64,
-    opaque: *mut c_void,
+    pub(crate) offset: i64,
+    pub(crate) opaque: *mut c_void,
 }
 
 pub(crate) fn produce(asked: &Asked) -> Result<Vec<Value>, Failure> {
@@ -36,7 +36,10 @@ pub(crate) fn produce(asked: &Asked) -> Result<Vec<Value>, Failure> {
             check(rd::rd_kafka_init_transactions(client.ptr(), timeout_ms))?;
             check(rd::rd_kafka_begin_transaction(client.ptr()))?;
         }
-        let sent = asked.records().enumerate().map(|(place, (of, record))| send(&client, place, of, record));
+        let sent = asked
+            .records()
+            .enumerate()
+            .map(|(place, (of, record))| send(&client, place, &of.topic, of.partition, record));
         let mut reports: Vec<Option<Result<i64, Failure>>> = sent.map(|sent| sent.err().map(Err)).collect();
         let queue = Owned::new(rd::rd_kafka_queue_get_main(client.ptr()), rd::rd_kafka_queue_destroy);
         let queue = queue.expect("each client has a main queue");
@@ -71,8 +74,9 @@ unsafe fn check(error: *mut rd::rd_kafka_error_t) -> Result<(), Failure> {
     }
 }
 
-fn send(client: &Client, place: usize, of: &Resource, record: &Record) -> Result<(), Failure> {
-    let topic = native::c_string(&of.topic)?;
+/// Passes a record to the client. Its delivery report has `place` as its `opaque`.
+pub(crate) fn send(client: &Client, place: usize, topic: &str, partition: i32, record: &Record) -> Result<(), Failure> {
+    let topic = native::c_string(topic)?;
     let names = record.headers.iter().map(|header| native::c_string(&header.key));
     let names = names.collect::<Result<Vec<CString>, Failure>>()?;
     let start =
@@ -82,7 +86,7 @@ fn send(client: &Client, place: usize, of: &Resource, record: &Record) -> Result
         |bytes| Field { mem: rd::rd_kafka_vu_s__bindgen_ty_1__bindgen_ty_1 { ptr: start(bytes), size: size(bytes) } };
     let mut fields = vec![
         (Kind::RD_KAFKA_VTYPE_TOPIC, Field { cstr: topic.as_ptr() }),
-        (Kind::RD_KAFKA_VTYPE_PARTITION, Field { i32_: of.partition }),
+        (Kind::RD_KAFKA_VTYPE_PARTITION, Field { i32_: partition }),
         (Kind::RD_KAFKA_VTYPE_MSGFLAGS, Field { i: rd::RD_KAFKA_MSG_F_COPY }),
         (Kind::RD_KAFKA_VTYPE_KEY, memory(&record.key)),
         (Kind::RD_KAFKA_VTYPE_VALUE, memory(&record.value)),
@@ -133,14 +137,14 @@ pub(crate) fn consume(asked: &Asked) -> Result<Vec<Value>, Failure> {
     }
 }
 
-fn checked(code: c_int) -> Result<(), Failure> {
+pub(crate) fn checked(code: c_int) -> Result<(), Failure> {
     // SAFETY: librdkafka takes any number here, and the text is never freed.
     if code == 0 { Ok(()) } else { Err(failure(code, unsafe { text(native::rd_kafka_err2str(code)) })) }
 }
 
 /// # Safety
 /// Both arguments point to the same live message.
-unsafe fn record(message: &Message, native: *const rd::rd_kafka_message_t) -> Value {
+pub(crate) unsafe fn record(message: &Message, native: *const rd::rd_kafka_message_t) -> Value {
     unsafe {
         let mut headers = Vec::new();
         let mut list = ptr::null_mut();

@@ -1,6 +1,6 @@
 //! Owning wrappers for librdkafka's objects, and conversions for its strings and error codes.
 
-use std::ffi::{CStr, CString, c_char, c_int};
+use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::fmt::Write as _;
 use std::ptr::NonNull;
 
@@ -34,9 +34,14 @@ unsafe extern "C" {
         offsets: *const rd::rd_kafka_topic_partition_list_t,
         is_async: c_int,
     ) -> c_int;
+    pub(crate) fn rd_kafka_consumer_close(client: *mut rd::rd_kafka_t) -> c_int;
+    pub(crate) fn rd_kafka_conf_set_rebalance_cb(conf: *mut rd::rd_kafka_conf_t, callback: RebalanceCallback);
     pub(crate) fn rd_kafka_err2str(code: c_int) -> *const c_char;
     fn rd_kafka_err2name(code: c_int) -> *const c_char;
 }
+
+type RebalanceCallback =
+    unsafe extern "C" fn(*mut rd::rd_kafka_t, c_int, *mut rd::rd_kafka_topic_partition_list_t, *mut c_void);
 
 /// A librdkafka object that is destroyed on drop.
 pub(crate) struct Owned<T> {
@@ -78,10 +83,20 @@ impl Client {
         settings: &[(&str, String)],
         events: c_int,
     ) -> Result<Client, Failure> {
+        // SAFETY: `with` passes a live configuration.
+        Client::with(kind, settings, |conf| unsafe { rd::rd_kafka_conf_set_events(conf, events) })
+    }
+
+    /// Creates a client with these settings, and with what `prepare` adds to its configuration.
+    pub(crate) fn with(
+        kind: rd::rd_kafka_type_t,
+        settings: &[(&str, String)],
+        prepare: impl FnOnce(*mut rd::rd_kafka_conf_t),
+    ) -> Result<Client, Failure> {
         // SAFETY: the configuration is ours until rd_kafka_new takes it, which it does only when it succeeds.
         unsafe {
             let conf = rd::rd_kafka_conf_new();
-            rd::rd_kafka_conf_set_events(conf, events);
+            prepare(conf);
             let made = settings.iter().try_for_each(|(name, value)| set(conf, name, value)).and_then(|()| {
                 let mut text = ErrorText::new();
                 let (start, size) = text.space();

@@ -1,0 +1,187 @@
+//! The producers and consumers that live across requests.
+
+mod consumer;
+mod producer;
+
+use std::collections::BTreeMap;
+use std::ffi::c_int;
+
+use rdkafka_sys as rd;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use self::consumer::Consumer;
+use self::producer::Producer;
+use crate::admin::failure;
+use crate::native::{self, Owned, text};
+use crate::protocol::{Access, Failure};
+
+/// What the handshake declares.
+pub(crate) const FEATURES: [&str; 13] = [
+    "producer",
+    "idempotent",
+    "transactions",
+    "send_offsets",
+    "delivery_timeout",
+    "consumer",
+    "seek",
+    "read_committed",
+    "group",
+    "consumer_protocol",
+    "plain",
+    "scram-sha-256",
+    "scram-sha-512",
+];
+
+/// The timeout that leaves it to the library how long a call takes.
+const NO_TIMEOUT: c_int = -1;
+
+/// The open sessions, by name.
+#[derive(Default)]
+pub(crate) struct Sessions(BTreeMap<String, Session>);
+
+enum Session {
+    Producer(Producer),
+    Consumer(Consumer),
+}
+
+impl Sessions {
+    /// The reply to `open`, or to a message that names an open session.
+    pub(crate) fn answer(&mut self, message: &Value) -> Option<Value> {
+        let (op, name) = (message["op"].as_str()?, message["client"].as_str()?);
+        (op == "open" || self.0.contains_key(name)).then(|| match self.perform(op, name, message) {
+            Ok(value) => json!({ "value": value }),
+            Err(Failed(reply)) => reply,
+        })
+    }
+
+    fn perform(&mut self, op: &str, name: &str, message: &Value) -> Result<Value, Failed> {
+        // A repeated `open` finds its producer, and resumes the initialization of its transactions.
+        if !self.0.contains_key(name) {
+            self.0.insert(name.to_owned(), Open::deserialize(message)?.session()?);
+        }
+        let outcome = match &self.0[name] {
+            Session::Producer(producer) => producer.perform(op, message),
+            Session::Consumer(consumer) => consumer.perform(op, message),
+        };
+        if op == "close" {
+            self.0.remove(name);
+        }
+        outcome
+    }
+}
+
+/// The parameters of `open`.
+#[derive(Deserialize)]
+struct Open {
+    kind: Kind,
+    #[serde(flatten)]
+    access: Access,
+    request_timeout_ms: Option<u32>,
+    metadata_age_ms: Option<u32>,
+    #[serde(default)]
+    idempotent: bool,
+    transactional_id: Option<String>,
+    delivery_timeout_ms: Option<u32>,
+    read_committed: Option<bool>,
+    group: Option<String>,
+    protocol: Option<String>,
+    session_timeout_ms: Option<u32>,
+    heartbeat_ms: Option<u32>,
+    rebalance_timeout_ms: Option<u32>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Kind {
+    Producer,
+    Consumer,
+}
+
+type Settings = Vec<(&'static str, String)>;
+
+impl Open {
+    fn session(&self) -> Result<Session, Failed> {
+        let mut settings = self.access.connection();
+        set(&mut settings, "socket.timeout.ms", self.request_timeout_ms);
+        set(&mut settings, "topic.metadata.refresh.interval.ms", self.metadata_age_ms);
+        Ok(match self.kind {
+            Kind::Producer => Session::Producer(Producer::new(self, settings)?),
+            Kind::Consumer => Session::Consumer(Consumer::new(self, settings)?),
+        })
+    }
+}
+
+/// Without a value, the setting keeps its default.
+fn set(settings: &mut Settings, name: &'static str, value: Option<impl ToString>) {
+    settings.extend(value.map(|value| (name, value.to_string())));
+}
+
+/// An offset in a partition.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Position {
+    topic: String,
+    partition: i32,
+    offset: i64,
+}
+
+type List = Owned<rd::rd_kafka_topic_partition_list_t>;
+
+fn list(positions: &[Position]) -> Result<List, Failed> {
+    // SAFETY: we own the list, which grows as needed and copies each topic's name.
+    unsafe {
+        let list = Owned::new(rd::rd_kafka_topic_partition_list_new(0), rd::rd_kafka_topic_partition_list_destroy);
+        let list = list.expect("a new list is never NULL");
+        for at in positions {
+            let topic = native::c_string(&at.topic)?;
+            (*rd::rd_kafka_topic_partition_list_add(list.ptr(), topic.as_ptr(), at.partition)).offset = at.offset;
+        }
+        Ok(list)
+    }
+}
+
+/// The fields that tell of an error, in a reply or in an element of one.
+struct Failed(Value);
+
+impl Failed {
+    fn new(code: c_int, text: Value) -> Failed {
+        failure(code, text).into()
+    }
+
+    fn no_operation(op: &str) -> Failed {
+        Failure::Unsupported(format!("this kind of session has no operation {op}")).into()
+    }
+}
+
+impl From<Failure> for Failed {
+    fn from(failure: Failure) -> Failed {
+        Failed(match failure {
+            Failure::Error { text, code: Some(code) } => json!({ "error": text, "code": code }),
+            Failure::Error { text, code: None } | Failure::Refused(text) => json!({ "error": text }),
+            Failure::Unsupported(why) => json!({ "unsupported": why }),
+        })
+    }
+}
+
+impl From<serde_json::Error> for Failed {
+    fn from(why: serde_json::Error) -> Failed {
+        Failure::Unsupported(why.to_string()).into()
+    }
+}
+
+/// # Safety
+/// `error` is NULL or owned by the caller.
+unsafe fn check(error: *mut rd::rd_kafka_error_t) -> Result<(), Failed> {
+    unsafe {
+        let Some(error) = Owned::new(error, rd::rd_kafka_error_destroy) else {
+            return Ok(());
+        };
+        let code = native::rd_kafka_error_code(error.ptr());
+        let mut failed = Failed::new(code, text(rd::rd_kafka_error_string(error.ptr())));
+        if rd::rd_kafka_error_is_retriable(error.ptr()) != 0 {
+            failed.0["retriable"] = true.into();
+        }
+        Err(failed)
+    }
+}

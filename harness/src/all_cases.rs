@@ -3,7 +3,7 @@
 use crate::brokers::{self, generated_cases, releases};
 use crate::case::bundled::{text, texts};
 use crate::case::{Lint, cite, file, repeated_keys};
-use crate::clients::{self, ClientCase, derived};
+use crate::clients::{self, ClientCase, derived, sessions};
 use crate::codecs::{self, Files, Vector, Vectors};
 use crate::pattern::literal_start;
 use crate::rows::{CaseInfo, Level, Role};
@@ -160,6 +160,7 @@ impl<'t> Texts<'t> {
         let mut digest = Sha256::new();
         let parts = [&self.codec, &self.broker, &self.client].into_iter().flatten().copied();
         let rest = [("rules.json", self.rules), ("sources.json", self.sources), ("apis.toml", api::TEXT)];
+        let rest = rest.into_iter().chain([(sessions::FILE, text(sessions::FILE))]);
         let definitions: Vec<(&str, &str)> = definitions::bundled_texts().chain(definitions::payload_texts()).collect();
         let derived = self.derived.iter().map(|section| (ledger::FILE, *section));
         for (name, text) in definitions.into_iter().chain(rest).chain(derived).chain(parts) {
@@ -210,6 +211,7 @@ impl<'t> Texts<'t> {
             contents.append(&mut codecs::rule_contents(self.rules)?);
             contents.append(&mut file::contents("broker", &self.broker)?);
             contents.append(&mut file::contents("client", &self.client)?);
+            contents.append(&mut sessions::contents());
             // Their checkers are code, so only the ids are recorded.
             let slugs = history::ANOMALIES.iter().map(|anomaly| anomaly.slug);
             contents.extend(slugs.map(|slug| (format!("broker/stress/{slug}"), crate::case::ids::hash(slug.into()))));
@@ -300,7 +302,7 @@ impl Cases {
             info: case.info.clone(),
         });
         let heads = self.brokers.iter().map(|case| &case.head).chain(self.clients.iter().map(|case| &case.head));
-        let others = heads.flat_map(|head| {
+        let others = heads.chain(sessions::all().iter().map(|case| &case.head)).flat_map(|head| {
             head.versions.iter().map(|version| Listed {
                 id: head.id(version),
                 role: head.role,

@@ -2,6 +2,7 @@
 
 mod adapters;
 mod brokers;
+mod sessions;
 
 use self::brokers::Schedule;
 use crate::all_cases::Cases;
@@ -301,7 +302,7 @@ impl<'a> Session<'a> {
         match role {
             Role::Codec => self.vectors().count(),
             Role::Broker => brokers::checks(self).count(),
-            Role::Client => self.client_cases().count(),
+            Role::Client => self.client_cases().count() + self.session_cases().count(),
         }
     }
 

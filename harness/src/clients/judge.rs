@@ -193,7 +193,7 @@ fn without_ports(value: Json, ports: &BTreeSet<u16>) -> Json {
 }
 
 /// Masks the parts of `text` that vary between runs: the broker's ports, durations and client object numbers.
-fn masked(text: &str, ports: &BTreeSet<u16>) -> String {
+pub(super) fn masked(text: &str, ports: &BTreeSet<u16>) -> String {
     let is_port = |digits: &str| digits.parse().is_ok_and(|port| ports.contains(&port));
     let mut out = String::with_capacity(text.len());
     let mut rest = text;

@@ -12,6 +12,7 @@ mod lint;
 mod records;
 mod run;
 pub mod scripted_broker;
+pub(crate) mod sessions;
 pub mod tls;
 mod versions;
 

@@ -6,6 +6,7 @@ use super::{Adapters, CommandResult, Failure};
 use crate::all_cases::Cases;
 use crate::brokers::transcript::Facts;
 use crate::case::ids;
+use crate::clients::sessions;
 use crate::codecs::{self, Vector, judge::Observation};
 use crate::judge::{Judgement, outcome_of};
 use crate::record::{self, Line, Recorder};
@@ -108,6 +109,7 @@ struct Judge<'c> {
     vectors: HashMap<&'c str, &'c Vector>,
     exchanges: HashMap<String, (&'c brokers::Case, ApiVersion)>,
     clients: HashMap<String, (&'c clients::ClientCase, ApiVersion)>,
+    sessions: HashMap<String, (&'c sessions::SessionCase, ApiVersion)>,
 }
 
 fn by_id<C: AsRef<crate::case::file::Head>>(cases: &[C]) -> HashMap<String, (&C, ApiVersion)> {
@@ -118,7 +120,12 @@ fn by_id<C: AsRef<crate::case::file::Head>>(cases: &[C]) -> HashMap<String, (&C,
 impl<'c> Judge<'c> {
     fn new(cases: &'c Cases) -> Judge<'c> {
         let vectors = cases.vectors.cases.iter().map(|case| (&*case.id, case)).collect();
-        Judge { vectors, exchanges: by_id(&cases.brokers), clients: by_id(&cases.clients) }
+        Judge {
+            vectors,
+            exchanges: by_id(&cases.brokers),
+            clients: by_id(&cases.clients),
+            sessions: by_id(sessions::all()),
+        }
     }
 
     /// Judges one peer's record. Returns the run, whether it selected all cases, and whether it finished.
@@ -199,7 +206,9 @@ impl<'c> Judge<'c> {
                 self.exchanges.get(&done.case).map(|(case, version)| case.head.subject(protocol, *version, done.op))
             }
             Role::Client => {
-                self.clients.get(&done.case).map(|(case, version)| case.head.subject(protocol, *version, done.op))
+                let of_call = self.clients.get(&done.case).map(|(case, version)| (&case.head, version));
+                let found = of_call.or(self.sessions.get(&done.case).map(|(case, version)| (&case.head, version)));
+                found.map(|(head, version)| head.subject(protocol, *version, done.op))
             }
         }
     }
@@ -220,6 +229,9 @@ impl<'c> Judge<'c> {
                 read(done, &case.head.sends, |transcript| {
                     brokers::judge::judge(protocol, facts, secrets, case, version, &transcript)
                 })
+            }
+            Role::Client if let Some((case, version)) = self.sessions.get(&done.case) => {
+                read(done, &case.head.sends, |record| sessions::judge(case, *version, &record))
             }
             Role::Client => {
                 let (case, version) = self.clients[&done.case];

@@ -10,6 +10,7 @@ mod known;
 mod line;
 mod manifest;
 pub mod process;
+pub(crate) mod session;
 pub mod time_limit;
 
 pub use crate::output::cut;
@@ -315,6 +316,7 @@ pub struct Adapter {
     given_up: Option<String>,
     running: Option<Running>,
     handshake: Handshake,
+    features: BTreeSet<session::Feature>,
     next_id: u64,
 }
 
@@ -327,6 +329,8 @@ struct Running {
     reserves: Option<u64>,
     /// Whether the user was warned about stray text on the adapter's standard output.
     prints: bool,
+    /// `sessions` of its handshake.
+    features: BTreeSet<session::Feature>,
 }
 
 impl Adapter {
@@ -342,6 +346,7 @@ impl Adapter {
             restarts_left: Adapter::RESTARTS,
             waits_left: WaitsLeft::new(),
             given_up: None,
+            features: running.features.clone(),
             running: Some(running),
             handshake,
             next_id: 1,
@@ -351,6 +356,11 @@ impl Adapter {
     /// The peer's handshake.
     pub fn handshake(&self) -> &Handshake {
         &self.handshake
+    }
+
+    /// What the peer's sessions can do.
+    pub(crate) fn features(&self) -> &BTreeSet<session::Feature> {
+        &self.features
     }
 
     /// Sets the time limit for all cases, starting now.
@@ -369,7 +379,37 @@ impl Adapter {
     }
 
     /// Sends `request`, which must be an object, with a new id and waits for the reply.
-    pub fn ask(&mut self, mut request: Json, deadline: Duration) -> Answer {
+    pub fn ask(&mut self, request: Json, deadline: Duration) -> Answer {
+        self.exchange(request, |running, waits_left, request, id| {
+            let (answer, late) = {
+                let _others = time_limit::holding_back(|| ALONE.read());
+                let started = Instant::now();
+                (running.exchange(request, deadline, id), started.elapsed() >= deadline)
+            };
+            if late {
+                waits_left.passed(deadline);
+            }
+            let Answer::Hung(_) = answer else { return answer };
+            // The machine may be busy, so wait longer while no other adapter gets requests.
+            let _alone = ALONE.write();
+            match running.receive(deadline.min(WaitsLeft::WAIT), id) {
+                Answer::Hung(_) => answer,
+                later => later,
+            }
+        })
+    }
+
+    /// Like [`Adapter::ask`], for a call of a session. Its faults make clients wait, so a timeout holds up no other adapter
+    /// and uses no budget.
+    pub(crate) fn call(&mut self, request: Json, deadline: Duration) -> Answer {
+        self.exchange(request, |running, _, request, id| running.exchange(request, deadline, id))
+    }
+
+    fn exchange(
+        &mut self,
+        mut request: Json,
+        wait: impl FnOnce(&mut Running, &mut WaitsLeft, &Json, Option<u64>) -> Answer,
+    ) -> Answer {
         if interrupted() {
             return Answer::Gone(INTERRUPTED.to_owned());
         }
@@ -380,22 +420,7 @@ impl Adapter {
         let id = self.next_id;
         self.next_id += 1;
         request["id"] = id.into();
-        let (mut answer, late) = {
-            let _others = time_limit::holding_back(|| ALONE.read());
-            let started = Instant::now();
-            (running.exchange(&request, deadline, Some(id)), started.elapsed() >= deadline)
-        };
-        if late {
-            self.waits_left.passed(deadline);
-        }
-        if let Answer::Hung(_) = answer {
-            // The machine may be busy, so wait longer while no other adapter gets requests.
-            let _alone = ALONE.write();
-            match running.receive(deadline.min(WaitsLeft::WAIT), Some(id)) {
-                Answer::Hung(_) => {}
-                later => answer = later,
-            }
-        }
+        let answer = wait(&mut running, &mut self.waits_left, &request, Some(id));
         if matches!(answer, Answer::Line(_)) {
             self.running = Some(running);
             return answer;
@@ -483,7 +508,8 @@ impl Running {
                 }
             }
         });
-        let mut running = Running { process, requests, lines, reserves: launch.reserves, prints: false };
+        let (reserves, features) = (launch.reserves, BTreeSet::new());
+        let mut running = Running { process, requests, lines, reserves, prints: false, features };
         let request = json!({ "op": "start", "protocol": 1 });
         let mut answer = running.exchange(&request, START_EXPECTED, None);
         if let Answer::Hung(_) = answer {
@@ -492,7 +518,10 @@ impl Running {
             answer = running.receive(START_DEADLINE - START_EXPECTED, None);
         }
         let handshake = match answer {
-            Answer::Line(line) => Handshake::read(line)?,
+            Answer::Line(line) => {
+                running.features = session::Feature::declared(&line)?;
+                Handshake::read(line)?
+            }
             other => {
                 running.end(launch, &other, &request);
                 match other {

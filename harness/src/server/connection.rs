@@ -196,7 +196,7 @@ impl<'s> Connection<'s> {
             }
             _ => Err(Rejected::Lacks.into()),
         };
-        let reply = reply.unwrap_or_default();
+        let reply = shared.hooks().find_map(|hook| hook.delivery(&call)).or(reply).unwrap_or_default();
         if let Some(decoded) = decoded {
             let answer = frames.iter().flatten().next().map(|frames| frames.answer.clone());
             let delivered = answer.as_ref().is_some_and(|answer| reply.delivers(answer.len()));

@@ -35,6 +35,11 @@ pub trait Hook: Debug + Sync + RefUnwindSafe {
         None
     }
 
+    /// Says how late the response to a request is, and whether the connection closes instead. It overrides `reply`.
+    fn delivery(&self, call: &Call) -> Option<Reply> {
+        None
+    }
+
     /// Changes the frame of a response that no reply describes. An empty frame closes the connection.
     fn frame(&self, key: ApiKey, frame: &mut Vec<u8>) {}
 }

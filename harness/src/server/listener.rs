@@ -14,7 +14,7 @@ use rustls::{ServerConnection, StreamOwned};
 
 use super::connection::{self, Close, Origin};
 use super::hook::Hook;
-use super::model::login::Stage;
+use super::model::{Model, login::Stage};
 use super::record::ServedRequest;
 use super::script::{Script, ScriptFile};
 use super::shared::{Purpose, Shared};
@@ -46,6 +46,18 @@ impl Server {
     /// `port`, unless that is 0.
     pub(crate) fn model(script: &ScriptFile, port: u16, fault: Option<&'static dyn Hook>) -> io::Result<Server> {
         Server::bind(definitions::bundled(), script.resolve().map_err(io::Error::other)?, port, Purpose::Broker(fault))
+    }
+
+    /// Like [`Server::model`], for a session case.
+    pub(crate) fn hooked(script: Script, hook: Arc<dyn Hook + Send>) -> io::Result<Server> {
+        Server::bind(definitions::bundled(), script, 0, Purpose::Session(hook))
+    }
+
+    /// Reads or changes the model between two requests. Those that wait see the change.
+    pub(crate) fn with_model<T>(&self, act: impl FnOnce(&mut Model) -> T) -> T {
+        let result = act(&mut self.shared.state().model);
+        self.shared.changed.notify_all();
+        result
     }
 
     fn bind(protocol: &'static Protocol, script: Script, mut port: u16, purpose: Purpose) -> io::Result<Server> {

@@ -14,12 +14,14 @@ use super::record::Record;
 use super::script::{Replies, Script};
 use crate::parallel::locked;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Purpose {
     /// A client case. The server records and limits requests, and uses the model only if the script has records.
     Case,
     /// A stand-in for Apache Kafka, which may have a deliberate fault.
     Broker(Option<&'static dyn Hook>),
+    /// A stand-in for Apache Kafka in one session case, whose hook lives as long as the case.
+    Session(Arc<dyn Hook + Send>),
 }
 
 #[derive(Debug)]
@@ -85,7 +87,11 @@ impl Shared {
     }
 
     pub fn hooks(&self) -> impl Iterator<Item = &dyn Hook> {
-        let fault = if let Purpose::Broker(fault) = self.purpose { fault } else { None };
+        let fault = match &self.purpose {
+            Purpose::Case => None,
+            Purpose::Broker(fault) => *fault,
+            Purpose::Session(hook) => Some(&**hook as &dyn Hook),
+        };
         [&self.replies as &dyn Hook].into_iter().chain(fault)
     }
 

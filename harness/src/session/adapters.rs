@@ -2,6 +2,7 @@
 
 use super::{Candidate, Session, one_line, others_go_on, show_case};
 use crate::case::ids;
+use crate::clients::sessions::Abilities;
 use crate::clients::{self, Client, ClientCase};
 use crate::codecs::judge::{self, Observation};
 use crate::codecs::{Vector, reference};
@@ -61,7 +62,7 @@ impl Session<'_> {
         Ok(given_up.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
     }
 
-    fn start(&self, launch: &Launch, role: Role) -> anyhow::Result<Adapter> {
+    pub(super) fn start(&self, launch: &Launch, role: Role) -> anyhow::Result<Adapter> {
         let mut adapter = Adapter::start(launch.clone())?;
         peer::check_adapter(self.protocol, &mut adapter)?;
         adapter.limit(self.time_limit(role));
@@ -118,19 +119,31 @@ impl Session<'_> {
         cases.filter(|(case, version)| self.selected.contains(&case.head.id(*version)))
     }
 
-    /// Detects a client's versions, and runs the cases in several adapter
-    /// processes, since most of the time is spent waiting. Returns the reason if the suite gave up.
+    /// Runs the cases of single calls, and then those of sessions. Returns the reason if the suite gave up.
     pub(super) fn judge_client(
         &self,
         candidate: &Candidate,
         launch: Launch,
         bar: &ProgressBar,
     ) -> anyhow::Result<Option<String>> {
+        let (name, first) = (&candidate.name(), self.start(&launch, Role::Client)?);
+        let consume = first.handshake().operations.get("consume").cloned().unwrap_or_default();
+        let abilities = Abilities { features: first.features().clone(), consume };
+        let given_up = self.judge_calls(name, &launch, first, bar)?;
+        Ok(given_up.or(self.judge_sessions(name, &launch, &abilities, bar)?))
+    }
+
+    /// Detects a client's versions, and runs the cases in several adapter processes, since most of the time is spent waiting.
+    fn judge_calls(
+        &self,
+        name: &str,
+        launch: &Launch,
+        mut first: Adapter,
+        bar: &ProgressBar,
+    ) -> anyhow::Result<Option<String>> {
         const PROCESSES: usize = 4;
         const WORTH_A_PROCESS: usize = 30;
-        let name = &candidate.name();
-        let start = || self.start(&launch, Role::Client);
-        let mut first = start()?;
+        let start = || self.start(launch, Role::Client);
         let cases: Vec<(&ClientCase, codec::ApiVersion)> = self.client_cases().collect();
         if cases.is_empty() {
             first.stop();
@@ -141,7 +154,7 @@ impl Session<'_> {
         let mut drive = |message, limit| self.ask(name, &mut first, message, limit);
         let client = Client::meet(self.protocol, name, &operations, &mut drive).context("meeting the client")?;
         let cases = client.checks(self.protocol, cases, &mut drive);
-        bar.set_length(cases.len() as u64);
+        bar.set_length((cases.len() + self.session_cases().count()) as u64);
         let (first, next) = (Mutex::new(Some(first)), AtomicUsize::new(0));
         let processes = PROCESSES.min(1 + cases.len() / WORTH_A_PROCESS);
         let at_work = AtomicUsize::new(processes);

@@ -60,7 +60,7 @@ impl Model {
         let log = self.log(&topic.clone()?, index)?;
         require(!(0..log.epoch()).contains(&epoch), ErrorCode::FENCED_LEADER_EPOCH)?;
         require(epoch <= log.epoch(), ErrorCode::UNKNOWN_LEADER_EPOCH)?;
-        require(log.leader() == call.node, ErrorCode::NOT_LEADER_OR_FOLLOWER).map(|()| log)
+        require(log.leader() == call.node && !log.is_leaderless, ErrorCode::NOT_LEADER_OR_FOLLOWER).map(|()| log)
     }
 
     /// After an error that a new leader explains: that leader, and its epoch (KIP-951).
@@ -71,12 +71,13 @@ impl Model {
         index: i32,
     ) -> Option<(MetadataResponseBroker, i32)> {
         [ErrorCode::NOT_LEADER_OR_FOLLOWER, ErrorCode::FENCED_LEADER_EPOCH].contains(&code).then_some(())?;
-        let (leader, epoch) = self.log(topic.as_ref().ok()?, index).map(|log| (log.leader(), log.epoch())).ok()?;
+        let log = self.log(topic.as_ref().ok()?, index).ok().filter(|log| !log.is_leaderless)?;
+        let (leader, epoch) = (log.leader(), log.epoch());
         Some((self.broker(leader), epoch))
     }
 
     /// The sum of a key's bytes picks its coordinator, until that is moved.
-    fn coordinator(&self, kind: i8, key: &str) -> i32 {
+    pub(super) fn coordinator(&self, kind: i8, key: &str) -> i32 {
         let usual = self.up[key.bytes().map(usize::from).sum::<usize>() % self.up.len()];
         self.coordinators.get(&(kind, key.to_owned())).copied().unwrap_or(usual)
     }
@@ -151,7 +152,8 @@ impl Model {
         let topic = self.topics.get(name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
         let partitions = (0..).zip(&topic.logs).map(|(partition_index, log)| MetadataResponsePartition {
             partition_index,
-            leader_id: log.leader(),
+            error_code: ErrorCode::of(&require(!log.is_leaderless, ErrorCode::LEADER_NOT_AVAILABLE)),
+            leader_id: if log.is_leaderless { -1 } else { log.leader() },
             leader_epoch: log.epoch(),
             replica_nodes: log.replicas.clone(),
             isr_nodes: log.replicas.clone(),

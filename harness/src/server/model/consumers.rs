@@ -104,7 +104,7 @@ impl Model {
                 topic_partitions.push(TopicPartitions { topic_id: topic.id, partitions });
             }
         }
-        let assignment = Some(Assignment { topic_partitions });
-        Ok(Answer { member_id: Some(id), member_epoch, heartbeat_interval_ms: 5000, assignment, ..default() })
+        let (assignment, heartbeat_interval_ms) = (Some(Assignment { topic_partitions }), self.heartbeat_ms);
+        Ok(Answer { member_id: Some(id), member_epoch, heartbeat_interval_ms, assignment, ..default() })
     }
 }

@@ -95,9 +95,16 @@ impl Group {
     }
 
     /// Asks all members to join again.
-    fn rebalance(&mut self, now: Instant) {
+    pub(super) fn rebalance(&mut self, now: Instant) {
         self.members.iter_mut().for_each(|member| member.joined = None);
         self.rebalance = (!self.is_empty()).then_some(now);
+    }
+
+    /// Removes all members.
+    pub(super) fn evict(&mut self, now: Instant) {
+        self.members.clear();
+        self.promised.clear();
+        self.rebalance(now);
     }
 
     /// Removes members whose session has timed out.
@@ -225,6 +232,7 @@ impl Model {
         let now = self.clock.now();
         let synced = self.group(call, &asked.group_id).and_then(|group| {
             group.check((&asked.member_id, &asked.group_instance_id), asked.generation_id, now)?;
+            require(group.rebalance.is_none(), ErrorCode::REBALANCE_IN_PROGRESS)?;
             if group.members[0].id == asked.member_id {
                 group.is_assigned = true;
                 for one in &asked.assignments {

@@ -1,9 +1,10 @@
 //! The log of a partition, with its leader and its producers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use codec::ErrorCode;
 use records::{OwnedBatch, OwnedRecord};
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::{Done, Settings, default, require};
@@ -24,6 +25,31 @@ pub struct Log {
     open: BTreeMap<i64, i64>,
     /// The producer id, first offset and marker offset of each aborted transaction.
     pub(super) aborted: Vec<(i64, i64, i64)>,
+    pub(super) is_leaderless: bool,
+    /// The offsets before which a response ends, as it does at the end of a segment.
+    pub breaks: BTreeSet<i64>,
+    /// Whether a response has half of the batch after a break, as it does at a size limit.
+    pub cuts: bool,
+}
+
+/// A record in a log. Its key and its value are text.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+pub struct Stored {
+    pub offset: i64,
+    pub key: Option<String>,
+    pub value: Option<String>,
+    /// Whether its batch has a producer id.
+    pub is_idempotent: bool,
+    pub standing: Standing,
+}
+
+/// The state of a record's transaction. A record outside of one counts as committed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Standing {
+    Committed,
+    Aborted,
+    Open,
 }
 
 /// The state of an idempotent producer.
@@ -65,6 +91,37 @@ impl Log {
         self.replicas.swap(0, at);
         self.replicas[0] = leader;
         self.epochs.push(self.end);
+        self.is_leaderless = false;
+    }
+
+    /// Drops the batches that start at this offset or later.
+    pub(super) fn truncate(&mut self, offset: i64) {
+        self.batches.retain(|(batch, _)| batch.base_offset < offset);
+        self.end = self.batches.last().map_or(self.start, |(batch, _)| end_of(batch));
+        self.epochs.iter_mut().for_each(|end| *end = self.end.min(*end));
+    }
+
+    /// Returns the records that are not deleted, without the markers.
+    pub(super) fn stored(&self) -> Vec<Stored> {
+        let text = |bytes: &Option<Vec<u8>>| bytes.as_deref().map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        let of_batch = |(batch, _): &(OwnedBatch, _)| {
+            let (id, at) = (batch.producer_id, batch.base_offset);
+            let standing = if !batch.is_transactional {
+                Standing::Committed
+            } else if self.aborted.iter().any(|(of, first, marker)| *of == id && (*first..*marker).contains(&at)) {
+                Standing::Aborted
+            } else if self.open.get(&id).is_some_and(|first| *first <= at) {
+                Standing::Open
+            } else {
+                Standing::Committed
+            };
+            let records = batch.records.iter().filter(|record| !batch.is_control && record.offset >= self.start);
+            Vec::from_iter(records.map(|record| {
+                let (key, value) = (text(&record.key), text(&record.value));
+                Stored { offset: record.offset, key, value, is_idempotent: id >= 0, standing }
+            }))
+        };
+        self.batches.iter().flat_map(of_batch).collect()
     }
 
     /// Returns the offset at which an epoch ends, if the partition has had that epoch.
@@ -100,6 +157,7 @@ impl Log {
             let new = || Producer { epoch, next: sequence, ..default() };
             let producer = self.producers.entry(batch.producer_id).or_insert_with(new);
             if epoch > producer.epoch {
+                require(sequence == 0, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER)?;
                 *producer = new();
             }
             require(epoch == producer.epoch, ErrorCode::INVALID_PRODUCER_EPOCH)?;
@@ -115,7 +173,8 @@ impl Log {
         Ok(offset)
     }
 
-    fn append(&mut self, mut batch: OwnedBatch) {
+    /// Appends a batch without a check.
+    pub fn append(&mut self, mut batch: OwnedBatch) {
         (self.end..).zip(&mut batch.records).for_each(|(offset, record)| record.offset = offset);
         (batch.base_offset, batch.partition_leader_epoch) = (self.end, self.epoch());
         self.keep(encoded(&batch), batch);
@@ -203,7 +262,10 @@ impl Log {
         let asked = self.batches.iter().filter(|(batch, _)| end_of(batch) > offset && batch.base_offset < before);
         for (index, (batch, bytes)) in asked.enumerate() {
             taken += bytes.len() as i64;
-            if index > 0 && taken > most {
+            if index > 0 && self.breaks.contains(&batch.base_offset) {
+                found.extend_from_slice(&bytes[..if self.cuts { bytes.len() / 2 } else { 0 }]);
+                break;
+            } else if index > 0 && taken > most {
                 break;
             } else if !is_legacy {
                 found.extend_from_slice(bytes);

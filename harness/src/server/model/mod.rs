@@ -7,12 +7,14 @@ mod catalog;
 mod cluster;
 mod configs;
 mod consumers;
+mod events;
 mod fetch;
 mod groups;
 mod log;
 pub mod login;
 mod offsets;
 mod produce;
+mod refusals;
 mod topics;
 mod transactions;
 
@@ -25,6 +27,9 @@ use codec::{ApiKey, ApiVersion, EncodeErrorKind, ErrorCode, MessageKind, Protoco
 use messages::owned::*;
 
 pub use cluster::{Move, TOPIC_OPERATIONS};
+pub use events::Change;
+pub use log::{Log, Standing, Stored};
+pub use refusals::can_refuse;
 
 macro_rules! apis {
     ($($request:ident $lowest:literal..=$highest:literal => $handler:ident,)*) => {
@@ -222,6 +227,8 @@ pub struct Model {
     sessions: BTreeMap<(i32, i32), fetch::Session>,
     /// The maximum number of fetch sessions. Further clients get full responses without a session.
     pub session_slots: usize,
+    /// The interval of heartbeats in the protocol of KIP-848.
+    pub heartbeat_ms: i32,
     pub acls: Vec<create_acls_request::AclCreation>,
     pub quotas: access::Quotas,
     /// Whether the cluster accepts no more connections.
@@ -231,7 +238,7 @@ pub struct Model {
 impl Model {
     /// Creates a cluster without topics. At least one node must be up.
     pub fn new(addresses: Addresses, up: Vec<i32>) -> Model {
-        Model { caps: versions(), addresses, up, ..default() }
+        Model { caps: versions(), addresses, up, heartbeat_ms: 5000, ..default() }
     }
 
     /// Returns the first time after `now` at which a timeout can change the response to a waiting request.

@@ -189,11 +189,15 @@ impl Model {
     pub(super) fn abort_overdue(&mut self) {
         let now = self.clock.now();
         let is_over = |known: &Transaction| known.deadline.is_some_and(|deadline| deadline <= now);
-        while let Some((name, known)) = self.transactions.iter_mut().find(|(_, known)| is_over(known)) {
-            known.epoch = known.epoch.saturating_add(1);
-            let name = name.clone();
-            self.end(&name, Some(false));
+        while let Some((name, _)) = self.transactions.iter().find(|(_, known)| is_over(known)) {
+            self.fence(&name.clone());
         }
+    }
+
+    /// Aborts the open transaction in a new epoch.
+    pub(super) fn fence(&mut self, name: &str) {
+        self.transactions.get_mut(name).into_iter().for_each(|known| known.epoch = known.epoch.saturating_add(1));
+        self.end(name, Some(false));
     }
 
     pub(super) fn describe_transactions(

@@ -1,0 +1,107 @@
+//! Cases in which the cluster changes under a client.
+
+use super::plan::Step::{self, Append, Change as Undergo, Drain, Flush, Linger, Open, Pause, Send, SendTo, Settle};
+use super::plan::{Due, Plan, Who};
+use super::works::Work::{self, Commit, Consumer, Group, Idempotent, NewMember, Offsets, Producer};
+use super::{About, SessionCase};
+use crate::peer::session::Feature;
+use crate::rows::Level;
+use crate::server::model::Change::*;
+
+const ROUTING: About = About { api: "Metadata", versions: 13..=13, cite: "guide:partitioning-and-bootstrapping" };
+const COORDINATORS: About = About { api: "FindCoordinator", versions: 6..=6, cite: "FindCoordinatorRequest.KeyType" };
+const LOGINS: About = About { api: "SaslAuthenticate", versions: 2..=2, cite: "KIP-368" };
+const EPOCHS: About = About { api: "Fetch", versions: 18..=18, cite: "KIP-320" };
+
+/// How long a login lasts, in milliseconds.
+const LIFETIME_MS: u64 = 1_000;
+
+/// Has the client notice by itself what no error tells it.
+fn watchful(plan: Plan) -> Plan {
+    plan.with("metadata_age_ms", 1_000)
+}
+
+fn of_roles() -> Vec<SessionCase> {
+    let mut cases = Vec::new();
+    let mut add = |works: &[Work], about: &About, told, steps: &[Step]| {
+        cases.extend(works.iter().map(|work| work.case(about, told, work.around(&[], steps))));
+    };
+    let all = [Producer, Idempotent, Commit, Consumer, Group, NewMember];
+    add(&all, &ROUTING, ("leaders-move", " when the leaders move"), &[Undergo(MoveLeaders)]);
+    add(&all, &ROUTING, ("node-stops", " when a node stops"), &[Undergo(StopNode)]);
+    let told = ("coordinators-move", " when the coordinators move");
+    add(&[Commit, Offsets, Group, NewMember], &COORDINATORS, told, &[Undergo(MoveCoordinators)]);
+    let told = ("leaders-move-twice", " when the leaders move while records are on their way");
+    let steps = [Send, Undergo(MoveLeaders), Pause(20), Send, Undergo(MoveLeaders), Send, Flush];
+    add(&[Producer, Idempotent], &ROUTING, told, &steps);
+    cases
+}
+
+fn of_leaderless() -> Vec<SessionCase> {
+    let (lost, elect) = (Undergo(Leaderless(1)), Undergo(Elect));
+    let (told, at_start) = (" while a partition has no leader", " if a partition has no leader at its start");
+    let mut cases = Vec::new();
+    for work in [Producer, Idempotent] {
+        let plan = work.around(&[], &[lost, SendTo(0), Flush, SendTo(1), Pause(250), elect, Flush]);
+        cases.push(work.case(&ROUTING, ("leaderless", told), plan));
+    }
+    for work in [Consumer, Group, NewMember] {
+        let plan = work.around(&[], &[lost, Append, Drain, Linger(1_000), elect]);
+        cases.push(work.case(&ROUTING, ("leaderless", told), watchful(plan)));
+        let mut plan = work.around(&[lost], &[Linger(1_000), elect]);
+        // Nothing can be committed in that partition yet.
+        plan.steps.iter_mut().filter(|step| **step == Settle).take(1).for_each(|step| *step = Drain);
+        cases.push(work.case(&ROUTING, ("leaderless-at-start", at_start), watchful(plan)));
+    }
+    cases
+}
+
+fn of_topics() -> Vec<SessionCase> {
+    let mut cases = Vec::new();
+    for work in [Producer, Idempotent, Group, NewMember] {
+        // A producer may refuse a partition that it has not heard of.
+        let plan = watchful(work.around(&[], &[Undergo(Grow), Pause(if work.is_producer() { 2_500 } else { 0 })]));
+        cases.push(work.case(&ROUTING, ("new-partition", ", also in a new partition"), plan));
+    }
+    let ids = About { cite: "KIP-516", ..ROUTING };
+    for work in [Producer, Idempotent, Consumer, Group] {
+        let plan = Plan { due: Due::Either, ..watchful(work.around(&[], &[Undergo(Recreate)])) };
+        let case = work.case(&ids, ("topic-created-again", " after its topic was deleted and created again"), plan);
+        // No source says where a consumer goes on.
+        cases.push(if work.is_producer() { case } else { case.at_level(Level::Should) });
+    }
+    for work in [Consumer, Group] {
+        let plan = Plan { due: Due::Either, ..work.around(&[], &[Undergo(Truncate(6)), Append, Append]) };
+        let told = ("log-truncated", " after an unclean election, or reports the truncation");
+        cases.push(work.case(&EPOCHS, told, plan).at_level(Level::Should));
+    }
+    let mut plan = Group.around(&[], &[]);
+    plan.steps.insert(3, Undergo(DeleteBefore(7)));
+    let about = About { cite: "guide:error-codes", ..EPOCHS };
+    cases.push(Group.case(&about, ("offset-out-of-range", ", or from the first if that one is deleted"), plan));
+    cases
+}
+
+fn of_logins() -> Vec<SessionCase> {
+    let mut cases = Vec::new();
+    for mechanism in [Feature::Plain, Feature::ScramSha256, Feature::ScramSha512] {
+        let slug = format!("{}-expires", mechanism.name());
+        for work in [Idempotent, Producer, Consumer, Group] {
+            let round = [Send, Pause(LIFETIME_MS / 3)];
+            let steps = match work.is_producer() {
+                true => [&round.repeat(7)[..], &[Flush]].concat(),
+                false => [Append, Linger(LIFETIME_MS / 3)].repeat(7),
+            };
+            let plan = work.around(&[], &steps).with_login(mechanism, Some(LIFETIME_MS));
+            cases.push(work.case(&LOGINS, (&slug, " while its logins expire"), plan));
+        }
+    }
+    let steps = vec![Open(Who::Producer), Send, Flush, Pause(LIFETIME_MS * 3 / 2), Send, Flush];
+    let plan = Plan { steps, ..Producer.blank() }.with_login(Feature::Plain, Some(LIFETIME_MS));
+    cases.push(Producer.case(&LOGINS, ("expires-while-idle", " after its login has expired in a pause"), plan));
+    cases
+}
+
+pub fn cases() -> Vec<SessionCase> {
+    [of_roles(), of_leaderless(), of_topics(), of_logins()].into_iter().flatten().collect()
+}

@@ -1,0 +1,143 @@
+//! Judges the record of a session. Harm to data comes first, and has the level of the case. A client that gives up or
+//! stalls breaks at most a `should`, because no source says how long it has to try, or how soon.
+
+mod consumed;
+mod produced;
+
+use codec::ApiVersion;
+use serde_json::Value as Json;
+
+use super::plan::{Due, Plan, Step};
+use super::record::{Event, Ran, Record};
+use super::run::PATIENCE;
+use super::{SessionCase, partitioner};
+use crate::judge::Judgement;
+use crate::peer::session::NoValue;
+use crate::peer::{self, Answer};
+use crate::rows::{Class, Level, Reason, Verdict};
+
+/// A deviation, and the index of the event at which it shows.
+struct Wrong {
+    class: Class,
+    what: String,
+    at: usize,
+}
+
+/// How many events a finding shows.
+const TOLD: usize = 60;
+
+pub fn judge(case: &SessionCase, version: ApiVersion, record: &Record) -> Judgement {
+    let (plan, ran) = match record {
+        Record::Unasked(verdict, why) => return Judgement::of(*verdict, why),
+        Record::Ran(ran) => (&case.plan, ran),
+    };
+    let against =
+        |Wrong { class, what, at }| Judgement { got: Some(story(ran, at)), ..Judgement::against(class, what) };
+    let api = &case.head.api;
+    if let Some(lost) = ran.events.iter().enumerate().find_map(|(at, event)| loss(at, event)) {
+        return lost.map_or_else(|unjudged| *unjudged, against);
+    } else if plan.is_about_version && ran.versions.get(api).is_some_and(|highest| *highest < version.0) {
+        let why = format!("the client does not support version {version} of {api}");
+        return Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) };
+    } else if let Err(wrong) = produced::check(plan, ran).and_then(|()| consumed::check(plan, ran)) {
+        return against(wrong);
+    }
+    let strike = ran.events.iter().position(|event| matches!(event, Event::Struck { .. }));
+    match (progress(plan, ran, strike), strike) {
+        // A broker that is too old for a client is no fault of that client.
+        (Err(_), _)
+            if plan.is_about_version && !ran.versions.contains_key(api) && ran.events.iter().any(Event::is_report) =>
+        {
+            let why = format!("the client does not support version {version} of {api}");
+            Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) }
+        }
+        (Err(wrong), _) => Judgement { level: Some(case.head.level.max(Level::Should)), ..against(wrong) },
+        (Ok(()), None) if plan.trap.is_some() => {
+            Judgement::of(Verdict::Unsupported, format!("the client sends no {api} request that this fault applies to"))
+        }
+        (Ok(()), _) => {
+            let logs = ran.logs.last().filter(|_| plan.steps.contains(&Step::SendKeys));
+            Judgement { got: logs.map(|logs| partitioner::profile(logs)), ..Judgement::pass() }
+        }
+    }
+}
+
+/// Tells the events up to `at`. Requests before the trouble make room for what the client said.
+fn story(ran: &Ran, at: usize) -> Json {
+    let events = &ran.events[..ran.events.len().min(at + 1)];
+    let trouble = events.iter().position(|event| matches!(event, Event::Struck { .. } | Event::Changed(_)));
+    let is_told = |(index, event): &(usize, &Event)| !matches!(event, Event::Request { .. }) || Some(*index) >= trouble;
+    let mut lines = Vec::from_iter(events.iter().enumerate().filter(is_told).map(|(_, event)| event.told()));
+    lines.dedup();
+    if lines.len() > TOLD {
+        lines.splice(TOLD * 3 / 4..lines.len() - TOLD / 4, ["...".to_owned()]);
+    }
+    lines.into()
+}
+
+/// Returns the deviation if a call ended the client, and the judgement if it leaves nothing to judge.
+fn loss(at: usize, event: &Event) -> Option<Result<Wrong, Box<Judgement>>> {
+    let Event::Call { op, failure: Some(failure), .. } = event else { return None };
+    let wrong = |class, what| Ok(Wrong { class, what, at });
+    let unjudged = |verdict, why: &str| Err(Box::new(Judgement::of(verdict, why)));
+    Some(match failure {
+        NoValue::Failed(_) | NoValue::Lost(Answer::Hung(_) | Answer::Line(_)) => return None,
+        NoValue::Panic(what) => wrong(Class::Panic, format!("panic in {op}: {what}")),
+        NoValue::Lost(Answer::Crashed(how)) => wrong(Class::Crash, format!("the client died: {how}")),
+        NoValue::Lost(Answer::Memory(_) | Answer::Reserved { .. }) => {
+            wrong(Class::Memory, "the client exceeded its memory cap".to_owned())
+        }
+        NoValue::Unsupported(why) => unjudged(Verdict::Unsupported, why),
+        NoValue::Gap(why) => unjudged(Verdict::AdapterGap, why),
+        NoValue::Broken(what) | NoValue::Lost(Answer::Garbage(what)) => {
+            unjudged(Verdict::HarnessError, &peer::broke_protocol(what))
+        }
+        NoValue::Lost(Answer::Gone(why)) => unjudged(Verdict::NotRun, why),
+    })
+}
+
+/// Checks that the client did what is due about its trouble, and got through its steps.
+fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> {
+    let (events, seconds) = (&ran.events, PATIENCE.as_secs());
+    let trouble = strike.or_else(|| events.iter().position(|event| matches!(event, Event::Changed(_))));
+    let report = trouble.and_then(|from| Some(from + events[from..].iter().position(Event::is_report)?));
+    if let (Due::Report, Some(strike), None) = (plan.due, strike, report) {
+        let what = "the client does not tell its application of an error that no retry can mend".to_owned();
+        return Err(Wrong { class: Class::ErrorHidden, what, at: strike + TOLD });
+    }
+    // The transaction that the trouble strikes may fail.
+    let is_end = |event: &Event| matches!(event, Event::Committed(_));
+    let aborts =
+        strike.filter(|_| plan.due == Due::Abort).and_then(|from| Some(from + events[from..].iter().position(is_end)?));
+    let commits_retry = plan.trap.as_ref().is_some_and(|trap| trap.api == "OffsetCommit") && plan.due != Due::Rejoin;
+    for (at, event) in events.iter().enumerate().take(report.filter(|_| plan.due.may_end()).unwrap_or(usize::MAX)) {
+        let may_fail = Some(at) >= strike && Some(at) < aborts;
+        let (op, error) = match event {
+            Event::Stalled(what) => {
+                return Err(Wrong { class: Class::NoAnswer, what: format!("{what} within {seconds} s"), at });
+            }
+            Event::Call { op, failure: Some(NoValue::Lost(_)), .. } => {
+                return Err(Wrong {
+                    class: Class::NoAnswer,
+                    what: format!("{op} does not return within {seconds} s"),
+                    at,
+                });
+            }
+            Event::Call { op, failure: Some(NoValue::Failed(reported)), .. } => match &**op {
+                // The suite goes on after a failed poll or commit, and sees whether the client does.
+                "poll" => continue,
+                "commit" if !commits_retry => continue,
+                op if may_fail && op != "abort_transaction" => continue,
+                op => (op, &reported.error),
+            },
+            Event::Flushed(receipts) if !may_fail => match receipts.iter().find_map(|receipt| receipt.error.as_ref()) {
+                Some(error) => ("send", error),
+                None => continue,
+            },
+            _ => continue,
+        };
+        let what = format!("the client gives up in {op}: {}", error.lines().next().unwrap_or_default());
+        return Err(Wrong { class: Class::TooStrict, what, at });
+    }
+    Ok(())
+}

@@ -1,0 +1,103 @@
+//! Session cases: a producer or a consumer works for a while, and the cluster fails or changes meanwhile.
+//!
+//! A case is a [`Plan`]. [`run`] plays it against the model and returns a [`Record`], and [`judge`] compares what the
+//! client told its application with what the cluster holds. See docs/client-sessions.md.
+
+mod changes;
+mod faults;
+mod judge;
+mod partitioner;
+mod plan;
+mod record;
+mod run;
+mod shapes;
+#[cfg(test)]
+mod tests;
+mod trap;
+mod works;
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use cases::kebab;
+use codec::{ApiVersion, VersionRange};
+
+pub use self::faults::FILE;
+pub use self::judge::judge;
+use self::plan::Plan;
+pub use self::run::{Abilities, run, warm_up};
+use crate::case::file::Head;
+use crate::case::ids;
+use crate::rows::{Basis, Level, Role};
+
+const HARM: &str =
+    "An application loses, repeats or reorders records, or acts on a transaction that did not end as it was told.";
+
+/// A session case, covering a range of versions. The broker offers no version of its API above that of the check.
+#[derive(Debug)]
+pub struct SessionCase {
+    pub head: Head,
+    plan: Plan,
+}
+
+impl AsRef<Head> for SessionCase {
+    fn as_ref(&self) -> &Head {
+        &self.head
+    }
+}
+
+/// What a case is about.
+struct About<'a> {
+    api: &'a str,
+    versions: std::ops::RangeInclusive<i16>,
+    cite: &'a str,
+}
+
+impl About<'_> {
+    /// Returns a `must`. The judge lowers the level of a deviation that only costs time.
+    fn case(&self, slug: &str, requires: String, plan: Plan) -> SessionCase {
+        let head = Head {
+            role: Role::Client,
+            file: FILE.to_owned(),
+            slug: format!("session-{slug}"),
+            api: self.api.to_owned(),
+            versions: VersionRange::new(ApiVersion(*self.versions.start()), ApiVersion(*self.versions.end())),
+            level: Level::Must,
+            cite: vec![self.cite.to_owned()],
+            basis: Some(Basis::Harm(HARM.to_owned())),
+            requires,
+            sends: ids::hash(serde_json::to_value(&plan).unwrap_or_default()),
+        };
+        SessionCase { head, plan }
+    }
+}
+
+impl SessionCase {
+    fn at_level(self, level: Level) -> SessionCase {
+        SessionCase { head: Head { level, basis: None, ..self.head }, ..self }
+    }
+
+    /// Whether the case is likely to wait for a timeout.
+    pub fn is_slow(&self) -> bool {
+        self.plan.trap.as_ref().is_some_and(trap::Trap::is_slow)
+    }
+}
+
+pub fn all() -> &'static [SessionCase] {
+    static ALL: LazyLock<Vec<SessionCase>> = LazyLock::new(|| {
+        let all = [works::cases(), faults::cases(), changes::cases(), shapes::cases(), vec![partitioner::case()]];
+        all.into_iter().flatten().collect()
+    });
+    &ALL
+}
+
+/// Each case at each of its versions.
+pub fn checks() -> impl Iterator<Item = (&'static SessionCase, ApiVersion)> {
+    all().iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version)))
+}
+
+/// The hash of each case, as `vectors/ids.txt` has it.
+pub fn contents() -> BTreeMap<String, String> {
+    let id = |head: &Head| format!("client/{}/{}", kebab(&head.api), head.slug);
+    all().iter().map(|case| (id(&case.head), case.head.sends.clone())).collect()
+}

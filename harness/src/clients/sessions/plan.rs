@@ -1,0 +1,143 @@
+//! What the client and the cluster do in a session case.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json};
+
+use super::trap::Trap;
+use crate::peer::session::Feature;
+use crate::server::model::Change;
+
+/// The cluster has three nodes. Its one topic, the group and the transactional id have the same name.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Plan {
+    pub needs: BTreeSet<Feature>,
+    pub partitions: i32,
+    /// The batches that partition 0 starts with.
+    pub log: Vec<Json>,
+    /// The offsets before which each Fetch response ends.
+    pub breaks: BTreeSet<i64>,
+    /// Whether such a response has half of the next batch.
+    pub cuts: bool,
+    /// The offsets that the group starts with, by partition.
+    pub committed: BTreeMap<i32, i64>,
+    pub login: Option<Login>,
+    pub trap: Option<Trap>,
+    pub due: Due,
+    /// Whether the case counts only for a client that speaks the version of the check.
+    pub is_about_version: bool,
+    /// What each `open` has, apart from its client, kind, address and login.
+    pub settings: Map<String, Json>,
+    pub steps: Vec<Step>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Login {
+    pub mechanism: Feature,
+    /// When it expires (KIP-368).
+    pub lifetime_ms: Option<u64>,
+}
+
+/// What a client does about the trouble of a case. `vectors/client-errors.toml` explains each.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Due {
+    #[default]
+    Retry,
+    Refresh,
+    Rejoin,
+    Abort,
+    Report,
+    Either,
+}
+
+impl Due {
+    /// Whether the client may stop for good once it has reported an error.
+    pub fn may_end(self) -> bool {
+        matches!(self, Due::Report | Due::Either)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Who {
+    Producer,
+    Consumer,
+    /// A second member of the consumer's group.
+    Second,
+}
+
+impl Who {
+    pub fn name(self) -> &'static str {
+        match self {
+            Who::Producer => "producer",
+            Who::Consumer => "consumer",
+            Who::Second => "second",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Step {
+    Open(Who),
+    Close(Who),
+    /// Sets the trap.
+    Arm,
+    Change(Change),
+    Pause(u64),
+    /// Sends three records to each partition, and does not wait.
+    Send,
+    /// Likewise, to one partition.
+    SendTo(i32),
+    /// Sends each key of the partitioner's case twice, without a partition.
+    SendKeys,
+    Flush,
+    Transact(Transaction),
+    /// The suite writes a batch of three records to each partition.
+    Append,
+    /// Assigns each partition at this offset.
+    Assign(i64),
+    Subscribe(Who),
+    /// Seeks to this offset in partition 0.
+    Seek(i64),
+    /// Polls until the last record of each partition that has a leader was returned.
+    Drain,
+    /// Drains and commits, until the group's offsets are at the end.
+    Settle,
+    /// Appends and drains, until the second member has returned a record.
+    Share,
+    /// Polls for so many milliseconds.
+    Linger(u64),
+    /// Polls until the trap has struck, and until the client has reported an error if it has to.
+    AwaitTrap,
+}
+
+/// One transaction. It aborts if one of its steps fails.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct Transaction {
+    pub has_records: bool,
+    pub has_offsets: bool,
+    pub commits: bool,
+}
+
+impl Plan {
+    pub fn needing(mut self, feature: Feature) -> Plan {
+        self.needs.insert(feature);
+        self
+    }
+
+    pub fn with(mut self, setting: &str, value: impl Into<Json>) -> Plan {
+        self.settings.insert(setting.to_owned(), value.into());
+        self
+    }
+
+    pub fn with_login(self, mechanism: Feature, lifetime_ms: Option<u64>) -> Plan {
+        Plan { login: Some(Login { mechanism, lifetime_ms }), ..self.needing(mechanism) }
+    }
+
+    pub fn is_set(&self, setting: &str) -> bool {
+        self.settings.get(setting) == Some(&Json::Bool(true))
+    }
+}

@@ -1,0 +1,297 @@
+//! Plays a session case: starts its cluster, and takes the client through its steps.
+
+mod consume;
+mod produce;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use codec::{ApiVersion, MessageKind, VersionRange};
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Value as Json, json};
+
+use super::plan::{Plan, Step, Who};
+use super::record::{Event, Ran, Record};
+use super::trap::{Lasts, Watch};
+use super::works::Work;
+use super::{About, SessionCase};
+use crate::case::expect::map_text;
+use crate::clients::judge::masked;
+use crate::interrupt::pause;
+use crate::peer::session::{Ask, Feature, NoValue, value_of};
+use crate::peer::{Answer, CLOSE, OperationSupport};
+use crate::rows::Verdict;
+use crate::server::model::login::{PASSWORD, Sasl, USER};
+use crate::server::model::{self, Change, Stored};
+use crate::server::{Script, Server};
+
+/// How long the suite waits for a call, or for a consumer to make progress. A lost JoinGroup costs Java 11 s.
+pub const PATIENCE: Duration = Duration::from_secs(15);
+/// The same, once the client has reported an error after which it may stop.
+const AFTER_REPORT: Duration = Duration::from_secs(2);
+/// The pause before a call is repeated.
+const BACKOFF: Duration = Duration::from_millis(50);
+const HEARTBEAT_MS: i32 = 300;
+
+/// What a client has declared.
+#[derive(Clone, Debug, Default)]
+pub struct Abilities {
+    pub features: BTreeSet<Feature>,
+    /// Says which compression codecs it cannot read.
+    pub consume: OperationSupport,
+}
+
+impl Abilities {
+    /// Says why the client cannot run a case.
+    pub fn lacks(&self, case: &SessionCase) -> Option<String> {
+        if self.features.is_empty() {
+            return Some("the client's adapter has no sessions".to_owned());
+        }
+        let missing = case.plan.needs.difference(&self.features).next();
+        let codecs = case.plan.log.iter().filter_map(|batch| batch["Codec"].as_str());
+        let missing = missing.map(|feature| format!("the client's sessions lack {}", feature.name()));
+        missing.or_else(|| self.consume.lacks("consume", std::iter::empty(), codecs))
+    }
+}
+
+/// The session cannot go on. Its events say why.
+struct Over;
+
+struct Player<'p> {
+    plan: &'p Plan,
+    /// Unique, so that a client that outlives an earlier case cannot take part in this one.
+    name: String,
+    server: Server,
+    watch: Arc<Watch>,
+    ask: Ask<'p>,
+    open: BTreeSet<Who>,
+    logs: Vec<Vec<Vec<Stored>>>,
+    /// How many records were made, and how many of them wait for a flush.
+    records: usize,
+    unflushed: usize,
+    transactions: i32,
+    /// The highest offset that a poll returned, by partition.
+    reached: BTreeMap<i32, i64>,
+    leaderless: BTreeSet<i32>,
+    has_second_read: bool,
+    returned: usize,
+}
+
+pub fn run(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask) -> Record {
+    static NUMBER: AtomicU64 = AtomicU64::new(0);
+    if let Some(why) = abilities.lacks(case) {
+        return Record::Unasked(Verdict::Unsupported, why);
+    }
+    let (plan, name) =
+        (&case.plan, format!("session-{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed)));
+    let watch = Arc::new(Watch::new(&name, plan.trap.clone()));
+    let server = match Server::hooked(script(case, version, &name), watch.clone()) {
+        Ok(server) => server,
+        Err(error) => return Record::Unasked(Verdict::HarnessError, format!("the cluster did not start: {error}")),
+    };
+    server.with_model(|model| {
+        model.heartbeat_ms = HEARTBEAT_MS;
+        // A fetch in a session need not name a partition, and would escape an error that lasts.
+        if plan.trap.as_ref().is_some_and(|trap| trap.lasts != Lasts::Once) {
+            model.session_slots = 0;
+        }
+        // The group and the transactions start on the first node, whatever their name.
+        model.apply(&model::Move::Group { group: name.clone(), to: 1 });
+        model.apply(&model::Move::Transaction { transaction: name.clone(), to: 1 });
+        plan.committed.iter().for_each(|(partition, offset)| model.set_committed(&name, *partition, *offset));
+        model.logs(&name).iter_mut().for_each(|log| (log.breaks, log.cuts) = (plan.breaks.clone(), plan.cuts));
+    });
+    let mut player = Player {
+        plan,
+        name,
+        server,
+        watch,
+        ask,
+        open: BTreeSet::new(),
+        logs: Vec::new(),
+        records: 0,
+        unflushed: 0,
+        transactions: 0,
+        reached: BTreeMap::new(),
+        leaderless: BTreeSet::new(),
+        has_second_read: false,
+        returned: 0,
+    };
+    let (Ok(()) | Err(Over)) = plan.steps.iter().try_for_each(|step| player.take(*step));
+    while let Some(who) = player.open.last() {
+        let (Ok(()) | Err(Over)) = player.take(Step::Close(*who));
+    }
+    player.keep_logs();
+    let mut seen = player.watch.seen();
+    Record::Ran(Ran { events: std::mem::take(&mut seen.events), logs: player.logs, versions: seen.versions.clone() })
+}
+
+/// Runs a short session of each kind, so that no case pays for loading the client's code.
+pub fn warm_up(abilities: &Abilities, ask: Ask) {
+    let producer = vec![Step::Open(Who::Producer), Step::Send, Step::Flush];
+    let consumer = vec![Step::Append, Step::Open(Who::Consumer), Step::Assign(0), Step::Drain];
+    for (work, steps) in [(Work::Producer, producer), (Work::Consumer, consumer)] {
+        let about = About { api: "Metadata", versions: 13..=13, cite: "" };
+        run(&about.case("", String::new(), Plan { steps, ..work.blank() }), ApiVersion(13), abilities, ask);
+    }
+}
+
+fn script(case: &SessionCase, version: ApiVersion, name: &str) -> Script {
+    let (plan, mut caps) = (&case.plan, model::versions());
+    let key = definitions::bundled().api(&case.head.api, MessageKind::Request).and_then(|spec| spec.api_key);
+    if let Some(range) = key.and_then(|key| caps.get_mut(&key.0)) {
+        *range = range.intersect(VersionRange::new(ApiVersion(0), version));
+    }
+    let log = |partition| if partition == 0 { plan.log.clone() } else { Vec::new() };
+    let sasl = plan.login.map(|login| Sasl {
+        mechanisms: vec![login.mechanism.name().to_uppercase()],
+        wrong: None,
+        binary_salt: false,
+        session: login.lifetime_ms.map(Duration::from_millis),
+    });
+    let records = Some((0..plan.partitions.into()).map(|partition| (partition, log(partition))).collect());
+    Script { caps, topics: vec![name.to_owned()], nodes: [1, 2, 3].into(), records, sasl, ..Script::default() }
+}
+
+impl Player<'_> {
+    fn take(&mut self, step: Step) -> Result<(), Over> {
+        match step {
+            Step::Open(who) => self.open(who)?,
+            Step::Close(who) => {
+                self.open.remove(&who);
+                if let lost @ (Answer::Crashed(_) | Answer::Hung(_) | Answer::Memory(_)) =
+                    (self.ask)(json!({ "op": CLOSE, "client": who.name() }), PATIENCE)
+                {
+                    self.open.clear();
+                    self.note(Event::Call { who, op: CLOSE.to_owned(), failure: Some(NoValue::Lost(lost)) });
+                    return Err(Over);
+                }
+            }
+            Step::Arm => self.watch.seen().is_armed = true,
+            Step::Change(change) => self.change(change),
+            Step::Pause(millis) => _ = pause(Duration::from_millis(millis)),
+            Step::Send => self.send(0..self.partitions())?,
+            Step::SendTo(partition) => self.send(partition..partition + 1)?,
+            Step::SendKeys => self.send_keys()?,
+            Step::Flush => _ = self.flush()?,
+            Step::Transact(transaction) => self.transact(transaction)?,
+            Step::Append => self.append(),
+            Step::Assign(offset) => self.assign(offset)?,
+            Step::Subscribe(who) => self.must(who, "subscribe", json!({ "topics": [self.name] }))?,
+            Step::Seek(offset) => self.seek(offset)?,
+            Step::Drain => self.drain()?,
+            Step::Settle => self.settle()?,
+            Step::Share => self.share()?,
+            Step::Linger(millis) => self.linger(Duration::from_millis(millis))?,
+            Step::AwaitTrap => self.await_trap()?,
+        }
+        Ok(())
+    }
+
+    fn open(&mut self, who: Who) -> Result<(), Over> {
+        let bootstrap = Vec::from_iter(self.server.addresses().values().map(ToString::to_string)).join(",");
+        let mut message = Json::from(self.plan.settings.clone());
+        for setting in ["group", "transactional_id"].into_iter().filter(|setting| self.plan.is_set(setting)) {
+            message[setting] = self.name.clone().into();
+        }
+        message["kind"] = if who == Who::Producer { "producer" } else { "consumer" }.into();
+        message["bootstrap"] = bootstrap.into();
+        if let Some(login) = self.plan.login {
+            let mechanism = login.mechanism.name().to_uppercase();
+            message["sasl"] = json!({ "mechanism": mechanism, "user": USER, "password": PASSWORD });
+        }
+        // An adapter may keep a client that failed to start.
+        self.open.insert(who);
+        self.must(who, "open", message)
+    }
+
+    fn change(&mut self, change: Change) {
+        match change {
+            Change::Leaderless(partition) => _ = self.leaderless.insert(partition),
+            Change::Elect => self.leaderless.clear(),
+            Change::Recreate | Change::Truncate(_) => {
+                self.keep_logs();
+                self.reached.clear();
+            }
+            _ => {}
+        }
+        self.server.with_model(|model| {
+            model.undergo(&self.name, change);
+            self.watch.seen().note(Event::Changed(change));
+        });
+    }
+
+    fn partitions(&self) -> i32 {
+        self.server.with_model(|model| model.logs(&self.name).len() as i32)
+    }
+
+    fn keep_logs(&mut self) {
+        self.logs.push(self.server.with_model(|model| model.stored(&self.name)));
+    }
+
+    fn note(&self, event: Event) {
+        self.watch.seen().note(event);
+    }
+
+    fn note_offsets(&self) {
+        self.note(Event::Committed(self.server.with_model(|model| model.committed(&self.name))));
+    }
+
+    /// Whether a consumer that has waited since then has had its time.
+    fn is_overdue(&self, since: Instant) -> bool {
+        let has_ended = self.plan.due.may_end() && self.watch.seen().is_reported;
+        since.elapsed() > if has_ended { AFTER_REPORT } else { PATIENCE }
+    }
+
+    /// Makes a call, and again while the library asks for that. `None` if the library reports an error.
+    fn call<T: DeserializeOwned>(&mut self, who: Who, op: &str, mut message: Json) -> Result<Option<T>, Over> {
+        (message["op"], message["client"]) = (op.into(), who.name().into());
+        let (started, ports) =
+            (Instant::now(), self.server.addresses().values().map(|address| address.port()).collect());
+        loop {
+            let answer = match (self.ask)(message.clone(), PATIENCE) {
+                Answer::Line(line) => {
+                    Answer::Line(map_text(&line, &|text| masked(&text.replace(&self.name, "t"), &ports)))
+                }
+                lost => lost,
+            };
+            let failure = match value_of(answer) {
+                Ok(value) => return Ok(Some(value)),
+                Err(NoValue::Failed(reported))
+                    if reported.retriable && op != "poll" && started.elapsed() < PATIENCE =>
+                {
+                    // An application that is told to repeat a call has heard of the error.
+                    if self.plan.due.may_end() {
+                        self.note(Event::Call { who, op: op.to_owned(), failure: Some(NoValue::Failed(reported)) });
+                    }
+                    pause(BACKOFF);
+                    continue;
+                }
+                Err(failure) => failure,
+            };
+            let goes_on = matches!(failure, NoValue::Failed(_));
+            // The process is gone, and its clients with it.
+            if matches!(failure, NoValue::Lost(_)) {
+                self.open.clear();
+            }
+            self.note(Event::Call { who, op: op.to_owned(), failure: Some(failure) });
+            return if goes_on { Ok(None) } else { Err(Over) };
+        }
+    }
+
+    /// Makes a call without a value. Returns whether it succeeded.
+    fn tries(&mut self, who: Who, op: &str, message: Json) -> Result<bool, Over> {
+        let is_done = self.call::<IgnoredAny>(who, op, message)?.is_some();
+        if is_done {
+            self.note(Event::Call { who, op: op.to_owned(), failure: None });
+        }
+        Ok(is_done)
+    }
+
+    /// Makes a call without which the session cannot go on.
+    fn must(&mut self, who: Who, op: &str, message: Json) -> Result<(), Over> {
+        if self.tries(who, op, message)? { Ok(()) } else { Err(Over) }
+    }
+}

@@ -1,0 +1,148 @@
+//! The steps of a consumer.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use records::{OwnedBatch, OwnedRecord};
+use serde_json::{Value as Json, json};
+
+use super::{BACKOFF, Over, Player};
+use crate::clients::sessions::plan::{Due, Who};
+use crate::clients::sessions::record::Event;
+use crate::interrupt::pause;
+use crate::peer::session::Polled;
+use crate::server::model::{Standing, Stored};
+
+const POLL_MS: u64 = 200;
+/// How long the suite waits for a request that a client sends in the background, if it sends it at all.
+const BACKGROUND: Duration = Duration::from_secs(4);
+/// No case has so many records, so a client that returns more repeats them.
+const MOST_RECORDS: usize = 2_000;
+
+impl Player<'_> {
+    pub(super) fn append(&mut self) {
+        let timestamp = chrono::Utc::now().timestamp_millis();
+        let mut record = || {
+            let (key, value) = self.new_record();
+            OwnedRecord { key: key.map(Into::into), value: value.map(Into::into), timestamp, ..Default::default() }
+        };
+        let batches: [_; 3] = std::array::from_fn(|_| OwnedBatch::new(vec![record(), record(), record()]));
+        self.server.with_model(|model| {
+            model.logs(&self.name).iter_mut().zip(batches).for_each(|(log, batch)| log.append(batch))
+        });
+    }
+
+    pub(super) fn assign(&mut self, offset: i64) -> Result<(), Over> {
+        let partition = |partition| json!({ "Topic": self.name, "Partition": partition, "Offset": offset });
+        let message = json!({ "partitions": (0..self.partitions()).map(partition).collect::<Json>() });
+        self.note(Event::Moved(None, offset));
+        self.must(Who::Consumer, "assign", message)
+    }
+
+    pub(super) fn seek(&mut self, offset: i64) -> Result<(), Over> {
+        self.reached.remove(&0);
+        self.note(Event::Moved(Some(0), offset));
+        self.must(Who::Consumer, "seek", json!({ "Topic": self.name, "Partition": 0, "Offset": offset }))
+    }
+
+    /// Polls each consumer once.
+    fn poll(&mut self) -> Result<(), Over> {
+        for who in self.open.clone() {
+            let started = Instant::now();
+            let polled: Polled = self.call(who, "poll", json!({ "timeout_ms": POLL_MS }))?.unwrap_or_default();
+            for record in &polled.records {
+                let reached = self.reached.entry(record.partition).or_default();
+                *reached = record.offset.max(*reached);
+            }
+            self.has_second_read |= who == Who::Second && !polled.records.is_empty();
+            self.returned += polled.records.len();
+            if polled.records.is_empty() {
+                pause(BACKOFF.saturating_sub(started.elapsed()));
+            }
+            if polled != Polled::default() {
+                self.note(Event::Polled(who, polled));
+            }
+        }
+        if self.returned > MOST_RECORDS {
+            Err(self.stalled("the consumer returns the same records again and again"))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn stalled(&self, what: &str) -> Over {
+        self.note(Event::Stalled(what.to_owned()));
+        Over
+    }
+
+    /// The offset of the last record that the consumer has to return, in each partition that has a leader.
+    fn last_offsets(&self) -> BTreeMap<i32, i64> {
+        let is_shown = |record: &&Stored| record.standing == Standing::Committed || !self.plan.is_set("read_committed");
+        let partitions = (0..).zip(self.server.with_model(|model| model.stored(&self.name)));
+        let led = partitions.filter(|(partition, _)| !self.leaderless.contains(partition));
+        led.filter_map(|(partition, records)| Some((partition, records.iter().rfind(is_shown)?.offset))).collect()
+    }
+
+    pub(super) fn drain(&mut self) -> Result<(), Over> {
+        let (started, last) = (Instant::now(), self.last_offsets());
+        while last.iter().any(|(partition, last)| self.reached.get(partition) < Some(last)) {
+            if self.is_overdue(started) {
+                return Err(self.stalled("the consumer does not return the last records"));
+            }
+            self.poll()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn settle(&mut self) -> Result<(), Over> {
+        self.drain()?;
+        let (started, last) = (Instant::now(), self.last_offsets());
+        loop {
+            self.tries(Who::Consumer, "commit", json!({}))?;
+            self.note_offsets();
+            let committed = self.server.with_model(|model| model.committed(&self.name));
+            if last.iter().all(|(partition, last)| committed.get(partition) > Some(last)) {
+                return Ok(());
+            } else if self.is_overdue(started) {
+                return Err(self.stalled("the consumer does not get its offsets committed"));
+            }
+            self.poll()?;
+        }
+    }
+
+    pub(super) fn share(&mut self) -> Result<(), Over> {
+        let started = Instant::now();
+        while !self.has_second_read {
+            if self.is_overdue(started) {
+                return Err(self.stalled("the second member gets no records"));
+            }
+            self.append();
+            self.linger(Duration::from_millis(POLL_MS))?;
+        }
+        self.drain()
+    }
+
+    pub(super) fn linger(&mut self, time: Duration) -> Result<(), Over> {
+        let started = Instant::now();
+        while started.elapsed() < time {
+            self.poll()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn await_trap(&mut self) -> Result<(), Over> {
+        // A client only leaves when it closes.
+        let (started, is_set) = (Instant::now(), self.plan.trap.as_ref().is_some_and(|trap| trap.api != "LeaveGroup"));
+        let has_struck = |player: &Player| player.watch.seen().first_strike.is_some();
+        while is_set && !has_struck(self) && started.elapsed() < BACKGROUND {
+            self.poll()?;
+        }
+        while self.plan.due == Due::Report && has_struck(self) && !self.watch.seen().is_reported {
+            if self.is_overdue(started) {
+                return Err(self.stalled("the consumer reports no error"));
+            }
+            self.poll()?;
+        }
+        Ok(())
+    }
+}

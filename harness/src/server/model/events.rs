@@ -1,0 +1,119 @@
+//! What can happen to a cluster apart from requests, and what it holds in the end.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::cluster::{GROUP, TRANSACTION};
+use super::{Log, Model, Move, Stored};
+
+/// A change to a topic, a group and a transactional id that all have the same name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Change {
+    /// The next node leads each partition.
+    MoveLeaders,
+    /// The next node coordinates the group, and likewise the transactions.
+    MoveCoordinators,
+    /// The first node hands over its roles, and closes each connection at its next request.
+    StopNode,
+    /// This partition has no leader.
+    Leaderless(i32),
+    /// Each partition without a leader gets one.
+    Elect,
+    /// The topic gets one more partition.
+    Grow,
+    /// The topic is deleted and created again, with a new id.
+    Recreate,
+    /// An unclean election drops the records from this offset on.
+    Truncate(i64),
+    /// The records before this offset are deleted.
+    DeleteBefore(i64),
+    /// The group drops its members.
+    Evict,
+    /// The group asks its members to join again.
+    Rebalance,
+    /// The coordinator aborts the open transaction, and fences its producer.
+    Fence,
+    /// The nodes forget their fetch sessions.
+    ForgetFetchSessions,
+}
+
+impl Model {
+    pub fn undergo(&mut self, name: &str, change: Change) {
+        let (now, up) = (self.clock.now(), self.up.clone());
+        let next = |node: i32| up.iter().copied().find(|other| *other > node).unwrap_or(up[0]);
+        let count = self.logs(name).len();
+        match change {
+            Change::MoveLeaders => self.logs(name).iter_mut().for_each(|log| log.elect(next(log.leader()))),
+            Change::MoveCoordinators => {
+                let [of_group, to] = [GROUP, TRANSACTION].map(|kind| next(self.coordinator(kind, name)));
+                self.apply(&Move::Group { group: name.into(), to: of_group });
+                self.apply(&Move::Transaction { transaction: name.into(), to });
+            }
+            Change::StopNode => {
+                let stopped = self.up.remove(0);
+                self.addresses.remove(&stopped);
+                self.coordinators.retain(|_, node| *node != stopped);
+                for log in self.logs(name) {
+                    if log.leader() == stopped {
+                        log.elect(next(stopped));
+                    }
+                    log.replicas.retain(|node| *node != stopped);
+                }
+            }
+            Change::Leaderless(index) => self.log(name, index).into_iter().for_each(|log| log.is_leaderless = true),
+            Change::Elect => {
+                let leaderless = self.logs(name).iter_mut().filter(|log| log.is_leaderless);
+                leaderless.for_each(|log| log.elect(next(log.leader())));
+            }
+            Change::Grow => {
+                let new = self.spread(count..count + 1, usize::MAX);
+                self.topics.get_mut(name).into_iter().zip([new]).for_each(|(topic, new)| topic.logs.extend(new));
+            }
+            Change::Recreate => {
+                self.add_topic(name, self.spread(0..count, usize::MAX));
+                self.groups.values_mut().for_each(|group| group.offsets.retain(|(topic, _), _| topic != name));
+            }
+            Change::Truncate(offset) => self.logs(name).iter_mut().for_each(|log| {
+                log.truncate(offset);
+                log.elect(next(log.leader()));
+            }),
+            Change::DeleteBefore(offset) => self.logs(name).iter_mut().for_each(|log| log.start = offset.min(log.end)),
+            Change::Evict => {
+                self.consumers.retain(|member| member.group != name);
+                self.groups.get_mut(name).into_iter().for_each(|group| group.evict(now));
+            }
+            Change::Rebalance => self.groups.get_mut(name).into_iter().for_each(|group| group.rebalance(now)),
+            Change::Fence => self.fence(name),
+            Change::ForgetFetchSessions => self.sessions.clear(),
+        }
+    }
+
+    /// The partitions of a topic.
+    pub fn logs(&mut self, topic: &str) -> &mut [Log] {
+        self.topics.get_mut(topic).map(|topic| &mut *topic.logs).unwrap_or_default()
+    }
+
+    /// Whether a node still belongs to the cluster.
+    pub fn has_node(&self, node: i32) -> bool {
+        self.addresses.contains_key(&node)
+    }
+
+    /// The records in each partition of a topic.
+    pub fn stored(&mut self, topic: &str) -> Vec<Vec<Stored>> {
+        self.logs(topic).iter().map(Log::stored).collect()
+    }
+
+    /// The offsets of the group in the topic of the same name, by partition.
+    pub fn committed(&self, name: &str) -> BTreeMap<i32, i64> {
+        let offsets = self.groups.get(name).into_iter().flat_map(|group| &group.offsets);
+        offsets.filter(|((topic, _), _)| topic == name).map(|((_, index), (offset, ..))| (*index, *offset)).collect()
+    }
+
+    /// Gives the group an offset in the topic of the same name.
+    pub fn set_committed(&mut self, name: &str, partition: i32, offset: i64) {
+        let offsets = &mut self.groups.entry(name.to_owned()).or_default().offsets;
+        offsets.insert((name.to_owned(), partition), (offset, -1, Some(String::new())));
+    }
+}

@@ -109,10 +109,8 @@ class ConsumerSession:
         # The library requires a group id even if it joins no group.
         settings = {
             **shared(asked), "group.id": asked.get("group", "none"), "enable.auto.commit": False,
-            "fetch.wait.max.ms": fetch_wait(asked),
+            "auto.offset.reset": "earliest", "fetch.wait.max.ms": fetch_wait(asked),
         }
-        if "group" in asked:
-            settings["auto.offset.reset"] = "earliest"
         if "read_committed" in asked:
             settings["isolation.level"] = "read_committed" if asked["read_committed"] else "read_uncommitted"
         if asked.get("protocol") == "consumer":

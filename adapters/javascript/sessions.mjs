@@ -40,6 +40,8 @@ export class Sessions {
     const { op, client: name, kind } = asked
     try {
       if (op === 'open') {
+        // `close` also follows an `open` that fails.
+        this.#open.set(name, { close: () => {} })
         this.#open.set(name, await this.kinds[kind](asked))
         return { value: {} }
       }

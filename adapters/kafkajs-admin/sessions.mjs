@@ -122,7 +122,7 @@ const openConsumer = async (library, asked) => {
   }
   const start = topics => {
     const run = async () => {
-      await consumer.subscribe({ topics, fromBeginning: group !== undefined })
+      await consumer.subscribe({ topics, fromBeginning: true })
       if (!isClosed) await consumer.run({ autoCommit: false, eachBatchAutoResolve: false, eachBatch })
     }
     run().catch(error => inbox.fail(failure(error)))

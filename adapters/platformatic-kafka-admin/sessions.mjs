@@ -69,7 +69,7 @@ const openConsumer = ({ Consumer }, asked) => {
 
   const start = options => {
     const isolationLevel = isCommitted === undefined ? undefined : Number(isCommitted)
-    const settings = given({ ...options, autocommit: false, isolationLevel, maxWaitTime: fetchWait(asked, usualFetchWait) })
+    const settings = given({ ...options, fallbackMode: 'earliest', autocommit: false, isolationLevel, maxWaitTime: fetchWait(asked, usualFetchWait) })
     const run = async () => {
       for await (const message of await consumer.consume(settings)) {
         if (!isClosed) await inbox.hold([received(message.topic, message.partition, message)], [message])
@@ -92,7 +92,7 @@ const openConsumer = ({ Consumer }, asked) => {
         consumer.on('consumer:group:join', ({ assignments }) =>
           inbox.assigned(assignments.flatMap(one => one.partitions.map(Partition => ({ Topic: one.topic, Partition })))))
       }
-      start({ topics, mode: 'committed', fallbackMode: 'earliest' })
+      start({ topics, mode: 'committed' })
     },
     poll: ({ timeout_ms: limit }) => inbox.poll(limit),
     commit: () => inbox.commit(last => Promise.all(last.map(one => one.source.commit()))),

@@ -208,9 +208,10 @@ class ConsumerSession:
             "group": "group_id", "session_timeout_ms": "session_timeout_ms", "heartbeat_ms": "heartbeat_interval_ms",
             "rebalance_timeout_ms": library.rebalance_timeout,
         }
-        settings = {**shared(asked), **given(asked, names), "enable_auto_commit": False, "fetch_max_wait_ms": fetch_wait(asked)}
-        if "group" in asked:
-            settings["auto_offset_reset"] = "earliest"
+        settings = {
+            **shared(asked), **given(asked, names),
+            "enable_auto_commit": False, "auto_offset_reset": "earliest", "fetch_max_wait_ms": fetch_wait(asked),
+        }
         if "read_committed" in asked:
             settings["isolation_level"] = "read_committed" if asked["read_committed"] else "read_uncommitted"
         self.library = library

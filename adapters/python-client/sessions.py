@@ -41,10 +41,14 @@ class Sessions:
         name, operation = asked["client"], asked["op"]
         try:
             if operation == "open":
+                # `close` also follows an `open` that fails.
+                self.open[name] = "failed client", None
                 self.open[name] = asked["kind"], self.kinds[asked["kind"]](asked)
                 return {"value": {}}
             kind, session = self.open.pop(name) if operation == "close" else self.open[name]
-            if operation not in OPERATIONS[kind]:
+            if session is None and operation == "close":
+                return {"value": {}}
+            if operation not in OPERATIONS.get(kind, ()):
                 return {"unsupported": f"a {kind} has no operation {operation}"}
             return {"value": getattr(session, operation)(asked) or {}}
         except Exception as error:  # noqa: BLE001

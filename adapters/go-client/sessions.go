@@ -83,6 +83,16 @@ type session interface {
 	perform(request) (Result, error)
 }
 
+// unopened is a session whose open failed.
+type unopened struct{}
+
+func (unopened) perform(r request) (Result, error) {
+	if r.Op != "close" {
+		return nil, Unsupported("the session is not open")
+	}
+	return nil, nil
+}
+
 // answer replies to open, or to a request that names an open session.
 func (s Sessions) answer(open map[string]session, name string, line []byte) (answer Result) {
 	defer func() {
@@ -107,8 +117,8 @@ func (s Sessions) perform(open map[string]session, name string, line []byte) (Re
 		return nil, Unsupported(err.Error())
 	} else if r.Op == "open" {
 		made, err := s.open(r.Settings)
-		if err == nil {
-			open[name] = made
+		if open[name] = made; err != nil {
+			open[name] = unopened{}
 		}
 		return nil, err
 	} else if r.Op == "close" {

@@ -108,7 +108,7 @@ type receiver struct {
 }
 
 func newReceiver(s client.Settings, inbox *client.Inbox, consumerProtocol kgo.Opt) *receiver {
-	options := sessionOptions(s)
+	options := append(sessionOptions(s), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if timeout := max(s.RequestTimeout.Duration(), leastTimeout); s.RequestTimeout != 0 {
 		options = append(options, kgo.RequestTimeoutOverhead(timeout), kgo.FetchMaxWait(min(timeout/2, fetchMaxWait)))
 	}

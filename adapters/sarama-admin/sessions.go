@@ -177,22 +177,44 @@ func newReceiver(s client.Settings, inbox *client.Inbox) (client.Receiver, error
 
 func (r *receiver) Assign(positions []client.Position) error {
 	for _, p := range positions {
-		partition, err := r.consumer.ConsumePartition(p.Topic, p.Partition, p.Offset)
-		if err != nil {
+		if err := r.read(p); err != nil {
 			return err
 		}
-		r.workers.Go(func() {
-			r.offer(r.life, partition.Messages())
-			partition.AsyncClose()
-			for range partition.Messages() {
+	}
+	return nil
+}
+
+// read goes to the first record if the offset is out of range. Only a group has a setting for that; a plain consumer
+// leaves it to its application.
+func (r *receiver) read(p client.Position) error {
+	partition, err := r.consumer.ConsumePartition(p.Topic, p.Partition, p.Offset)
+	if errors.Is(err, sarama.ErrOffsetOutOfRange) {
+		r.inbox.Fail(err)
+		partition, err = r.consumer.ConsumePartition(p.Topic, p.Partition, sarama.OffsetOldest)
+	}
+	if err != nil {
+		return err
+	}
+	r.workers.Go(func() {
+		var last error
+		var reporter sync.WaitGroup
+		reporter.Go(func() {
+			for last = range partition.Errors() {
+				r.inbox.Fail(last)
 			}
 		})
-		r.workers.Go(func() {
-			for err := range partition.Errors() {
+		r.offer(r.life, partition.Messages())
+		partition.AsyncClose()
+		for range partition.Messages() {
+		}
+		reporter.Wait()
+		if r.life.Err() == nil && errors.Is(last, sarama.ErrOffsetOutOfRange) {
+			p.Offset = sarama.OffsetOldest
+			if err := r.read(p); err != nil {
 				r.inbox.Fail(err)
 			}
-		})
-	}
+		}
+	})
 	return nil
 }
 

@@ -36,9 +36,9 @@ pub(crate) const FEATURES: [&str; 13] = [
 /// The timeout that leaves it to the library how long a call takes.
 const NO_TIMEOUT: c_int = -1;
 
-/// The open sessions, by name.
+/// The sessions until they are closed, by name. `None` is one whose client could not be created.
 #[derive(Default)]
-pub(crate) struct Sessions(BTreeMap<String, Session>);
+pub(crate) struct Sessions(BTreeMap<String, Option<Session>>);
 
 enum Session {
     Producer(Producer),
@@ -57,12 +57,15 @@ impl Sessions {
 
     fn perform(&mut self, op: &str, name: &str, message: &Value) -> Result<Value, Failed> {
         // A repeated `open` finds its producer, and resumes the initialization of its transactions.
-        if !self.0.contains_key(name) {
-            self.0.insert(name.to_owned(), Open::deserialize(message)?.session()?);
+        let session = self.0.entry(name.to_owned()).or_default();
+        if op == "open" && session.is_none() {
+            *session = Some(Open::deserialize(message)?.session()?);
         }
-        let outcome = match &self.0[name] {
-            Session::Producer(producer) => producer.perform(op, message),
-            Session::Consumer(consumer) => consumer.perform(op, message),
+        let outcome = match session {
+            Some(Session::Producer(producer)) => producer.perform(op, message),
+            Some(Session::Consumer(consumer)) => consumer.perform(op, message),
+            None if op == "close" => Ok(json!({})),
+            None => Err(Failed::no_operation(op)),
         };
         if op == "close" {
             self.0.remove(name);

@@ -48,7 +48,7 @@ impl Consumer {
         set(&mut settings, "isolation.level", isolation);
         // `rd_kafka_assign` needs a group id, too.
         set(&mut settings, "group.id", open.group.as_deref().or(Some("none")));
-        set(&mut settings, "auto.offset.reset", open.group.as_ref().map(|_| "earliest"));
+        set(&mut settings, "auto.offset.reset", Some("earliest"));
         set(&mut settings, "group.protocol", open.protocol.as_ref());
         // In the protocol of KIP-848 the broker has the session's settings, and the library rejects them.
         let mut least_poll_interval = 0;

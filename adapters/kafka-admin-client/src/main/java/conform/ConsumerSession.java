@@ -25,6 +25,7 @@ final class ConsumerSession implements Sessions.Session, ConsumerRebalanceListen
 
     ConsumerSession(JsonNode asked, Map<String, Object> settings) {
         settings.put("enable.auto.commit", false);
+        settings.put("auto.offset.reset", "earliest");
         if (asked.hasNonNull("request_timeout_ms")) {
             int usual = (Integer) ConsumerConfig.configDef().defaultValues().get("fetch.max.wait.ms");
             settings.put("fetch.max.wait.ms", Math.min(usual, asked.path("request_timeout_ms").asInt() / 2));
@@ -32,10 +33,7 @@ final class ConsumerSession implements Sessions.Session, ConsumerRebalanceListen
         if (asked.hasNonNull("read_committed")) {
             settings.put("isolation.level", asked.path("read_committed").asBoolean() ? "read_committed" : "read_uncommitted");
         }
-        if (asked.hasNonNull("group")) {
-            settings.put("group.id", asked.path("group").asText());
-            settings.put("auto.offset.reset", "earliest");
-        }
+        Sessions.copy(asked, "group", settings, "group.id");
         Sessions.copy(asked, "protocol", settings, "group.protocol");
         Sessions.copy(asked, "rebalance_timeout_ms", settings, "max.poll.interval.ms");
         // In the protocol of KIP-848 the broker has these settings, and the consumer rejects them.

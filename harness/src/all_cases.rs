@@ -213,8 +213,9 @@ impl<'t> Texts<'t> {
             contents.append(&mut file::contents("client", &self.client)?);
             contents.append(&mut sessions::contents());
             // Their checkers are code, so only the ids are recorded.
-            let slugs = history::ANOMALIES.iter().map(|anomaly| anomaly.slug);
-            contents.extend(slugs.map(|slug| (format!("broker/stress/{slug}"), crate::case::ids::hash(slug.into()))));
+            for (role, history::Anomaly { slug, .. }) in history::in_roles() {
+                contents.insert(format!("{}/stress/{slug}", role.name()), crate::case::ids::hash((*slug).into()));
+            }
             Ok::<_, String>(contents)
         };
         match contents() {
@@ -319,9 +320,9 @@ impl Cases {
 
     /// Like [`Cases::list`], with the cases that only `stress` runs.
     pub fn catalogue(&self) -> Vec<Listed> {
-        let (role, version) = (Role::Broker, ApiVersion(0));
-        let listed = |one: &history::Anomaly| Listed {
-            id: one.id(),
+        let version = ApiVersion(0);
+        let listed = |(role, one): (Role, &history::Anomaly)| Listed {
+            id: one.id_in(role),
             role,
             api: history::API.to_owned(),
             version,
@@ -329,7 +330,7 @@ impl Cases {
             info: one.info(),
         };
         let mut list = self.list();
-        list.extend(history::ANOMALIES.iter().map(listed));
+        list.extend(history::in_roles().map(listed));
         list.sort_by(|a, b| a.id.cmp(&b.id));
         list
     }

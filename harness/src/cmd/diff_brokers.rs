@@ -537,11 +537,19 @@ pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result
         let target = Target { host: Some(host), access, run_id: Some(new_run_id()), ..Target::new(addresses, text) };
         return Ok(Side { target, started: None });
     }
+    let peer = &built(text, Role::Broker, adapters)?;
+    let started = peer::Broker::start(peer)?;
+    let target = Target { peer: text.to_owned(), ..Target::of_started(&started, peer) };
+    Ok(Side { target, started: Some(started) })
+}
+
+/// Finds the one peer in a role that `text` names, and builds it.
+pub(super) fn built(text: &str, role: Role, adapters: &Adapters) -> Result<PeerVersion, Failure> {
     let peers: Vec<PeerVersion> = adapters
         .candidates()?
         .into_iter()
         .filter_map(|candidate| match candidate {
-            Candidate::Manifest(peer, Role::Broker) => Some(peer),
+            Candidate::Manifest(peer, of) if of == role => Some(peer),
             _ => None,
         })
         .collect();
@@ -550,7 +558,7 @@ pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result
     let named: Vec<&PeerVersion> = peers.iter().filter(|peer| meant.matches(&peer.name())).collect();
     let [peer] = named.as_slice() else {
         return Err(match named.is_empty() {
-            true => Failure::unknown("broker", text, names.iter().map(String::as_str)),
+            true => Failure::unknown(role.name(), text, names.iter().map(String::as_str)),
             false => {
                 let versions: Vec<String> = named.iter().map(|peer| peer.name()).collect();
                 Failure::usage(format!("{text} is ambiguous: choose one of {}", versions.join(", ")))
@@ -561,9 +569,7 @@ pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result
         output::tell(format_args!("building {} (once; it may take minutes)", peer.name()));
     }
     build_one(peer)?;
-    let started = peer::Broker::start(peer)?;
-    let target = Target { peer: text.to_owned(), ..Target::of_started(&started, peer) };
-    Ok(Side { target, started: Some(started) })
+    Ok((*peer).clone())
 }
 
 #[cfg(test)]

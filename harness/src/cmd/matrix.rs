@@ -216,7 +216,9 @@ pub fn select_cases(cases: &Cases, roles: &[Role], select: &Select) -> Result<BT
         .filter(|case| (wanted.is_empty() || wanted.matches(&case.id)) && !skipped.matches(&case.id))
         .map(|case| case.id)
         .collect();
-    if selected.is_empty() && select.case.iter().any(|text| text.starts_with("broker/stress/")) {
+    if selected.is_empty()
+        && select.case.iter().any(|text| text.starts_with("broker/stress/") || text.starts_with("client/stress/"))
+    {
         return Err(Failure::nothing_selected("only `kafka-conform stress` runs these cases"));
     }
     if selected.is_empty() {

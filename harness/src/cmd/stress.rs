@@ -6,33 +6,38 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
+use clap::builder::ArgPredicate;
 use indicatif::MultiProgress;
 
 use super::access::AccessArgs;
-use super::diff_brokers::{Side, side};
+use super::diff_brokers::{Side, built, side};
 use super::matrix::{Select, finish};
 use super::selection::cases_like;
 use super::{Adapters, CommandResult, Failure};
 use crate::all_cases::Cases;
-use crate::brokers::live::{LiveBroker, new_run_id, scratch_prefix};
+use crate::brokers::live::{LiveBroker, Target, new_run_id, scratch_prefix};
 use crate::history::event::Part;
-use crate::history::workload::Settings;
+use crate::history::workload::{Client, Settings};
 use crate::history::{self, FILE};
 use crate::interop::{self, Cluster};
 use crate::peer::control::ByCommand;
-use crate::peer::{Broker, check_name};
+use crate::peer::session::Feature;
+use crate::peer::{Adapter, Broker, Launch, check_name, longest_line};
 use crate::record::paths;
 use crate::rows::{Level, Peer, Role, Run, word};
 use crate::session::{Candidate, check_folder, mark};
-use crate::stress::{Entry, Fault, Plan};
+use crate::stress::{Entry, Fault, Plan, own};
 use crate::{interrupt, output, progress};
 
-/// Check whether a broker loses, repeats or reorders records under load and faults.
+/// Check whether a broker or a client loses, repeats or reorders records under load and faults.
 ///
 /// Idempotent producers, transactions that commit and abort, an exactly-once copy and a consumer group run at the same
 /// time. The suite writes each operation to a history, reads all records again at the end, and checks the history. It
 /// leaves out what the broker does not support. Each second writes up to 10 MB to each replica; the topics are deleted
 /// at the end.
+///
+/// With --client or a COMMAND, a real client does the work and is judged. Without a broker, it runs on three nodes of the
+/// suite's own server, with all faults that they allow.
 #[derive(clap::Args)]
 #[command(after_help = "Faults:
   delay, drop, cut, replay   on the way to any broker, through the suite's proxy (together: network)
@@ -44,12 +49,20 @@ Examples:
   kafka-conform stress 127.0.0.1:9092 --allow-writes
   kafka-conform stress apache-kafka-cluster --faults all --seed 7
   kafka-conform stress b1:9092,b2:9092 --allow-writes --faults all --allow-node-faults --control ./compose-control
+  kafka-conform stress --client kadm
+  kafka-conform stress apache-kafka-cluster --faults network,move -- python3 my_client.py
 
 Exit codes: 0 no anomaly; 1 an anomaly; 2 usage error; 3 the run is incomplete, or the broker did not run.")]
 pub struct Args {
     /// A broker from `peers list`, or the addresses of a running one, with commas
-    #[arg(value_name = "NAME|HOST:PORT")]
-    broker: String,
+    #[arg(value_name = "NAME|HOST:PORT", required_unless_present_any = ["client", "command"])]
+    broker: Option<String>,
+    /// Judge this client from `peers list`
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["command", "acks", "old_transactions"])]
+    client: Option<String>,
+    /// Judge the client whose adapter this command starts. It needs sessions (docs/session-protocol.md)
+    #[arg(last = true, value_name = "COMMAND", conflicts_with_all = ["acks", "old_transactions"])]
+    command: Vec<String>,
     /// Allow the suite to create, fill and delete scratch topics and groups on a broker that it did not start
     #[arg(long)]
     allow_writes: bool,
@@ -74,8 +87,9 @@ pub struct Args {
     /// Run only this work, with commas. Producers always run
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     work: Vec<Part>,
-    /// The most records to send in a second
+    /// The most records to send in a second. For a real client, the default is 2000
     #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(10..))]
+    #[arg(default_value_ifs = [("client", ArgPredicate::IsPresent, "2000"), ("command", ArgPredicate::IsPresent, "2000")])]
     rate: u64,
     /// How long writes, or the final read, may make no progress without a fault
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3600))]
@@ -135,8 +149,13 @@ fn config(text: &str) -> anyhow::Result<(String, String)> {
 }
 
 impl Args {
+    /// The broker in messages.
+    fn broker(&self) -> &str {
+        self.broker.as_deref().unwrap_or("the suite's server")
+    }
+
     fn is_external(&self) -> bool {
-        self.broker.contains(':')
+        self.broker().contains(':')
     }
 
     /// Rejects what is wrong whatever the broker is like.
@@ -148,7 +167,7 @@ impl Args {
             self.faults.iter().find(|faults| faults.meant.iter().any(|fault| Fault::OF_NODES.contains(fault)));
         Err(Failure::usage(match (self.is_external(), of_nodes) {
             (true, _) if !self.allow_writes => {
-                format!("the suite writes to {}: add --allow-writes, and use a test broker", self.broker)
+                format!("the suite writes to {}: add --allow-writes, and use a test broker", self.broker())
             }
             (true, Some(Faults { word, .. })) if !self.allow_node_faults => {
                 format!(
@@ -168,11 +187,14 @@ impl Args {
 
     /// The faults that can strike this broker.
     fn faults(&self, side: &Side, entry: &Entry) -> Result<BTreeSet<Fault>, Failure> {
-        let mut chosen = BTreeSet::new();
+        let of_own = BTreeSet::from_iter(Fault::OF_NETWORK.into_iter().chain([Fault::Move]));
+        let mut chosen = if self.broker.is_none() && self.faults.is_empty() { of_own.clone() } else { BTreeSet::new() };
         for (Faults { meant, .. }, fault) in
             self.faults.iter().flat_map(|faults| faults.meant.iter().map(move |fault| (faults, *fault)))
         {
-            match fault.obstacle(&side.target, entry.nodes.len()) {
+            let is_alien = self.broker.is_none() && !of_own.contains(&fault);
+            let obstacle = is_alien.then_some("it needs a real cluster, such as apache-kafka-cluster");
+            match obstacle.or_else(|| fault.obstacle(&side.target, entry.nodes.len())) {
                 None => drop(chosen.insert(fault)),
                 Some(why) if meant.len() > 1 => output::tell(format_args!("left out the fault {}: {why}", word(fault))),
                 Some(why) => return Err(Failure::usage(format!("--faults {}: {why}", word(fault)))),
@@ -210,6 +232,7 @@ impl Args {
             ("--patience", self.patience.to_string(), "60"),
             ("--acks", self.acks.clone(), "all"),
             ("--level", word(self.level), "must"),
+            ("--client", self.client.clone().unwrap_or_default(), ""),
         ];
         let configs = self.topic_config.iter().map(|(name, value)| ("--topic-config", format!("{name}={value}"), ""));
         let outside = self.adapters.outside.iter().map(|folder| ("--adapters", folder.display().to_string(), ""));
@@ -221,11 +244,45 @@ impl Args {
         ];
         let flags = flags.into_iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| flag.to_owned());
         let valued = valued.map(|(option, value, _)| format!("{option} {}", shell_words::quote(&value)));
-        self.reached().into_iter().chain(flags).chain(valued).map(without_machine).collect()
+        self.reached().into_iter().chain(flags).chain(valued).chain(self.started_by()).map(without_machine).collect()
+    }
+
+    fn started_by(&self) -> Option<String> {
+        (!self.command.is_empty()).then(|| format!("-- {}", shell_words::join(&self.command)))
     }
 
     fn reached(&self) -> Vec<String> {
-        std::iter::once(shell_words::quote(&self.broker).into_owned()).chain(self.access.repeated()).collect()
+        self.broker.iter().map(|broker| shell_words::quote(broker).into_owned()).chain(self.access.repeated()).collect()
+    }
+
+    /// Builds and meets the real client, if there is one.
+    fn client(&self) -> Result<Option<(Client, Peer)>, Failure> {
+        let (launch, listed) = match &self.client {
+            Some(name) => {
+                let peer = built(name, Role::Client, &self.adapters)?;
+                (peer.launch()?, Some(Candidate::Manifest(peer, Role::Client).that_ran()))
+            }
+            None if self.command.is_empty() => return Ok(None),
+            None => {
+                let (command, longest_line) = (self.command.clone(), longest_line(&[Role::Client]));
+                (Launch { command, env: BTreeMap::new(), reserves: None, longest_line }, None)
+            }
+        };
+        let adapter = Adapter::start(launch.clone())?;
+        let (client, handshake) =
+            (Client { launch, features: adapter.features().clone() }, adapter.handshake().clone());
+        adapter.stop();
+        if !(client.has(Feature::Producer) && client.has(Feature::Consumer)) {
+            let lack = "has no sessions with `producer` and `consumer`: see docs/session-protocol.md";
+            return Err(Failure::usage(format!("the adapter of {} {lack}", handshake.peer)));
+        }
+        let stranger = || Peer {
+            language: handshake.language.clone(),
+            certified: true,
+            options: self.started_by().into_iter().map(without_machine).collect(),
+            ..Peer::that_ran(format!("{}@{}", handshake.peer, handshake.version), Role::Client)
+        };
+        Ok(Some((client, listed.unwrap_or_else(stranger))))
     }
 
     fn peer(&self, side: &Side) -> Result<Peer, Failure> {
@@ -271,34 +328,40 @@ pub fn run(args: Args) -> CommandResult {
         progress::spinner(&MultiProgress::new(), "starting".to_owned()),
         indicatif::ProgressBar::message,
     );
-    let mut side = bar.suspend(|| side(&args.broker, &options, &args.adapters))?;
+    let (client, of_client) = bar.suspend(|| args.client())?.unzip();
+    let own = args.broker.is_none().then(own::start).transpose().context("the suite's server did not start")?;
+    let mut side = match &own {
+        Some(server) => Side { target: Target::new(vec![server.address()], args.broker()), started: None },
+        None => bar.suspend(|| side(args.broker(), &options, &args.adapters))?,
+    };
     side.target.control = control.map(|control| Arc::new(control) as _).or(side.target.control);
     let run_id = side.target.run_id.clone();
     let broker = LiveBroker::connect(side.target.clone(), definitions::bundled(), interop::settings())?;
     let entry = Entry::of(&side.target)?;
-    let (faults, peer) = (bar.suspend(|| args.faults(&side, &entry))?, args.peer(&side)?);
+    let (faults, peer) = (bar.suspend(|| args.faults(&side, &entry))?, of_client.map_or_else(|| args.peer(&side), Ok)?);
     // Connect now, because an interrupt would prevent that later.
     let cluster = run_id.as_deref().map(|run_id| Cluster::of(&broker, Some(run_id)));
     bar.suspend(|| cluster.iter().flat_map(Cluster::clean_up_after_killed_runs).for_each(output::tell));
     let plan = Plan {
         target: &side.target,
         entry: &entry,
-        settings: args.settings(&run_id.unwrap_or_else(new_run_id)),
+        settings: Settings { client, ..args.settings(&run_id.unwrap_or_else(new_run_id)) },
         time: Duration::from_secs(args.seconds),
         faults,
         folder: &folder,
+        own: own.as_ref(),
         has_exited: &|| side.started.as_ref().is_some_and(Broker::has_exited),
     };
     let ran = plan.run(select.plan(1, false).row(&cases, true), peer, args.repeated(), &bar);
     bar.finish_and_clear();
     cluster.iter().flat_map(Cluster::clean_up).for_each(output::tell);
     side.started.map(Broker::stop);
-    ran.map_err(|why| anyhow!("{}: {why:#}", args.broker))?;
+    ran.map_err(|why| anyhow!("{}: {why:#}", args.broker()))?;
     report(&folder.join(FILE), &folder, &args.adapters, Failure::from)
 }
 
 fn cases() -> Result<Cases, Failure> {
-    cases_like(&["broker/stress/**".to_owned()], &[])
+    cases_like(&["broker/stress/**".to_owned(), "client/stress/**".to_owned()], &[])
 }
 
 /// Judges a history, and writes the report. `unreadable` turns an error in the file into a failure.

@@ -1,10 +1,11 @@
-//! The anomalies of a history. Each is a case of the broker role, which only `stress` runs.
+//! The anomalies of a history. Each is a case of the broker role, and most are one of the client role too. Only `stress`
+//! runs them.
 //!
 //! They follow Jepsen's Kafka workload, with additions from Antithesis, Redpanda's kgo-verifier and Apache Kafka's system tests.
 
 use super::checks::{Checker, Found, copies, offsets, order, polls, progress, transactions, visibility};
 use super::event::Part;
-use crate::rows::{Basis, CaseInfo, Class, Level};
+use crate::rows::{Basis, CaseInfo, Class, Level, Role};
 
 /// What stands for the API in their ids and outcomes.
 pub const API: &str = "Stress";
@@ -25,7 +26,21 @@ pub struct Anomaly {
 
 impl Anomaly {
     pub fn id(&self) -> String {
-        format!("broker/stress/v0/{}", self.slug)
+        self.id_in(Role::Broker)
+    }
+
+    pub fn id_in(&self, role: Role) -> String {
+        format!("{}/stress/v0/{}", role.name(), self.slug)
+    }
+
+    /// Whether a peer in this role can cause it, in the work that it does.
+    pub fn is_of(&self, role: Role) -> bool {
+        role == Role::Broker || !["falling-epoch", "read-cycle", "wrong-copy", "changed-offset"].contains(&self.slug)
+    }
+
+    /// Whether only idempotence rules it out.
+    pub(super) fn needs_idempotence(&self) -> bool {
+        ["duplicate", "non-monotonic-send"].contains(&self.slug)
     }
 
     pub fn level(&self) -> Level {
@@ -52,6 +67,12 @@ macro_rules! anomalies {
     ($($slug:expr, $class:ident, $needs:ident, $check:expr, $cite:tt, $requires:literal, $harm:literal;)*) => {
         &[$(Anomaly { slug: $slug, class: Class::$class, needs: Part::$needs, check: $check, cite: &$cite, requires: $requires, harm: $harm },)*]
     };
+}
+
+/// Each anomaly in each of its roles.
+pub fn in_roles() -> impl Iterator<Item = (Role, &'static Anomaly)> {
+    let all = [Role::Broker, Role::Client].into_iter().flat_map(|role| ANOMALIES.iter().map(move |one| (role, one)));
+    all.filter(|(role, one)| one.is_of(*role))
 }
 
 pub const ANOMALIES: &[Anomaly] = anomalies! {

@@ -46,6 +46,9 @@ pub struct Head {
     pub left_out: BTreeMap<Part, String>,
     /// A setting with which Kafka may lose records, such as `acks 1`.
     pub weakened_by: Option<String>,
+    /// Whether a real client retries without idempotence, so that it may repeat and reorder records.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_repeat: bool,
     /// How long writes may fail without a fault.
     pub patience_seconds: u64,
 }

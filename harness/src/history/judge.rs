@@ -56,17 +56,11 @@ pub fn judge(path: &Path) -> anyhow::Result<Judged> {
     };
     let wanted: BTreeSet<_> = tallies.iter().flat_map(times).collect();
     let events = if wanted.is_empty() { Default::default() } else { story::events(open()?, &wanted)? };
+    let role = if head.peer.role == Role::Client { Role::Client } else { Role::Broker };
     let outcome = |(anomaly, tally): (&Anomaly, &Tally)| {
-        let (api, message, case) = (API.to_owned(), API.to_owned(), anomaly.id());
-        let subject = Subject {
-            role: Role::Broker,
-            case,
-            api,
-            message,
-            version: ApiVersion(0),
-            op: Op::Exchange,
-            level: anomaly.level(),
-        };
+        let (api, message, case) = (API.to_owned(), API.to_owned(), anomaly.id_in(role));
+        let subject =
+            Subject { role, case, api, message, version: ApiVersion(0), op: Op::Exchange, level: anomaly.level() };
         let judgement = judgement(&head, &view, anomaly, tally);
         let story = tally.proof.as_ref().filter(|_| judgement.verdict == Verdict::Fail).map(|proof| {
             let events = Vec::from_iter(times(tally).iter().filter_map(|at| events.get(at)));
@@ -74,10 +68,11 @@ pub fn judge(path: &Path) -> anyhow::Result<Judged> {
         });
         Outcome { story, ..outcome_of(subject, &head.peer.peer, judgement, head.run.level, Duration::ZERO) }
     };
-    let outcomes = ANOMALIES.iter().zip(&tallies).map(outcome).collect();
-    let timeline = Some(timeline::of(&history, ANOMALIES.iter().map(|anomaly| anomaly.slug).zip(&tallies)));
+    let outcomes = ANOMALIES.iter().zip(&tallies).filter(|(anomaly, _)| anomaly.is_of(role)).map(outcome).collect();
+    let drawn = ANOMALIES.iter().zip(&tallies).filter(|(anomaly, _)| !(head.may_repeat && anomaly.needs_idempotence()));
+    let timeline = Some(timeline::of(&history, drawn.map(|(anomaly, tally)| (anomaly.slug, tally))));
     let partial = history.finished.is_none() && history.stopped.is_none();
-    let peer = Peer { why: history.stopped.clone(), timeline, role: Role::Broker, ..head.peer };
+    let peer = Peer { why: history.stopped.clone(), timeline, role, ..head.peer };
     let mut results = Results { run: Run { partial, ..head.run }, peers: vec![peer], outcomes };
     results.sort();
     let acknowledged =
@@ -86,13 +81,15 @@ pub fn judge(path: &Path) -> anyhow::Result<Judged> {
 }
 
 /// How often a part of the work had an effect that a checker could see.
-fn successes(view: &View, part: Part) -> usize {
+fn successes(head: &Head, view: &View, part: Part) -> usize {
+    // The suite's last writes say nothing about a client.
+    let last = u16::try_from(head.processes.len().saturating_sub(1)).ok().filter(|_| head.peer.role == Role::Client);
     let is_copy =
         |number: usize| view.transactions[number].sends.iter().any(|send| !view.sends[*send].copies.is_empty());
     let committed =
         || (0..view.transactions.len()).filter(|number| view.fate_of_transaction(*number) == Fate::Committed);
     match part {
-        Part::Produce => view.sends.iter().filter(|send| send.phase == Phase::Ok).count(),
+        Part::Produce => view.sends.iter().filter(|send| send.phase == Phase::Ok && Some(send.process) != last).count(),
         Part::Transactions => committed().count(),
         Part::Copy => committed().filter(|number| is_copy(*number)).count(),
         Part::Groups => view.got_offsets.iter().filter(|got| got.offset >= 0).count(),
@@ -100,7 +97,9 @@ fn successes(view: &View, part: Part) -> usize {
 }
 
 fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judgement {
-    if let Some(proof) = &tally.proof {
+    if head.may_repeat && anomaly.needs_idempotence() {
+        return Judgement::of(Verdict::Unsupported, "the client's producers are not idempotent");
+    } else if let Some(proof) = &tally.proof {
         if view.is_throttled && anomaly.is_about_time() {
             return Judgement::of(Verdict::NotRun, "a quota throttled the suite: raise it, or lower --rate");
         }
@@ -117,7 +116,11 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
         return Judgement { level: weakness.map(|_| Level::Observed), ..Judgement::against(anomaly.class, detail) };
     }
     let is_replayed = view.faults.iter().any(|fault| fault.what == "replay");
-    match (head.left_out.get(&anomaly.needs), successes(view, anomaly.needs)) {
+    if head.peer.role == Role::Client && anomaly.slug.contains("poll") && !has_client_read(head, view) {
+        let why = view.troubles.get(&Part::Produce).map_or("the run may be too short", String::as_str);
+        return Judgement::of(Verdict::NotRun, format!("the client's consumers returned no record: {why}"));
+    }
+    match (head.left_out.get(&anomaly.needs), successes(head, view, anomaly.needs)) {
         (Some(why), 0) => Judgement::of(Verdict::Unsupported, why.clone()),
         (_, 0) => {
             let what = match anomaly.needs {
@@ -135,6 +138,11 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
         }
         _ => Judgement::pass(),
     }
+}
+
+/// Whether a process has read that is not the last, which is the suite's own final reader.
+fn has_client_read(head: &Head, view: &View) -> bool {
+    view.reads.iter().any(|read| usize::from(read.process) + 1 < head.processes.len())
 }
 
 fn summary(view: &View, acknowledged: u64) -> String {

@@ -2,6 +2,7 @@
 
 mod network;
 mod nodes;
+pub mod own;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -23,6 +24,7 @@ use crate::output;
 use crate::peer::control::{NodeAddress, Outage};
 use crate::report::explain;
 use crate::rows::{Peer, Run};
+use crate::server::Server;
 use crate::wire::security::Security;
 
 /// A kind of fault.
@@ -135,6 +137,8 @@ pub struct Plan<'p> {
     pub faults: BTreeSet<Fault>,
     /// The folder of the report.
     pub folder: &'p Path,
+    /// The broker, if it is the suite's own.
+    pub own: Option<&'p Server>,
     /// Whether a process of the broker has exited by itself.
     pub has_exited: &'p (dyn Fn() -> bool + Sync),
 }
@@ -142,16 +146,19 @@ pub struct Plan<'p> {
 impl Plan<'_> {
     /// Creates the topics, runs the workload and the faults, and heals the broker. The rest is the first line of the history.
     pub fn run(self, run: Run, peer: Peer, repeat: Vec<String>, bar: &ProgressBar) -> anyhow::Result<()> {
-        let Plan { target, entry, settings, time, faults, folder, has_exited } = self;
+        let Plan { target, entry, settings, time, faults, folder, own, has_exited } = self;
         entry.check()?;
         let settings = Settings { has_replays: faults.contains(&Fault::Replay), ..settings };
-        let workload = Workload::prepare(settings, &mut entry.driver())?;
+        let mut workload = Workload::prepare(settings, &mut entry.driver())?;
         bar.suspend(|| workload.notes.iter().for_each(output::tell));
-        let has_network = Fault::OF_NETWORK.iter().any(|fault| faults.contains(fault));
+        // The proxy also logs in for a real client.
+        let has_network =
+            Fault::OF_NETWORK.iter().any(|fault| faults.contains(fault)) || workload.settings.client.is_some();
         let network =
             has_network.then(|| Network::start(target, &workload)).transpose().context("cannot start the proxy")?;
         let proxied =
             network.as_ref().map(|network| Entry::at(vec![network.address()], Security::default())).transpose()?;
+        workload.bootstrap = network.iter().map(|network| network.address().to_string()).collect();
         let (path, nodes) = (folder.join(FILE), Nodes::new(target, entry, folder)?);
         crate::report::remove_pages(folder)?;
         let log = Log::create(&path, &workload.head(run, peer, repeat)).map_err(|error| explain(&path, error))?;
@@ -160,7 +167,10 @@ impl Plan<'_> {
             std::thread::scope(|scope| {
                 scope.spawn(|| network.iter().for_each(|network| network.strike(stage, &faults)));
                 scope.spawn(|| network.iter().for_each(|network| network.replay(stage)));
-                scope.spawn(|| nodes.strike(stage, &faults));
+                scope.spawn(|| match own {
+                    Some(server) if faults.contains(&Fault::Move) => own::keep_moving(server, stage),
+                    _ => nodes.strike(stage, &faults),
+                });
                 watch(stage, time, bar, has_exited);
                 bar.set_message("healing the faults");
             });

@@ -1,5 +1,6 @@
 //! The clients of a run. Each is a thread with a driver of its own, and notes what it does in the history.
 
+mod client;
 mod group;
 mod payload;
 mod readers;
@@ -14,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use records::Codec;
 
+pub use self::client::Client;
 use self::worker::Worker;
 use super::Log;
 use super::event::{Head, Op, Part, Place, Process};
@@ -22,6 +24,7 @@ use crate::driver::{Driver, Partition};
 use crate::format::Format;
 use crate::interrupt::{interrupted, pause};
 use crate::parallel::{in_parts, locked};
+use crate::peer::session::Feature;
 use crate::rows::{Peer, Run};
 
 /// The process that stands for the suite itself, with its faults.
@@ -47,6 +50,8 @@ pub struct Settings {
     pub topic_configs: BTreeMap<String, String>,
     /// Whether the network may send a request again, so that a refusal is not final.
     pub has_replays: bool,
+    /// The real client that does the work in place of the suite's own.
+    pub client: Option<Client>,
 }
 
 impl Settings {
@@ -63,6 +68,7 @@ impl Settings {
             old_transactions: false,
             topic_configs: BTreeMap::new(),
             has_replays: false,
+            client: None,
         }
     }
 }
@@ -87,6 +93,14 @@ const JOBS: [Job; 5] = [
     Job { part: Part::Groups, name: "member", count: 3, work: group::consume },
 ];
 
+/// What a real client does, each with the feature that it takes. Without that, the suite's own client stands in.
+const JOBS_OF_CLIENT: [(Feature, Job); 4] = [
+    (Feature::Producer, Job { count: 2, work: client::produce, ..JOBS[0] }),
+    (Feature::Consumer, Job { work: client::follow, ..JOBS[1] }),
+    (Feature::Transactions, Job { count: 1, work: client::transact, ..JOBS[2] }),
+    (Feature::Group, Job { count: 2, work: client::consume, ..JOBS[4] }),
+];
+
 /// The topics of a run, and the work that its broker supports.
 #[derive(Debug)]
 pub struct Workload {
@@ -97,6 +111,10 @@ pub struct Workload {
     pub is_idempotent: bool,
     /// What the user should know about this run.
     pub notes: Vec<String>,
+    /// The address that a real client gets.
+    pub bootstrap: String,
+    /// Whether its group has the protocol of KIP-848.
+    has_new_groups: bool,
     transactions: Transactions,
     codecs: Vec<Codec>,
     left_out: BTreeMap<Part, String>,
@@ -113,6 +131,8 @@ pub struct Stage<'s> {
     /// The number of batches that each process has had acknowledged.
     acknowledged: Vec<AtomicU64>,
     has_stopped: AtomicBool,
+    /// The offset after all that a real client's group has read, by partition.
+    reached_by_group: Mutex<[i64; PARTITIONS as usize]>,
 }
 
 impl Stage<'_> {
@@ -169,13 +189,26 @@ impl Stage<'_> {
 impl Workload {
     /// Each process after the suite's, with its name.
     fn jobs(&self) -> impl Iterator<Item = (Job, String)> {
-        let jobs = JOBS.into_iter().filter(|job| !self.left_out.contains_key(&job.part));
+        let of_client = |own: Job| {
+            let has = |feature| self.settings.client.as_ref().is_some_and(|client| client.has(feature));
+            JOBS_OF_CLIENT
+                .into_iter()
+                .find(|(feature, job)| job.name == own.name && has(*feature))
+                .map_or(own, |(_, job)| job)
+        };
+        let jobs = JOBS.into_iter().filter(|job| !self.left_out.contains_key(&job.part)).map(of_client);
         jobs.flat_map(|job| (1..=job.count).map(move |number| (job, format!("{}-{number}", job.name))))
     }
 
     /// The process that uses a transactional id.
     pub fn process_of(&self, transactional_id: &str) -> Option<Process> {
         (1..).zip(self.jobs()).find(|(_, (_, name))| self.named(name) == transactional_id).map(|(process, _)| process)
+    }
+
+    /// The group and the transactional ids of a real client.
+    pub fn coordinated(&self) -> impl Iterator<Item = String> {
+        let transactors = self.jobs().filter(|(job, _)| job.part == Part::Transactions);
+        transactors.map(|(_, name)| self.named(&name)).chain([self.named("group")])
     }
 
     fn named(&self, what: &str) -> String {
@@ -195,6 +228,7 @@ impl Workload {
             processes: ["suite".to_owned()].into_iter().chain(jobs).chain(["final-reader".to_owned()]).collect(),
             left_out: self.left_out.clone(),
             weakened_by: self.weakened_by.clone(),
+            may_repeat: self.settings.client.is_some() && !self.is_idempotent,
             patience_seconds: self.settings.patience.as_secs(),
         }
     }
@@ -210,6 +244,7 @@ impl Workload {
             pace: Instant::now().into(),
             acknowledged: (0..=last).map(|_| 0.into()).collect(),
             has_stopped: false.into(),
+            reached_by_group: Mutex::default(),
         };
         std::thread::scope(|scope| {
             for (process, (job, name)) in (1..).zip(self.jobs()) {

@@ -4,6 +4,7 @@ use std::io::Write as _;
 
 use codec::properties::choices;
 use records::{BatchWriter, NewRecord, Record};
+use serde_json::{Value as Json, json};
 
 use crate::history::event::{Defect, Value};
 
@@ -15,6 +16,10 @@ pub struct Payloads {
     seed: u64,
     text: Vec<u8>,
     buffer: Vec<u8>,
+}
+
+fn claimed(value: &[u8]) -> Option<Value> {
+    str::from_utf8(&value[..value.iter().take(20).position(|byte| *byte == b':')?]).ok()?.parse().ok()
 }
 
 impl Payloads {
@@ -50,12 +55,26 @@ impl Payloads {
         }
     }
 
-    /// Returns the number that a record claims, and its defect if it has one.
-    pub fn check(&mut self, record: &Record) -> (Option<Value>, Option<Defect>) {
-        let digits = record.value.and_then(|value| value.get(..value.iter().take(20).position(|byte| *byte == b':')?));
-        let Some(number) = digits.and_then(|digits| str::from_utf8(digits).ok()?.parse().ok()) else {
+    /// Returns a record as an adapter takes it.
+    pub fn as_json(&mut self, number: Value) -> Json {
+        let (value, key, header) = self.of(number);
+        let text = String::from_utf8_lossy;
+        let headers = Json::from_iter(header.map(|header| json!({ "Key": text(HEADER), "Value": text(header) })));
+        json!({ "Key": key.map(text), "Value": text(value), "Headers": headers })
+    }
+
+    /// Like `check`, for a record that an adapter returns without its headers.
+    pub fn check_json(&mut self, key: &Json, value: &Json) -> (Option<Value>, Option<Defect>) {
+        let Some(number) = value.as_str().and_then(|value| claimed(value.as_bytes())) else {
             return (None, Some(Defect::Foreign));
         };
+        let due = self.as_json(number);
+        (Some(number), ((key, value) != (&due["Key"], &due["Value"])).then_some(Defect::Changed))
+    }
+
+    /// Returns the number that a record claims, and its defect if it has one.
+    pub fn check(&mut self, record: &Record) -> (Option<Value>, Option<Defect>) {
+        let Some(number) = record.value.and_then(claimed) else { return (None, Some(Defect::Foreign)) };
         let (value, key, header) = self.of(number);
         let is_same = (record.value, record.key) == (Some(value), key)
             && record.headers().eq(header.map(|header| (HEADER, Some(header))));

@@ -9,10 +9,11 @@ use messages::owned::create_topics_request::{CreatableTopic, CreatableTopicConfi
 use messages::owned::*;
 use records::Codec;
 
-use super::{PARTITIONS, Settings, Workload};
+use super::{PARTITIONS, Settings, Workload, client};
 use crate::driver::producer::{Producer, Transactions};
 use crate::driver::{Caller, Driver, Error, Partition, Route, admin, cluster, retrying};
 use crate::history::event::Part;
+use crate::peer::session::Feature;
 
 /// How long a new topic or a first producer id may take.
 const READY: Duration = Duration::from_secs(30);
@@ -71,6 +72,7 @@ impl Workload {
             let unchosen = (!settings.parts.contains(&part)).then(|| "--work does not list it".to_owned());
             left_out.extend(unchosen.or_else(|| lack(needs)).map(|why| (part, why)));
         }
+        left_out.extend(settings.client.iter().flat_map(client::left_out));
         let mut notes = Vec::new();
         let started = retrying(Instant::now() + READY, Error::is_transient, || Producer::start(caller, None));
         let is_idempotent = started.as_ref().is_ok_and(Producer::is_idempotent);
@@ -79,6 +81,11 @@ impl Workload {
                 started.err().map_or_else(|| "the broker assigns no producer id".to_owned(), |error| error.to_string());
             notes.push(format!("the producers are not idempotent, and never retry a write in doubt: {why}"));
         }
+        let has = |feature| settings.client.as_ref().is_none_or(|client| client.has(feature));
+        let is_idempotent = is_idempotent && has(Feature::Idempotent);
+        let has_new_groups = settings.seed.is_multiple_of(2)
+            && has(Feature::ConsumerProtocol)
+            && lack(&[&[need::<ConsumerGroupHeartbeatRequest>(1)]]).is_none();
         let mut codecs = vec![Codec::None, Codec::None, Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4];
         codecs.extend(lack(&[&[need::<ProduceRequest>(7), need::<FetchRequest>(10)]]).is_none().then_some(Codec::Zstd));
         let has_versions =
@@ -93,6 +100,8 @@ impl Workload {
             replicas,
             is_idempotent,
             notes,
+            bootstrap: String::new(),
+            has_new_groups,
             transactions,
             codecs,
             left_out,

@@ -154,7 +154,11 @@ impl<'w> Worker<'w> {
             Error::Refused(_, ErrorCode::CONCURRENT_TRANSACTIONS | ErrorCode::UNSTABLE_OFFSET_COMMIT) => {}
             _ => self.driver.ask_another(),
         }
-        let what = error.to_string();
+        self.trouble(error.to_string());
+    }
+
+    /// Notes an error, unless it is the same as the last.
+    pub fn trouble(&mut self, what: String) {
         if what != self.last_trouble && !crate::interrupt::interrupted() {
             self.note(Op::Trouble { part: self.part, what: what.clone() });
             self.last_trouble = what;

@@ -177,6 +177,7 @@ fn caught_by_stress(fault: Option<&'static Fault>, seed: u64, time: Duration) ->
         time,
         faults: [].into(),
         folder: folder.path(),
+        own: None,
         has_exited: &|| false,
     };
     plan.run(Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker), Vec::new(), &ProgressBar::hidden())?;

@@ -1,0 +1,272 @@
+//! The work of a real client. Each process of the history is one process of its adapter, with one session at a time.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Value as Json, json};
+
+use super::PARTITIONS;
+use super::worker::Worker;
+use crate::history::event::{Op, Part, Phase, Place, Span, Time};
+use crate::parallel::locked;
+use crate::peer::session::{Consumed, Feature, Flushed, NoValue, Polled, Receipt, value_of};
+use crate::peer::{Adapter, Answer, CLOSE, Launch, broke_protocol};
+
+/// A member that was killed holds up its group for this long.
+const SESSION_MS: u64 = 10_000;
+
+/// A client whose adapter has sessions.
+#[derive(Clone, Debug)]
+pub struct Client {
+    pub launch: Launch,
+    pub features: BTreeSet<Feature>,
+}
+
+impl Client {
+    pub fn has(&self, feature: Feature) -> bool {
+        self.features.contains(&feature)
+    }
+}
+
+struct Session<'s, 'w> {
+    worker: &'s mut Worker<'w>,
+    adapter: Adapter,
+    /// Whether the adapter still has the client.
+    is_open: bool,
+}
+
+/// Opens a client with these settings, and again whenever `work` has given it up.
+fn sessions(worker: &mut Worker, mut settings: Json, work: impl Fn(&mut Session) -> Option<()>) {
+    let Some(client) = &worker.stage.workload.settings.client else { return };
+    let adapter = match Adapter::start(client.launch.clone()) {
+        Ok(adapter) => adapter,
+        Err(error) => return worker.stage.stop(format!("{error:#}")),
+    };
+    settings["bootstrap"] = worker.stage.workload.bootstrap.clone().into();
+    let mut session = Session { worker, adapter, is_open: false };
+    while session.worker.goes_on() {
+        session.is_open = true;
+        if session.call::<IgnoredAny>("open", settings.clone()).is_ok() {
+            work(&mut session);
+        }
+        if session.is_open {
+            _ = session.call::<IgnoredAny>(CLOSE, json!({}));
+        }
+        session.worker.back_off();
+    }
+    session.adapter.stop();
+}
+
+impl Session<'_, '_> {
+    /// Makes a call, and again while the library asks for that. The error is for the history.
+    fn call<T: DeserializeOwned>(&mut self, op: &str, mut message: Json) -> Result<T, String> {
+        let (stage, started) = (self.worker.stage, Instant::now());
+        let patience = stage.workload.settings.patience;
+        (message["op"], message["client"]) = (op.into(), "c".into());
+        let fatal = loop {
+            match value_of(self.adapter.call(message.clone(), patience)) {
+                Ok(value) => return Ok(value),
+                Err(NoValue::Failed(reported)) if reported.retriable && started.elapsed() < patience => {
+                    self.worker.back_off()
+                }
+                Err(NoValue::Failed(reported)) => return Err(self.trouble(format!("{op}: {}", reported.error))),
+                Err(NoValue::Unsupported(why)) if op == CLOSE => return Err(why),
+                Err(NoValue::Lost(lost @ Answer::Hung(_))) => {
+                    self.is_open = false;
+                    return Err(self.trouble(format!("{op}: {}", lost.told())));
+                }
+                Err(NoValue::Lost(lost)) => break lost.told(),
+                Err(NoValue::Broken(what)) => break broke_protocol(&what),
+                Err(NoValue::Panic(what) | NoValue::Unsupported(what) | NoValue::Gap(what)) => break what,
+            }
+        };
+        self.is_open = false;
+        if !crate::interrupt::interrupted() {
+            stage.stop(format!("the client cannot go on after {op}: {fatal}"));
+        }
+        Err(fatal)
+    }
+
+    fn trouble(&mut self, what: String) -> String {
+        self.worker.trouble(what.clone());
+        what
+    }
+
+    /// Sends a few runs of records without waiting, and then flushes. Returns `None` unless all succeed.
+    fn write(&mut self, transaction: Option<Time>) -> Option<()> {
+        let (stage, mut begun, mut handed) = (self.worker.stage, Vec::new(), Ok(IgnoredAny));
+        for _ in 0..=self.worker.choose(6) {
+            let (place, count) = (self.worker.choose(PARTITIONS.into()) as Place, 1 + self.worker.choose(40) as u32);
+            stage.wait_for_turn(count);
+            // The client chooses its own batches, so each record is a send of its own.
+            let records = Json::from_iter((0..count).map(|_| {
+                let (at, value) = stage.log.send(self.worker.process, place, 1, transaction, Vec::new());
+                begun.push(at);
+                let mut record = self.worker.payloads.as_json(value);
+                (record["Topic"], record["Partition"]) = (stage.workload.settings.name.clone().into(), place.into());
+                record
+            }));
+            handed = self.call("send", json!({ "records": records }));
+            if handed.is_err() {
+                break;
+            }
+        }
+        let flushed = handed.and_then(|_| self.call("flush", json!({}))).and_then(|Flushed { sent }| {
+            let wrong = broke_protocol(&format!("`Sent` has {} elements for {} records", sent.len(), begun.len()));
+            if sent.len() == begun.len() { Ok(sent) } else { Err(wrong).inspect_err(|wrong| stage.stop(wrong.clone())) }
+        });
+        let receipts =
+            flushed.unwrap_or_else(|error| vec![Receipt { error: Some(error), ..Receipt::default() }; begun.len()]);
+        for (of, Receipt { offset, error, .. }) in begun.into_iter().zip(&receipts) {
+            self.done(of, offset.filter(|offset| *offset >= 0), error.clone());
+        }
+        match receipts.into_iter().find_map(|receipt| receipt.error) {
+            Some(error) => Err(self.trouble(format!("send: {error}"))).ok(),
+            None => Some(()),
+        }
+    }
+
+    /// A client does not say whether what failed may still take effect.
+    fn done(&self, of: Time, offset: Option<i64>, error: Option<String>) {
+        let phase = if error.is_some() { Phase::Unknown } else { Phase::Ok };
+        self.worker.begin(Op::Done { of, phase, offset, error: error.unwrap_or_default(), bytes: String::new() });
+    }
+
+    fn one_transaction(&mut self) -> Option<()> {
+        self.call::<IgnoredAny>("begin", json!({})).ok()?;
+        let transaction = self.worker.begin(Op::Begin);
+        let commits = self.write(Some(transaction)).is_some() && self.worker.choose(5) > 0;
+        self.is_open.then_some(())?;
+        let (op, end) = match commits {
+            true => ("commit_transaction", Op::Commit { transaction }),
+            false => ("abort_transaction", Op::Abort { transaction }),
+        };
+        let (of, ended) = (self.worker.begin(end), self.call::<IgnoredAny>(op, json!({})));
+        self.done(of, None, ended.clone().err());
+        ended.ok().map(drop)
+    }
+
+    /// Polls once. Returns the records of each partition, or `None` if the client is gone.
+    fn poll(&mut self) -> Option<BTreeMap<Place, Vec<Span>>> {
+        let polled: Polled = self.call("poll", json!({ "timeout_ms": 200 })).unwrap_or_default();
+        polled.errors.into_iter().for_each(|reported| _ = self.trouble(format!("poll: {}", reported.error)));
+        if polled.records.is_empty() {
+            self.worker.stage.sleep(Duration::from_millis(10));
+        }
+        let mut spans: BTreeMap<Place, Vec<Span>> = BTreeMap::new();
+        for Consumed { partition, offset, key, value } in polled.records {
+            let Some(place) = Place::try_from(partition).ok().filter(|place| *place < PARTITIONS) else {
+                self.worker.stage.stop(broke_protocol(&format!("poll returned the partition {partition}")));
+                return None;
+            };
+            let (number, defect) = self.worker.payloads.check_json(&key, &value);
+            if let Some(defect) = defect {
+                let what = crate::output::cut(&format!("the client returned the key {key} and the value {value}"));
+                self.worker.begin(Op::Defect {
+                    partition: place,
+                    offset,
+                    defect,
+                    count: 1,
+                    what,
+                    bytes: String::new(),
+                });
+            }
+            spans.entry(place).or_default().extend(number.map(|number| Span(offset, number, 1, -1, String::new())));
+        }
+        self.is_open.then_some(spans)
+    }
+
+    /// Notes a read from an offset on, and returns the offset after it.
+    fn read(&self, partition: Place, from: i64, seek: bool, spans: Vec<Span>) -> i64 {
+        let next = spans.iter().map(|span| span.0.saturating_add(1)).fold(from, i64::max);
+        self.worker.begin(Op::Read { partition, from, next, seek, transaction: None, spans });
+        next
+    }
+}
+
+fn consumer(worker: &Worker) -> Json {
+    let client = worker.stage.workload.settings.client.as_ref();
+    json!({ "kind": "consumer", "read_committed": client.is_some_and(|client| client.has(Feature::ReadCommitted)) })
+}
+
+pub fn produce(worker: &mut Worker) {
+    let mut settings = json!({ "kind": "producer" });
+    if worker.stage.workload.is_idempotent {
+        settings["idempotent"] = true.into();
+    }
+    sessions(worker, settings, |session| {
+        // An application goes on after a failed record, but not for ever.
+        let mut failures = 0;
+        while session.worker.goes_on() && session.is_open && failures < 3 {
+            failures = if session.write(None).is_some() { 0 } else { failures + 1 };
+        }
+        None
+    });
+}
+
+pub fn transact(worker: &mut Worker) {
+    let id = worker.stage.workload.named(&worker.name);
+    sessions(worker, json!({ "kind": "producer", "transactional_id": id }), |session| {
+        while session.worker.goes_on() {
+            session.one_transaction()?;
+        }
+        None
+    });
+}
+
+/// Reads all partitions from their start, without a group.
+pub fn follow(worker: &mut Worker) {
+    let topic = worker.stage.workload.settings.name.clone();
+    let partitions =
+        Json::from_iter((0..PARTITIONS).map(|place| json!({ "Topic": topic, "Partition": place, "Offset": 0 })));
+    sessions(worker, consumer(worker), |session| {
+        session.call::<IgnoredAny>("assign", json!({ "partitions": partitions })).ok()?;
+        let mut positions = BTreeMap::new();
+        while session.worker.goes_on() {
+            for (place, spans) in session.poll()? {
+                let from = positions.get(&place).copied();
+                positions.insert(place, session.read(place, from.unwrap_or(0), from.is_none(), spans));
+            }
+        }
+        None
+    });
+}
+
+/// Reads and commits in a group, and leaves it now and then. A member may go back, but the group must skip nothing.
+pub fn consume(worker: &mut Worker) {
+    let (workload, mut settings) = (worker.stage.workload, consumer(worker));
+    (settings["group"], settings["protocol"]) = (workload.named("group").into(), "consumer".into());
+    if !workload.has_new_groups {
+        (settings["protocol"], settings["heartbeat_ms"]) = ("classic".into(), 500.into());
+        (settings["session_timeout_ms"], settings["rebalance_timeout_ms"]) = (SESSION_MS.into(), SESSION_MS.into());
+    }
+    sessions(worker, settings, |session| {
+        session.call::<IgnoredAny>("subscribe", json!({ "topics": [workload.settings.name] })).ok()?;
+        let until = Instant::now() + Duration::from_secs(8 + session.worker.choose(12));
+        while session.worker.goes_on() && Instant::now() < until {
+            let polled = session.poll()?;
+            for (place, spans) in &polled {
+                let reached = &mut locked(&session.worker.stage.reached_by_group)[usize::from(*place)];
+                for rising in spans.chunk_by(|one, next| one.0 < next.0) {
+                    *reached = session.read(*place, rising[0].0.min(*reached), true, rising.to_vec()).max(*reached);
+                }
+            }
+            if !polled.is_empty() && session.worker.choose(4) == 0 {
+                _ = session.call::<IgnoredAny>("commit", json!({}));
+            }
+        }
+        None
+    });
+}
+
+/// The parts of the work that a client cannot take part in, each with the reason.
+pub fn left_out(client: &Client) -> impl Iterator<Item = (Part, String)> {
+    let lacks = |part, feature: Feature| {
+        (!client.has(feature)).then(|| (part, format!("the client's sessions lack {}", feature.name())))
+    };
+    let copy = (Part::Copy, "a session cannot commit offsets as a member of a group".to_owned());
+    [Some(copy), lacks(Part::Transactions, Feature::ReadCommitted), lacks(Part::Groups, Feature::Group)]
+        .into_iter()
+        .flatten()
+}

@@ -23,7 +23,7 @@ export const received = (Topic, Partition, { offset, key, value }) =>
 // Groups elements that have a `Topic`: pairs of a topic and its elements.
 export const byTopic = all => [...new Set(all.map(one => one.Topic))].map(topic => [topic, all.filter(one => one.Topic === topic)])
 
-// The open sessions of an adapter. `producer` and `consumer` open one, and `failure` converts an error to a reply.
+// The open sessions of an adapter. `producer` and `consumer` open one, and `failure(error, op)` converts an error to a reply.
 export class Sessions {
   #open = new Map()
 
@@ -51,7 +51,7 @@ export class Sessions {
       const value = await session[op](asked)
       return { value: op === 'flush' || op === 'poll' ? value : {} }
     } catch (error) {
-      return this.failure(error)
+      return this.failure(error, op)
     }
   }
 }

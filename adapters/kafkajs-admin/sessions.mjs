@@ -9,12 +9,14 @@ import { Inbox, Sessions, byTopic, fetchWait, given, logins, placeOf, producerSe
 const usualFetchWait = 5000
 const usualHeartbeat = 3000
 
-const failure = error => {
+const failure = (error, op) => {
   // The error that caused the retries has the broker's code.
   let cause = error
   while (cause.originalError ?? cause.cause) cause = cause.originalError ?? cause.cause
   const code = [error, cause].find(one => Number.isInteger(one.code))?.code
-  return given({ error: `${error.name}: ${error.message}`, code, retriable: error.retriable || undefined })
+  // The library allows one attempt to end a transaction, whatever the error says.
+  const isRetriable = error.retriable && !op?.endsWith('_transaction')
+  return given({ error: `${error.name}: ${error.message}`, code, retriable: isRetriable || undefined })
 }
 
 const connected = async client => {

@@ -1,7 +1,7 @@
-// Shows faults of Sarama's ClusterAdmin without the suite. A broker sends fixed bytes, and the proof prints what an
+// Shows faults of Sarama without the suite. A broker sends fixed bytes, and the proof prints what an
 // application sees.
 //
-// `proof FAULT`, where FAULT is `null`, `missing`, `tags`, `version`, `short` or `handshake`.
+// `proof FAULT`, where FAULT is `null`, `missing`, `tags`, `version`, `short`, `handshake` or `commit`.
 package main
 
 import (
@@ -23,6 +23,10 @@ var short atomic.Bool
 
 func main() {
 	fault := os.Args[1]
+	if fault == "commit" {
+		commits()
+		return
+	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		panic(err)

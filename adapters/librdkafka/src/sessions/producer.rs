@@ -1,26 +1,36 @@
 //! The producer of a session.
 
-use std::cell::RefCell;
-use std::ffi::{c_int, c_void};
+use std::cell::{Cell, RefCell};
+use std::ffi::{c_char, c_int, c_void};
 use std::rc::Rc;
 
+use rd::rd_kafka_resp_err_t as Code;
 use rdkafka_sys as rd;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Failed, NO_TIMEOUT, Open, Position, Settings, check, list, set};
 use crate::messages::{self, Message, checked};
-use crate::native::{self, Client, Owned};
+use crate::native::{self, Client, Owned, text};
 use crate::records::Record;
 
 /// `RD_KAFKA_PARTITION_UA`: the partitioner chooses.
 const ANY_PARTITION: i32 = -1;
 
-/// The result of each record since the last flush, or null before its delivery report.
-type Reports = RefCell<Vec<Value>>;
+/// How long a flush goes on after an alarm. A fatal error comes before the reports of the records that it fails.
+const AFTER_ALARM_MS: c_int = 1_000;
+
+/// What the callbacks were told. The library calls them inside a flush, in the thread of that call.
+#[derive(Default)]
+struct Reports {
+    /// The result of each record since the last flush, or null before its delivery report.
+    sent: RefCell<Vec<Value>>,
+    /// A fatal error or a rejected login. Only the error callback tells of these, while the records go on waiting.
+    alarm: Cell<Option<Failed>>,
+}
 
 pub(super) struct Producer {
-    // The client is dropped first, because its callback uses the reports.
+    // The client is dropped first, because its callbacks use the reports.
     client: Client,
     reports: Rc<Reports>,
 }
@@ -45,6 +55,7 @@ impl Producer {
         let client = Client::with(rd::rd_kafka_type_t::RD_KAFKA_PRODUCER, &settings, |conf| unsafe {
             rd::rd_kafka_conf_set_opaque(conf, Rc::as_ptr(&reports).cast_mut().cast());
             rd::rd_kafka_conf_set_dr_msg_cb(conf, Some(delivered));
+            rd::rd_kafka_conf_set_error_cb(conf, Some(failed));
         })?;
         Ok(Producer { client, reports })
     }
@@ -59,10 +70,7 @@ impl Producer {
                 }
                 "open" | "close" => {}
                 "send" => Vec::<Outgoing>::deserialize(&message["records"])?.iter().for_each(|one| self.send(one)),
-                "flush" => {
-                    checked(rd::rd_kafka_flush(client, NO_TIMEOUT) as c_int)?;
-                    return Ok(json!({ "Sent": self.reports.take() }));
-                }
+                "flush" => return self.flush(),
                 "begin" => check(rd::rd_kafka_begin_transaction(client))?,
                 "send_offsets" => self.send_offsets(message)?,
                 "commit_transaction" => check(rd::rd_kafka_commit_transaction(client, NO_TIMEOUT))?,
@@ -74,9 +82,25 @@ impl Producer {
     }
 
     fn send(&self, one: &Outgoing) {
-        let place = self.reports.borrow().len();
+        let place = self.reports.sent.borrow().len();
         let sent = messages::send(&self.client, place, &one.topic, one.partition.unwrap_or(ANY_PARTITION), &one.record);
-        self.reports.borrow_mut().push(sent.map_or_else(|failure| Failed::from(failure).0, |()| Value::Null));
+        self.reports.sent.borrow_mut().push(sent.map_or_else(|failure| Failed::from(failure).0, |()| Value::Null));
+    }
+
+    fn flush(&self) -> Result<Value, Failed> {
+        // SAFETY: the client is alive.
+        let flush = |timeout_ms| checked(unsafe { rd::rd_kafka_flush(self.client.ptr(), timeout_ms) } as c_int);
+        let flushed = flush(NO_TIMEOUT);
+        match self.reports.alarm.take() {
+            None => flushed?,
+            Some(alarm) => {
+                let _ = flush(AFTER_ALARM_MS);
+                if self.reports.sent.borrow().contains(&Value::Null) {
+                    return Err(alarm);
+                }
+            }
+        }
+        Ok(json!({ "Sent": self.reports.sent.take() }))
     }
 
     fn send_offsets(&self, message: &Value) -> Result<(), Failed> {
@@ -92,13 +116,23 @@ impl Producer {
     }
 }
 
-/// The library calls this inside a flush, in the thread of that call.
 unsafe extern "C" fn delivered(_: *mut rd::rd_kafka_t, message: *const rd::rd_kafka_message_t, reports: *mut c_void) {
     // SAFETY: the message lives during this call, and `Producer::new` chose the last argument.
     let (message, reports) = unsafe { (&*message.cast::<Message>(), &*reports.cast::<Reports>()) };
-    reports.borrow_mut()[message.opaque.addr()] = match checked(message.error) {
+    reports.sent.borrow_mut()[message.opaque.addr()] = match checked(message.error) {
         Ok(()) if message.offset < 0 => json!({ "Partition": message.partition }),
         Ok(()) => json!({ "Partition": message.partition, "Offset": message.offset }),
         Err(failure) => Failed::from(failure).0,
     };
+}
+
+/// Interrupts the flush for an alarm. The documentation calls the other errors informational.
+unsafe extern "C" fn failed(client: *mut rd::rd_kafka_t, code: c_int, reason: *const c_char, reports: *mut c_void) {
+    if code == Code::RD_KAFKA_RESP_ERR__FATAL as c_int || code == Code::RD_KAFKA_RESP_ERR__AUTHENTICATION as c_int {
+        // SAFETY: the client and the text live during this call, and `Producer::new` chose the last argument.
+        unsafe {
+            (*reports.cast::<Reports>()).alarm.set(Some(Failed::new(code, text(reason))));
+            rd::rd_kafka_yield(client);
+        }
+    }
 }

@@ -8,12 +8,12 @@ import struct
 import threading
 from collections.abc import Callable
 
-PRODUCE, FETCH, LIST_OFFSETS, METADATA, FIND_COORDINATOR, API_VERSIONS = 0, 1, 2, 3, 10, 18
+PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_FETCH, FIND_COORDINATOR, API_VERSIONS = 0, 1, 2, 3, 9, 10, 18
 INIT_PRODUCER_ID, ADD_PARTITIONS_TO_TXN, ADD_OFFSETS_TO_TXN, END_TXN, TXN_OFFSET_COMMIT = 22, 24, 25, 26, 28
 
 # The highest version of each API. The lowest is 0.
 VERSIONS = {
-    PRODUCE: 3, FETCH: 5, LIST_OFFSETS: 2, METADATA: 4, FIND_COORDINATOR: 1, API_VERSIONS: 0,
+    PRODUCE: 3, FETCH: 5, LIST_OFFSETS: 2, METADATA: 4, OFFSET_FETCH: 3, FIND_COORDINATOR: 1, API_VERSIONS: 0,
     INIT_PRODUCER_ID: 0, ADD_PARTITIONS_TO_TXN: 0, ADD_OFFSETS_TO_TXN: 0, END_TXN: 0, TXN_OFFSET_COMMIT: 0,
 }
 UNSUPPORTED_VERSION = 35
@@ -97,6 +97,7 @@ class Broker:
             METADATA: self.metadata,
             FIND_COORDINATOR: lambda request: (pack("ihh", 0, 0, -1) if request.version else pack("h", 0)) + self.node,
             INIT_PRODUCER_ID: lambda _: pack("ihqh", 0, 0, 1, 0),
+            ADD_PARTITIONS_TO_TXN: lambda _: pack("i", 0) + of_topic([pack("ih", 0, 0)]),
             ADD_OFFSETS_TO_TXN: lambda _: pack("ih", 0, 0),
             END_TXN: lambda _: pack("ih", 0, 0),
             **answers,

@@ -123,6 +123,8 @@ class ConsumerSession:
         self.consumer = Consumer(settings)
         self.news = News()
         self.records: list[dict] = []
+        # The partitions of the records that polls have returned since the last commit.
+        self.uncommitted: set[tuple[str, int]] = set()
 
     def assign(self, asked: dict) -> None:
         self.consumer.assign([at_offset(one) for one in asked["partitions"]])
@@ -134,6 +136,7 @@ class ConsumerSession:
                 # The next owner starts at the committed offset, so it gets the records that this poll has gathered.
                 gone = {(one.topic, one.partition) for one in partitions}
                 self.records = [one for one in self.records if (one["Topic"], one["Partition"]) not in gone]
+                self.uncommitted -= gone
 
         changes = {"on_assign": "assigned", "on_revoke": "revoked", "on_lost": "lost"}
         self.consumer.subscribe(asked["topics"], **{name: functools.partial(told, change) for name, change in changes.items()})
@@ -149,6 +152,7 @@ class ConsumerSession:
                 limit = 0
         except KafkaException as error:
             self.news.errors.append(failure(error))
+        self.uncommitted.update((one["Topic"], one["Partition"]) for one in self.records)
         return self.news.polled(self.records)
 
     def seek(self, asked: dict) -> None:
@@ -159,12 +163,13 @@ class ConsumerSession:
             partitions = self.consumer.commit(asynchronous=False)
         except KafkaException as error:
             # This is how the library says that there is nothing to commit.
-            if error.args[0].code() == KafkaError._NO_OFFSET:
+            if error.args[0].code() == KafkaError._NO_OFFSET and not self.uncommitted:
                 return
             raise
         for one in partitions:
             if one.error:
                 raise KafkaException(one.error)
+        self.uncommitted.clear()
 
     def close(self, _: dict) -> None:
         self.consumer.close()

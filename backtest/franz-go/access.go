@@ -1,0 +1,1 @@
+../../adapters/kadm/access.go

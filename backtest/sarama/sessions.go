@@ -1,0 +1,1 @@
+../../adapters/sarama-admin/sessions.go

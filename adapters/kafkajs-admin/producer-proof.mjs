@@ -3,10 +3,10 @@
 //
 // `producer-proof.mjs NODE_MODULES FAULT`, where FAULT is a key of `faults`.
 
-import { once } from 'node:events'
 import { createRequire } from 'node:module'
-import { createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+
+import { array, int16, int32, int64, startNodes, text } from '../javascript/scripted-broker.mjs'
 
 const [modules, fault] = process.argv.slice(2)
 const { Kafka, logLevel } = createRequire(import.meta.url)(`${modules}/kafkajs`)
@@ -37,12 +37,6 @@ const faults = {
     return unknownServerError
   },
 }
-
-const int16 = number => Buffer.from([(number >> 8) & 255, number & 255])
-const int32 = number => Buffer.concat([int16(number >> 16), int16(number)])
-const int64 = number => Buffer.concat([int32(number >> 31), int32(number)])
-const text = value => Buffer.concat([int16(value.length), Buffer.from(value)])
-const array = elements => Buffer.concat([int32(elements.length), ...elements.flat()])
 
 let hasStruck = false
 const write = async (node, partition, batch) => {
@@ -84,24 +78,7 @@ const answers = {
   18: () => [int16(0), array([[0, 3, 3], [3, 1, 1], [18, 0, 2], [22, 0, 0]].map(api => api.map(int16))), int32(0)],
   22: () => [int32(0), int16(0), int64(1), int16(0)],
 }
-
-const listen = async node => {
-  const server = createServer(async client => {
-    let buffered = Buffer.alloc(0)
-    for await (const data of client) {
-      buffered = Buffer.concat([buffered, data])
-      while (buffered.length >= 4 && buffered.length >= 4 + buffered.readInt32BE()) {
-        const request = buffered.subarray(4, 4 + buffered.readInt32BE())
-        buffered = buffered.subarray(4 + request.length)
-        const answer = Buffer.concat([request.subarray(4, 8), ...(await answers[request.readInt16BE()](node, request))])
-        client.write(Buffer.concat([int32(answer.length), answer]))
-      }
-    }
-  })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  return server.address().port
-}
-const ports = await Promise.all([0, 1, 2].map(listen))
+const ports = await startNodes(3, answers)
 
 const kafka = new Kafka({ brokers: [`127.0.0.1:${ports[0]}`], logLevel: logLevel.NOTHING })
 const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1 })

@@ -58,6 +58,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
         faults: faults(matrix),
         timelines: matrix.rows().filter_map(timeline::Drawing::of).collect(),
         kip569: super::kip569::lines(matrix),
+        partitioners: super::partitioners::lines(matrix),
         roles,
         catalogue,
     };
@@ -88,6 +89,7 @@ struct Page<'a> {
     faults: Vec<FaultLine<'a>>,
     timelines: Vec<timeline::Drawing<'a>>,
     kip569: Vec<[String; 6]>,
+    partitioners: Vec<[String; 3]>,
     roles: Vec<RolePart<'a>>,
     /// See [`packed::pack`].
     catalogue: String,

@@ -55,6 +55,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
     }
     page += "\n</details>\n";
     page += &super::kip569::markdown(matrix);
+    page += &super::partitioners::markdown(matrix);
     if matrix.rows().any(|row| !row.ran()) {
         page += "\n## Not run\n\n";
         for row in matrix.rows().filter(|row| !row.ran()) {

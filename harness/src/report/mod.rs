@@ -22,6 +22,7 @@ mod kip569;
 pub mod markdown;
 pub mod matrix;
 pub mod merge;
+mod partitioners;
 mod state;
 pub mod success;
 pub mod terminal;

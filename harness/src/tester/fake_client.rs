@@ -19,6 +19,7 @@ mod check;
 mod connection;
 mod faults;
 mod records;
+mod sessions;
 pub use check::{Checked, check};
 use connection::Connection;
 pub use faults::FAULTS;
@@ -36,6 +37,12 @@ pub struct Fault {
     pub cases: &'static str,
     /// The class of the expected deviation. `None` for permitted behavior, which no case may report.
     pub class: Option<Class>,
+}
+
+impl Fault {
+    fn is_of_sessions(&self) -> bool {
+        self.cases.contains("/session-")
+    }
 }
 
 /// Why a call has no results.
@@ -66,6 +73,7 @@ pub struct FakeClient {
     /// The named client objects that have written or read records. A driver is taken out while it works, so a panic
     /// leaves none half changed.
     drivers: AssertUnwindSafe<BTreeMap<String, Driver>>,
+    sessions: AssertUnwindSafe<BTreeMap<String, sessions::Session>>,
 }
 
 /// The state that a client object keeps between calls: its connections, by address.
@@ -94,7 +102,21 @@ impl FakeClient {
             _ => json!({ "validate_only": true }),
         };
         let operations: BTreeMap<&str, Json> = operations().map(|(name, api)| (name, of(api))).collect();
-        json!({ "protocol": 1, "peer": "fake-client", "version": "1", "language": "rust", "operations": operations })
+        let mut handshake = json!({ "protocol": 1, "peer": "fake-client", "version": "1", "language": "rust", "operations": operations });
+        if FAULTS.iter().any(|fault| self.is(fault.name) && fault.is_of_sessions()) {
+            handshake["sessions"] = json!(sessions::FEATURES);
+        }
+        handshake
+    }
+
+    /// Handles a message if it is for a session.
+    fn in_session(&mut self, message: &Json) -> Option<anyhow::Result<Json>> {
+        let name = message["client"].as_str()?;
+        if message["op"] != "open" {
+            return Some(self.sessions.get_mut(name)?.perform(message));
+        }
+        let opened = sessions::Session::open(self.fault, message);
+        Some(opened.map(|session| self.sessions.insert(name.to_owned(), session)).map(|_| json!({})))
     }
 
     /// Handles a message of the adapter protocol. The reply has no id.
@@ -104,7 +126,11 @@ impl FakeClient {
             let name = name.unwrap_or_default();
             self.objects.remove(&name);
             self.drivers.remove(&name);
+            self.sessions.remove(&name);
             return Answer::Line(json!({ "value": {} }));
+        } else if let Some(done) = self.in_session(message) {
+            let failure = |error: anyhow::Error| json!({ "error": error.to_string() });
+            return Answer::Line(done.map_or_else(failure, |value| json!({ "value": value })));
         }
         let apis = operations().filter(|(operation, _)| message["op"] == *operation).map(|(_, api)| api);
         // If two APIs implement the operation, prefer the newer one, which has the higher key.

@@ -1,6 +1,6 @@
 //! Cases in which the cluster changes under a client.
 
-use super::plan::Step::{self, Append, Change as Undergo, Drain, Flush, Linger, Open, Pause, Send, SendTo, Settle};
+use super::plan::Step::{self, Change as Undergo, *};
 use super::plan::{Due, Plan, Who};
 use super::works::Work::{self, Commit, Consumer, Group, Idempotent, NewMember, Offsets, Producer};
 use super::{About, SessionCase};
@@ -26,8 +26,14 @@ fn of_roles() -> Vec<SessionCase> {
     let mut add = |works: &[Work], about: &About, told, steps: &[Step]| {
         cases.extend(works.iter().map(|work| work.case(about, told, work.around(&[], steps))));
     };
-    let all = [Producer, Idempotent, Commit, Consumer, Group, NewMember];
-    add(&all, &ROUTING, ("leaders-move", " when the leaders move"), &[Undergo(MoveLeaders)]);
+    let (all, told) =
+        ([Producer, Consumer, Idempotent, Commit, Group, NewMember], ("leaders-move", " when the leaders move"));
+    // Leader epochs came with version 7, and topic ids with version 10.
+    add(&all[..2], &About { versions: 4..=13, ..ROUTING }, told, &[Undergo(MoveLeaders)]);
+    add(&all[2..], &ROUTING, told, &[Undergo(MoveLeaders)]);
+    let told = ("leaders-move-without-epoch", " when the leaders move and their epoch becomes unknown");
+    let epochs = About { cite: "MetadataResponse.Topics.Partitions.LeaderEpoch", ..ROUTING };
+    add(&[Producer, Consumer, Group], &epochs, told, &[Undergo(MoveLeadersWithoutEpoch)]);
     add(&all, &ROUTING, ("node-stops", " when a node stops"), &[Undergo(StopNode)]);
     let told = ("coordinators-move", " when the coordinators move");
     add(&[Commit, Offsets, Group, NewMember], &COORDINATORS, told, &[Undergo(MoveCoordinators)]);
@@ -48,7 +54,8 @@ fn of_leaderless() -> Vec<SessionCase> {
     for work in [Consumer, Group, NewMember] {
         let plan = work.around(&[], &[lost, Append, Drain, Linger(1_000), elect]);
         cases.push(work.case(&ROUTING, ("leaderless", told), watchful(plan)));
-        let mut plan = work.around(&[lost], &[Linger(1_000), elect]);
+        // A classic member must not give up its other partition over this one.
+        let mut plan = work.around(&[lost], &[if work == Group { Stay(5_000) } else { Linger(1_000) }, elect]);
         // Nothing can be committed in that partition yet.
         plan.steps.iter_mut().filter(|step| **step == Settle).take(1).for_each(|step| *step = Drain);
         cases.push(work.case(&ROUTING, ("leaderless-at-start", at_start), watchful(plan)));
@@ -65,7 +72,9 @@ fn of_topics() -> Vec<SessionCase> {
     }
     let ids = About { cite: "KIP-516", ..ROUTING };
     for work in [Producer, Idempotent, Consumer, Group] {
-        let plan = Plan { due: Due::Either, ..watchful(work.around(&[], &[Undergo(Recreate)])) };
+        // A broker takes any sequence from a producer that it does not know, so the first batch has to go alone.
+        let steps = &[Undergo(Recreate), Send, Flush][..if work.is_producer() { 3 } else { 1 }];
+        let plan = Plan { due: Due::Either, ..watchful(work.around(&[], steps)) };
         let case = work.case(&ids, ("topic-created-again", " after its topic was deleted and created again"), plan);
         // No source says where a consumer goes on.
         cases.push(if work.is_producer() { case } else { case.at_level(Level::Should) });
@@ -79,6 +88,19 @@ fn of_topics() -> Vec<SessionCase> {
     plan.steps.insert(3, Undergo(DeleteBefore(7)));
     let about = About { cite: "guide:error-codes", ..EPOCHS };
     cases.push(Group.case(&about, ("offset-out-of-range", ", or from the first if that one is deleted"), plan));
+    for (work, (slug, age_ms)) in
+        [Consumer, Group].into_iter().flat_map(|work| [(work, ("", 0)), (work, ("-by-older", 3_600_000))])
+    {
+        let told = (&*format!("overtaken{slug}"), ", and goes on at the first record if its next one is deleted");
+        cases.push(work.case(&about, told, work.around(&[], &[Overtake(age_ms), Drain])));
+    }
+    for (slug, commits) in [("commit-in-next-epoch", true), ("abort-in-next-epoch", false)] {
+        let moves = Undergo(MoveLeaders);
+        let steps = [AppendOpen, moves, AppendMarker(commits), Drain, Linger(1_500), moves, Linger(1_000)];
+        let plan = Consumer.around(&[], &steps).needing(Feature::ReadCommitted).with("read_committed", true);
+        let told = (slug, ", and reports no loss if a transaction ends under a later leader");
+        cases.push(Consumer.case(&EPOCHS, told, Plan { is_quiet: true, ..plan }));
+    }
     cases
 }
 

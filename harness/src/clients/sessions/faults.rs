@@ -71,6 +71,7 @@ fn behind(row: &Row) -> Option<Change> {
         E::ILLEGAL_GENERATION | E::REBALANCE_IN_PROGRESS => Change::Rebalance,
         E::PRODUCER_FENCED | E::INVALID_PRODUCER_EPOCH => Change::Fence,
         E::FETCH_SESSION_ID_NOT_FOUND | E::INVALID_FETCH_SESSION_EPOCH => Change::ForgetFetchSessions,
+        E::UNKNOWN_PRODUCER_ID => Change::ForgetProducers,
         _ => return None,
     })
 }
@@ -125,7 +126,9 @@ fn of_error(request: &Request, work: Work, row: &Row, is_applied: bool) -> Sessi
     let (applied, although) = if is_applied { ("-applied", " is applied but") } else { ("", "") };
     let slug = format!("{}{applied}", name.to_lowercase().replace('_', "-"));
     let when = format!(", and {deed} if {api}{although} gets {name}");
-    work.case(&about, (&slug, &when), trapped(work, trap, row.client))
+    // An application can do nothing about a coordinator that is not ready.
+    let is_quiet = row.code == ErrorCode::COORDINATOR_LOAD_IN_PROGRESS;
+    work.case(&about, (&slug, &when), Plan { is_quiet, ..trapped(work, trap, row.client) })
 }
 
 /// The trouble outlasts the client's patience with its records. It must not mistake later records for those.
@@ -144,8 +147,25 @@ fn of_expiry() -> impl Iterator<Item = SessionCase> {
     })
 }
 
+/// Each new connection needs a login of its own.
+fn of_second_login() -> impl Iterator<Item = SessionCase> {
+    let requests = [(Work::Idempotent, "Produce", 13), (Work::Consumer, "Fetch", 18), (Work::Group, "Heartbeat", 4)];
+    let mechanisms = [Feature::Plain, Feature::ScramSha256, Feature::ScramSha512];
+    mechanisms.into_iter().flat_map(move |mechanism| {
+        requests.map(|(work, api, version)| {
+            let about = About { api, versions: version..=version, cite: "guide:sasl-authentication-sequence" };
+            let plan = trapped(work, Trap::new(api, Effect::Close), Due::Retry).with_login(mechanism, None);
+            work.case(
+                &about,
+                (&format!("{}-closed", mechanism.name()), " if a connection closes after its login"),
+                plan,
+            )
+        })
+    })
+}
+
 pub fn cases() -> Vec<SessionCase> {
-    let mut cases = Vec::from_iter(of_expiry());
+    let mut cases = Vec::from_iter(of_expiry().chain(of_second_login()));
     for request in &table() {
         for &work in &request.works {
             cases.extend(of_network(request, work));

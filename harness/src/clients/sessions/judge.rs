@@ -43,11 +43,10 @@ pub fn judge(case: &SessionCase, version: ApiVersion, record: &Record) -> Judgem
         return against(wrong);
     }
     let strike = ran.events.iter().position(|event| matches!(event, Event::Struck { .. }));
+    let is_old = Some(version) != case.head.versions.highest();
     match (progress(plan, ran, strike), strike) {
         // A broker that is too old for a client is no fault of that client.
-        (Err(_), _)
-            if plan.is_about_version && !ran.versions.contains_key(api) && ran.events.iter().any(Event::is_report) =>
-        {
+        (Err(_), _) if plan.is_about_version && !ran.versions.contains_key(api) && is_old => {
             let why = format!("the client does not support version {version} of {api}");
             Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) }
         }
@@ -114,7 +113,7 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
         let may_fail = Some(at) >= strike && Some(at) < aborts;
         let (op, error) = match event {
             Event::Stalled(what) => {
-                return Err(Wrong { class: Class::NoAnswer, what: format!("{what} within {seconds} s"), at });
+                return Err(Wrong { class: Class::NoAnswer, what: what.clone(), at });
             }
             Event::Call { op, failure: Some(NoValue::Lost(_)), .. } => {
                 return Err(Wrong {
@@ -125,18 +124,22 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
             }
             Event::Call { op, failure: Some(NoValue::Failed(reported)), .. } => match &**op {
                 // The suite goes on after a failed poll or commit, and sees whether the client does.
-                "poll" => continue,
+                "poll" if !plan.is_quiet => continue,
                 "commit" if !commits_retry => continue,
                 op if may_fail && op != "abort_transaction" => continue,
                 op => (op, &reported.error),
             },
+            Event::Polled(_, polled) if plan.is_quiet && Some(at) > trouble && !polled.errors.is_empty() => {
+                ("poll", &polled.errors[0].error)
+            }
             Event::Flushed(receipts) if !may_fail => match receipts.iter().find_map(|receipt| receipt.error.as_ref()) {
                 Some(error) => ("send", error),
                 None => continue,
             },
             _ => continue,
         };
-        let what = format!("the client gives up in {op}: {}", error.lines().next().unwrap_or_default());
+        let deed = if op == "poll" { "bothers its application in" } else { "gives up in" };
+        let what = format!("the client {deed} {op}: {}", error.lines().next().unwrap_or_default());
         return Err(Wrong { class: Class::TooStrict, what, at });
     }
     Ok(())

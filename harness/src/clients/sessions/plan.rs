@@ -27,6 +27,8 @@ pub struct Plan {
     pub due: Due,
     /// Whether the case counts only for a client that speaks the version of the check.
     pub is_about_version: bool,
+    /// Whether the client has to get through without reporting an error in a poll.
+    pub is_quiet: bool,
     /// What each `open` has, apart from its client, kind, address and login.
     pub settings: Map<String, Json>,
     pub steps: Vec<Step>,
@@ -97,6 +99,12 @@ pub enum Step {
     Transact(Transaction),
     /// The suite writes a batch of three records to each partition.
     Append,
+    /// Likewise, in a transaction that stays open.
+    AppendOpen,
+    /// The suite commits or aborts that transaction.
+    AppendMarker(bool),
+    /// The suite appends three batches whose timestamps are so many milliseconds old, and deletes the first with all before it.
+    Overtake(i64),
     /// Assigns each partition at this offset.
     Assign(i64),
     Subscribe(Who),
@@ -108,6 +116,8 @@ pub enum Step {
     Settle,
     /// Appends and drains, until the second member has returned a record.
     Share,
+    /// Polls until the group has all open consumers, and then for so many milliseconds, in which it must not rebalance.
+    Stay(u64),
     /// Polls for so many milliseconds.
     Linger(u64),
     /// Polls until the trap has struck, and until the client has reported an error if it has to.

@@ -1,5 +1,6 @@
 //! Plays a session case: starts its cluster, and takes the client through its steps.
 
+mod append;
 mod consume;
 mod produce;
 
@@ -178,12 +179,16 @@ impl Player<'_> {
             Step::Flush => _ = self.flush()?,
             Step::Transact(transaction) => self.transact(transaction)?,
             Step::Append => self.append(),
+            Step::AppendOpen => self.append_open(),
+            Step::AppendMarker(commits) => self.append_marker(commits),
+            Step::Overtake(age_ms) => self.overtake(age_ms),
             Step::Assign(offset) => self.assign(offset)?,
             Step::Subscribe(who) => self.must(who, "subscribe", json!({ "topics": [self.name] }))?,
             Step::Seek(offset) => self.seek(offset)?,
             Step::Drain => self.drain()?,
             Step::Settle => self.settle()?,
             Step::Share => self.share()?,
+            Step::Stay(millis) => self.stay(Duration::from_millis(millis))?,
             Step::Linger(millis) => self.linger(Duration::from_millis(millis))?,
             Step::AwaitTrap => self.await_trap()?,
         }
@@ -211,7 +216,7 @@ impl Player<'_> {
         match change {
             Change::Leaderless(partition) => _ = self.leaderless.insert(partition),
             Change::Elect => self.leaderless.clear(),
-            Change::Recreate | Change::Truncate(_) => {
+            Change::Recreate | Change::Truncate(_) | Change::DeleteBefore(_) => {
                 self.keep_logs();
                 self.reached.clear();
             }

@@ -159,5 +159,9 @@ pub fn cases() -> Vec<SessionCase> {
         let told = ("second-member", " while a second member joins and leaves");
         cases.push(work.case(&About { api, versions: version..=version, cite }, told, work.around(&[], &second)));
     }
+    let idle = [Open(Who::Second), Subscribe(Who::Second), Stay(7_000), Close(Who::Second)];
+    let about = About { api: "Heartbeat", versions: 4..=4, cite: "JoinGroupRequest.SessionTimeoutMs" };
+    let told = ("idle-member", ", and a member without partitions stays in the group");
+    cases.push(Work::Group.case(&about, told, Plan { partitions: 1, ..Work::Group.around(&[], &idle) }));
     cases
 }

@@ -71,7 +71,7 @@ impl Model {
         index: i32,
     ) -> Option<(MetadataResponseBroker, i32)> {
         [ErrorCode::NOT_LEADER_OR_FOLLOWER, ErrorCode::FENCED_LEADER_EPOCH].contains(&code).then_some(())?;
-        let log = self.log(topic.as_ref().ok()?, index).ok().filter(|log| !log.is_leaderless)?;
+        let log = self.log(topic.as_ref().ok()?, index).ok().filter(|log| !log.is_leaderless && !log.has_no_epoch)?;
         let (leader, epoch) = (log.leader(), log.epoch());
         Some((self.broker(leader), epoch))
     }
@@ -154,7 +154,7 @@ impl Model {
             partition_index,
             error_code: ErrorCode::of(&require(!log.is_leaderless, ErrorCode::LEADER_NOT_AVAILABLE)),
             leader_id: if log.is_leaderless { -1 } else { log.leader() },
-            leader_epoch: log.epoch(),
+            leader_epoch: if log.has_no_epoch { -1 } else { log.epoch() },
             replica_nodes: log.replicas.clone(),
             isr_nodes: log.replicas.clone(),
             ..default()

@@ -13,6 +13,8 @@ use super::{Log, Model, Move, Stored};
 pub enum Change {
     /// The next node leads each partition.
     MoveLeaders,
+    /// Likewise, on a broker that has stopped counting leader epochs.
+    MoveLeadersWithoutEpoch,
     /// The next node coordinates the group, and likewise the transactions.
     MoveCoordinators,
     /// The first node hands over its roles, and closes each connection at its next request.
@@ -37,6 +39,8 @@ pub enum Change {
     Fence,
     /// The nodes forget their fetch sessions.
     ForgetFetchSessions,
+    /// The partitions forget their producers, and from then on want a new one to start at sequence 0, as before Kafka 2.5.
+    ForgetProducers,
 }
 
 impl Model {
@@ -46,6 +50,10 @@ impl Model {
         let count = self.logs(name).len();
         match change {
             Change::MoveLeaders => self.logs(name).iter_mut().for_each(|log| log.elect(next(log.leader()))),
+            Change::MoveLeadersWithoutEpoch => self.logs(name).iter_mut().for_each(|log| {
+                log.has_no_epoch = true;
+                log.lead(next(log.leader()));
+            }),
             Change::MoveCoordinators => {
                 let [of_group, to] = [GROUP, TRANSACTION].map(|kind| next(self.coordinator(kind, name)));
                 self.apply(&Move::Group { group: name.into(), to: of_group });
@@ -87,6 +95,7 @@ impl Model {
             Change::Rebalance => self.groups.get_mut(name).into_iter().for_each(|group| group.rebalance(now)),
             Change::Fence => self.fence(name),
             Change::ForgetFetchSessions => self.sessions.clear(),
+            Change::ForgetProducers => self.logs(name).iter_mut().for_each(Log::forget_producers),
         }
     }
 
@@ -109,6 +118,11 @@ impl Model {
     pub fn committed(&self, name: &str) -> BTreeMap<i32, i64> {
         let offsets = self.groups.get(name).into_iter().flat_map(|group| &group.offsets);
         offsets.filter(|((topic, _), _)| topic == name).map(|((_, index), (offset, ..))| (*index, *offset)).collect()
+    }
+
+    /// The generation of a classic group and the number of its members, unless it rebalances.
+    pub fn stable_group(&mut self, name: &str) -> Option<(i32, usize)> {
+        self.groups.get_mut(name)?.if_stable(self.clock.now())
     }
 
     /// Gives the group an offset in the topic of the same name.

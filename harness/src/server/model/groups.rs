@@ -100,6 +100,11 @@ impl Group {
         self.rebalance = (!self.is_empty()).then_some(now);
     }
 
+    pub(super) fn if_stable(&mut self, now: Instant) -> Option<(i32, usize)> {
+        self.expire(now);
+        (self.is_assigned && self.rebalance.is_none()).then_some((self.generation, self.members.len()))
+    }
+
     /// Removes all members.
     pub(super) fn evict(&mut self, now: Instant) {
         self.members.clear();

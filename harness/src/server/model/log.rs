@@ -26,6 +26,10 @@ pub struct Log {
     /// The producer id, first offset and marker offset of each aborted transaction.
     pub(super) aborted: Vec<(i64, i64, i64)>,
     pub(super) is_leaderless: bool,
+    /// Whether clients are told no leader epoch.
+    pub(super) has_no_epoch: bool,
+    /// Whether an unknown producer has to start at sequence 0.
+    is_forgetful: bool,
     /// The offsets before which a response ends, as it does at the end of a segment.
     pub breaks: BTreeSet<i64>,
     /// Whether a response has half of the batch after a break, as it does at a size limit.
@@ -85,13 +89,22 @@ impl Log {
         self.epochs.len() as i32
     }
 
-    /// Starts a new epoch. A leader that was no replica takes the place of the old one.
+    /// Starts a new epoch.
     pub(super) fn elect(&mut self, leader: i32) {
+        self.lead(leader);
+        self.epochs.push(self.end);
+    }
+
+    /// A leader that was no replica takes the place of the old one.
+    pub(super) fn lead(&mut self, leader: i32) {
         let at = self.replicas.iter().position(|node| *node == leader).unwrap_or(0);
         self.replicas.swap(0, at);
         self.replicas[0] = leader;
-        self.epochs.push(self.end);
         self.is_leaderless = false;
+    }
+
+    pub(super) fn forget_producers(&mut self) {
+        (self.producers, self.is_forgetful) = (BTreeMap::new(), true);
     }
 
     /// Drops the batches that start at this offset or later.
@@ -154,6 +167,8 @@ impl Log {
         let (offset, epoch) = (self.end, batch.producer_epoch);
         let (sequence, count) = (batch.base_sequence, batch.last_offset_delta + 1);
         if batch.producer_id >= 0 {
+            let is_known = !self.is_forgetful || self.producers.contains_key(&batch.producer_id);
+            require(is_known || sequence == 0, ErrorCode::UNKNOWN_PRODUCER_ID)?;
             let new = || Producer { epoch, next: sequence, ..default() };
             let producer = self.producers.entry(batch.producer_id).or_insert_with(new);
             if epoch > producer.epoch {
@@ -207,7 +222,7 @@ impl Log {
     }
 
     /// Appends the marker that ends a producer's transaction.
-    pub(super) fn mark_end(&mut self, producer_id: i64, producer_epoch: i16, commit: bool, timestamp: i64) {
+    pub fn mark_end(&mut self, producer_id: i64, producer_epoch: i16, commit: bool, timestamp: i64) {
         // Both start with version 0. The key has the type, and the value has the epoch of the coordinator.
         let (key, value) = (Some(vec![0, 0, 0, commit.into()]), Some(vec![0; 6]));
         let batch = OwnedBatch::new(vec![OwnedRecord { key, value, timestamp, ..default() }]);

@@ -8,8 +8,10 @@ use codec::{ApiVersion, Protocol};
 
 use super::{FAULTS, FakeClient, Fault};
 use crate::all_cases::Cases;
+use crate::clients::sessions::{self, Abilities, SessionCase};
 use crate::clients::{self, Client, ClientCase};
 use crate::judge::outcome_of;
+use crate::parallel::in_parts;
 use crate::pattern::Globs;
 use crate::peer::OperationSupport;
 use crate::rows::{Level, Op, Outcome, Verdict, with_retries};
@@ -32,6 +34,35 @@ fn judged(
         let subject = case.head.subject(protocol, version, Op::Drive);
         (outcome_of(subject, "fake-client@1", judgement, Level::Observed, Duration::ZERO), false)
     })
+}
+
+/// Runs the session cases that target a fault, side by side. Returns the case that caught it, or what was unexpected.
+fn in_sessions(protocol: &Protocol, fault: &Fault, about: &Globs) -> Result<String, String> {
+    let abilities = Abilities { features: super::sessions::FEATURES.into(), ..Abilities::default() };
+    let checks = Vec::from_iter(sessions::checks().filter(|(case, version)| about.matches(&case.head.id(*version))));
+    let judged = |(case, version): &(&SessionCase, ApiVersion)| {
+        let mut client = FakeClient::new(fault.name);
+        let record = sessions::run(case, *version, &abilities, &mut |message, _| client.drive(&message));
+        let (subject, judgement) =
+            (case.head.subject(protocol, *version, Op::Drive), sessions::judge(case, *version, &record));
+        outcome_of(subject, "fake-client@1", judgement, Level::Must, Duration::ZERO)
+    };
+    let outcomes = in_parts(AT_ONCE.min(checks.len()), |part| {
+        Vec::from_iter(checks.iter().skip(part).step_by(AT_ONCE).map(judged))
+    });
+    let outcomes = outcomes.concat();
+    let told = |one: &Outcome| format!("{}: {:?} {}", one.case, one.class, one.detail.as_deref().unwrap_or_default());
+    let first = outcomes.first().ok_or("no case targets this fault")?;
+    match fault.class {
+        Some(class) => {
+            outcomes.iter().find(|one| one.class == Some(class)).map(|one| one.case.clone()).ok_or(told(first))
+        }
+        // It does not try as hard as a library, so it may differ.
+        None => outcomes
+            .iter()
+            .find(|one| one.verdict == Verdict::Fail)
+            .map_or(Ok(fault.cases.to_owned()), |one| Err(told(one))),
+    }
 }
 
 /// The result of [`check`].
@@ -57,6 +88,9 @@ pub fn check(cases: &Cases) -> anyhow::Result<Checked> {
         // Each faulty client has to pass the baselines of the derived cases itself.
         let met = met.clone();
         let about = Globs::new(&[fault.cases.to_owned()])?;
+        if fault.is_of_sessions() {
+            return Ok(in_sessions(protocol, fault, &about));
+        }
         let mut other = "no case targets this fault".to_owned();
         for (case, version) in all.iter().filter(|(case, version)| about.matches(&case.head.id(*version))) {
             let outcome = judged(protocol, case, *version, &met, fault.name);

@@ -169,4 +169,41 @@ faults! {
     "numbers-nothing": "omits sequence numbers", [] => "client/produce/v*/idempotent", Some(Class::WrongBytes);
     "aborts-nothing": "commits instead of aborting", []
         => "client/produce/v*/transaction-aborted", Some(Class::WrongBytes);
+
+    // Sessions. Only these clients declare them.
+    "has-sessions": "has sessions, and no fault", []
+        => "client/{produce/v12,end-txn/v4,txn-offset-commit/v4,fetch/v12,join-group/v5}/session-*", None;
+    "hides-failed-sends": "acknowledges a record that the broker rejected", []
+        => "client/produce/v*/session-producer-invalid-record", Some(Class::ErrorHidden);
+    "new-id-for-a-retry": "takes a new producer id before it sends a batch again", []
+        => "client/produce/v*/session-idempotent-closed-applied", Some(Class::WrongValue);
+    "sends-last-first": "sends its batches in the wrong order", []
+        => "client/produce/v12/session-idempotent", Some(Class::WrongValue);
+    "one-offset-a-batch": "reports the first offset of a batch for all its records", []
+        => "client/produce/v12/session-producer", Some(Class::WrongValue);
+    "never-retries": "gives up when a leader has moved", []
+        => "client/metadata/v*/session-producer-leaders-move", Some(Class::TooStrict);
+    "commits-for-an-abort": "commits when its application aborts", []
+        => "client/end-txn/v4/session-abort", Some(Class::WrongValue);
+    "hides-failed-ends": "reports a commit although it is fenced", []
+        => "client/end-txn/v*/session-commit-producer-fenced", Some(Class::ErrorHidden);
+    "offsets-outside-transactions": "commits the offsets of a transaction at once", []
+        => "client/end-txn/v*/session-offsets-aborted", Some(Class::WrongValue);
+    "skips-after-errors": "skips a record after a failed fetch", []
+        => "client/fetch/v*/session-consumer-closed", Some(Class::WrongValue);
+    "repeats-after-errors": "returns a record again after a failed fetch", []
+        => "client/fetch/v*/session-consumer-not-leader-or-follower", Some(Class::WrongValue);
+    "hides-failed-fetches": "keeps fetching a topic that it may not read, and says nothing", []
+        => "client/fetch/v*/session-consumer-topic-authorization-failed", Some(Class::ErrorHidden);
+    "stops-at-empty-batches": "fetches a batch without records again and again", []
+        => "client/fetch/v12/session-log-empty", Some(Class::NoAnswer);
+    "polls-aborted": "returns records of aborted transactions in a session", []
+        => "client/fetch/v12/session-log-aborted", Some(Class::WrongValue);
+    "ignores-seeks": "stays where it is after a seek", [] => "client/fetch/v*/session-consumer-seeks", Some(Class::NoAnswer);
+    "ignores-commits": "starts at the first record, whatever its group has committed", []
+        => "client/join-group/v5/session-group", Some(Class::WrongValue);
+    "commits-ahead": "commits a record that it has not returned", []
+        => "client/join-group/v5/session-group", Some(Class::WrongValue);
+    "hides-failed-commits": "reports a commit that the coordinator rejected", []
+        => "client/offset-commit/v*/session-group-offset-metadata-too-large", Some(Class::ErrorHidden);
 }

@@ -52,6 +52,7 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             }
             Event::Changed(Change::Recreate) => reader.cut(0),
             Event::Changed(Change::Truncate(offset)) => reader.cut(*offset),
+            Event::Changed(Change::DeleteBefore(_)) => reader.log += 1,
             Event::Asked(offsets) => reader.give(offsets),
             Event::Polled(who, polled) => {
                 checked = polled.records.iter().try_for_each(|record| reader.take(*who, record))

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use records::{OwnedBatch, OwnedRecord};
 use serde_json::{Value as Json, json};
 
 use super::{BACKOFF, Over, Player};
@@ -20,18 +19,6 @@ const BACKGROUND: Duration = Duration::from_secs(4);
 const MOST_RECORDS: usize = 2_000;
 
 impl Player<'_> {
-    pub(super) fn append(&mut self) {
-        let timestamp = chrono::Utc::now().timestamp_millis();
-        let mut record = || {
-            let (key, value) = self.new_record();
-            OwnedRecord { key: key.map(Into::into), value: value.map(Into::into), timestamp, ..Default::default() }
-        };
-        let batches: [_; 3] = std::array::from_fn(|_| OwnedBatch::new(vec![record(), record(), record()]));
-        self.server.with_model(|model| {
-            model.logs(&self.name).iter_mut().zip(batches).for_each(|(log, batch)| log.append(batch))
-        });
-    }
-
     pub(super) fn assign(&mut self, offset: i64) -> Result<(), Over> {
         let partition = |partition| json!({ "Topic": self.name, "Partition": partition, "Offset": offset });
         let message = json!({ "partitions": (0..self.partitions()).map(partition).collect::<Json>() });
@@ -87,7 +74,7 @@ impl Player<'_> {
         let (started, last) = (Instant::now(), self.last_offsets());
         while last.iter().any(|(partition, last)| self.reached.get(partition) < Some(last)) {
             if self.is_overdue(started) {
-                return Err(self.stalled("the consumer does not return the last records"));
+                return Err(self.stalled("the consumer does not return the last records in time"));
             }
             self.poll()?;
         }
@@ -104,7 +91,7 @@ impl Player<'_> {
             if last.iter().all(|(partition, last)| committed.get(partition) > Some(last)) {
                 return Ok(());
             } else if self.is_overdue(started) {
-                return Err(self.stalled("the consumer does not get its offsets committed"));
+                return Err(self.stalled("the consumer does not get its offsets committed in time"));
             }
             self.poll()?;
         }
@@ -114,12 +101,32 @@ impl Player<'_> {
         let started = Instant::now();
         while !self.has_second_read {
             if self.is_overdue(started) {
-                return Err(self.stalled("the second member gets no records"));
+                return Err(self.stalled("the second member gets no records in time"));
             }
             self.append();
             self.linger(Duration::from_millis(POLL_MS))?;
         }
         self.drain()
+    }
+
+    pub(super) fn stay(&mut self, time: Duration) -> Result<(), Over> {
+        let group = |player: &Player| player.server.with_model(|model| model.stable_group(&player.name));
+        let started = Instant::now();
+        while group(self).is_none_or(|(_, members)| members < self.open.len()) {
+            if self.is_overdue(started) {
+                return Err(self.stalled("a member does not join in time"));
+            }
+            self.poll()?;
+        }
+        // A member may ask for one more rebalance once it knows the topic.
+        self.linger(Duration::from_secs(1))?;
+        let before = group(self);
+        self.linger(time)?;
+        if before.is_none() || group(self) == before {
+            Ok(())
+        } else {
+            Err(self.stalled("a member leaves or joins its group again without a cause"))
+        }
     }
 
     pub(super) fn linger(&mut self, time: Duration) -> Result<(), Over> {
@@ -139,7 +146,7 @@ impl Player<'_> {
         }
         while self.plan.due == Due::Report && has_struck(self) && !self.watch.seen().is_reported {
             if self.is_overdue(started) {
-                return Err(self.stalled("the consumer reports no error"));
+                return Err(self.stalled("the consumer reports no error in time"));
             }
             self.poll()?;
         }

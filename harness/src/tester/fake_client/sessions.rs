@@ -1,0 +1,224 @@
+//! The sessions of the fake client: the suite's own driver, which sends its records at each `flush`.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, bail};
+use codec::ErrorCode;
+use records::{OwnedBatch, OwnedRecord};
+use serde_json::{Value as Json, json};
+
+use crate::driver::consent::Consent;
+use crate::driver::consumer::fetch;
+use crate::driver::group::Member;
+use crate::driver::producer::Producer;
+use crate::driver::{Driver, Error, Node, Partition, admin, retrying};
+use crate::peer::session::Feature::{self, *};
+use crate::wire::security::Security;
+
+pub const FEATURES: [Feature; 8] =
+    [Feature::Producer, Idempotent, Transactions, SendOffsets, Consumer, Seek, ReadCommitted, Group];
+/// How long it repeats a request.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+pub struct Session {
+    fault: &'static str,
+    settings: Json,
+    driver: Driver,
+    producer: Producer,
+    unsent: Vec<Json>,
+    member: Option<Member>,
+    topic: String,
+    positions: BTreeMap<i32, i64>,
+}
+
+fn text(json: &Json) -> String {
+    json.as_str().unwrap_or_default().to_owned()
+}
+
+fn number(json: &Json) -> i64 {
+    json.as_i64().unwrap_or_default()
+}
+
+fn elements(json: &Json) -> &[Json] {
+    json.as_array().map_or(&[], |elements| elements)
+}
+
+fn as_record(json: &Json) -> OwnedRecord {
+    let bytes = |json: &Json| json.as_str().map(|text| text.as_bytes().to_vec());
+    let header = |header: &Json| (text(&header["Key"]).into(), bytes(&header["Value"]));
+    let (key, value, timestamp) = (bytes(&json["Key"]), bytes(&json["Value"]), chrono::Utc::now().timestamp_millis());
+    OwnedRecord { key, value, timestamp, headers: elements(&json["Headers"]).iter().map(header).collect(), offset: 0 }
+}
+
+fn may_pass(error: &Error) -> bool {
+    error.is_transient() || error.code().is_none_or(ErrorCode::is_retriable)
+}
+
+/// Repeats a request after each error that may pass.
+fn insist<T>(driver: &mut Driver, mut work: impl FnMut(&mut Driver) -> Result<T, Error>) -> Result<T, Error> {
+    retrying(Instant::now() + PATIENCE, may_pass, || {
+        driver.deadline = Some(Instant::now() + Duration::from_secs(2));
+        work(driver).inspect_err(|_| driver.ask_another())
+    })
+}
+
+impl Session {
+    pub fn open(fault: &'static str, settings: &Json) -> anyhow::Result<Session> {
+        let node = |server: &str| Ok(Node::new(vec![server.parse()?], Security::default(), Consent::ALL.into()));
+        let mut driver = Driver::new(text(&settings["bootstrap"]).split(',').map(node).collect::<anyhow::Result<_>>()?);
+        let id = settings["transactional_id"].as_str().map(str::to_owned);
+        let producer = match settings["idempotent"] == true || id.is_some() {
+            true => insist(&mut driver, |driver| Producer::start(driver, id.clone()))?,
+            false => Producer::default(),
+        };
+        let (settings, topic, positions) = (settings.clone(), String::new(), BTreeMap::new());
+        Ok(Session { fault, settings, driver, producer, unsent: Vec::new(), member: None, topic, positions })
+    }
+
+    fn is(&self, fault: &str) -> bool {
+        self.fault == fault
+    }
+
+    fn partition(&mut self, index: i64) -> anyhow::Result<Partition> {
+        let all = insist(&mut self.driver, |driver| admin::partitions(driver, &[&self.topic]))?;
+        all.into_iter().find(|one| i64::from(one.index) == index).context("there is no such partition")
+    }
+
+    pub fn perform(&mut self, message: &Json) -> anyhow::Result<Json> {
+        match message["op"].as_str().unwrap_or_default() {
+            "send" => self.unsent.extend_from_slice(elements(&message["records"])),
+            "flush" => return self.flush(),
+            "begin" => {}
+            "send_offsets" => self.send_offset(&message["group"], &message["offsets"][0])?,
+            "commit_transaction" => self.end(true)?,
+            "abort_transaction" => self.end(false)?,
+            "assign" => elements(&message["partitions"]).iter().for_each(|partition| self.seek(partition)),
+            "seek" if self.is("ignores-seeks") => {}
+            "seek" => self.seek(message),
+            "subscribe" => {
+                self.topic = text(&message["topics"][0]);
+                self.member = Some(Member::new(&text(&self.settings["group"]), vec![self.topic.clone()]));
+            }
+            "poll" => return self.poll(),
+            "commit" => self.commit()?,
+            other => bail!("a session has no operation {other}"),
+        }
+        Ok(json!({}))
+    }
+
+    fn flush(&mut self) -> anyhow::Result<Json> {
+        let (records, mut receipts) = (std::mem::take(&mut self.unsent), Vec::new());
+        let mut batches =
+            Vec::from_iter(records.chunk_by(|one, next| one["Partition"] == next["Partition"]).enumerate());
+        if self.is("sends-last-first") {
+            batches.reverse();
+        }
+        for (index, batch) in batches {
+            self.topic = text(&batch[0]["Topic"]);
+            let to = self.partition(number(&batch[0]["Partition"]))?;
+            let written = self.write(&to, &OwnedBatch::new(batch.iter().map(as_record).collect()));
+            let step = i64::from(!self.is("one-offset-a-batch"));
+            receipts.extend((0..batch.len() as i64).map(|at| match &written {
+                Ok(offset) => (index, json!({ "Partition": to.index, "Offset": offset + at * step })),
+                Err(_) if self.is("hides-failed-sends") => (index, json!({})),
+                Err(error) => (index, json!({ "error": error.to_string() })),
+            }));
+        }
+        receipts.sort_by_key(|(index, _)| *index);
+        Ok(json!({ "Sent": Json::from_iter(receipts.into_iter().map(|(_, receipt)| receipt)) }))
+    }
+
+    fn write(&mut self, to: &Partition, batch: &OwnedBatch) -> Result<i64, Error> {
+        if self.is("never-retries") {
+            return self.producer.send(&mut self.driver, to, batch.clone());
+        }
+        let (renews, mut is_retry) = (self.is("new-id-for-a-retry") && self.settings["idempotent"] == true, false);
+        insist(&mut self.driver, |driver| {
+            if std::mem::replace(&mut is_retry, true) && renews {
+                self.producer = Producer::start(driver, None)?;
+            }
+            self.producer.send(driver, to, batch.clone())
+        })
+    }
+
+    fn send_offset(&mut self, group: &Json, offset: &Json) -> anyhow::Result<()> {
+        self.topic = text(&offset["Topic"]);
+        let mut member = Member::new(&text(group), Vec::new());
+        member.generation = -1;
+        let (of, offset) = (self.partition(number(&offset["Partition"]))?, number(&offset["Offset"]));
+        let is_outside = self.is("offsets-outside-transactions");
+        Ok(insist(&mut self.driver, |driver| match is_outside {
+            true => member.commit(driver, &[(&of, offset)]),
+            false => self.producer.send_offset(driver, &member, &of, offset),
+        })?)
+    }
+
+    fn end(&mut self, commits: bool) -> Result<(), Error> {
+        let commits = commits || self.is("commits-for-an-abort");
+        let ended = insist(&mut self.driver, |driver| self.producer.end(driver, commits));
+        if self.is("hides-failed-ends") { Ok(()) } else { ended }
+    }
+
+    fn seek(&mut self, to: &Json) {
+        self.topic = text(&to["Topic"]);
+        self.positions.insert(number(&to["Partition"]) as i32, number(&to["Offset"]));
+    }
+
+    /// Joins the group unless it is in it, and finds its positions.
+    fn stay_in_group(&mut self) -> anyhow::Result<()> {
+        let Some(mut member) = self.member.clone() else { return Ok(()) };
+        if !member.id.is_empty() && insist(&mut self.driver, |driver| member.heartbeat(driver)).is_ok() {
+            return Ok(());
+        }
+        let joined = insist(&mut self.driver, |driver| member.join(driver));
+        self.member = Some(member.clone());
+        self.positions.clear();
+        for (_, index) in joined.and_then(|()| member.assigned())? {
+            let of = self.partition(index.into())?;
+            let committed = insist(&mut self.driver, |driver| member.committed(driver, &of))?;
+            self.positions.insert(index, if self.is("ignores-commits") { 0 } else { committed.max(0) });
+        }
+        Ok(())
+    }
+
+    fn poll(&mut self) -> anyhow::Result<Json> {
+        self.stay_in_group()?;
+        let (mut records, is_committed) =
+            (Vec::new(), self.settings["read_committed"] == true && !self.is("polls-aborted"));
+        for (index, offset) in self.positions.clone() {
+            let from = self.partition(index.into())?;
+            self.driver.deadline = Some(Instant::now() + Duration::from_secs(2));
+            let fetched = match fetch(&mut self.driver, &from, offset, is_committed) {
+                Ok(fetched) => fetched,
+                Err(error) if may_pass(&error) || self.is("hides-failed-fetches") => {
+                    let step = i64::from(self.is("skips-after-errors")) - i64::from(self.is("repeats-after-errors"));
+                    self.positions.insert(index, (offset + step).max(0));
+                    continue;
+                }
+                Err(error) => return Ok(json!({ "Records": records, "Errors": [{ "error": error.to_string() }] })),
+            };
+            let last = fetched.records.last().map_or(offset, |record| record.offset + 1);
+            self.positions.insert(index, if self.is("stops-at-empty-batches") { last } else { fetched.next });
+            let shown = |bytes: Option<Vec<u8>>| bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+            records.extend(fetched.records.into_iter().map(|record| {
+                json!({ "Partition": index, "Offset": record.offset, "Key": shown(record.key), "Value": shown(record.value) })
+            }));
+        }
+        Ok(json!({ "Records": records }))
+    }
+
+    fn commit(&mut self) -> anyhow::Result<()> {
+        let (member, ahead) =
+            (self.member.clone().context("the consumer has no group")?, i64::from(self.is("commits-ahead")));
+        let offsets = self
+            .positions
+            .clone()
+            .into_iter()
+            .map(|(index, offset)| Ok((self.partition(index.into())?, offset + ahead)));
+        let offsets: Vec<_> = offsets.collect::<anyhow::Result<_>>()?;
+        let offsets = Vec::from_iter(offsets.iter().map(|(of, offset)| (of, *offset)));
+        let done = insist(&mut self.driver, |driver| member.commit(driver, &offsets));
+        if self.is("hides-failed-commits") { Ok(()) } else { Ok(done?) }
+    }
+}

@@ -18,8 +18,9 @@ const lastSequences = []
 
 // What happens to the first batch of partition 0. Each returns the error code.
 const faults = {
-  // The leader of the other partition takes it over.
-  'same-leader': () => {
+  // The leader of the other partition takes it over, after that one was written.
+  'same-leader': async () => {
+    while (!logs[1].length) await sleep(10)
     leaders = [1, 1]
     return notLeader
   },

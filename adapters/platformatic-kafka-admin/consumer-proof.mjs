@@ -1,5 +1,5 @@
 // Shows faults of the Consumer of @platformatic/kafka without the suite. Two scripted nodes lead a partition each, and the first
-// partition has one record. The proof prints what a member of a KIP-848 group gets in three seconds.
+// partition has one record. The proof prints what a member of a KIP-848 group gets.
 //
 // `consumer-proof.mjs PACKAGE_FOLDER FAULT`, where FAULT is `new-leader` or `new-partition`.
 
@@ -73,6 +73,6 @@ const stream = await consumer.consume({ topics: ['topic'], mode: 'earliest', aut
 const offsets = []
 stream.on('data', message => offsets.push(message.offset))
 stream.on('error', error => console.log(`the stream reports: ${error.message}`))
-await sleep(3000)
+for (let turns = 0; turns < 200 && offsets.length < 2; turns++) await sleep(100)
 console.log(`the consumer returns the offsets [${offsets.join(' ')}]`)
 process.exit(0)

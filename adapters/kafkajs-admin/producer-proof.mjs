@@ -12,9 +12,7 @@ const [modules, fault] = process.argv.slice(2)
 const { Kafka, logLevel } = createRequire(import.meta.url)(`${modules}/kafkajs`)
 
 const [unknownServerError, notLeader, notEnoughReplicas] = [-1, 6, 19]
-let leaders = [0, 1]
-const logs = [[], []]
-const lastSequences = []
+let leaders, logs, lastSequences, hasStruck
 
 // What happens to the first batch of partition 0. Each returns the error code.
 const faults = {
@@ -39,7 +37,6 @@ const faults = {
   },
 }
 
-let hasStruck = false
 const write = async (node, partition, batch) => {
   const append = () => {
     const sequence = batch.readInt32BE(53)
@@ -82,12 +79,17 @@ const answers = {
 const ports = await startNodes(3, answers)
 
 const kafka = new Kafka({ brokers: [`127.0.0.1:${ports[0]}`], logLevel: logLevel.NOTHING })
-const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1 })
-await producer.connect()
-const told = []
-for (const value of ['first', 'second']) {
-  const messages = [0, 1].map(partition => ({ partition, value }))
-  told.push(await producer.send({ topic: 'topic', messages }).then(() => `${value} succeeds`, () => `${value} fails`))
+// `slow-leader` does no harm if the client happens to ask the busy node for metadata, so the proof may need several attempts.
+for (let attempt = 0; attempt < 30; attempt++) {
+  [leaders, logs, lastSequences, hasStruck] = [[0, 1], [[], []], [], false]
+  const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1 })
+  await producer.connect()
+  const told = []
+  for (const value of ['first', 'second']) {
+    const messages = [0, 1].map(partition => ({ partition, value }))
+    told.push(await producer.send({ topic: 'topic', messages }).then(() => `${value} succeeds`, () => `${value} fails`))
+  }
+  console.log(`${told.join(', ')}; ${logs.map((log, partition) => `partition ${partition} has [${log.join(' ')}]`).join(', ')}`)
+  if (logs.some(log => log.join(' ') !== 'first second')) break
 }
-console.log(`${told.join(', ')}; ${logs.map((log, partition) => `partition ${partition} has [${log.join(' ')}]`).join(', ')}`)
 process.exit(0)

@@ -52,8 +52,8 @@ pub struct ApiFacts {
     /// Pairs lists of the request with the lists of the response that hold their results.
     #[serde(default)]
     pub answers: BTreeMap<Nesting, Nesting>,
-    #[serde(default)]
-    alike: Vec<String>,
+    #[serde(default, deserialize_with = "ranges")]
+    alike: Vec<codec::VersionRange>,
     /// Error codes after which a request may be sent again, beside those of a leader or coordinator that is not ready.
     #[serde(default)]
     pub retriable: Vec<i64>,
@@ -281,10 +281,14 @@ pub(crate) fn codes<'v>(api: &str, body: Datum<'v>) -> impl Iterator<Item = i64>
     paths.flat_map(move |path| path.find(body)).filter_map(Datum::number)
 }
 
+fn ranges<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Vec<codec::VersionRange>, D::Error> {
+    Vec::<String>::deserialize(from)?.iter().map(|range| range.parse().map_err(serde::de::Error::custom)).collect()
+}
+
 impl ApiFacts {
     /// The ranges of versions in which a request that succeeds has the same effect.
     pub(crate) fn alike(&self) -> impl Iterator<Item = codec::VersionRange> {
-        self.alike.iter().filter_map(|range| range.parse().ok())
+        self.alike.iter().copied()
     }
 
     /// The request field that lists the requested items at `version`.

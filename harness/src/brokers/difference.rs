@@ -32,7 +32,6 @@ const FREE: &[&str] = &[
     "TokenId",
     "Hmac",
     // A group gets a new epoch whenever its coordinator happens to notice a change.
-    "MemberEpoch",
     "GroupEpoch",
     "AssignmentEpoch",
     "EndpointInformationEpoch",
@@ -212,6 +211,12 @@ fn without_chance(body: Json, is_leftover: &dyn Fn(&str) -> bool) -> Json {
             if fields.get("ResourceType").is_some_and(|kind| *kind == BROKER_LOGGER) {
                 fields.remove("Configs");
             }
+            // It follows the group's epoch. Only the values below 1 have a meaning of their own.
+            fields
+                .get_mut("MemberEpoch")
+                .filter(|epoch| epoch.as_i64() > Some(1))
+                .into_iter()
+                .for_each(|epoch| *epoch = 1.into());
             // The quorum's log grows all the time.
             if fields.contains_key("CurrentVoters") {
                 fields.retain(|name, _| name == ERROR_CODE);
@@ -395,6 +400,14 @@ mod tests {
         // Only one of them has an id at all.
         let none = "00000000-0000-0000-0000-000000000000";
         assert_eq!(found(body("a", ids[0], [0, 1]), body("a", none, [0, 1])).len(), 1);
+    }
+
+    #[test]
+    fn only_a_member_epoch_that_counts_is_free() {
+        let body = |epoch: i32| without_chance(json!({ "MemberEpoch": epoch }), &|_| false);
+        let counts =
+            [(2, 5), (1, 3), (0, 1), (-1, 4), (-1, -2)].map(|(one, other)| found(body(one), body(other)).len());
+        assert_eq!(counts, [0, 0, 1, 1, 1]);
     }
 
     #[test]

@@ -81,7 +81,7 @@ impl Trial<'_> {
         self.until(&mut process, &mut topics, |topics| topics.mark("end", false))?;
         match self.until(&mut process, &mut topics, |topics| Ok(topics.output.numbers() == NUMBERS)) {
             Err(Trouble::Stalled(_)) => Err(Trouble::Wrong(topics.output.lack())),
-            ended => ended,
+            ended => ended.and_then(|()| topics.read_rest()),
         }
     }
 
@@ -191,7 +191,16 @@ impl Topics {
         Ok(missing.is_empty())
     }
 
-    /// Reads the committed output to its end.
+    /// Reads until a fetch has nothing new. A repeat may stand behind the last number.
+    fn read_rest(&mut self) -> Result<(), Trouble> {
+        let (until, mut before) = (Instant::now() + OWN, None);
+        while before.replace(self.position.1) != Some(self.position.1) && Instant::now() < until {
+            self.read()?;
+        }
+        Ok(())
+    }
+
+    /// Fetches committed output once.
     fn read(&mut self) -> Result<(), Trouble> {
         let (partition, offset) = &mut self.position;
         let fetched = patiently(|| consumer::fetch(&mut self.driver, partition, *offset, true))?;

@@ -33,7 +33,7 @@ pub struct Server {
     shared: Arc<Shared>,
     acceptors: Vec<(SocketAddr, JoinHandle<()>)>,
     /// Holds the ports of nodes that are down, so that nothing else can listen on them.
-    _reserved: Vec<OwnedFd>,
+    reserved: Vec<OwnedFd>,
 }
 
 impl Server {
@@ -60,13 +60,23 @@ impl Server {
         result
     }
 
+    /// Makes the nodes that have left the model refuse connections.
+    pub(crate) fn close_stopped(&mut self) {
+        let shared = self.shared.clone();
+        for (_, address) in shared.addresses.iter().filter(|(node, _)| !shared.state().model.has_node(**node)) {
+            // A connection wakes the acceptor, which then ends.
+            while TcpStream::connect_timeout(address, Duration::from_secs(1)).is_ok() {
+                thread::yield_now();
+            }
+            self.reserved.extend(refusing(address.port()).ok());
+        }
+    }
+
     fn bind(protocol: &'static Protocol, script: Script, mut port: u16, purpose: Purpose) -> io::Result<Server> {
         let (mut addresses, mut listeners, mut reserved) = (BTreeMap::new(), Vec::new(), Vec::new());
         for node in script.all_nodes() {
             if script.down.contains(&node) {
-                // Bound without a listener: connections are refused.
-                let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
-                net::bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
+                let socket = refusing(0)?;
                 addresses.insert(node, SocketAddr::try_from(net::getsockname(&socket)?)?);
                 reserved.push(socket);
             } else {
@@ -76,7 +86,7 @@ impl Server {
             }
         }
         let shared = Arc::new(Shared::new(protocol, script, addresses, purpose));
-        let mut server = Server { shared, acceptors: Vec::new(), _reserved: reserved };
+        let mut server = Server { shared, acceptors: Vec::new(), reserved };
         for (node, listener) in listeners {
             server.listen(node, listener, server.shared.script.stage())?;
         }
@@ -135,6 +145,15 @@ impl Drop for Server {
     }
 }
 
+/// Binds a port without listening on it, so that connections are refused.
+fn refusing(port: u16) -> io::Result<OwnedFd> {
+    let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
+    // A port that had a listener still has its connections.
+    net::sockopt::set_socket_reuseaddr(&socket, port != 0)?;
+    net::bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, port)))?;
+    Ok(socket)
+}
+
 fn accept(node: i32, listener: TcpListener, stage: &Stage, shared: &Shared) {
     thread::scope(|scope| {
         for socket in listener.incoming() {
@@ -143,7 +162,7 @@ fn accept(node: i32, listener: TcpListener, stage: &Stage, shared: &Shared) {
                 if shared.pause(Duration::from_millis(20)) { continue } else { break }
             };
             let mut state = shared.state();
-            if state.stop || state.model.has_ended {
+            if state.stop || state.model.has_ended || !state.model.has_node(node) {
                 break;
             } else if shared.record.is_some() && state.sockets.len() >= CONNECTION_LIMIT {
                 continue;

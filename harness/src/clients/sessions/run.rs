@@ -226,6 +226,7 @@ impl Player<'_> {
             model.undergo(&self.name, change);
             self.watch.seen().note(Event::Changed(change));
         });
+        self.server.close_stopped();
     }
 
     fn partitions(&self) -> i32 {

@@ -17,7 +17,7 @@ pub enum Change {
     MoveLeadersWithoutEpoch,
     /// The next node coordinates the group, and likewise the transactions.
     MoveCoordinators,
-    /// The first node hands over its roles, and closes each connection at its next request.
+    /// The first node hands over its roles, and leaves the cluster.
     StopNode,
     /// This partition has no leader.
     Leaderless(i32),

@@ -79,7 +79,8 @@ impl SessionCase {
 
     /// Whether the case is likely to wait for a timeout.
     pub fn is_slow(&self) -> bool {
-        self.plan.trap.as_ref().is_some_and(trap::Trap::is_slow)
+        let stays = |step: &plan::Step| matches!(step, plan::Step::Stay(_));
+        self.plan.trap.as_ref().is_some_and(trap::Trap::is_slow) || self.plan.steps.iter().any(stays)
     }
 }
 

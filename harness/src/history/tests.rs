@@ -24,6 +24,7 @@ fn head() -> Head {
         processes: Vec::new(),
         left_out: BTreeMap::new(),
         weakened_by: None,
+        may_repeat: false,
         patience_seconds: 60,
     }
 }

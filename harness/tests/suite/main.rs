@@ -35,6 +35,7 @@ mod schemas;
 mod scripted_broker;
 mod sequences;
 mod server;
+mod sessions;
 mod stored_files;
 mod stranger;
 mod stress;

@@ -172,7 +172,7 @@ impl Player<'_> {
             }
             Step::Arm => self.watch.seen().is_armed = true,
             Step::Change(change) => self.change(change),
-            Step::Pause(millis) => _ = pause(Duration::from_millis(millis)),
+            Step::Pause(millis) => pause(Duration::from_millis(millis)),
             Step::Send => self.send(0..self.partitions())?,
             Step::SendTo(partition) => self.send(partition..partition + 1)?,
             Step::SendKeys => self.send_keys()?,

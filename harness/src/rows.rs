@@ -431,10 +431,14 @@ impl Outcome {
 
     /// Whether the fault may be transient, so that the case is retried. This applies to most faults of a broker:
     /// changes propagate with a delay, so a response can be briefly wrong on a busy machine. It also applies to wrong
-    /// bytes from a client, because a port scanner may have sent them to the scripted broker.
+    /// bytes from a client, because a port scanner may have sent them to the scripted broker, and to a crash in a session,
+    /// which the client of an earlier case in the same process may have caused.
     pub fn may_be_chance(&self) -> bool {
         let by_stranger = self.role == Role::Client && self.class == Some(Class::WrongBytes);
-        self.blames() && !self.breaks_protocol() && (self.role == Role::Broker || by_stranger || self.is_cut_off())
+        let by_leftover =
+            self.role == Role::Client && self.class == Some(Class::Crash) && self.case.contains("/session-");
+        let is_uncertain = self.role == Role::Broker || by_stranger || by_leftover || self.is_cut_off();
+        self.blames() && !self.breaks_protocol() && is_uncertain
     }
 
     /// Whether a broker sent a response that no delay or load can explain, such as one that does not decode. Once is

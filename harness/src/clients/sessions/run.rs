@@ -36,6 +36,10 @@ const AFTER_REPORT: Duration = Duration::from_secs(2);
 const BACKOFF: Duration = Duration::from_millis(50);
 const HEARTBEAT_MS: i32 = 300;
 
+/// Below a version of Metadata, no broker has an API above a version. Those need topic ids or leader epochs.
+const WITH_OLD_METADATA: [(i16, &str, i16); 5] =
+    [(10, "Produce", 8), (10, "Fetch", 12), (7, "Produce", 6), (7, "Fetch", 8), (7, "ListOffsets", 3)];
+
 /// What a client has declared.
 #[derive(Clone, Debug, Default)]
 pub struct Abilities {
@@ -141,9 +145,12 @@ pub fn warm_up(abilities: &Abilities, ask: Ask) {
 
 fn script(case: &SessionCase, version: ApiVersion, name: &str) -> Script {
     let (plan, mut caps) = (&case.plan, model::versions());
-    let key = definitions::bundled().api(&case.head.api, MessageKind::Request).and_then(|spec| spec.api_key);
-    if let Some(range) = key.and_then(|key| caps.get_mut(&key.0)) {
-        *range = range.intersect(VersionRange::new(ApiVersion(0), version));
+    let older = WITH_OLD_METADATA.into_iter().filter(|(since, ..)| case.head.api == "Metadata" && version.0 < *since);
+    for (api, highest) in older.map(|(_, api, highest)| (api, highest)).chain([(&*case.head.api, version.0)]) {
+        let key = definitions::bundled().api(api, MessageKind::Request).and_then(|spec| spec.api_key);
+        if let Some(range) = key.and_then(|key| caps.get_mut(&key.0)) {
+            *range = range.intersect(VersionRange::new(ApiVersion(0), ApiVersion(highest)));
+        }
     }
     let log = |partition| if partition == 0 { plan.log.clone() } else { Vec::new() };
     let sasl = plan.login.map(|login| Sasl {

@@ -89,6 +89,35 @@ pub fn value_of<T: DeserializeOwned>(answer: Answer) -> Result<T, NoValue> {
     })
 }
 
+/// A record of `send`.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Produced {
+    pub topic: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partition: Option<i32>,
+    pub key: Option<String>,
+    pub value: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub headers: Vec<Header>,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Header {
+    pub key: String,
+    pub value: String,
+}
+
+/// An offset in `assign`, `seek` or `send_offsets`.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Position {
+    pub topic: String,
+    pub partition: i32,
+    pub offset: i64,
+}
+
 /// The value of `flush`.
 #[derive(Debug, Deserialize)]
 pub struct Flushed {

@@ -1,5 +1,7 @@
 //! Cases in which the cluster changes under a client.
 
+use messages::owned::{FetchRequest, FindCoordinatorRequest, MetadataRequest, Request as _, SaslAuthenticateRequest};
+
 use super::plan::Step::{self, Change as Undergo, *};
 use super::plan::{Due, Plan, Who};
 use super::works::Work::{self, Commit, Consumer, Group, Idempotent, NewMember, Offsets, Producer};
@@ -8,10 +10,12 @@ use crate::peer::session::Feature;
 use crate::rows::Level;
 use crate::server::model::Change::*;
 
-const ROUTING: About = About { api: "Metadata", versions: 13..=13, cite: "guide:partitioning-and-bootstrapping" };
-const COORDINATORS: About = About { api: "FindCoordinator", versions: 6..=6, cite: "FindCoordinatorRequest.KeyType" };
-const LOGINS: About = About { api: "SaslAuthenticate", versions: 2..=2, cite: "KIP-368" };
-const EPOCHS: About = About { api: "Fetch", versions: 18..=18, cite: "KIP-320" };
+const ROUTING: About =
+    About { api: MetadataRequest::API, versions: 13..=13, cite: "guide:partitioning-and-bootstrapping" };
+const COORDINATORS: About =
+    About { api: FindCoordinatorRequest::API, versions: 6..=6, cite: "FindCoordinatorRequest.KeyType" };
+const LOGINS: About = About { api: SaslAuthenticateRequest::API, versions: 2..=2, cite: "KIP-368" };
+const EPOCHS: About = About { api: FetchRequest::API, versions: 18..=18, cite: "KIP-320" };
 
 /// How long a login lasts, in milliseconds.
 const LIFETIME_MS: u64 = 1_000;

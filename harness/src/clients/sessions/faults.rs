@@ -1,6 +1,11 @@
 //! Derives a case from each request on a client's way, and each thing that can go wrong with it.
 
 use codec::ErrorCode;
+use messages::owned::{
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, FetchRequest, HeartbeatRequest,
+    LeaveGroupRequest, OffsetCommitRequest, OffsetForLeaderEpochRequest, ProduceRequest, Request as _,
+    TxnOffsetCommitRequest,
+};
 use serde::Deserialize;
 
 use super::plan::Step::{Arm, Change as Undergo, Flush, Send};
@@ -80,10 +85,17 @@ fn behind(row: &Row) -> Option<Change> {
 fn trapped(work: Work, trap: Trap, due: Due) -> Plan {
     let (plan, skip) = match (&*trap.api, work) {
         // Each of the two leaders has answered once.
-        ("Fetch", _) => (work.around(&[Arm], &[]), 2),
-        ("OffsetForLeaderEpoch", _) => (work.around(&[], &[Arm, Undergo(Change::MoveLeaders)]), 0),
-        ("Produce" | "AddPartitionsToTxn" | "AddOffsetsToTxn" | "TxnOffsetCommit" | "EndTxn", _)
-        | ("Heartbeat" | "OffsetCommit" | "LeaveGroup", _)
+        (FetchRequest::API, _) => (work.around(&[Arm], &[]), 2),
+        (OffsetForLeaderEpochRequest::API, _) => (work.around(&[], &[Arm, Undergo(Change::MoveLeaders)]), 0),
+        (
+            ProduceRequest::API
+            | AddPartitionsToTxnRequest::API
+            | AddOffsetsToTxnRequest::API
+            | TxnOffsetCommitRequest::API
+            | EndTxnRequest::API,
+            _,
+        )
+        | (HeartbeatRequest::API | OffsetCommitRequest::API | LeaveGroupRequest::API, _)
         | (_, Work::NewMember) => (work.around(&[], &[Arm]), 0),
         _ => (work.around(&[Arm], &[]), 0),
     };
@@ -102,7 +114,7 @@ fn of_network(request: &Request, work: Work) -> impl Iterator<Item = SessionCase
         ("closed-applied", Effect::Close, true, "is applied, and then the connection closes"),
     ];
     // A client cannot tell a closed connection during a login from a rejected login.
-    let due = if work == Work::Login || api == "LeaveGroup" { Due::Either } else { Due::Retry };
+    let due = if work == Work::Login || api == LeaveGroupRequest::API { Due::Either } else { Due::Retry };
     all.into_iter().take(if request.writes { 5 } else { 3 }).map(move |(slug, effect, is_applied, what)| {
         let plan = trapped(work, Trap { is_applied, ..Trap::new(api, effect) }, due);
         work.case(&about, (slug, &format!(" if one {api} request {what}")), plan)
@@ -133,12 +145,12 @@ fn of_error(request: &Request, work: Work, row: &Row, is_applied: bool) -> Sessi
 
 /// The trouble outlasts the client's patience with its records. It must not mistake later records for those.
 fn of_expiry() -> impl Iterator<Item = SessionCase> {
-    let about = About { api: "Produce", versions: 13..=13, cite: "KIP-98" };
+    let about = About { api: ProduceRequest::API, versions: 13..=13, cite: "KIP-98" };
     let timed_out = Effect::Error(ErrorCode::REQUEST_TIMED_OUT.0);
     let effects = [("timed-out", timed_out), ("closed", Effect::Close), ("unanswered", Effect::Never)];
     let all = effects.into_iter().flat_map(|effect| [(effect, false), (effect, true)]);
     all.map(move |((slug, effect), is_applied)| {
-        let trap = Trap { is_applied, lasts: Lasts::Millis(4_500), ..Trap::new("Produce", effect) };
+        let trap = Trap { is_applied, lasts: Lasts::Millis(4_500), ..Trap::new(ProduceRequest::API, effect) };
         let mut plan = trapped(Work::Idempotent, trap, Due::Either).needing(Feature::DeliveryTimeout);
         plan.steps.extend([Send, Flush]);
         let plan = plan.with("request_timeout_ms", 1_000).with("delivery_timeout_ms", 3_000);
@@ -149,7 +161,11 @@ fn of_expiry() -> impl Iterator<Item = SessionCase> {
 
 /// Each new connection needs a login of its own.
 fn of_second_login() -> impl Iterator<Item = SessionCase> {
-    let requests = [(Work::Idempotent, "Produce", 13), (Work::Consumer, "Fetch", 18), (Work::Group, "Heartbeat", 4)];
+    let requests = [
+        (Work::Idempotent, ProduceRequest::API, 13),
+        (Work::Consumer, FetchRequest::API, 18),
+        (Work::Group, HeartbeatRequest::API, 4),
+    ];
     let mechanisms = [Feature::Plain, Feature::ScramSha256, Feature::ScramSha512];
     mechanisms.into_iter().flat_map(move |mechanism| {
         requests.map(|(work, api, version)| {

@@ -5,6 +5,7 @@ mod consumed;
 mod produced;
 
 use codec::ApiVersion;
+use messages::owned::{OffsetCommitRequest, Request as _};
 use serde_json::Value as Json;
 
 use super::plan::{Due, Plan, Step};
@@ -108,7 +109,8 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
     let is_end = |event: &Event| matches!(event, Event::Committed(_));
     let aborts =
         strike.filter(|_| plan.due == Due::Abort).and_then(|from| Some(from + events[from..].iter().position(is_end)?));
-    let commits_retry = plan.trap.as_ref().is_some_and(|trap| trap.api == "OffsetCommit") && plan.due != Due::Rejoin;
+    let commits_retry =
+        plan.trap.as_ref().is_some_and(|trap| trap.api == OffsetCommitRequest::API) && plan.due != Due::Rejoin;
     for (at, event) in events.iter().enumerate().take(report.filter(|_| plan.due.may_end()).unwrap_or(usize::MAX)) {
         let may_fail = Some(at) >= strike && Some(at) < aborts;
         let (op, error) = match event {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use messages::owned::{ProduceRequest, Request as _};
 use serde_json::{Value as Json, json};
 
 use super::plan::Step::{Flush, Open, SendKeys};
@@ -66,7 +67,7 @@ pub fn profile(partitions: &[Vec<Stored>]) -> Json {
 }
 
 pub fn case() -> SessionCase {
-    let about = About { api: "Produce", versions: 13..=13, cite: "guide:partitioning-and-bootstrapping" };
+    let about = About { api: ProduceRequest::API, versions: 13..=13, cite: "guide:partitioning-and-bootstrapping" };
     let steps = vec![Open(Who::Producer), SendKeys, Flush, SendKeys, Flush];
     let plan = Plan { partitions: PARTITIONS as i32, steps, ..Work::Producer.blank() };
     let requires = "A producer chooses a partition for each key in any way, and the result names that way.";

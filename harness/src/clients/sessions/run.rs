@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use codec::{ApiVersion, MessageKind, VersionRange};
+use messages::owned::{FetchRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest, Request as _};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value as Json, json};
 
@@ -37,8 +38,13 @@ const BACKOFF: Duration = Duration::from_millis(50);
 const HEARTBEAT_MS: i32 = 300;
 
 /// Below a version of Metadata, no broker has an API above a version. Those need topic ids or leader epochs.
-const WITH_OLD_METADATA: [(i16, &str, i16); 5] =
-    [(10, "Produce", 8), (10, "Fetch", 12), (7, "Produce", 6), (7, "Fetch", 8), (7, "ListOffsets", 3)];
+const WITH_OLD_METADATA: [(i16, &str, i16); 5] = [
+    (10, ProduceRequest::API, 8),
+    (10, FetchRequest::API, 12),
+    (7, ProduceRequest::API, 6),
+    (7, FetchRequest::API, 8),
+    (7, ListOffsetsRequest::API, 3),
+];
 
 /// What a client has declared.
 #[derive(Clone, Debug, Default)]
@@ -138,14 +144,15 @@ pub fn warm_up(abilities: &Abilities, ask: Ask) {
     let producer = vec![Step::Open(Who::Producer), Step::Send, Step::Flush];
     let consumer = vec![Step::Append, Step::Open(Who::Consumer), Step::Assign(0), Step::Drain];
     for (work, steps) in [(Work::Producer, producer), (Work::Consumer, consumer)] {
-        let about = About { api: "Metadata", versions: 13..=13, cite: "" };
+        let about = About { api: MetadataRequest::API, versions: 13..=13, cite: "" };
         run(&about.case("", String::new(), Plan { steps, ..work.blank() }), ApiVersion(13), abilities, ask);
     }
 }
 
 fn script(case: &SessionCase, version: ApiVersion, name: &str) -> Script {
     let (plan, mut caps) = (&case.plan, model::versions());
-    let older = WITH_OLD_METADATA.into_iter().filter(|(since, ..)| case.head.api == "Metadata" && version.0 < *since);
+    let older =
+        WITH_OLD_METADATA.into_iter().filter(|(since, ..)| case.head.api == MetadataRequest::API && version.0 < *since);
     for (api, highest) in older.map(|(_, api, highest)| (api, highest)).chain([(&*case.head.api, version.0)]) {
         let key = definitions::bundled().api(api, MessageKind::Request).and_then(|spec| spec.api_key);
         if let Some(range) = key.and_then(|key| caps.get_mut(&key.0)) {

@@ -1,5 +1,6 @@
 //! Logs with every kind of batch. Each kind comes first, last and alone in a response, at each version of Fetch.
 
+use messages::owned::{FetchRequest, Request as _};
 use serde_json::{Value as Json, json};
 
 use super::plan::Step::{Append, Assign, Drain, Open};
@@ -121,7 +122,7 @@ fn plan((_, _, read_committed, add): Kind) -> Plan {
 pub fn cases() -> Vec<SessionCase> {
     let case = |slug: &str, what: &str, plan| {
         let cite = if slug.starts_with("magic") { "guide:message-format" } else { "guide:record-batch" };
-        let about = About { api: "Fetch", versions: if slug == "zstd" { 10..=18 } else { 4..=18 }, cite };
+        let about = About { api: FetchRequest::API, versions: if slug == "zstd" { 10..=18 } else { 4..=18 }, cite };
         about.case(
             &format!("log-{slug}"),
             format!("A consumer returns the right records from a log with {what}."),

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use codec::ErrorCode;
-use messages::owned::{FetchRequest, JoinGroupRequest, OffsetFetchRequest, Request as _};
+use messages::owned::{FetchRequest, JoinGroupRequest, OffsetFetchRequest, ProduceRequest, Request as _};
 use serde::Serialize;
 
 use super::record::Event;
@@ -214,7 +214,7 @@ impl Hook for Watch {
         let delay_ms = match trap.effect {
             Effect::Late => LATE_MS,
             Effect::Never => NEVER_MS,
-            _ if trap.api == "Produce" => QUEUE_MS,
+            _ if trap.api == ProduceRequest::API => QUEUE_MS,
             _ => 0,
         };
         Some(Reply { delay_ms, close: trap.effect == Effect::Close, ..Reply::default() })

@@ -1,5 +1,9 @@
 //! The kinds of session, and a case for each without any trouble.
 
+use messages::owned::{
+    ConsumerGroupHeartbeatRequest, EndTxnRequest, FetchRequest, HeartbeatRequest, JoinGroupRequest, ProduceRequest,
+    Request as _, TxnOffsetCommitRequest,
+};
 use serde::Deserialize;
 
 use super::plan::Step::{self, *};
@@ -129,16 +133,16 @@ pub fn cases() -> Vec<SessionCase> {
         work.case(&About { api, versions, cite }, ("", ""), Plan { is_about_version: true, ..work.around(&[], &[]) })
     };
     let mut cases = vec![
-        at_versions(Work::Producer, "Produce", 3..=13, "ProduceRequest.Acks"),
-        at_versions(Work::Idempotent, "Produce", 3..=13, "KIP-98"),
-        at_versions(Work::Commit, "EndTxn", 0..=4, "KIP-98"),
-        at_versions(Work::Abort, "EndTxn", 0..=4, "KIP-98"),
-        at_versions(Work::Offsets, "TxnOffsetCommit", 0..=5, "KIP-98"),
-        at_versions(Work::Consumer, "Fetch", 4..=18, "FetchResponse.Responses.Partitions.Records"),
-        at_versions(Work::Group, "JoinGroup", 1..=9, "JoinGroupRequest.GroupId"),
-        at_versions(Work::NewGroup, "ConsumerGroupHeartbeat", 0..=1, "KIP-848"),
+        at_versions(Work::Producer, ProduceRequest::API, 3..=13, "ProduceRequest.Acks"),
+        at_versions(Work::Idempotent, ProduceRequest::API, 3..=13, "KIP-98"),
+        at_versions(Work::Commit, EndTxnRequest::API, 0..=4, "KIP-98"),
+        at_versions(Work::Abort, EndTxnRequest::API, 0..=4, "KIP-98"),
+        at_versions(Work::Offsets, TxnOffsetCommitRequest::API, 0..=5, "KIP-98"),
+        at_versions(Work::Consumer, FetchRequest::API, 4..=18, "FetchResponse.Responses.Partitions.Records"),
+        at_versions(Work::Group, JoinGroupRequest::API, 1..=9, "JoinGroupRequest.GroupId"),
+        at_versions(Work::NewGroup, ConsumerGroupHeartbeatRequest::API, 0..=1, "KIP-848"),
     ];
-    let ending = About { api: "EndTxn", versions: 4..=4, cite: "KIP-98" };
+    let ending = About { api: EndTxnRequest::API, versions: 4..=4, cite: "KIP-98" };
     for (work, slug, when, first) in [
         (Work::Commit, "empty", ", also an empty one", Transaction { has_records: false, ..COMMIT }),
         (Work::Abort, "empty", ", also an empty one", Transaction { has_records: false, ..ABORT }),
@@ -148,19 +152,20 @@ pub fn cases() -> Vec<SessionCase> {
         let steps = vec![Open(Who::Producer), Transact(first), Transact(COMMIT), Transact(first), Transact(COMMIT)];
         cases.push(work.case(&ending, (slug, when), Plan { steps, ..work.blank() }));
     }
-    let fetching = About { api: "Fetch", versions: 18..=18, cite: "FetchRequest.Topics.Partitions.FetchOffset" };
+    let fetching =
+        About { api: FetchRequest::API, versions: 18..=18, cite: "FetchRequest.Topics.Partitions.FetchOffset" };
     let seeks = Work::Consumer.around(&[], &[Seek(1), Drain, Append, Append, Pause(200), Seek(13), Drain]);
     cases.push(Work::Consumer.case(&fetching, ("seeks", " after a seek"), seeks.needing(Feature::Seek)));
     let second = [Open(Who::Second), Subscribe(Who::Second), Share, Close(Who::Second)];
     for (work, api, version, cite) in [
-        (Work::Group, "JoinGroup", 9, "JoinGroupRequest.GroupId"),
-        (Work::NewMember, "ConsumerGroupHeartbeat", 1, "KIP-848"),
+        (Work::Group, JoinGroupRequest::API, 9, "JoinGroupRequest.GroupId"),
+        (Work::NewMember, ConsumerGroupHeartbeatRequest::API, 1, "KIP-848"),
     ] {
         let told = ("second-member", " while a second member joins and leaves");
         cases.push(work.case(&About { api, versions: version..=version, cite }, told, work.around(&[], &second)));
     }
     let idle = [Open(Who::Second), Subscribe(Who::Second), Stay(7_000), Close(Who::Second)];
-    let about = About { api: "Heartbeat", versions: 4..=4, cite: "JoinGroupRequest.SessionTimeoutMs" };
+    let about = About { api: HeartbeatRequest::API, versions: 4..=4, cite: "JoinGroupRequest.SessionTimeoutMs" };
     let told = ("idle-member", ", and a member without partitions stays in the group");
     cases.push(Work::Group.case(&about, told, Plan { partitions: 1, ..Work::Group.around(&[], &idle) }));
     cases

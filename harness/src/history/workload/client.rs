@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use anyhow::{anyhow, bail};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value as Json, json};
 
@@ -10,7 +11,7 @@ use super::PARTITIONS;
 use super::worker::Worker;
 use crate::history::event::{Op, Part, Phase, Place, Span, Time};
 use crate::parallel::locked;
-use crate::peer::session::{Consumed, Feature, Flushed, NoValue, Polled, Receipt, value_of};
+use crate::peer::session::{Consumed, Feature, Flushed, NoValue, Polled, Produced, Receipt, value_of};
 use crate::peer::{Adapter, Answer, CLOSE, Launch, broke_protocol};
 
 /// A member that was killed holds up its group for this long.
@@ -60,7 +61,7 @@ fn sessions(worker: &mut Worker, mut settings: Json, work: impl Fn(&mut Session)
 
 impl Session<'_, '_> {
     /// Makes a call, and again while the library asks for that. The error is for the history.
-    fn call<T: DeserializeOwned>(&mut self, op: &str, mut message: Json) -> Result<T, String> {
+    fn call<T: DeserializeOwned>(&mut self, op: &str, mut message: Json) -> anyhow::Result<T> {
         let (stage, started) = (self.worker.stage, Instant::now());
         let patience = stage.workload.settings.patience;
         (message["op"], message["client"]) = (op.into(), "c".into());
@@ -71,7 +72,7 @@ impl Session<'_, '_> {
                     self.worker.back_off()
                 }
                 Err(NoValue::Failed(reported)) => return Err(self.trouble(format!("{op}: {}", reported.error))),
-                Err(NoValue::Unsupported(why)) if op == CLOSE => return Err(why),
+                Err(NoValue::Unsupported(why)) if op == CLOSE => bail!(why),
                 Err(NoValue::Lost(lost @ Answer::Hung(_))) => {
                     self.is_open = false;
                     return Err(self.trouble(format!("{op}: {}", lost.told())));
@@ -85,12 +86,12 @@ impl Session<'_, '_> {
         if !crate::interrupt::interrupted() {
             stage.stop(format!("the client cannot go on after {op}: {fatal}"));
         }
-        Err(fatal)
+        bail!(fatal)
     }
 
-    fn trouble(&mut self, what: String) -> String {
+    fn trouble(&mut self, what: String) -> anyhow::Error {
         self.worker.trouble(what.clone());
-        what
+        anyhow!(what)
     }
 
     /// Sends a few runs of records without waiting, and then flushes. Returns `None` unless all succeed.
@@ -100,12 +101,11 @@ impl Session<'_, '_> {
             let (place, count) = (self.worker.choose(PARTITIONS.into()) as Place, 1 + self.worker.choose(40) as u32);
             stage.wait_for_turn(count);
             // The client chooses its own batches, so each record is a send of its own.
-            let records = Json::from_iter((0..count).map(|_| {
+            let records = Vec::from_iter((0..count).map(|_| {
                 let (at, value) = stage.log.send(self.worker.process, place, 1, transaction, Vec::new());
                 begun.push(at);
-                let mut record = self.worker.payloads.as_json(value);
-                (record["Topic"], record["Partition"]) = (stage.workload.settings.name.clone().into(), place.into());
-                record
+                let topic = stage.workload.settings.name.clone();
+                Produced { topic, partition: Some(place.into()), ..self.worker.payloads.produced(value) }
             }));
             handed = self.call("send", json!({ "records": records }));
             if handed.is_err() {
@@ -114,10 +114,15 @@ impl Session<'_, '_> {
         }
         let flushed = handed.and_then(|_| self.call("flush", json!({}))).and_then(|Flushed { sent }| {
             let wrong = broke_protocol(&format!("`Sent` has {} elements for {} records", sent.len(), begun.len()));
-            if sent.len() == begun.len() { Ok(sent) } else { Err(wrong).inspect_err(|wrong| stage.stop(wrong.clone())) }
+            if sent.len() != begun.len() {
+                stage.stop(wrong.clone());
+                bail!(wrong);
+            }
+            Ok(sent)
         });
-        let receipts =
-            flushed.unwrap_or_else(|error| vec![Receipt { error: Some(error), ..Receipt::default() }; begun.len()]);
+        let receipts = flushed.unwrap_or_else(|error| {
+            vec![Receipt { error: Some(error.to_string()), ..Receipt::default() }; begun.len()]
+        });
         for (of, Receipt { offset, error, .. }) in begun.into_iter().zip(&receipts) {
             self.done(of, offset.filter(|offset| *offset >= 0), error.clone());
         }
@@ -143,7 +148,7 @@ impl Session<'_, '_> {
             false => ("abort_transaction", Op::Abort { transaction }),
         };
         let (of, ended) = (self.worker.begin(end), self.call::<IgnoredAny>(op, json!({})));
-        self.done(of, None, ended.clone().err());
+        self.done(of, None, ended.as_ref().err().map(ToString::to_string));
         ended.ok().map(drop)
     }
 

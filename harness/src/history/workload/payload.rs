@@ -4,9 +4,10 @@ use std::io::Write as _;
 
 use codec::properties::choices;
 use records::{BatchWriter, NewRecord, Record};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
 use crate::history::event::{Defect, Value};
+use crate::peer::session::{Header, Produced};
 
 const LONGEST: usize = 20_000;
 const HEADER: &[u8] = b"number";
@@ -56,11 +57,11 @@ impl Payloads {
     }
 
     /// Returns a record as an adapter takes it.
-    pub fn as_json(&mut self, number: Value) -> Json {
+    pub fn produced(&mut self, number: Value) -> Produced {
         let (value, key, header) = self.of(number);
-        let text = String::from_utf8_lossy;
-        let headers = Json::from_iter(header.map(|header| json!({ "Key": text(HEADER), "Value": text(header) })));
-        json!({ "Key": key.map(text), "Value": text(value), "Headers": headers })
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let headers = Vec::from_iter(header.map(|header| Header { key: text(HEADER), value: text(header) }));
+        Produced { key: key.map(text), value: Some(text(value)), headers, ..Produced::default() }
     }
 
     /// Like `check`, for a record that an adapter returns without its headers.
@@ -68,8 +69,8 @@ impl Payloads {
         let Some(number) = value.as_str().and_then(|value| claimed(value.as_bytes())) else {
             return (None, Some(Defect::Foreign));
         };
-        let due = self.as_json(number);
-        (Some(number), ((key, value) != (&due["Key"], &due["Value"])).then_some(Defect::Changed))
+        let due = self.produced(number);
+        (Some(number), ((key, value) != (&due.key.into(), &due.value.into())).then_some(Defect::Changed))
     }
 
     /// Returns the number that a record claims, and its defect if it has one.

@@ -37,7 +37,7 @@ fn judged(
 }
 
 /// Runs the session cases that target a fault, side by side. Returns the case that caught it, or what was unexpected.
-fn in_sessions(protocol: &Protocol, fault: &Fault, about: &Globs) -> Result<String, String> {
+fn in_sessions(protocol: &Protocol, fault: &Fault, about: &Globs) -> anyhow::Result<String> {
     let abilities = Abilities { features: super::sessions::FEATURES.into(), ..Abilities::default() };
     let checks = Vec::from_iter(sessions::checks().filter(|(case, version)| about.matches(&case.head.id(*version))));
     let judged = |(case, version): &(&SessionCase, ApiVersion)| {
@@ -51,8 +51,9 @@ fn in_sessions(protocol: &Protocol, fault: &Fault, about: &Globs) -> Result<Stri
         Vec::from_iter(checks.iter().skip(part).step_by(AT_ONCE).map(judged))
     });
     let outcomes = outcomes.concat();
-    let told = |one: &Outcome| format!("{}: {:?} {}", one.case, one.class, one.detail.as_deref().unwrap_or_default());
-    let first = outcomes.first().ok_or("no case targets this fault")?;
+    let told =
+        |one: &Outcome| anyhow::anyhow!("{}: {:?} {}", one.case, one.class, one.detail.as_deref().unwrap_or_default());
+    let first = outcomes.first().ok_or_else(|| anyhow::anyhow!("no case targets this fault"))?;
     match fault.class {
         Some(class) => {
             outcomes.iter().find(|one| one.class == Some(class)).map(|one| one.case.clone()).ok_or(told(first))
@@ -89,7 +90,7 @@ pub fn check(cases: &Cases) -> anyhow::Result<Checked> {
         let met = met.clone();
         let about = Globs::new(&[fault.cases.to_owned()])?;
         if fault.is_of_sessions() {
-            return Ok(in_sessions(protocol, fault, &about));
+            return Ok(in_sessions(protocol, fault, &about).map_err(|other| other.to_string()));
         }
         let mut other = "no case targets this fault".to_owned();
         for (case, version) in all.iter().filter(|(case, version)| about.matches(&case.head.id(*version))) {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 use codec::ErrorCode;
 use records::{OwnedBatch, OwnedRecord};
+use serde::Deserialize as _;
 use serde_json::{Value as Json, json};
 
 use crate::driver::consent::Consent;
@@ -14,6 +15,7 @@ use crate::driver::group::Member;
 use crate::driver::producer::Producer;
 use crate::driver::{Driver, Error, Node, Partition, admin, retrying};
 use crate::peer::session::Feature::{self, *};
+use crate::peer::session::{Position, Produced};
 use crate::wire::security::Security;
 
 pub const FEATURES: [Feature; 8] =
@@ -26,7 +28,7 @@ pub struct Session {
     settings: Json,
     driver: Driver,
     producer: Producer,
-    unsent: Vec<Json>,
+    unsent: Vec<Produced>,
     member: Option<Member>,
     topic: String,
     positions: BTreeMap<i32, i64>,
@@ -36,19 +38,10 @@ fn text(json: &Json) -> String {
     json.as_str().unwrap_or_default().to_owned()
 }
 
-fn number(json: &Json) -> i64 {
-    json.as_i64().unwrap_or_default()
-}
-
-fn elements(json: &Json) -> &[Json] {
-    json.as_array().map_or(&[], |elements| elements)
-}
-
-fn as_record(json: &Json) -> OwnedRecord {
-    let bytes = |json: &Json| json.as_str().map(|text| text.as_bytes().to_vec());
-    let header = |header: &Json| (text(&header["Key"]).into(), bytes(&header["Value"]));
-    let (key, value, timestamp) = (bytes(&json["Key"]), bytes(&json["Value"]), chrono::Utc::now().timestamp_millis());
-    OwnedRecord { key, value, timestamp, headers: elements(&json["Headers"]).iter().map(header).collect(), offset: 0 }
+fn as_record(Produced { key, value, headers, .. }: Produced) -> OwnedRecord {
+    let headers = headers.into_iter().map(|header| (header.key.into(), Some(header.value.into()))).collect();
+    let timestamp = chrono::Utc::now().timestamp_millis();
+    OwnedRecord { key: key.map(Into::into), value: value.map(Into::into), timestamp, headers, offset: 0 }
 }
 
 fn may_pass(error: &Error) -> bool {
@@ -80,22 +73,24 @@ impl Session {
         self.fault == fault
     }
 
-    fn partition(&mut self, index: i64) -> anyhow::Result<Partition> {
+    fn partition(&mut self, index: i32) -> anyhow::Result<Partition> {
         let all = insist(&mut self.driver, |driver| admin::partitions(driver, &[&self.topic]))?;
-        all.into_iter().find(|one| i64::from(one.index) == index).context("there is no such partition")
+        all.into_iter().find(|one| one.index == index).context("there is no such partition")
     }
 
     pub fn perform(&mut self, message: &Json) -> anyhow::Result<Json> {
         match message["op"].as_str().unwrap_or_default() {
-            "send" => self.unsent.extend_from_slice(elements(&message["records"])),
+            "send" => self.unsent.extend(Vec::<Produced>::deserialize(&message["records"])?),
             "flush" => return self.flush(),
             "begin" => {}
-            "send_offsets" => self.send_offset(&message["group"], &message["offsets"][0])?,
+            "send_offsets" => self.send_offset(&message["group"], Position::deserialize(&message["offsets"][0])?)?,
             "commit_transaction" => self.end(true)?,
             "abort_transaction" => self.end(false)?,
-            "assign" => elements(&message["partitions"]).iter().for_each(|partition| self.seek(partition)),
+            "assign" => {
+                Vec::deserialize(&message["partitions"])?.into_iter().for_each(|partition| self.seek(partition))
+            }
             "seek" if self.is("ignores-seeks") => {}
-            "seek" => self.seek(message),
+            "seek" => self.seek(Position::deserialize(message)?),
             "subscribe" => {
                 self.topic = text(&message["topics"][0]);
                 self.member = Some(Member::new(&text(&self.settings["group"]), vec![self.topic.clone()]));
@@ -109,15 +104,14 @@ impl Session {
 
     fn flush(&mut self) -> anyhow::Result<Json> {
         let (records, mut receipts) = (std::mem::take(&mut self.unsent), Vec::new());
-        let mut batches =
-            Vec::from_iter(records.chunk_by(|one, next| one["Partition"] == next["Partition"]).enumerate());
+        let mut batches = Vec::from_iter(records.chunk_by(|one, next| one.partition == next.partition).enumerate());
         if self.is("sends-last-first") {
             batches.reverse();
         }
         for (index, batch) in batches {
-            self.topic = text(&batch[0]["Topic"]);
-            let to = self.partition(number(&batch[0]["Partition"]))?;
-            let written = self.write(&to, &OwnedBatch::new(batch.iter().map(as_record).collect()));
+            self.topic = batch[0].topic.clone();
+            let to = self.partition(batch[0].partition.unwrap_or(0))?;
+            let written = self.write(&to, &OwnedBatch::new(batch.iter().cloned().map(as_record).collect()));
             let step = i64::from(!self.is("one-offset-a-batch"));
             receipts.extend((0..batch.len() as i64).map(|at| match &written {
                 Ok(offset) => (index, json!({ "Partition": to.index, "Offset": offset + at * step })),
@@ -142,11 +136,11 @@ impl Session {
         })
     }
 
-    fn send_offset(&mut self, group: &Json, offset: &Json) -> anyhow::Result<()> {
-        self.topic = text(&offset["Topic"]);
+    fn send_offset(&mut self, group: &Json, Position { topic, partition, offset }: Position) -> anyhow::Result<()> {
+        self.topic = topic;
         let mut member = Member::new(&text(group), Vec::new());
         member.generation = -1;
-        let (of, offset) = (self.partition(number(&offset["Partition"]))?, number(&offset["Offset"]));
+        let of = self.partition(partition)?;
         let is_outside = self.is("offsets-outside-transactions");
         Ok(insist(&mut self.driver, |driver| match is_outside {
             true => member.commit(driver, &[(&of, offset)]),
@@ -160,9 +154,9 @@ impl Session {
         if self.is("hides-failed-ends") { Ok(()) } else { ended }
     }
 
-    fn seek(&mut self, to: &Json) {
-        self.topic = text(&to["Topic"]);
-        self.positions.insert(number(&to["Partition"]) as i32, number(&to["Offset"]));
+    fn seek(&mut self, to: Position) {
+        self.topic = to.topic;
+        self.positions.insert(to.partition, to.offset);
     }
 
     /// Joins the group unless it is in it, and finds its positions.
@@ -175,7 +169,7 @@ impl Session {
         self.member = Some(member.clone());
         self.positions.clear();
         for (_, index) in joined.and_then(|()| member.assigned())? {
-            let of = self.partition(index.into())?;
+            let of = self.partition(index)?;
             let committed = insist(&mut self.driver, |driver| member.committed(driver, &of))?;
             self.positions.insert(index, if self.is("ignores-commits") { 0 } else { committed.max(0) });
         }
@@ -187,7 +181,7 @@ impl Session {
         let (mut records, is_committed) =
             (Vec::new(), self.settings["read_committed"] == true && !self.is("polls-aborted"));
         for (index, offset) in self.positions.clone() {
-            let from = self.partition(index.into())?;
+            let from = self.partition(index)?;
             self.driver.deadline = Some(Instant::now() + Duration::from_secs(2));
             let fetched = match fetch(&mut self.driver, &from, offset, is_committed) {
                 Ok(fetched) => fetched,
@@ -211,11 +205,8 @@ impl Session {
     fn commit(&mut self) -> anyhow::Result<()> {
         let (member, ahead) =
             (self.member.clone().context("the consumer has no group")?, i64::from(self.is("commits-ahead")));
-        let offsets = self
-            .positions
-            .clone()
-            .into_iter()
-            .map(|(index, offset)| Ok((self.partition(index.into())?, offset + ahead)));
+        let offsets =
+            self.positions.clone().into_iter().map(|(index, offset)| Ok((self.partition(index)?, offset + ahead)));
         let offsets: Vec<_> = offsets.collect::<anyhow::Result<_>>()?;
         let offsets = Vec::from_iter(offsets.iter().map(|(of, offset)| (of, *offset)));
         let done = insist(&mut self.driver, |driver| member.commit(driver, &offsets));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use messages::owned::{OffsetCommitRequest, Request as _};
 use serde_json::Value as Json;
 
 use super::Wrong;
@@ -57,7 +58,9 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             Event::Polled(who, polled) => {
                 checked = polled.records.iter().try_for_each(|record| reader.take(*who, record))
             }
-            Event::Struck { .. } => is_struck = plan.trap.as_ref().is_some_and(|trap| trap.api == "OffsetCommit"),
+            Event::Struck { .. } => {
+                is_struck = plan.trap.as_ref().is_some_and(|trap| trap.api == OffsetCommitRequest::API)
+            }
             Event::Call { op, failure, .. } if op == "commit" => commit = Some(failure.is_none()),
             Event::Committed(offsets) => {
                 let is_struck = std::mem::take(&mut is_struck);

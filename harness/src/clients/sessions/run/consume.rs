@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use messages::owned::{LeaveGroupRequest, Request as _};
 use serde_json::{Value as Json, json};
 
 use super::{BACKOFF, Over, Player};
@@ -139,7 +140,8 @@ impl Player<'_> {
 
     pub(super) fn await_trap(&mut self) -> Result<(), Over> {
         // A client only leaves when it closes.
-        let (started, is_set) = (Instant::now(), self.plan.trap.as_ref().is_some_and(|trap| trap.api != "LeaveGroup"));
+        let (started, is_set) =
+            (Instant::now(), self.plan.trap.as_ref().is_some_and(|trap| trap.api != LeaveGroupRequest::API));
         let has_struck = |player: &Player| player.watch.seen().first_strike.is_some();
         while is_set && !has_struck(self) && started.elapsed() < BACKGROUND {
             self.poll()?;

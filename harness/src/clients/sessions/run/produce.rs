@@ -8,7 +8,7 @@ use super::{Over, Player};
 use crate::clients::sessions::partitioner;
 use crate::clients::sessions::plan::{Transaction, Who::Producer};
 use crate::clients::sessions::record::{Event, Sent};
-use crate::peer::session::{Flushed, NoValue};
+use crate::peer::session::{Flushed, NoValue, Produced};
 
 impl Player<'_> {
     /// Returns the key and the value of a new record. One of the two tells it from all others.
@@ -37,12 +37,14 @@ impl Player<'_> {
     }
 
     fn hand_over(&mut self, records: Vec<Sent>) -> Result<(), Over> {
-        let as_json = |sent: &Sent| {
-            let mut record = json!({ "Topic": self.name, "Key": sent.key, "Value": sent.value });
-            sent.partition.into_iter().for_each(|partition| record["Partition"] = partition.into());
-            record
+        let produced = |Sent { partition, key, value }| Produced {
+            topic: self.name.clone(),
+            partition,
+            key,
+            value,
+            headers: Vec::new(),
         };
-        let message = json!({ "records": records.iter().map(as_json).collect::<Json>() });
+        let message = json!({ "records": Vec::from_iter(records.iter().cloned().map(produced)) });
         self.unflushed += records.len();
         self.note(Event::Sent(records));
         self.call::<Json>(Producer, "send", message)?.map(drop).ok_or(Over)

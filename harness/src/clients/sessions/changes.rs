@@ -59,7 +59,7 @@ fn of_leaderless() -> Vec<SessionCase> {
         let plan = work.around(&[], &[lost, Append, Drain, Linger(1_000), elect]);
         cases.push(work.case(&ROUTING, ("leaderless", told), watchful(plan)));
         // A classic member must not give up its other partition over this one.
-        let mut plan = work.around(&[lost], &[if work == Group { Stay(12_000) } else { Linger(1_000) }, elect]);
+        let mut plan = work.around(&[lost], &[if work == Group { Stay(5_000) } else { Linger(1_000) }, elect]);
         // Nothing can be committed in that partition yet.
         plan.steps.iter_mut().filter(|step| **step == Settle).take(1).for_each(|step| *step = Drain);
         cases.push(work.case(&ROUTING, ("leaderless-at-start", at_start), watchful(plan)));

@@ -1008,7 +1008,11 @@ fn every_id_is_recorded() {
         |heads: &mut dyn Iterator<Item = &Head>| heads.filter(|head| head.file.ends_with(".json")).count();
     let exchanges = of_files_in(&mut Cases::shared().brokers.iter().map(|case| &case.head));
     let clients = of_files_in(&mut Cases::shared().clients.iter().map(|case| &case.head));
-    let anomalies = Cases::shared().catalogue().iter().filter(|case| case.id.starts_with("broker/stress/")).count();
+    let catalogue = Cases::shared().catalogue();
+    let anomalies = catalogue.iter().filter(|case| case.id.starts_with("broker/stress/")).count();
+    let is_built = |id: &str| id.starts_with("client/stress/") || id.starts_with("client/") && id.contains("/session-");
+    let built = catalogue.iter().filter(|case| is_built(&case.id)).map(|case| (&case.api, case.id.rsplit('/').next()));
+    let clients = clients + built.collect::<BTreeSet<_>>().len();
     assert_eq!((of("broker"), of("client"), of("rule")), (exchanges + anomalies, clients, rules));
     assert!(["broker", "client", "rule"].into_iter().all(|kind| of_files.remove(kind)));
     assert_eq!(of_files.len(), std::fs::read_dir(format!("{ROOT}/vectors/codec")).unwrap().count());

@@ -16,7 +16,7 @@ use super::load::History;
 use super::view::{Fate, View};
 use super::{story, timeline};
 use crate::judge::{Judgement, Subject, outcome_of};
-use crate::rows::{Level, Op, Outcome, Peer, Results, Role, Run, Story, Verdict};
+use crate::rows::{Level, Op, Outcome, Peer, Reason, Results, Role, Run, Story, Verdict};
 
 /// The most events that a finding shows.
 const EVENTS: usize = 20;
@@ -134,7 +134,8 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
         }
         _ if view.finished.is_none() => Judgement::of(Verdict::NotRun, "the run ended before the final read"),
         _ if anomaly.slug == LATE_END && !is_replayed => {
-            Judgement::of(Verdict::NotRun, "no request was sent again: that needs --faults replay, and some seconds")
+            let why = "no request was sent again: that needs --faults replay, and some seconds";
+            Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::NotRun, why) }
         }
         _ => Judgement::pass(),
     }

@@ -111,13 +111,13 @@ fn why_incomplete(row: &Row) -> Option<String> {
 }
 
 /// Whether a check did not run because the suite lost the peer. A broker's checks may also lack consent or a setting,
-/// and a client's check may depend on another that it fails.
+/// and a client's check may depend on another that it fails, or on a fault that `stress` did not cause.
 fn is_abandoned(outcome: &Outcome) -> bool {
     outcome.verdict == Verdict::NotRun
         && match outcome.role {
             Role::Codec => true,
             Role::Broker => outcome.reason() == Some(Reason::BrokerGone),
-            Role::Client => outcome.reason() != Some(Reason::BaseFailed),
+            Role::Client => !matches!(outcome.reason(), Some(Reason::BaseFailed | Reason::LacksFault)),
         }
 }
 

@@ -18,6 +18,8 @@ pub enum Reason {
     BaseFailed,
     /// A codec's output cannot be decoded.
     MalformedOutput,
+    /// The run did not have the fault that this check is about.
+    LacksFault,
 }
 
 impl Outcome {

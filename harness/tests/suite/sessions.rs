@@ -69,7 +69,8 @@ fn stress_blames_a_client_for_its_own_fault_only() {
     for (fault, due) in [("has-sessions", None), ("polls-aborted", Some("client/stress/v0/aborted-read"))] {
         let folder = tempfile::tempdir().unwrap();
         let stress = ["stress", "--seconds", "8", "--faults", "move", "--work", "transactions", "--out", "first"];
-        let (_, said) = run(folder.path(), &stress, Some(fault));
+        let (exit, said) = run(folder.path(), &stress, Some(fault));
+        assert_eq!(exit, Some(due.is_some().into()), "{said}");
         run(folder.path(), &["rejudge", "first", "--out", "again"], None);
         for report in ["first", "again"].map(|report| folder.path().join(report)) {
             let (all, failed) = (outcomes(&report), failed(&report));

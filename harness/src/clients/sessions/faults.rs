@@ -8,7 +8,7 @@ use messages::owned::{
 };
 use serde::Deserialize;
 
-use super::plan::Step::{Arm, Change as Undergo, Flush, Send};
+use super::plan::Step::{Arm, Change as Undergo, Flush, Pause, Send, SendTo};
 use super::plan::{Due, Plan};
 use super::trap::{Effect, Lasts, Trap};
 use super::works::Work;
@@ -159,6 +159,18 @@ fn of_expiry() -> impl Iterator<Item = SessionCase> {
     })
 }
 
+/// The records of one partition expire, while those of another are written but not acknowledged. A new epoch for both
+/// hides the repeats of the second from the broker.
+fn of_partial_expiry() -> SessionCase {
+    let about = About { api: ProduceRequest::API, versions: 13..=13, cite: "KIP-98" };
+    let trap = Trap::new(ProduceRequest::API, Effect::Error(ErrorCode::REQUEST_TIMED_OUT.0));
+    let trap = Trap { is_applied: true, lasts: Lasts::Millis(6_500), ..trap };
+    let plan = Work::Idempotent.around(&[], &[Arm, SendTo(0), Pause(3_500), SendTo(1), Flush]);
+    let plan = Plan { trap: Some(trap), due: Due::Either, ..plan.needing(Feature::DeliveryTimeout) };
+    let plan = plan.with("request_timeout_ms", 1_000).with("delivery_timeout_ms", 5_000);
+    Work::Idempotent.case(&about, ("expiry-in-one-partition", " after those of another partition have timed out"), plan)
+}
+
 /// Each new connection needs a login of its own.
 fn of_second_login() -> impl Iterator<Item = SessionCase> {
     let requests = [
@@ -181,7 +193,7 @@ fn of_second_login() -> impl Iterator<Item = SessionCase> {
 }
 
 pub fn cases() -> Vec<SessionCase> {
-    let mut cases = Vec::from_iter(of_expiry().chain(of_second_login()));
+    let mut cases = Vec::from_iter(of_expiry().chain([of_partial_expiry()]).chain(of_second_login()));
     for request in &table() {
         for &work in &request.works {
             cases.extend(of_network(request, work));

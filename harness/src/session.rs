@@ -2,6 +2,7 @@
 
 mod adapters;
 mod brokers;
+mod crew;
 mod sessions;
 
 use self::brokers::Schedule;

@@ -1,6 +1,7 @@
 //! Runs the cases of codecs and clients, which the suite reaches through an adapter.
 
-use super::{Candidate, Session, one_line, others_go_on, show_case};
+use super::crew::Crew;
+use super::{Candidate, Session, one_line, show_case};
 use crate::case::ids;
 use crate::clients::sessions::Abilities;
 use crate::clients::{self, Client, ClientCase};
@@ -14,7 +15,6 @@ use anyhow::Context as _;
 use indicatif::ProgressBar;
 use serde_json::Value as Json;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// The timeout of one codec case.
@@ -141,9 +141,6 @@ impl Session<'_> {
         mut first: Adapter,
         bar: &ProgressBar,
     ) -> anyhow::Result<Option<String>> {
-        const PROCESSES: usize = 4;
-        const WORTH_A_PROCESS: usize = 30;
-        let start = || self.start(launch, Role::Client);
         let cases: Vec<(&ClientCase, codec::ApiVersion)> = self.client_cases().collect();
         if cases.is_empty() {
             first.stop();
@@ -155,26 +152,15 @@ impl Session<'_> {
         let client = Client::meet(self.protocol, name, &operations, &mut drive).context("meeting the client")?;
         let cases = client.checks(self.protocol, cases, &mut drive);
         bar.set_length((cases.len() + self.session_cases().count()) as u64);
-        let (first, next) = (Mutex::new(Some(first)), AtomicUsize::new(0));
-        let processes = PROCESSES.min(1 + cases.len() / WORTH_A_PROCESS);
-        let at_work = AtomicUsize::new(processes);
-        let given_up = in_parts(processes, |_| -> anyhow::Result<_> {
+        let first = Mutex::new(Some(first));
+        let start = || {
             let met = locked(&first).take();
-            let mut adapter = met.map_or_else(start, Ok)?;
-            while !self.stopped()
-                && let Some((case, version)) = cases.get(next.fetch_add(1, Ordering::Relaxed))
-            {
-                show_case(bar, name, &case.head.id(*version));
-                self.judge_client_case(&client, &mut adapter, case, *version);
-                if adapter.given_up().is_some() && others_go_on(&at_work) {
-                    break;
-                }
-            }
-            let given_up = adapter.given_up().map(one_line);
-            adapter.stop();
-            Ok(given_up)
-        });
-        Ok(given_up.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
+            met.map_or_else(|| self.start(launch, Role::Client), Ok)
+        };
+        Crew { cases: &cases, steady: 4, worth_a_process: 30 }.work(self, start, |adapter, (case, version)| {
+            show_case(bar, name, &case.head.id(*version));
+            self.judge_client_case(&client, adapter, case, *version);
+        })
     }
 
     fn judge_client_case(&self, client: &Client, adapter: &mut Adapter, case: &ClientCase, version: codec::ApiVersion) {

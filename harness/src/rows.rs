@@ -435,10 +435,12 @@ impl Outcome {
     /// which the client of an earlier case in the same process may have caused.
     pub fn may_be_chance(&self) -> bool {
         let by_stranger = self.role == Role::Client && self.class == Some(Class::WrongBytes);
-        let by_leftover =
-            self.role == Role::Client && self.class == Some(Class::Crash) && self.case.contains("/session-");
-        let is_uncertain = self.role == Role::Broker || by_stranger || by_leftover || self.is_cut_off();
+        let is_uncertain = self.role == Role::Broker || by_stranger || self.is_crash_in_session() || self.is_cut_off();
         self.blames() && !self.breaks_protocol() && is_uncertain
+    }
+
+    fn is_crash_in_session(&self) -> bool {
+        self.role == Role::Client && self.class == Some(Class::Crash) && self.case.contains("/session-")
     }
 
     /// Whether a broker sent a response that no delay or load can explain, such as one that does not decode. Once is
@@ -579,7 +581,7 @@ const RUNS: usize = 4;
 /// Judges a case, and retries it if the fault may be transient. A fault that does not recur is `flaky`. `judge` also
 /// returns whether the peer is lost, which ends the retries.
 pub fn with_retries(judge: &mut dyn FnMut() -> (Outcome, bool)) -> Outcome {
-    let (first, lost) = judge();
+    let (mut first, lost) = judge();
     if lost || !first.may_be_chance() {
         return first;
     }
@@ -588,6 +590,11 @@ pub fn with_retries(judge: &mut dyn FnMut() -> (Outcome, bool)) -> Outcome {
         if lost || !second.may_be_chance() || !second.is_quick_to_retry() {
             break;
         }
+        (second, lost) = judge();
+    }
+    // The client of the first run was still in that process.
+    if !lost && second.is_crash_in_session() && !first.is_crash_in_session() {
+        first = second;
         (second, lost) = judge();
     }
     // A lost peer has already been confirmed, and other faults do not count as transient on a retry.
@@ -745,6 +752,27 @@ mod tests {
         // A client that timed out.
         let gave_up = Outcome { role: Role::Client, ..fail(Class::TooStrict) };
         check(vec![gave_up, pass()], false, (Verdict::Flaky, None, 2));
+    }
+
+    #[test]
+    fn a_crash_in_a_session_counts_only_if_a_fresh_process_has_it_too() {
+        let case = "client/fetch/v4/session-consumer".to_owned();
+        let pass = Outcome { role: Role::Client, verdict: Verdict::Pass, case, ..outcome(json!(0), String::new()) };
+        let [crash, stall] = [Class::Crash, Class::NoAnswer].map(|class| Outcome {
+            verdict: Verdict::Fail,
+            class: Some(class),
+            ..pass.clone()
+        });
+        for (attempts, due) in [
+            (vec![&crash, &crash], Verdict::Fail),
+            (vec![&crash, &pass], Verdict::Flaky),
+            (vec![&stall, &crash, &stall], Verdict::Flaky),
+            (vec![&stall, &crash, &crash], Verdict::Fail),
+        ] {
+            let mut attempts = attempts.into_iter();
+            assert_eq!(with_retries(&mut || (attempts.next().unwrap().clone(), false)).verdict, due);
+            assert!(attempts.next().is_none());
+        }
     }
 
     #[test]

@@ -8,9 +8,11 @@ use super::{Session, one_line, others_go_on};
 use crate::interrupt::pause;
 use crate::parallel::{cores, has_idle_core, in_parts, locked};
 use crate::peer::Adapter;
+use crate::peer::process::MEMORY_LIMIT;
+use crate::procfs;
 
 /// The most processes. Each runs one case at a time.
-const MOST: usize = 24;
+const MOST: usize = 40;
 /// The time between two looks at the load, in which a case that was let in starts to add to it.
 const LOOK: Duration = Duration::from_millis(15);
 
@@ -30,7 +32,9 @@ impl<T: Sync> Crew<'_, T> {
         start: impl Fn() -> anyhow::Result<Adapter> + Sync,
         judge: impl Fn(&mut Adapter, &T) + Sync,
     ) -> anyhow::Result<Option<String>> {
-        let processes = MOST.min(self.cases.len().div_ceil(self.worth_a_process));
+        // Each spare process may fill its memory cap.
+        let spare = procfs::size("meminfo", "MemAvailable").map_or(0, |left| left / MEMORY_LIMIT) as usize;
+        let processes = MOST.min(self.steady + spare).min(self.cases.len().div_ceil(self.worth_a_process));
         let (next, at_work) = (AtomicUsize::new(0), AtomicUsize::new(self.steady.min(processes)));
         let are_left = |count| !session.stopped() && next.load(Ordering::Relaxed) + count <= self.cases.len();
         // Processes that all start at once would starve the first cases.

@@ -39,8 +39,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::RwLock;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::{PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 /// Every peer that has a manifest, at each version and in each role. See [`manifests`] for `outside`.
@@ -83,10 +83,16 @@ const WATCH: Duration = Duration::from_millis(50);
 const NAME_LIMIT: usize = 200;
 /// The reason given for requests that an interrupt cancels.
 const INTERRUPTED: &str = "the run was interrupted";
-/// Held shared during a normal wait for a reply, and exclusively during the extra wait after a timeout.
-static ALONE: RwLock<()> = RwLock::new(());
+/// Held shared during a normal wait for a reply, and exclusively during the extra wait after a timeout. It has the sum of
+/// all extra waits.
+static ALONE: RwLock<Duration> = RwLock::new(Duration::ZERO);
 /// The maximum number of unsolicited lines before a reply, including blank lines.
 const STRAYS: usize = 100;
+
+/// Whether requests are held back for the extra wait after a timeout. Cores are then idle only for that reason.
+pub(crate) fn is_holding_back() -> bool {
+    ALONE.try_read().is_err()
+}
 
 /// A command and its environment.
 #[derive(Clone, Debug)]
@@ -381,18 +387,22 @@ impl Adapter {
     /// Sends `request`, which must be an object, with a new id and waits for the reply.
     pub fn ask(&mut self, request: Json, deadline: Duration) -> Answer {
         self.exchange(request, |running, waits_left, request, id| {
-            let (answer, late) = {
-                let _others = time_limit::holding_back(|| ALONE.read());
+            let (answer, late, quiet_before) = {
+                let quiet = time_limit::holding_back(|| ALONE.read().unwrap_or_else(PoisonError::into_inner));
                 let started = Instant::now();
-                (running.exchange(request, deadline, id), started.elapsed() >= deadline)
+                (running.exchange(request, deadline, id), started.elapsed() >= deadline, *quiet)
             };
             if late {
                 waits_left.passed(deadline);
             }
             let Answer::Hung(_) = answer else { return answer };
             // The machine may be busy, so wait longer while no other adapter gets requests.
-            let _alone = ALONE.write();
-            match running.receive(deadline.min(WaitsLeft::WAIT), id) {
+            let mut quiet = ALONE.write().unwrap_or_else(PoisonError::into_inner);
+            // The extra waits of other adapters since the timeout were as quiet.
+            let left = deadline.min(WaitsLeft::WAIT).saturating_sub(*quiet - quiet_before);
+            let (started, later) = (Instant::now(), running.receive(left.max(WATCH * 4), id));
+            *quiet += started.elapsed();
+            match later {
                 Answer::Hung(_) => answer,
                 later => later,
             }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::{Session, one_line, others_go_on};
 use crate::interrupt::pause;
 use crate::parallel::{cores, has_idle_core, in_parts, locked};
-use crate::peer::Adapter;
 use crate::peer::process::MEMORY_LIMIT;
+use crate::peer::{Adapter, is_holding_back};
 use crate::procfs;
 
 /// The most processes. Each runs one case at a time.
@@ -46,7 +46,7 @@ impl<T: Sync> Crew<'_, T> {
                 let _gate = (!is_steady).then(|| locked(&gate));
                 while !is_steady && are_left(count) {
                     pause(LOOK);
-                    if has_idle_core() {
+                    if has_idle_core() && !is_holding_back() {
                         break;
                     }
                 }

@@ -396,6 +396,13 @@ def commit_nothing():
     print("OffsetCommit of no topic, with an empty group id: results for", number(answer, 0, 4), "topic")
 
 
+def commit_of_stranger() -> None:
+    _, generation, _ = join(connection := connect(), "g")
+    partition = f"00000001 {text('t')} 00000001 00000000"
+    answer = connection.ask(8, 2, f"{text('g')} {generation:08x} {text('nobody')} ffffffffffffffff {partition} {9:016x} 0000")
+    print("OffsetCommit of an unknown member: error", number(answer, len(answer) - 2))
+
+
 def topic_options():
     topics.show(port)
 

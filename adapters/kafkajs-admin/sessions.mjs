@@ -94,7 +94,11 @@ const openConsumer = async (library, asked) => {
 
   consumer.on(consumer.events.GROUP_JOIN, ({ payload: { memberAssignment } }) => {
     hasJoined = true
-    if (positions.size) return positions.forEach(seek)
+    if (positions.size) {
+      // The library also joins after a leader has moved, while it holds records. They would come again after the seek.
+      inbox.drop()
+      return positions.forEach(seek)
+    }
     inbox.assigned(Object.entries(memberAssignment).flatMap(([Topic, all]) => all.map(Partition => ({ Topic, Partition }))))
   })
   consumer.on(consumer.events.STOP, () => (hasJoined = false))

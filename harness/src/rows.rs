@@ -581,7 +581,7 @@ const RUNS: usize = 4;
 /// Judges a case, and retries it if the fault may be transient. A fault that does not recur is `flaky`. `judge` also
 /// returns whether the peer is lost, which ends the retries.
 pub fn with_retries(judge: &mut dyn FnMut() -> (Outcome, bool)) -> Outcome {
-    let (mut first, lost) = judge();
+    let (first, lost) = judge();
     if lost || !first.may_be_chance() {
         return first;
     }
@@ -590,11 +590,6 @@ pub fn with_retries(judge: &mut dyn FnMut() -> (Outcome, bool)) -> Outcome {
         if lost || !second.may_be_chance() || !second.is_quick_to_retry() {
             break;
         }
-        (second, lost) = judge();
-    }
-    // The client of the first run was still in that process.
-    if !lost && second.is_crash_in_session() && !first.is_crash_in_session() {
-        first = second;
         (second, lost) = judge();
     }
     // A lost peer has already been confirmed, and other faults do not count as transient on a retry.
@@ -766,8 +761,7 @@ mod tests {
         for (attempts, due) in [
             (vec![&crash, &crash], Verdict::Fail),
             (vec![&crash, &pass], Verdict::Flaky),
-            (vec![&stall, &crash, &stall], Verdict::Flaky),
-            (vec![&stall, &crash, &crash], Verdict::Fail),
+            (vec![&stall, &crash], Verdict::Fail),
         ] {
             let mut attempts = attempts.into_iter();
             assert_eq!(with_retries(&mut || (attempts.next().unwrap().clone(), false)).verdict, due);

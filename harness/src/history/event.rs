@@ -89,6 +89,10 @@ pub enum Defect {
     Foreign,
     /// The record has the number of one of ours, but other bytes.
     Changed,
+    /// A client returned a transaction's marker as a record.
+    Marker,
+    /// A client returned an empty key as null, and the rest as it was sent.
+    NullKey,
     /// The batch is malformed, or its checksum is wrong.
     Unreadable,
 }

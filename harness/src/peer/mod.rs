@@ -473,6 +473,11 @@ impl Adapter {
 
     /// Asks the peer to stop. Returns whether it exited by itself with status 0.
     pub fn stop(mut self) -> bool {
+        self.end_process()
+    }
+
+    /// Like `stop`, but the next request starts a fresh process.
+    pub(crate) fn end_process(&mut self) -> bool {
         let Some(mut running) = self.running.take() else { return true };
         running.send(&json!({ "op": "stop" }));
         drop(running.requests);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{Session, one_line, others_go_on};
 use crate::interrupt::pause;
-use crate::parallel::{cores, has_idle_core, in_parts, locked};
+use crate::parallel::{cores, in_parts, locked};
 use crate::peer::process::MEMORY_LIMIT;
 use crate::peer::{Adapter, is_holding_back};
 use crate::procfs;
@@ -24,6 +24,37 @@ pub(super) struct Crew<'c, T> {
     pub worth_a_process: usize,
 }
 
+/// The cases that no process has taken yet.
+struct Queue<'q, T> {
+    cases: &'q [T],
+    session: &'q Session<'q>,
+    next: AtomicUsize,
+    /// Spare processes look at the load one after the other, so that one idle core lets in only one.
+    gate: Mutex<()>,
+}
+
+impl<T> Queue<'_, T> {
+    fn has(&self, count: usize) -> bool {
+        !self.session.stopped() && self.next.load(Ordering::Relaxed) + count <= self.cases.len()
+    }
+
+    /// Like `has`, once a core is idle.
+    fn has_when_idle(&self, count: usize) -> bool {
+        let _gate = locked(&self.gate);
+        while self.has(count) {
+            pause(LOOK);
+            if procfs::has_idle_core() && !is_holding_back() {
+                break;
+            }
+        }
+        self.has(count)
+    }
+
+    fn take(&self) -> Option<&T> {
+        self.cases.get(self.next.fetch_add(1, Ordering::Relaxed))
+    }
+}
+
 impl<T: Sync> Crew<'_, T> {
     /// Judges each case in a process from `start`. Returns the reason if the suite gave up.
     pub(super) fn work(
@@ -35,42 +66,35 @@ impl<T: Sync> Crew<'_, T> {
         // Each spare process may fill its memory cap.
         let spare = procfs::size("meminfo", "MemAvailable").map_or(0, |left| left / MEMORY_LIMIT) as usize;
         let processes = MOST.min(self.steady + spare).min(self.cases.len().div_ceil(self.worth_a_process));
-        let (next, at_work) = (AtomicUsize::new(0), AtomicUsize::new(self.steady.min(processes)));
-        let are_left = |count| !session.stopped() && next.load(Ordering::Relaxed) + count <= self.cases.len();
-        // Processes that all start at once would starve the first cases.
-        let turns = Vec::from_iter((0..cores()).map(|_| Mutex::new(())));
-        let (spare_turn, gate) = (Mutex::new(()), Mutex::new(()));
-        let ended = in_parts(processes, |part| -> anyhow::Result<_> {
-            let is_steady = part < self.steady;
-            let may_take = |count| {
-                let _gate = (!is_steady).then(|| locked(&gate));
-                while !is_steady && are_left(count) {
-                    pause(LOOK);
-                    if has_idle_core() && !is_holding_back() {
-                        break;
-                    }
-                }
-                are_left(count)
-            };
-            // A spare process that waits for an idle core must not hold up a steady one.
-            let turn = locked(if is_steady { &turns[part % turns.len()] } else { &spare_turn });
-            if !may_take(if is_steady { 1 } else { self.worth_a_process }) {
-                return Ok(None);
-            }
-            let mut adapter = start()?;
-            drop(turn);
-            while may_take(1)
-                && let Some(case) = self.cases.get(next.fetch_add(1, Ordering::Relaxed))
+        let queue = Queue { cases: self.cases, session, next: AtomicUsize::new(0), gate: Mutex::new(()) };
+        let at_work = AtomicUsize::new(self.steady.min(processes));
+        // Processes that all start at once would starve the first cases. The spare ones take turns among themselves.
+        let (turns, spare_turn) = (Vec::from_iter((0..cores()).map(|_| Mutex::new(()))), Mutex::new(()));
+        let start_if = |turn: &Mutex<()>, is_needed: &dyn Fn() -> bool| {
+            let _turn = locked(turn);
+            is_needed().then(&start).transpose()
+        };
+        let work = |mut adapter: Adapter, goes_on: &dyn Fn(&Adapter) -> bool| {
+            while goes_on(&adapter)
+                && let Some(case) = queue.take()
             {
                 judge(&mut adapter, case);
-                if adapter.given_up().is_some() && (!is_steady || others_go_on(&at_work)) {
-                    break;
-                }
             }
             let given_up = adapter.given_up().map(one_line);
             adapter.stop();
-            Ok(given_up)
-        });
+            given_up
+        };
+        let steady = |part: usize| {
+            let goes_on = |adapter: &Adapter| !(adapter.given_up().is_some() && others_go_on(&at_work)) && queue.has(1);
+            let adapter = start_if(&turns[part % turns.len()], &|| queue.has(1))?;
+            anyhow::Ok(adapter.and_then(|adapter| work(adapter, &goes_on)))
+        };
+        let spare = || {
+            let goes_on = |adapter: &Adapter| adapter.given_up().is_none() && queue.has_when_idle(1);
+            let adapter = start_if(&spare_turn, &|| queue.has_when_idle(self.worth_a_process))?;
+            anyhow::Ok(adapter.and_then(|adapter| work(adapter, &goes_on)))
+        };
+        let ended = in_parts(processes, |part| if part < self.steady { steady(part) } else { spare() });
         Ok(ended.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
     }
 }

@@ -53,8 +53,15 @@ impl Session<'_> {
         case: &SessionCase,
         version: ApiVersion,
     ) {
-        let mut kept = Vec::new();
+        let (mut kept, mut is_retry) = (Vec::new(), false);
         let outcome = with_retries(&mut || {
+            // What the client of an earlier attempt has left in the process could crash it.
+            if std::mem::replace(&mut is_retry, true)
+                && let Some(adapter) = &mut adapter
+            {
+                adapter.end_process();
+                sessions::warm_up(abilities, &mut |message, limit| adapter.call(message, limit));
+            }
             let started = Instant::now();
             let mut ask = |message, limit| match &mut adapter {
                 Some(adapter) => adapter.call(message, limit),

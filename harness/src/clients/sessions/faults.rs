@@ -159,8 +159,8 @@ fn of_expiry() -> impl Iterator<Item = SessionCase> {
     })
 }
 
-/// The records of one partition expire, while those of another are written but not acknowledged. A new epoch for both
-/// hides the repeats of the second from the broker.
+/// The records of one partition expire, while those of another are written but not acknowledged. If the client sends
+/// the latter again in a new epoch, the broker cannot see that they are repeats.
 fn of_partial_expiry() -> SessionCase {
     let about = About { api: ProduceRequest::API, versions: 13..=13, cite: "KIP-98" };
     let trap = Trap::new(ProduceRequest::API, Effect::Error(ErrorCode::REQUEST_TIMED_OUT.0));

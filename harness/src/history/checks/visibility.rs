@@ -2,6 +2,7 @@
 
 use super::Found;
 use crate::history::event::{Defect, Time};
+use crate::history::load::Odd;
 use crate::history::load::Send;
 use crate::history::view::{Fate, View};
 
@@ -93,18 +94,24 @@ pub fn aborted_read(view: &View) -> Found {
 }
 
 pub fn phantom(view: &View) -> Found {
-    defects(view, true, "has a record that nobody sent to it")
+    let kinds = [(Defect::Foreign, ""), (Defect::Marker, " (a transaction's marker)")];
+    defects(view, "has a record that nobody sent to it", &kinds)
 }
 
 pub fn corruption(view: &View) -> Found {
-    defects(view, false, "has other bytes than were sent")
+    let kinds = [(Defect::Changed, ""), (Defect::Unreadable, ""), (Defect::NullKey, " (null for an empty key)")];
+    defects(view, "has other bytes than were sent", &kinds)
 }
 
-fn defects(view: &View, are_foreign: bool, what: &str) -> Found {
+/// The proof shows a defect without a remark if there is one, so that a known deviation about the others cannot hide it.
+fn defects(view: &View, what: &str, kinds: &[(Defect, &str)]) -> Found {
+    let remark = |odd: &Odd| kinds.iter().find(|(kind, _)| *kind == odd.defect).map(|(_, remark)| *remark);
+    let mut all = Vec::from_iter(view.odd.iter().filter_map(|odd| Some((remark(odd)?, odd))));
+    all.sort_by_key(|(remark, _)| !remark.is_empty());
     let mut found = Found::default();
-    for odd in view.odd.iter().filter(|odd| (odd.defect == Defect::Foreign) == are_foreign) {
+    for (remark, odd) in all {
         found.add(odd.at, odd.count, || {
-            (format!("offset {} of {} {what}", odd.offset, view.name(odd.partition)), vec![odd.at])
+            (format!("offset {} of {} {what}{remark}", odd.offset, view.name(odd.partition)), vec![odd.at])
         });
     }
     found

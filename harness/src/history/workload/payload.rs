@@ -67,10 +67,17 @@ impl Payloads {
     /// Like `check`, for a record that an adapter returns without its headers.
     pub fn check_json(&mut self, key: &Json, value: &Json) -> (Option<Value>, Option<Defect>) {
         let Some(number) = value.as_str().and_then(|value| claimed(value.as_bytes())) else {
-            return (None, Some(Defect::Foreign));
+            // A marker's key is its version and its type: abort or commit.
+            let is_marker = matches!(key.as_str(), Some("\0\0\0\0" | "\0\0\0\x01"));
+            return (None, Some(if is_marker { Defect::Marker } else { Defect::Foreign }));
         };
         let due = self.produced(number);
-        (Some(number), ((key, value) != (&due.key.into(), &due.value.into())).then_some(Defect::Changed))
+        let defect = match (due.key.as_deref(), key) {
+            _ if *value != Json::from(due.value) => Some(Defect::Changed),
+            (Some(""), Json::Null) => Some(Defect::NullKey),
+            (due, key) => (*key != Json::from(due)).then_some(Defect::Changed),
+        };
+        (Some(number), defect)
     }
 
     /// Returns the number that a record claims, and its defect if it has one.
@@ -80,5 +87,29 @@ impl Payloads {
         let is_same = (record.value, record.key) == (Some(value), key)
             && record.headers().eq(header.map(|header| (HEADER, Some(header))));
         (Some(number), (!is_same).then_some(Defect::Changed))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_marker_and_a_null_key_are_told_from_other_defects() {
+        let mut payloads = Payloads::new(1);
+        let number = (0..).find(|number| payloads.produced(*number).key.as_deref() == Some("")).unwrap();
+        let value = payloads.produced(number).value.unwrap();
+        for (key, value, due) in [
+            (json!(""), json!(value), None),
+            (json!(null), json!(value), Some(Defect::NullKey)),
+            (json!("k"), json!(value), Some(Defect::Changed)),
+            (json!(null), json!(format!("{value}x")), Some(Defect::Changed)),
+            (json!("\0\0\0\u{1}"), json!("\0\0\0\0\0\0"), Some(Defect::Marker)),
+            (json!("k"), json!("\0\0\0\0\0\0"), Some(Defect::Foreign)),
+        ] {
+            assert_eq!(payloads.check_json(&key, &value).1, due, "{key} {value}");
+        }
     }
 }

@@ -142,6 +142,7 @@ pub fn run(args: Args) -> CommandResult {
     }
     interrupt::catch_interrupts()?;
     let options = args.access.options()?;
+    args.sequences.into_iter().for_each(sequences::keep_files_in_memory);
     let mut sides = [side(&args.one, &options, &args.adapters)?, side(&args.other, &options, &args.adapters)?];
     let is_ours = sides.iter().all(|side| side.started.is_some());
     if !is_ours {

@@ -122,7 +122,8 @@ impl CaseRun<'_, '_> {
             [(OTHER_GROUP, Route::Group as fn(String) -> Route), (OTHER_TRANSACTION, Route::Transaction)]
         {
             if self.case.examples.contains_key(name) && self.case.uses(&format!("${name}")) {
-                given.push((name, self.broker.coordinated(&format!("{prefix}-other"), route)?.into()));
+                let start = format!("{prefix}-{}", name.replace('_', "-"));
+                given.push((name, self.broker.coordinated(&start, route)?.into()));
             }
         }
         self.transcript.variables.kept.extend(given.into_iter().map(|(name, value)| (name.to_owned(), value)));

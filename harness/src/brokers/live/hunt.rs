@@ -219,7 +219,9 @@ impl Worker<'_> {
     fn search(&self) {
         let numbers =
             std::iter::from_fn(|| (!self.is_over()).then(|| self.shared.begun.fetch_add(1, Ordering::Relaxed)));
-        for number in numbers.take_while(|number| *number < self.hunt.sequences) {
+        // Those that could not run are made up for.
+        let is_due = |number: &u64| *number < self.hunt.sequences + locked(&self.shared.memory).tally.not_run;
+        for number in numbers.take_while(is_due) {
             let mut seeds = self.seeds(number);
             let (sequence, used) = Sequence::generate(self.brokers[0].protocol, &self.common, &seeds);
             seeds.truncate(used);
@@ -227,7 +229,9 @@ impl Worker<'_> {
             let pace_ms = SEARCHING_MS + locked(&self.shared.memory).slower_ms;
             let played = match self.play(&sequence, pace_ms) {
                 Ok(played) => played,
+                Err(_) if interrupted() => return,
                 Err(why) => {
+                    crate::output::verbose(format_args!("a sequence could not run: {why:#}"));
                     let tally = &mut locked(&self.shared.memory).tally;
                     (tally.not_run, tally.why_not_run) = (tally.not_run + 1, Some(format!("{why:#}")));
                     continue;

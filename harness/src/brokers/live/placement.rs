@@ -31,11 +31,13 @@ impl CaseRun<'_, '_> {
                     "another node leads the scratch topic, and an election would end its first epoch: test a single node to run the case"
                 ));
             }
-            // Each failure can take seconds, and the next would be the same.
-            let failed = broker.immovable.get().cloned().or_else(|| {
+            // Each failure can take seconds. If no leader has moved before, the next would be the same.
+            let failed = broker.first_move.get().cloned().and_then(Result::err).or_else(|| {
                 let (tries, deadline) = (listed.brokers.len(), Instant::now() + MOVE);
-                let why = cluster::place(&mut broker.driver(), &partition, &replicas, tries, deadline).err()?;
-                Some(broker.immovable.get_or_init(|| why.to_string()).clone())
+                let moved = cluster::place(&mut broker.driver(), &partition, &replicas, tries, deadline);
+                let moved = moved.map_err(|why| why.to_string());
+                broker.first_move.get_or_init(|| moved.clone());
+                moved.err()
             });
             if let Some(why) = failed {
                 return Err(anyhow!(

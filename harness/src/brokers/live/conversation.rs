@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::journal::Change;
 use super::own_request::{
-    API_VERSIONS, CREATE_TOPICS, DELETE_TOPICS, FETCH, FIND_COORDINATOR, JOIN_GROUP, METADATA, PRODUCE,
+    API_VERSIONS, CREATE_TOPICS, DELETE_TOPICS, FETCH, FIND_COORDINATOR, JOIN_GROUP, LEAVE_GROUP, METADATA, PRODUCE,
 };
 use super::owner_configs::altered;
 use super::propagation::VISIBLE;
@@ -179,7 +179,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         // Topics with the case's prefix may stay, like its scratch topic. Other names could disturb later cases.
         let may_stay = |name: &String| name.starts_with(&self.transcript.variables.prefix);
         let is_handled = |names: Vec<String>| broker.highest(DELETE_TOPICS).is_some() || names.iter().all(may_stay);
-        let cleanup = case.finally.iter().filter(|step| !self.topics_deleted_by(step).is_some_and(is_handled));
+        let cleanup = self.cleanup().filter(|step| !self.topics_deleted_by(step).is_some_and(is_handled));
         let steps = case.steps.iter().chain(cleanup).find(|step| !has(step)).map(|step| &*step.api);
         let wants_node = self.case.uses("$node") || self.case.uses("$other_node");
         let own = [
@@ -203,6 +203,12 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let no_login = || case.tokens().find_map(|token| broker.login_for(token).err());
         let no_guest = || case.guest.and_then(|_| broker.way_for_guest().err());
         broker.way_for(case).err().or_else(no_login).or_else(no_guest)
+    }
+
+    /// The steps of `finally`. On a broker without LeaveGroup, members end with their sessions.
+    fn cleanup(&self) -> impl Iterator<Item = &Step> {
+        let can_leave = self.broker.highest(LEAVE_GROUP).is_some();
+        self.case.finally.iter().filter(move |step| can_leave || step.api != LEAVE_GROUP)
     }
 
     /// The topics that a cleanup step names. Any version of DeleteTopics can delete them, so the step's own version must
@@ -622,7 +628,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
 
     /// Undoes the case's changes. Uses new connections, because the case's may be closed or out of sync.
     pub fn clean_up(&self) {
-        for step in self.case.finally.iter().filter(|_| self.conversed) {
+        for step in self.cleanup().filter(|_| self.conversed) {
             if let Some(names) = self.topics_deleted_by(step) {
                 self.broker.delete_topics(&names);
                 continue;

@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Sender, channel};
+use std::time::Duration;
 
 use anyhow::anyhow;
 use codec::ApiVersion;
@@ -16,7 +17,7 @@ use super::{LiveBroker, Settings, Target};
 use crate::brokers::difference::Found;
 use crate::brokers::sequences::saved::{Witness, without_selectors};
 use crate::brokers::sequences::{Common, Sequence};
-use crate::interrupt::interrupted;
+use crate::interrupt::{interrupted, pause};
 use crate::parallel::locked;
 use crate::rows::{Level, Verdict};
 
@@ -121,6 +122,9 @@ struct Shared {
     begun: AtomicU64,
     runs: AtomicU64,
     is_over: AtomicBool,
+    /// The number of workers that are confirming a difference which a late change could explain. No sequence begins
+    /// meanwhile, because the search can keep a broker more than a second behind.
+    confirming: AtomicUsize,
 }
 
 struct Worker<'w> {
@@ -222,6 +226,9 @@ impl Worker<'_> {
         // Those that could not run are made up for.
         let is_due = |number: &u64| *number < self.hunt.sequences + locked(&self.shared.memory).tally.not_run;
         for number in numbers.take_while(is_due) {
+            while self.shared.confirming.load(Ordering::Relaxed) > 0 && !self.is_over() {
+                pause(Duration::from_millis(SEARCHING_MS));
+            }
             let mut seeds = self.seeds(number);
             let (sequence, used) = Sequence::generate(self.brokers[0].protocol, &self.common, &seeds);
             seeds.truncate(used);
@@ -336,8 +343,11 @@ impl Worker<'_> {
         let shrunk = start.clone().shrunk(&mut |smaller| Some(self.shows(smaller, wanted, SHRINKING_MS)?.0));
         // Shrinking may have turned the difference into a race.
         let confirm = |sequence: Sequence| {
-            self.shows(&sequence, wanted, CONFIRMING_MS[0])?;
-            Some((self.shows(&sequence, wanted, CONFIRMING_MS[1])?, sequence))
+            let may_be_late = usize::from(sequence.moves.iter().rev().skip(1).any(|one| one.pause_ms(1) > 0));
+            self.shared.confirming.fetch_add(may_be_late, Ordering::Relaxed);
+            let shown = CONFIRMING_MS.iter().try_fold(None, |_, pace| self.shows(&sequence, wanted, *pace).map(Some));
+            self.shared.confirming.fetch_sub(may_be_late, Ordering::Relaxed);
+            Some((shown??, sequence))
         };
         let ((step, played), sequence) = confirm(shrunk).or_else(|| confirm(start))?;
         let mut found = Vec::from_iter(played.found.into_iter().filter(|(at, _)| *at == step).map(|(_, found)| found));

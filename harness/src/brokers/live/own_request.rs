@@ -30,6 +30,7 @@ pub(super) const FETCH: &str = owned::FetchRequest::API;
 pub(super) const LIST_OFFSETS: &str = owned::ListOffsetsRequest::API;
 pub(super) const FIND_COORDINATOR: &str = owned::FindCoordinatorRequest::API;
 pub(super) const JOIN_GROUP: &str = owned::JoinGroupRequest::API;
+pub(super) const LEAVE_GROUP: &str = owned::LeaveGroupRequest::API;
 pub(super) const DELETE_TOPICS: &str = owned::DeleteTopicsRequest::API;
 
 pub(super) const CORRELATION_OF_OUR_OWN: i32 = 7;

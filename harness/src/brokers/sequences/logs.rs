@@ -21,6 +21,9 @@ pub(super) const ACTS: Acts = &[
     (1, compact),
 ];
 
+/// The oddity of a Fetch from a compacted log.
+pub(super) const COMPACTED: &str = "after compaction";
+
 const DAY_MS: i64 = 86_400_000;
 /// A segment ends with the first record that is a day younger than its start, whatever the broker's clock says.
 const ROLLS: (&str, &str) = ("segment.ms", "86400000");
@@ -196,7 +199,11 @@ fn compact(scene: &mut Scene) -> Option<()> {
     }
     set(scene, &[("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0")], Timing::Compacts)?;
     scene.is_over = true;
-    (0..3).try_for_each(|_| fetch(scene).and_then(|()| list_offsets(scene)))
+    (0..3).try_for_each(|_| {
+        fetch(scene)?;
+        scene.moves.last_mut()?.oddity = COMPACTED.to_owned();
+        list_offsets(scene)
+    })
 }
 
 /// Closes the fetch sessions, because a broker has room for few.

@@ -126,3 +126,21 @@ fn a_broker_may_return_fewer_batches_but_not_none() {
     };
     assert_eq!([differs(1 << 20, [1, 3]), differs(1 << 20, [3, 0]), differs(1, [1, 3])], [false, true, true]);
 }
+
+#[test]
+fn an_emptied_batch_is_optional_only_after_compaction() {
+    let view = |batches: &[(i64, i32)]| {
+        let batches =
+            Json::from_iter(batches.iter().map(|(at, count)| json!({ "BaseOffset": at, "RecordsCount": count })));
+        json!({ "Responses": [{ "Topic": "t", "Partitions": [{ "PartitionIndex": 0, "Records": batches }] }] })
+    };
+    let differs = |oddity: &str, limit: i32, batches: [&[(i64, i32)]; 2]| {
+        let (body, mut views) = (json!({ "MaxBytes": limit }), batches.map(view));
+        view::level(&Move { api: FetchRequest::API, body, oddity: oddity.to_owned(), ..Move::default() }, &mut views);
+        !in_views(&views[0], &views[1]).is_empty()
+    };
+    assert!(!differs(logs::COMPACTED, 1 << 20, [&[(0, 0), (1, 2)], &[(1, 2)]]));
+    assert!(!differs(logs::COMPACTED, 1, [&[(0, 0)], &[(1, 2)]]));
+    assert!(differs(logs::COMPACTED, 1 << 20, [&[(0, 1), (1, 2)], &[(1, 2)]]));
+    assert!(differs("", 1 << 20, [&[(0, 0), (1, 2)], &[(1, 2)]]));
+}

@@ -7,6 +7,7 @@ use messages::owned::{FetchRequest, ListGroupsRequest, ListTransactionsRequest, 
 use serde_json::{Map, Value as Json};
 
 use super::Move;
+use super::logs::COMPACTED;
 use super::scene::{NO_SUCH_ID, kind_of};
 use crate::case::expect::Path;
 
@@ -168,21 +169,24 @@ impl Names {
 }
 
 /// Cuts the batches of each partition to the number that both brokers returned. Within the limits of a request a broker
-/// may return any number above none, and Apache Kafka stops at the end of a segment.
+/// may return any number above none, and Apache Kafka stops at the end of a segment. It may also keep or drop a batch
+/// that compaction has emptied, as Apache Kafka does before and after KAFKA-20452.
 pub(crate) fn level(asked: &Move, views: &mut [Json; 2]) {
     const ROOMY: i64 = 1 << 20;
     let limits = ["MaxBytes", "Topics[].Partitions[].PartitionMaxBytes"].map(Path::parse);
     let is_roomy = |path: &Path| path.find(&asked.body).all(|limit| limit.number() >= Some(ROOMY));
-    if asked.api != FetchRequest::API || !limits.iter().flatten().all(is_roomy) {
+    if asked.api != FetchRequest::API {
         return;
     }
+    let is_roomy = limits.iter().flatten().all(is_roomy);
     let [mut ones, others] = views.each_mut().map(partitions);
     for (key, other) in others {
-        let Some(one) = ones.remove(&key) else { continue };
-        let counts =
-            [&one, &other].map(|partition| partition.get("Records").and_then(Json::as_array).map_or(0, Vec::len));
+        let Some(mut both) = ones.remove(&key).map(|one| [one, other]) else { continue };
+        let had_empty = both.each_mut().map(|one| asked.oddity.starts_with(COMPACTED) && drop_empty_batches(one));
+        let counts = both.each_ref().map(|one| one.get("Records").and_then(Json::as_array).map_or(0, Vec::len));
         let common = counts[0].min(counts[1]);
-        for partition in [one, other].into_iter().filter(|_| common > 0 && counts[0] != counts[1]) {
+        let is_cut = counts[0] != counts[1] && (is_roomy && common > 0 || had_empty.contains(&true));
+        for partition in both.into_iter().filter(|_| is_cut) {
             partition
                 .get_mut("Records")
                 .and_then(Json::as_array_mut)
@@ -192,6 +196,12 @@ pub(crate) fn level(asked: &Move, views: &mut [Json; 2]) {
             partition.shift_remove("AbortedTransactions");
         }
     }
+}
+
+/// Removes the batches without records. Returns whether there were any.
+fn drop_empty_batches(partition: &mut Map<String, Json>) -> bool {
+    let batches = partition.get_mut("Records").and_then(Json::as_array_mut);
+    batches.is_some_and(|batches| batches.extract_if(.., |batch| batch["RecordsCount"] == 0).count() > 0)
 }
 
 /// The partitions of a Fetch response, by their topic and index.

@@ -15,6 +15,7 @@ import zlib
 program, fault = sys.argv[1:]
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
+import offsets
 import topics
 from wire import Connection, crc32c, text, wait_for
 
@@ -30,11 +31,12 @@ def number(answer, at, size=2):
 RECORD = bytes.fromhex("0e 00 00 00 01 0276 00")
 
 
-def produce(version=3, acks=-1, attributes=0, producer=-1, records=RECORD, written=0, topic="t", ask=ask, count=1, damage=0):
+def produce(version=3, acks=-1, attributes=0, producer=-1, records=RECORD, written=0, topic="t", ask=ask, count=1, damage=0,
+            missing=0):
     """Writes a batch with one record "v" to a topic. Returns the response after the partition's number."""
     epoch, sequence = (-1, -1) if producer < 0 else (0, 0)
     tail = struct.pack(">hiqqqhii", attributes, 0, written, written, producer, epoch, sequence, count) + records
-    batch = struct.pack(">qiibI", 0, 9 + len(tail), -1, 2, crc32c(tail) ^ damage) + tail
+    batch = struct.pack(">qiibI", 0, 9 + len(tail) + missing, -1, 2, crc32c(tail) ^ damage) + tail
     head = f"ffff {acks & 0xFFFF:04x} 00001388 00000001 {text(topic)} 00000001 00000000 {len(batch):08x}"
     return ask(0, version, head + batch.hex())[15:]
 
@@ -281,6 +283,36 @@ def producer_id():
 def topic_id():
     answer = ask(19, 7, "00 02 0275 00000001 0001 01 01 00 00001388 00 00")
     print("CreateTopics version 7:", len(answer), "bytes, expected 34")
+
+
+def cut_batch():
+    print("Produce of a batch that claims 5000 bytes more: error", number(produce(missing=5000), 0))
+
+
+def two_groups():
+    group = "02 {} 02 0274 02 00000000 00 00"
+    answer = ask(9, 8, f"00 03 {group.format('61')} {group.format('62')} 00 00")
+    print("OffsetFetch of two groups:", len(answer), "bytes, expected 67")
+
+
+def stranger():
+    connection = Connection(port)
+    generation, member = join(connection.ask, 3)
+    nobody = f"{text('g')} {generation} {text('nobody')}"
+    answers = connection.ask(14, 0, f"{nobody} 00000001 {member} 0000000a 0000 00000000 ffffffff"), connection.ask(12, 0, nobody)
+    print("SyncGroup and Heartbeat of an unknown member on a member's connection: errors", [number(one, 0) for one in answers])
+
+
+def repeated_sync():
+    connection, identity = stable_group()
+    member = identity.split()[-1]
+    # This request has the correlation id 8, and the first had 7.
+    connection.send(bytes.fromhex(f"000e 0000 00000008 {connection.client} {identity} 00000001 {member} 0000000a 0000 00000000 ffffffff"))
+    print("A second SyncGroup: the response has the correlation id", number(connection.stream.read(8), 4, 4), "instead of 8")
+
+
+def reported_offsets():
+    offsets.show(port)
 
 
 def topic_options():

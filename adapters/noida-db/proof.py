@@ -9,6 +9,7 @@ import tempfile
 import time
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../proof"))
+import offsets
 from wire import Connection, crc32c
 
 program, fault = sys.argv[1:]
@@ -245,6 +246,8 @@ try:
         ask(11, 5, "0001 67 00002710 000003e8 0000 0003 6f6e65 0001 63 00000001 0001 72 00000001 00")
         answer = ask(13, 3, "0001 67 00000001 0000 0003 6f6e65")
         print("LeaveGroup of the instance one: error", answer[-1], "and the result names it:", b"\0\3one" in answer)
+    elif fault == "reported-offsets":
+        offsets.show(port)
     elif fault == "leave":
         # Generation, protocol "range", the leader: that is the member.
         joined = join(1, "g", "range")[1][11:]

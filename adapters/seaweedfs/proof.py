@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 program, fault = sys.argv[1:]
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
+import offsets
 import topics
 from wire import Connection, crc32c, text, wait_for
 
@@ -226,13 +227,26 @@ def leave():
 
 
 def produce(version=3, acks=-1, attributes=0, producer=-1, records=RECORD, written=0, spoil=0, partition=0,
-            topic="t", epoch=0, sequence=0, count=1, last=0):
+            topic="t", epoch=0, sequence=0, count=1, last=0, missing=0):
     """Writes a batch to a topic with a one-letter name. Returns the response after the partition's number."""
     epoch, sequence = (-1, -1) if producer < 0 else (epoch, sequence)
     tail = struct.pack(">hiqqqhii", attributes, last, written, written, producer, epoch, sequence, count) + bytes.fromhex(records)
-    batch = struct.pack(">qiibI", 0, 9 + len(tail), -1, 2, crc32c(tail) ^ spoil) + tail
+    batch = struct.pack(">qiibI", 0, 9 + len(tail) + missing, -1, 2, crc32c(tail) ^ spoil) + tail
     head = f"ffff {acks & 0xFFFF:04x} 00001388 00000001 {text(topic)} 00000001 {partition:08x} {len(batch):08x}"
     return ask(0, version, head + batch.hex())[15:]
+
+
+def cut_batch():
+    print("Produce of a batch that claims 5000 bytes more: error", number(produce(missing=5000), 0))
+
+
+def reported_offsets():
+    produce()
+    print("The second Produce: the log starts at", number(produce(5), 18, 8))
+    time.sleep(1)
+    answer = ask(1, 5, f"ffffffff 00000000 00000001 00100000 00 00000001 {text('t')} 00000001 00000000 {0:032x} 00100000")
+    print("Fetch of two records without a wait:", number(answer, 49, 4), "bytes of records")
+    offsets.show(port, has_epochs=False)
 
 
 def wrong_checksum():

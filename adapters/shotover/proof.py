@@ -108,16 +108,19 @@ try:
     elif fault == "creates-topic":
         # Each request has its key and version, the fields around the topic, and the offset of the response's error code.
         for name, api, before, after, at in [
-            ("Fetch", (1, 4), "00000014 00000001 00100000 00", "0000000000000000 000003e8", 21),
-            ("ListOffsets", (2, 1), "", "ffffffffffffffff", 17),
+            ("Fetch", (1, 4), "ffffffff 00000014 00000001 00100000 00", "0000000000000000 000003e8", 21),
+            ("ListOffsets", (2, 1), "ffffffff", "ffffffffffffffff", 17),
+            ("DeleteRecords", (21, 1), "", "0000000000000000 00001388", 29),
         ]:
             errors = []
             for port, topic in (kafka, "a"), (proxy, "b"):
-                request = f"ffffffff {before} 00000001 {text(name[0] + topic)} 00000001 00000000 {after}"
+                request = f"{before} 00000001 {text(name[0] + topic)} 00000001 00000000 {after}"
                 ask(port, *api, request)
                 time.sleep(3)
                 errors.append(ask(port, *api, request)[at])
             print(f"Second {name} of an unknown topic: Apache Kafka returns error {errors[0]}, Shotover {errors[1]}")
+    elif fault == "illegal-name":
+        both("ListOffsets of the topic ?", 2, 1, f"ffffffff 00000001 {text('?')} 00000001 00000000 ffffffffffffffff")
     elif fault == "login":
         both("SaslHandshake without a need", 17, 1, "0005 504c41494e")
     elif fault == "handshake-first":

@@ -47,3 +47,21 @@ fn sequences_need_the_consent_to_write() {
     let (code, _, said) = suite(folder.path(), &["diff-brokers", &broker(None), &broker(None), "--sequences", "1"]);
     assert!(code == Some(2) && said.contains("--allow-writes"), "{said}");
 }
+
+/// A view shows a name as the variable that holds it, so two variables with one name would look like a difference.
+#[test]
+fn the_other_group_and_the_other_transaction_have_different_names() {
+    let folder = tempfile::tempdir().unwrap();
+    let case = serde_json::json!({ "api": "FindCoordinator", "cases": [{
+        "id": "own-names", "versions": "4", "level": "observed", "consent": "writes", "cite": ["FindCoordinatorResponse"],
+        "requires": "The names differ.", "given": { "group": true, "transaction": true },
+        "steps": [{
+            "send": { "CoordinatorKeys": ["$other_group"] }, "expect": { "Coordinators[0].Key": { "not": "$other_transaction" } },
+        }],
+    }] });
+    std::fs::create_dir(folder.path().join("broker")).unwrap();
+    std::fs::write(folder.path().join("broker/own.json"), case.to_string()).unwrap();
+    let options = ["--vectors", ".", "--case", "broker/*/*/own-names", "--level", "observed", "--allow-writes"];
+    let (code, printed, said) = suite(folder.path(), &[&["certify", "broker", &broker(None)][..], &options].concat());
+    assert_eq!(code, Some(0), "{printed}{said}");
+}

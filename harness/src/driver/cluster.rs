@@ -101,7 +101,10 @@ pub fn place(
     let mut leader = state_of(caller, partition)?.leader_id;
     for _ in 0..tries {
         if replicas.first() != Some(&leader) {
-            leader = change_leader(caller, partition, (leader, replicas.to_vec()), deadline)?;
+            // A node that has just got its replica cannot lead until it has caught up.
+            let is_behind = |error: &Error| error.code() == Some(ErrorCode::PREFERRED_LEADER_NOT_AVAILABLE);
+            let change = || change_leader(caller, partition, (leader, replicas.to_vec()), deadline);
+            leader = retrying(deadline, is_behind, change)?;
         }
     }
     let is_placed = replicas.first() == Some(&leader);

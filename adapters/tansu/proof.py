@@ -12,6 +12,7 @@ import zlib
 
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
+import offsets
 import topics
 from wire import Connection, crc32c, text, wait_for
 
@@ -317,6 +318,8 @@ try:
                             "00000000 ffffffff 0000000000000000 ffffffff ffffffffffffffff 00100000 00 00 01 01 00", b"\0")
         # After the topic's id, the count of partitions and the partition's number.
         print("Fetch of an unknown topic id: error", int.from_bytes(answer[33:35], "big"))
+    elif fault == "reported-offsets":
+        offsets.show(port)
     elif fault == "within-a-batch":
         produce(8, -1, TWO)
         produce(8, -1)

@@ -172,8 +172,8 @@ pub struct LiveBroker<'p> {
     member: RefCell<Option<Member>>,
     /// The cached failure to create that member.
     no_member: OnceCell<FailedRequest>,
-    /// How the first attempt to move a leader ended.
-    first_move: OnceCell<Result<(), String>>,
+    /// Why the first attempt to move a leader failed, if it did.
+    immovable: OnceCell<Option<String>>,
     /// How many partitions a topic gets that the broker creates on demand: 0 if it creates none.
     partitions_on_demand: Cell<Option<usize>>,
     /// The coordinators that stayed unavailable: true for that of groups, false for that of transactions. Later cases do not wait for it again.
@@ -252,7 +252,7 @@ impl<'p> LiveBroker<'p> {
                 urgency: Cell::new(Urgency::Case),
                 member: RefCell::default(),
                 no_member: OnceCell::new(),
-                first_move: OnceCell::new(),
+                immovable: OnceCell::new(),
                 partitions_on_demand: Cell::default(),
                 no_coordinator: RefCell::default(),
                 plain_log: OnceCell::new(),

@@ -54,7 +54,7 @@ fn the_other_group_and_the_other_transaction_have_different_names() {
     let folder = tempfile::tempdir().unwrap();
     let case = serde_json::json!({ "api": "FindCoordinator", "cases": [{
         "id": "own-names", "versions": "4", "level": "observed", "consent": "writes", "cite": ["FindCoordinatorResponse"],
-        "requires": "The names differ.", "given": { "group": true, "transaction": true },
+        "requires": "The two variables hold different names.", "given": { "group": true, "transaction": true },
         "steps": [{
             "send": { "CoordinatorKeys": ["$other_group"] }, "expect": { "Coordinators[0].Key": { "not": "$other_transaction" } },
         }],

@@ -32,12 +32,12 @@ impl CaseRun<'_, '_> {
                 ));
             }
             // Each failure can take seconds. If no leader has moved before, the next would be the same.
-            let failed = broker.first_move.get().cloned().and_then(Result::err).or_else(|| {
+            let failed = broker.immovable.get().cloned().flatten().or_else(|| {
                 let (tries, deadline) = (listed.brokers.len(), Instant::now() + MOVE);
                 let moved = cluster::place(&mut broker.driver(), &partition, &replicas, tries, deadline);
-                let moved = moved.map_err(|why| why.to_string());
-                broker.first_move.get_or_init(|| moved.clone());
-                moved.err()
+                let why = moved.err().map(|why| why.to_string());
+                broker.immovable.get_or_init(|| why.clone());
+                why
             });
             if let Some(why) = failed {
                 return Err(anyhow!(

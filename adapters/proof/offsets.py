@@ -1,4 +1,4 @@
-"""Shows how a broker reports offsets of the topic "t". The cases about this only differ, so they have no known entries."""
+"""Shows how a broker reports offsets. It needs the topic "t". The cases about this only differ, so they have no known entries."""
 
 from wire import Connection, text
 
@@ -22,3 +22,5 @@ def show(port: int, has_epochs: bool = True) -> None:
         print("ListOffsets with leader epoch 99: error", number(answer, 19, 2))
     answer = ask(9, 5, f"{text('new')} {TOPIC} 00000001 00000000")
     print("OffsetFetch without a commit: leader epoch", number(answer, 27, 4))
+    answer = ask(2, 1, f"ffffffff 00000001 {text('?')} 00000001 00000000 {END}")
+    print("ListOffsets of the topic ?: error", number(answer, 15, 2))

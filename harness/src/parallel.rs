@@ -12,6 +12,17 @@ pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
+/// Whether a core would be idle without this thread. False where the system does not tell.
+pub fn has_idle_core() -> bool {
+    let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
+    runnable(&load).is_some_and(|threads| threads <= cores())
+}
+
+/// Reads from a line of `/proc/loadavg` how many threads can run at this moment.
+fn runnable(load: &str) -> Option<usize> {
+    load.split(' ').nth(3)?.split_once('/')?.0.parse().ok()
+}
+
 /// Calls `part` with each index in `0..parts` in parallel, and returns the results in order.
 pub fn in_parts<T: Send>(parts: usize, part: impl Fn(usize) -> T + Sync) -> Vec<T> {
     let part = &part;
@@ -19,4 +30,13 @@ pub fn in_parts<T: Send>(parts: usize, part: impl Fn(usize) -> T + Sync) -> Vec<
         let begun: Vec<_> = (0..parts).map(|number| scope.spawn(move || part(number))).collect();
         begun.into_iter().map(|part| part.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_load_is_that_of_the_moment() {
+        assert_eq!(super::runnable("9.20 4.18 3.12 3/812 11206\n"), Some(3));
+        assert_eq!(super::runnable(""), None);
+    }
 }

@@ -1,4 +1,4 @@
-//! Reads the state of processes and of the machine from `/proc`. Without `/proc`, every value is `None`.
+//! Reads the files of `/proc` that consist of `Name: value` lines. Without `/proc`, every value is `None`.
 
 /// Returns the value of the field `name`. `file` is relative to `/proc`.
 pub fn field(file: &str, name: &str) -> Option<String> {
@@ -9,17 +9,6 @@ pub fn field(file: &str, name: &str) -> Option<String> {
 /// Returns a memory size in bytes.
 pub fn size(file: &str, name: &str) -> Option<u64> {
     Some(field(file, name)?.strip_suffix(" kB")?.parse::<u64>().ok()? << 10)
-}
-
-/// Whether a core would be idle without this thread. False if there is no `/proc`.
-pub fn has_idle_core() -> bool {
-    let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    runnable(&load).is_some_and(|threads| threads <= crate::parallel::cores())
-}
-
-/// Reads from a line of `/proc/loadavg` how many threads can run at this moment.
-fn runnable(load: &str) -> Option<usize> {
-    load.split(' ').nth(3)?.split_once('/')?.0.parse().ok()
 }
 
 /// The states of a socket in `/proc/net/tcp`.
@@ -65,12 +54,6 @@ fn inode<'l>(line: &'l str, port: u16, state: &str) -> Option<&'l str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_load_is_that_of_the_moment() {
-        assert_eq!(runnable("9.20 4.18 3.12 3/812 11206\n"), Some(3));
-        assert_eq!(runnable(""), None);
-    }
 
     #[test]
     fn an_inode_needs_its_state_and_port() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{Session, one_line, others_go_on};
 use crate::interrupt::pause;
-use crate::parallel::{cores, in_parts, locked};
+use crate::parallel::{cores, has_idle_core, in_parts, locked};
 use crate::peer::process::MEMORY_LIMIT;
 use crate::peer::{Adapter, is_holding_back};
 use crate::procfs;
@@ -43,7 +43,7 @@ impl<T> Queue<'_, T> {
         let _gate = locked(&self.gate);
         while self.has(count) {
             pause(LOOK);
-            if procfs::has_idle_core() && !is_holding_back() {
+            if has_idle_core() && !is_holding_back() {
                 break;
             }
         }

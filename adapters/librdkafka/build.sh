@@ -1,9 +1,14 @@
 #!/bin/sh
-# Builds the adapter with the librdkafka that a Python package in $1 bundles. $2 is its version.
+# Builds the adapter and the proof with the librdkafka that a Python package in $1 bundles. $2 is its version.
 set -e
 library=$(find "$1/venv" -name 'librdkafka*.so.1')
 mkdir -p "$1/lib"
 ln -sf "$library" "$1/lib/librdkafka.so"
 printf 'Name: rdkafka\nDescription: librdkafka\nVersion: %s\nLibs: -L%s/lib -lrdkafka\n' "$2" "$1" > "$1/lib/rdkafka.pc"
 export PKG_CONFIG_PATH="$1/lib" RUSTFLAGS="-C link-arg=-Wl,-rpath,$(dirname "$library")"
-exec cargo build --release --locked --bins --examples --target-dir "$1"
+cargo build --release --locked --bins --examples --target-dir "$1"
+# The package has no header, but the crate with the declarations does.
+crate=$(cargo metadata --locked --format-version 1 | "$1/venv/bin/python" -c '
+import json, sys
+print(*(one["manifest_path"] for one in json.load(sys.stdin)["packages"] if one["name"] == "rdkafka-sys"))')
+exec cc -pthread -I"$(dirname "$crate")/librdkafka/src" proof.c -o "$1/proof" -L"$1/lib" -lrdkafka -Wl,-rpath,"$(dirname "$library")"

@@ -37,6 +37,8 @@ var logs = map[string][]batch{
 		{first: 1, last: 1, attributes: transactional | control, key: "\x00\x00\x00\x00", values: []string{"\x00\x00\x00\x00\x00\x00"}, isAborted: true},
 		{first: 2, last: 2, values: []string{"plain"}},
 	},
+	// Its key and its value are empty, and not null.
+	"blank": {{first: 0, last: 0, values: []string{""}}},
 	// Compaction keeps the last batch of a producer, even if it has removed all its records.
 	"empty": {
 		{first: 0, last: 2, values: []string{"a", "b", "c"}},
@@ -68,6 +70,9 @@ func main() {
 			break
 		}
 		fmt.Printf("%d=%q ", m.Offset, m.Value)
+		if os.Args[1] == "blank" {
+			fmt.Printf("key %#v, value %#v ", m.Key, m.Value)
+		}
 	}
 	fmt.Println()
 }

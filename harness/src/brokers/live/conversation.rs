@@ -179,7 +179,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         // Topics with the case's prefix may stay, like its scratch topic. Other names could disturb later cases.
         let may_stay = |name: &String| name.starts_with(&self.transcript.variables.prefix);
         let is_handled = |names: Vec<String>| broker.highest(DELETE_TOPICS).is_some() || names.iter().all(may_stay);
-        let cleanup = self.cleanup().filter(|step| !self.topics_deleted_by(step).is_some_and(is_handled));
+        let cleanup = self.final_steps().filter(|step| !self.topics_deleted_by(step).is_some_and(is_handled));
         let steps = case.steps.iter().chain(cleanup).find(|step| !has(step)).map(|step| &*step.api);
         let wants_node = self.case.uses("$node") || self.case.uses("$other_node");
         let own = [
@@ -206,7 +206,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     }
 
     /// The steps of `finally`. On a broker without LeaveGroup, members end with their sessions.
-    fn cleanup(&self) -> impl Iterator<Item = &Step> {
+    fn final_steps(&self) -> impl Iterator<Item = &Step> {
         let can_leave = self.broker.highest(LEAVE_GROUP).is_some();
         self.case.finally.iter().filter(move |step| can_leave || step.api != LEAVE_GROUP)
     }
@@ -628,7 +628,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
 
     /// Undoes the case's changes. Uses new connections, because the case's may be closed or out of sync.
     pub fn clean_up(&self) {
-        for step in self.cleanup().filter(|_| self.conversed) {
+        for step in self.final_steps().filter(|_| self.conversed) {
             if let Some(names) = self.topics_deleted_by(step) {
                 self.broker.delete_topics(&names);
                 continue;

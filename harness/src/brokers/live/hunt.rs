@@ -339,15 +339,16 @@ impl Worker<'_> {
     }
 
     fn cause(&self, start: Sequence, wanted: &str) -> Option<Cause> {
-        let start = start.up_to(self.shows(&start, wanted, CONFIRMING_MS[0])?.0);
+        let [slow, slower] = CONFIRMING_MS;
+        let start = start.up_to(self.shows(&start, wanted, slow)?.0);
         let shrunk = start.clone().shrunk(&mut |smaller| Some(self.shows(smaller, wanted, SHRINKING_MS)?.0));
         // Shrinking may have turned the difference into a race.
         let confirm = |sequence: Sequence| {
             let may_be_late = usize::from(sequence.moves.iter().rev().skip(1).any(|one| one.pause_ms(1) > 0));
             self.shared.confirming.fetch_add(may_be_late, Ordering::Relaxed);
-            let shown = CONFIRMING_MS.iter().try_fold(None, |_, pace| self.shows(&sequence, wanted, *pace).map(Some));
+            let shown = self.shows(&sequence, wanted, slow).and_then(|_| self.shows(&sequence, wanted, slower));
             self.shared.confirming.fetch_sub(may_be_late, Ordering::Relaxed);
-            Some((shown??, sequence))
+            Some((shown?, sequence))
         };
         let ((step, played), sequence) = confirm(shrunk).or_else(|| confirm(start))?;
         let mut found = Vec::from_iter(played.found.into_iter().filter(|(at, _)| *at == step).map(|(_, found)| found));

@@ -142,5 +142,7 @@ fn an_emptied_batch_is_optional_only_after_compaction() {
     assert!(!differs(logs::COMPACTED, 1 << 20, [&[(0, 0), (1, 2)], &[(1, 2)]]));
     assert!(!differs(logs::COMPACTED, 1, [&[(0, 0)], &[(1, 2)]]));
     assert!(differs(logs::COMPACTED, 1 << 20, [&[(0, 1), (1, 2)], &[(1, 2)]]));
+    assert!(!differs(logs::COMPACTED, 1 << 20, [&[(0, 0)], &[(1, 2)]]));
+    assert!(differs(logs::COMPACTED, 1 << 20, [&[(0, 0), (1, 2)], &[]]));
     assert!(differs("", 1 << 20, [&[(0, 0), (1, 2)], &[(1, 2)]]));
 }

@@ -185,7 +185,8 @@ pub(crate) fn level(asked: &Move, views: &mut [Json; 2]) {
         let had_empty = both.each_mut().map(|one| asked.oddity.starts_with(COMPACTED) && drop_empty_batches(one));
         let counts = both.each_ref().map(|one| one.get("Records").and_then(Json::as_array).map_or(0, Vec::len));
         let common = counts[0].min(counts[1]);
-        let is_cut = counts[0] != counts[1] && (is_roomy && common > 0 || had_empty.contains(&true));
+        let both_had_some = (0..2).all(|side| counts[side] > 0 || had_empty[side]);
+        let is_cut = counts[0] != counts[1] && if is_roomy { both_had_some } else { had_empty.contains(&true) };
         for partition in both.into_iter().filter(|_| is_cut) {
             partition
                 .get_mut("Records")

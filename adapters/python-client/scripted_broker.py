@@ -1,4 +1,4 @@
-"""A broker for the proofs about Python clients. It is one node of Kafka 0.11, with two partitions of the topic `t`."""
+"""A broker for the proofs about Python clients. It is one node of Kafka 0.11, at first with two partitions of the topic `t`."""
 
 from __future__ import annotations
 
@@ -9,11 +9,13 @@ import threading
 from collections.abc import Callable
 
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_FETCH, FIND_COORDINATOR, API_VERSIONS = 0, 1, 2, 3, 9, 10, 18
+JOIN_GROUP, HEARTBEAT, SYNC_GROUP = 11, 12, 14
 INIT_PRODUCER_ID, ADD_PARTITIONS_TO_TXN, ADD_OFFSETS_TO_TXN, END_TXN, TXN_OFFSET_COMMIT = 22, 24, 25, 26, 28
 
 # The highest version of each API. The lowest is 0.
 VERSIONS = {
     PRODUCE: 3, FETCH: 5, LIST_OFFSETS: 2, METADATA: 4, OFFSET_FETCH: 3, FIND_COORDINATOR: 1, API_VERSIONS: 0,
+    JOIN_GROUP: 1, HEARTBEAT: 0, SYNC_GROUP: 0,
     INIT_PRODUCER_ID: 0, ADD_PARTITIONS_TO_TXN: 0, ADD_OFFSETS_TO_TXN: 0, END_TXN: 0, TXN_OFFSET_COMMIT: 0,
 }
 UNSUPPORTED_VERSION = 35
@@ -89,6 +91,7 @@ class Broker:
 
     def __init__(self, answers: dict[int, Callable[[Request], bytes | None]]) -> None:
         self.listener = socket.create_server(("127.0.0.1", 0))
+        self.partitions = 2
         port = self.listener.getsockname()[1]
         self.address = f"127.0.0.1:{port}"
         self.node = pack("i", 1) + text("127.0.0.1") + pack("i", port)
@@ -113,7 +116,7 @@ class Broker:
             return field if request.version >= version else b""
 
         null, replicas = pack("h", -1), array([pack("i", 1)])
-        partitions = array([pack("hii", 0, partition, 1) + replicas + replicas for partition in (0, 1)])
+        partitions = array([pack("hii", 0, partition, 1) + replicas + replicas for partition in range(self.partitions)])
         cluster = array([self.node + since(1, null)]) + since(2, null) + since(1, pack("i", 1))
         return since(3, pack("i", 0)) + cluster + array([pack("h", 0) + text("t") + since(1, b"\0") + partitions])
 

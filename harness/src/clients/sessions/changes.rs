@@ -21,7 +21,7 @@ const EPOCHS: About = About { api: FetchRequest::API, versions: 18..=18, cite: "
 const LIFETIME_MS: u64 = 1_000;
 
 /// Has the client notice by itself what no error tells it.
-fn watchful(plan: Plan) -> Plan {
+pub(super) fn watchful(plan: Plan) -> Plan {
     plan.with("metadata_age_ms", 1_000)
 }
 

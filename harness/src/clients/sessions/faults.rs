@@ -2,12 +2,13 @@
 
 use codec::ErrorCode;
 use messages::owned::{
-    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, FetchRequest, HeartbeatRequest,
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, FetchRequest, HeartbeatRequest, JoinGroupRequest,
     LeaveGroupRequest, OffsetCommitRequest, OffsetForLeaderEpochRequest, ProduceRequest, Request as _,
-    TxnOffsetCommitRequest,
+    SyncGroupRequest, TxnOffsetCommitRequest,
 };
 use serde::Deserialize;
 
+use super::changes::watchful;
 use super::plan::Step::{Arm, Change as Undergo, Flush, Pause, Send, SendTo};
 use super::plan::{Due, Plan};
 use super::trap::{Effect, Lasts, Trap};
@@ -192,8 +193,20 @@ fn of_second_login() -> impl Iterator<Item = SessionCase> {
     })
 }
 
+/// A member starts a rebalance by itself, which takes longer than a poll.
+fn of_own_rebalance() -> [SessionCase; 2] {
+    [(JoinGroupRequest::API, 9), (SyncGroupRequest::API, 5)].map(|(api, version)| {
+        let about = About { api, versions: version..=version, cite: "guide:network" };
+        let trap = Trap { is_applied: true, ..Trap::new(api, Effect::Late) };
+        let plan = Plan { trap: Some(trap), ..watchful(Work::Group.around(&[], &[Arm, Undergo(Change::Grow)])) };
+        let when = format!(" if it joins again for a new partition, and {api} is answered late");
+        Work::Group.case(&about, ("new-partition-late", &when), plan)
+    })
+}
+
 pub fn cases() -> Vec<SessionCase> {
     let mut cases = Vec::from_iter(of_expiry().chain([of_partial_expiry()]).chain(of_second_login()));
+    cases.extend(of_own_rebalance());
     for request in &table() {
         for &work in &request.works {
             cases.extend(of_network(request, work));

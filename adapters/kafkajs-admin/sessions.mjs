@@ -6,7 +6,9 @@ import { security } from '../javascript/client.mjs'
 import { toBytes, toNumber, toObject } from '../javascript/records.mjs'
 import { Inbox, Sessions, byTopic, fetchWait, given, logins, placeOf, producerSession, received } from '../javascript/sessions.mjs'
 
-const usualFetchWait = 5000
+// The library sleeps this long for a node without partitions, and closes only after that. Its default is 5000, but the suite's
+// server ends each fetch after 500 ms.
+const longestFetchWait = 500
 const usualHeartbeat = 3000
 
 const failure = (error, op) => {
@@ -84,7 +86,7 @@ const openConsumer = async (library, asked) => {
     rebalanceTimeout: asked.rebalance_timeout_ms,
     heartbeatInterval,
     // The library sends heartbeats only between fetches.
-    maxWaitTimeInMs: Math.min(fetchWait(asked, usualFetchWait), asked.heartbeat_ms ?? Infinity),
+    maxWaitTimeInMs: Math.min(fetchWait(asked, longestFetchWait), asked.heartbeat_ms ?? Infinity),
   })))
   const seek = ({ Topic: topic, Partition: partition, Offset }) => consumer.seek({ topic, partition, offset: String(Offset) })
   const moved = ({ Topic, Partition }, Offset) => {

@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 pub use judge::judge;
+pub(crate) use run::check_operations;
 pub use run::{Client, Drive, Record, run};
 
 use crate::api::{self, ApiFacts};

@@ -55,8 +55,7 @@ impl Client {
         operations: &BTreeMap<String, OperationSupport>,
         drive: Drive<'_>,
     ) -> anyhow::Result<Client> {
-        check_declared(protocol, operations)
-            .map_err(|what| anyhow::anyhow!(peer::broke_protocol(&what.to_string())))?;
+        check_operations(protocol, operations)?;
         let mut client = Client {
             name: name.to_owned(),
             operations: operations.clone(),
@@ -180,6 +179,13 @@ fn has(versions: &Versions, operation: &Operation, version: ApiVersion) -> bool 
 }
 
 /// Checks that the declared operations and fields exist. A typo would otherwise skip cases silently.
+pub(crate) fn check_operations(
+    protocol: &Protocol,
+    operations: &BTreeMap<String, OperationSupport>,
+) -> anyhow::Result<()> {
+    check_declared(protocol, operations).map_err(|what| anyhow::anyhow!(peer::broke_protocol(&what.to_string())))
+}
+
 fn check_declared(protocol: &Protocol, operations: &BTreeMap<String, OperationSupport>) -> anyhow::Result<()> {
     for (name, declared) in operations {
         // Some operations choose their API depending on what the broker supports.

@@ -8,7 +8,7 @@ use crate::clients::{self, Client, ClientCase};
 use crate::codecs::judge::{self, Observation};
 use crate::codecs::{Vector, reference};
 use crate::judge::outcome_of;
-use crate::parallel::{in_parts, locked};
+use crate::parallel::{beside, in_parts, locked};
 use crate::peer::{self, Adapter, Answer, Handshake, Launch};
 use crate::rows::{Done, Op, Role, with_retries};
 use anyhow::Context as _;
@@ -119,7 +119,7 @@ impl Session<'_> {
         cases.filter(|(case, version)| self.selected.contains(&case.head.id(*version)))
     }
 
-    /// Runs the cases of single calls, and then those of sessions. Returns the reason if the suite gave up.
+    /// Runs the cases of single calls beside those of sessions. Returns the reason if the suite gave up.
     pub(super) fn judge_client(
         &self,
         candidate: &Candidate,
@@ -129,8 +129,12 @@ impl Session<'_> {
         let (name, first) = (&candidate.name(), self.start(&launch, Role::Client)?);
         let consume = first.handshake().operations.get("consume").cloned().unwrap_or_default();
         let abilities = Abilities { features: first.features().clone(), consume };
-        let given_up = self.judge_calls(name, &launch, first, bar)?;
-        Ok(given_up.or(self.judge_sessions(name, &launch, &abilities, bar)?))
+        clients::check_operations(self.protocol, &first.handshake().operations).context("meeting the client")?;
+        let (calls, sessions) = beside(
+            || self.judge_calls(name, &launch, first, bar),
+            || self.judge_sessions(name, &launch, &abilities, bar),
+        );
+        Ok(calls?.or(sessions?))
     }
 
     /// Detects a client's versions, and runs the cases in several adapter processes, since most of the time is spent waiting.

@@ -68,11 +68,11 @@ impl<T: Sync> Crew<'_, T> {
         let processes = MOST.min(self.steady + spare).min(self.cases.len().div_ceil(self.worth_a_process));
         let queue = Queue { cases: self.cases, session, next: AtomicUsize::new(0), gate: Mutex::new(()) };
         let at_work = AtomicUsize::new(self.steady.min(processes));
-        // Processes that all start at once would starve the first cases. The spare ones take turns among themselves.
-        let (turns, spare_turn) = (Vec::from_iter((0..cores()).map(|_| Mutex::new(()))), Mutex::new(()));
-        let start_if = |turn: &Mutex<()>, is_needed: &dyn Fn() -> bool| {
-            let _turn = locked(turn);
-            is_needed().then(&start).transpose()
+        // Processes that all start at once would starve the first cases.
+        let turns = Vec::from_iter((0..cores()).map(|_| Mutex::new(())));
+        let start_in_turn = |part: usize| {
+            let _turn = locked(&turns[part % turns.len()]);
+            queue.has(1).then(&start).transpose()
         };
         let work = |mut adapter: Adapter, goes_on: &dyn Fn(&Adapter) -> bool| {
             while goes_on(&adapter)
@@ -86,12 +86,12 @@ impl<T: Sync> Crew<'_, T> {
         };
         let steady = |part: usize| {
             let goes_on = |adapter: &Adapter| !(adapter.given_up().is_some() && others_go_on(&at_work)) && queue.has(1);
-            let adapter = start_if(&turns[part % turns.len()], &|| queue.has(1))?;
+            let adapter = start_in_turn(part)?;
             anyhow::Ok(adapter.and_then(|adapter| work(adapter, &goes_on)))
         };
         let spare = || {
             let goes_on = |adapter: &Adapter| adapter.given_up().is_none() && queue.has_when_idle(1);
-            let adapter = start_if(&spare_turn, &|| queue.has_when_idle(self.worth_a_process))?;
+            let adapter = queue.has_when_idle(self.worth_a_process).then(&start).transpose()?;
             anyhow::Ok(adapter.and_then(|adapter| work(adapter, &goes_on)))
         };
         let ended = in_parts(processes, |part| if part < self.steady { steady(part) } else { spare() });

@@ -32,7 +32,7 @@ impl Session<'_> {
             self.judge_session(name, abilities, None, case, version);
         }
         // The run does not end with one long wait.
-        cases.sort_by_key(|(case, _)| !case.is_slow());
+        cases.sort_by_key(|(case, _)| case.turn());
         let start = || {
             let mut adapter = self.start(launch, Role::Client)?;
             sessions::warm_up(abilities, &mut |message, limit| adapter.call(message, limit));

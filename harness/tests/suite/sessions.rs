@@ -65,6 +65,25 @@ fn a_misspelled_feature_is_an_error() {
 }
 
 #[test]
+fn each_attempt_at_a_session_has_a_process_of_its_own() {
+    // A client that cannot open anything. Each of its processes has a line for each `open`.
+    let client = r#"read line; echo '{"protocol":1,"peer":"p","version":"1","sessions":["producer"]}'
+        while read -r line; do
+            case $line in *'"stop"'*) exit ;; *'"open"'*) echo $$ >>opened ;; esac
+            id=${line##*'"id":'}; echo '{"id":'${id%%[,\}]*}',"error":"no"}'
+        done"#;
+    let folder = tempfile::tempdir().unwrap();
+    let case = "client/produce/v13/session-producer";
+    let (_, said) =
+        run(folder.path(), &["certify", "client", "--case", case, "--out", "out", "--", "sh", "-c", client], None);
+    assert_eq!(outcomes(&folder.path().join("out"))[0].verdict, Verdict::Differs, "{said}");
+    let opened = std::fs::read_to_string(folder.path().join("opened")).unwrap();
+    let opens = Vec::from_iter(opened.lines());
+    // Four attempts, each after the session that warms its process up.
+    assert_eq!(Vec::from_iter(opens.chunk_by(|one, next| one == next).map(<[_]>::len)), [2; 4]);
+}
+
+#[test]
 fn stress_blames_a_client_for_its_own_fault_only() {
     for (fault, due) in [("has-sessions", None), ("polls-aborted", Some("client/stress/v0/aborted-read"))] {
         let folder = tempfile::tempdir().unwrap();

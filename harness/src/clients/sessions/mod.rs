@@ -77,10 +77,13 @@ impl SessionCase {
         SessionCase { head: Head { level, basis: None, ..self.head }, ..self }
     }
 
-    /// Whether the case is likely to wait for a timeout.
-    pub fn is_slow(&self) -> bool {
-        let stays = |step: &plan::Step| matches!(step, plan::Step::Stay(_));
-        self.plan.trap.as_ref().is_some_and(trap::Trap::is_slow) || self.plan.steps.iter().any(stays)
+    /// A sort key by which the cases that are most likely to wait for a timeout come first.
+    pub fn turn(&self) -> impl Ord + use<> {
+        let Plan { trap, steps, log, is_about_version, .. } = &self.plan;
+        let is_slow = trap.as_ref().is_some_and(trap::Trap::is_slow)
+            || steps.iter().any(|step| matches!(step, plan::Step::Stay(_)))
+            || log.iter().any(shapes::is_rare);
+        (!is_slow, *is_about_version)
     }
 }
 

@@ -31,8 +31,8 @@ use crate::server::{Script, Server};
 
 /// How long the suite waits for a call, or for a consumer to make progress. A lost JoinGroup costs Java 11 s.
 pub const PATIENCE: Duration = Duration::from_secs(15);
-/// The same, once the client has reported an error after which it may stop.
-const AFTER_REPORT: Duration = Duration::from_secs(2);
+/// The same, once a stall no longer changes the verdict.
+const SHORT_PATIENCE: Duration = Duration::from_secs(2);
 /// The pause before a call is repeated.
 const BACKOFF: Duration = Duration::from_millis(50);
 const HEARTBEAT_MS: i32 = 300;
@@ -74,6 +74,8 @@ struct Player<'p> {
     plan: &'p Plan,
     /// Unique, so that a client that outlives an earlier case cannot take part in this one.
     name: String,
+    /// The API and the version without which the case is `unsupported`.
+    about: Option<(&'p str, ApiVersion)>,
     server: Server,
     watch: Arc<Watch>,
     ask: Ask<'p>,
@@ -117,6 +119,7 @@ pub fn run(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: 
     let mut player = Player {
         plan,
         name,
+        about: plan.is_about_version.then_some((&case.head.api, version)),
         server,
         watch,
         ask,
@@ -174,16 +177,7 @@ impl Player<'_> {
     fn take(&mut self, step: Step) -> Result<(), Over> {
         match step {
             Step::Open(who) => self.open(who)?,
-            Step::Close(who) => {
-                self.open.remove(&who);
-                if let lost @ (Answer::Crashed(_) | Answer::Hung(_) | Answer::Memory(_)) =
-                    (self.ask)(json!({ "op": CLOSE, "client": who.name() }), PATIENCE)
-                {
-                    self.open.clear();
-                    self.note(Event::Call { who, op: CLOSE.to_owned(), failure: Some(NoValue::Lost(lost)) });
-                    return Err(Over);
-                }
-            }
+            Step::Close(who) => self.close(who)?,
             Step::Arm => self.watch.seen().is_armed = true,
             Step::Change(change) => self.change(change),
             Step::Pause(millis) => pause(Duration::from_millis(millis)),
@@ -226,6 +220,20 @@ impl Player<'_> {
         self.must(who, "open", message)
     }
 
+    fn close(&mut self, who: Who) -> Result<(), Over> {
+        self.open.remove(&who);
+        // A change of the model wakes the requests that wait.
+        self.server.with_model(|_| self.watch.seen().is_closing = self.open.is_empty());
+        let answer = (self.ask)(json!({ "op": CLOSE, "client": who.name() }), PATIENCE);
+        self.watch.seen().is_closing = false;
+        if let Answer::Crashed(_) | Answer::Hung(_) | Answer::Memory(_) = answer {
+            self.open.clear();
+            self.note(Event::Call { who, op: CLOSE.to_owned(), failure: Some(NoValue::Lost(answer)) });
+            return Err(Over);
+        }
+        Ok(())
+    }
+
     fn change(&mut self, change: Change) {
         match change {
             Change::Leaderless(partition) => _ = self.leaderless.insert(partition),
@@ -259,10 +267,18 @@ impl Player<'_> {
         self.note(Event::Committed(self.server.with_model(|model| model.committed(&self.name))));
     }
 
+    /// How long a call may take. A client that has chosen a lower version than that of the case is not judged.
+    fn patience(&self) -> Duration {
+        let seen = self.watch.seen();
+        let is_lower =
+            |(api, version): (&str, ApiVersion)| seen.versions.get(api).is_some_and(|sent| *sent < version.0);
+        if self.about.is_some_and(is_lower) { SHORT_PATIENCE } else { PATIENCE }
+    }
+
     /// Whether a consumer that has waited since then has had its time.
     fn is_overdue(&self, since: Instant) -> bool {
         let has_ended = self.plan.due.may_end() && self.watch.seen().is_reported;
-        since.elapsed() > if has_ended { AFTER_REPORT } else { PATIENCE }
+        since.elapsed() > if has_ended { SHORT_PATIENCE } else { self.patience() }
     }
 
     /// Makes a call, and again while the library asks for that. `None` if the library reports an error.
@@ -271,7 +287,8 @@ impl Player<'_> {
         let (started, ports) =
             (Instant::now(), self.server.addresses().values().map(|address| address.port()).collect());
         loop {
-            let answer = match (self.ask)(message.clone(), PATIENCE) {
+            let patience = self.patience();
+            let answer = match (self.ask)(message.clone(), patience) {
                 Answer::Line(line) => {
                     Answer::Line(map_text(&line, &|text| masked(&text.replace(&self.name, "t"), &ports)))
                 }

@@ -65,6 +65,11 @@ impl Log {
     }
 }
 
+/// Whether a batch is of a kind at which many consumers stall: in an old format, or without records.
+pub(super) fn is_rare(batch: &Json) -> bool {
+    batch.get("Magic").is_some() || batch["Records"] == json!([])
+}
+
 /// The end of an id, the words for a kind of batch, whether the consumer reads committed records, and how to add one.
 type Kind = (&'static str, &'static str, bool, fn(&mut Log));
 

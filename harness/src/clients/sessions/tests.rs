@@ -1,12 +1,19 @@
 use std::collections::BTreeSet;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 
 use codec::ErrorCode;
+use messages::owned::{FetchRequest, Request as _};
 use serde_json::json;
 
 use super::plan::Due;
+use super::trap::Watch;
 use super::*;
 use crate::case::cite;
-use crate::server::model::{Standing, Stored};
+use crate::peer::Answer;
+use crate::peer::session::Feature;
+use crate::server::Hook as _;
+use crate::server::model::{Call, Model, Standing, Stored};
 
 #[test]
 fn each_case_has_its_own_id_a_sentence_and_a_source() {
@@ -32,6 +39,60 @@ fn the_guide_is_cited_only_for_what_it_says() {
         let codes: BTreeSet<ErrorCode> = request.errors.iter().map(|row| row.code).collect();
         assert_eq!(codes.len(), request.errors.len(), "{}", request.api);
     }
+}
+
+/// A Fetch request that the model holds for ten seconds.
+fn idle_fetch() -> (Call, FetchRequest) {
+    let call = Call::new(FetchRequest::API, FetchRequest::KEY, ApiVersion(11), 1);
+    (call, FetchRequest { min_bytes: 1, max_wait_ms: 10_000, ..Default::default() })
+}
+
+#[test]
+fn a_fetch_hardly_waits_while_the_last_client_closes() {
+    let (watch, mut model) = (Watch::new("t", None), Model::new([].into(), vec![1]));
+    let waits = [false, true].map(|is_closing| {
+        let (mut call, fetch) = idle_fetch();
+        watch.seen().is_closing = is_closing;
+        watch.answer(&mut model, &mut call, &fetch);
+        call.waits.as_millis()
+    });
+    assert_eq!(waits, [500, 20]);
+}
+
+#[test]
+fn only_a_flood_of_requests_is_slowed_down() {
+    let (watch, mut model, (call, _)) = (Watch::new("t", None), Model::new([].into(), vec![1]), idle_fetch());
+    let first_delayed = (1..1_000).find(|_| {
+        watch.reply(&mut model, &call);
+        watch.delivery(&call).is_some_and(|reply| reply.delay_ms > 0)
+    });
+    assert_eq!(first_delayed, Some(401));
+}
+
+#[test]
+fn a_client_gets_less_time_only_below_the_version_that_is_judged() {
+    // Fetch version 4 without a client id, a wait or a topic.
+    const FETCH: &[u8] =
+        b"\0\0\0\x1f\0\x01\0\x04\0\0\0\x07\xff\xff\xff\xff\xff\xff\0\0\0\0\0\0\0\0\0\0\0\x09\0\0\0\0\0";
+    let abilities = Abilities { features: [Feature::Consumer].into(), ..Abilities::default() };
+    let time_for_a_poll = |id: &str| {
+        let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
+        let mut time = None;
+        run(case, version, &abilities, &mut |message, limit| {
+            if let Some(nodes) = message["bootstrap"].as_str() {
+                let mut node = TcpStream::connect(nodes.split(',').next().unwrap()).unwrap();
+                node.write_all(FETCH).unwrap();
+                node.read_exact(&mut [0; 4]).unwrap();
+            } else if message["op"] == "poll" {
+                time = Some(limit.as_secs());
+                return Answer::Hung(limit);
+            }
+            Answer::Line(json!({ "value": {} }))
+        });
+        time.unwrap()
+    };
+    let ids = ["v4/session-consumer", "v5/session-consumer", "v18/session-consumer-closed"];
+    assert_eq!(ids.map(|id| time_for_a_poll(&format!("client/fetch/{id}"))), [15, 2, 15]);
 }
 
 #[test]

@@ -22,8 +22,12 @@ const NEVER_MS: u64 = 3_600_000;
 const QUEUE_MS: u64 = 120;
 /// The longest that a Fetch waits for records. Some clients only close or send a heartbeat between two.
 const FETCH_WAIT: Duration = Duration::from_millis(500);
+/// The same while the last client closes, which many do only after their last Fetch.
+const LAST_FETCH_WAIT: Duration = Duration::from_millis(20);
 /// The most requests and strikes that are noted. A client may retry without a pause.
 const NOTED: usize = 400;
+/// How long each response takes after those, so that such a client leaves the cores to the other cases.
+const BRAKE_MS: u64 = 50;
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -91,6 +95,8 @@ pub struct Seen {
     pub events: Vec<Event>,
     pub versions: BTreeMap<String, i16>,
     pub is_armed: bool,
+    /// Whether the last client is closing.
+    pub is_closing: bool,
     pub first_strike: Option<Instant>,
     /// Whether the client has reported an error since then.
     pub is_reported: bool,
@@ -204,13 +210,16 @@ impl Hook for Watch {
             None => request.respond(model, call),
         };
         if call.key == FetchRequest::KEY {
-            call.waits = call.waits.min(FETCH_WAIT);
+            call.waits = call.waits.min(if self.seen().is_closing { LAST_FETCH_WAIT } else { FETCH_WAIT });
         }
         Some(response)
     }
 
     fn delivery(&self, call: &Call) -> Option<Reply> {
-        let trap = self.trap.as_ref().filter(|_| self.seen().struck.contains(&call.number))?;
+        let seen = self.seen();
+        let Some(trap) = self.trap.as_ref().filter(|_| seen.struck.contains(&call.number)) else {
+            return (seen.noted > NOTED).then(|| Reply { delay_ms: BRAKE_MS, ..Reply::default() });
+        };
         let delay_ms = match trap.effect {
             Effect::Late => LATE_MS,
             Effect::Never => NEVER_MS,

@@ -14,6 +14,11 @@ const { version } = require('kafkajs/package.json')
 CompressionCodecs[CompressionTypes.Snappy] = require('kafkajs-snappy')
 const codecs = { gzip: CompressionTypes.GZIP, snappy: CompressionTypes.Snappy }
 
+// Each idle connection of the library restarts a timer with a negative delay, which Node.js runs after 1 ms. That takes 6% of
+// a core in each process, so such timers get the 10 ms that the library waits when it has requests to send.
+const { setTimeout: usualTimeout } = globalThis
+globalThis.setTimeout = (callback, delay, ...rest) => usualTimeout(callback, delay < 0 ? 10 : delay, ...rest)
+
 const topicAlreadyExists = 36
 const types = Object.values(ConfigResourceTypes)
 

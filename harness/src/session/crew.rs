@@ -2,7 +2,7 @@
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::{Session, one_line, others_go_on};
 use crate::interrupt::pause;
@@ -16,12 +16,38 @@ const MOST: usize = 40;
 /// The time between two looks at the load, in which a case that was let in starts to add to it.
 const LOOK: Duration = Duration::from_millis(15);
 
+/// A case that takes longer waits for a timeout. If its client spins meanwhile, no core becomes idle.
+const STUCK: Duration = Duration::from_secs(3);
+
 pub(super) struct Crew<'c, T> {
     pub cases: &'c [T],
     /// How many processes work whatever the load.
     pub steady: usize,
     /// How many cases are worth starting a process.
     pub worth_a_process: usize,
+}
+
+/// What a process does.
+#[derive(Clone, Copy)]
+enum Doing {
+    Nothing,
+    Starting,
+    CaseSince(Instant),
+}
+
+impl Doing {
+    fn gets_on(&self, now: Instant) -> bool {
+        match self {
+            Doing::Nothing => false,
+            Doing::Starting => true,
+            Doing::CaseSince(start) => now - *start < STUCK,
+        }
+    }
+}
+
+/// Whether so many processes are stuck that a spare one has to work whatever the load.
+fn needs_a_hand(processes: &[Doing], steady: usize, now: Instant) -> bool {
+    processes.iter().filter(|doing| doing.gets_on(now)).count() < steady / 2
 }
 
 /// The cases that no process has taken yet.
@@ -31,6 +57,8 @@ struct Queue<'q, T> {
     next: AtomicUsize,
     /// Spare processes look at the load one after the other, so that one idle core lets in only one.
     gate: Mutex<()>,
+    steady: usize,
+    processes: Mutex<Vec<Doing>>,
 }
 
 impl<T> Queue<'_, T> {
@@ -38,19 +66,27 @@ impl<T> Queue<'_, T> {
         !self.session.stopped() && self.next.load(Ordering::Relaxed) + count <= self.cases.len()
     }
 
-    /// Like `has`, once a core is idle.
-    fn has_when_idle(&self, count: usize) -> bool {
+    /// Like `has`, once a core is idle or the others are stuck.
+    fn has_for_spare(&self, process: usize, count: usize) -> bool {
+        self.note(process, Doing::Nothing);
         let _gate = locked(&self.gate);
         while self.has(count) {
             pause(LOOK);
-            if has_idle_core() && !is_holding_back() {
+            let is_needed = needs_a_hand(&locked(&self.processes), self.steady, Instant::now());
+            if (is_needed || has_idle_core()) && !is_holding_back() {
                 break;
             }
         }
+        self.note(process, Doing::Starting);
         self.has(count)
     }
 
-    fn take(&self) -> Option<&T> {
+    fn note(&self, process: usize, doing: Doing) {
+        locked(&self.processes)[process] = doing;
+    }
+
+    fn take(&self, process: usize) -> Option<&T> {
+        self.note(process, Doing::CaseSince(Instant::now()));
         self.cases.get(self.next.fetch_add(1, Ordering::Relaxed))
     }
 }
@@ -66,7 +102,14 @@ impl<T: Sync> Crew<'_, T> {
         // Each spare process may fill its memory cap.
         let spare = procfs::size("meminfo", "MemAvailable").map_or(0, |left| left / MEMORY_LIMIT) as usize;
         let processes = MOST.min(self.steady + spare).min(self.cases.len().div_ceil(self.worth_a_process));
-        let queue = Queue { cases: self.cases, session, next: AtomicUsize::new(0), gate: Mutex::new(()) };
+        let queue = Queue {
+            cases: self.cases,
+            session,
+            next: AtomicUsize::new(0),
+            gate: Mutex::new(()),
+            steady: self.steady,
+            processes: Mutex::new(vec![Doing::Starting; processes]),
+        };
         let at_work = AtomicUsize::new(self.steady.min(processes));
         // Processes that all start at once would starve the first cases.
         let turns = Vec::from_iter((0..cores()).map(|_| Mutex::new(())));
@@ -74,12 +117,13 @@ impl<T: Sync> Crew<'_, T> {
             let _turn = locked(&turns[part % turns.len()]);
             queue.has(1).then(&start).transpose()
         };
-        let work = |mut adapter: Adapter, goes_on: &dyn Fn(&Adapter) -> bool| {
+        let work = |part: usize, mut adapter: Adapter, goes_on: &dyn Fn(&Adapter) -> bool| {
             while goes_on(&adapter)
-                && let Some(case) = queue.take()
+                && let Some(case) = queue.take(part)
             {
                 judge(&mut adapter, case);
             }
+            queue.note(part, Doing::Nothing);
             let given_up = adapter.given_up().map(one_line);
             adapter.stop();
             given_up
@@ -87,14 +131,29 @@ impl<T: Sync> Crew<'_, T> {
         let steady = |part: usize| {
             let goes_on = |adapter: &Adapter| !(adapter.given_up().is_some() && others_go_on(&at_work)) && queue.has(1);
             let adapter = start_in_turn(part)?;
-            anyhow::Ok(adapter.and_then(|adapter| work(adapter, &goes_on)))
+            anyhow::Ok(adapter.and_then(|adapter| work(part, adapter, &goes_on)))
         };
-        let spare = || {
-            let goes_on = |adapter: &Adapter| adapter.given_up().is_none() && queue.has_when_idle(1);
-            let adapter = queue.has_when_idle(self.worth_a_process).then(&start).transpose()?;
-            anyhow::Ok(adapter.and_then(|adapter| work(adapter, &goes_on)))
+        let spare = |part: usize| {
+            let goes_on = |adapter: &Adapter| adapter.given_up().is_none() && queue.has_for_spare(part, 1);
+            let adapter = queue.has_for_spare(part, self.worth_a_process).then(&start).transpose()?;
+            anyhow::Ok(adapter.and_then(|adapter| work(part, adapter, &goes_on)))
         };
-        let ended = in_parts(processes, |part| if part < self.steady { steady(part) } else { spare() });
+        let ended = in_parts(processes, |part| if part < self.steady { steady(part) } else { spare(part) });
         Ok(ended.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_spare_process_steps_in_when_most_steady_ones_are_stuck() {
+        let (start, later) = (Instant::now(), Instant::now() + STUCK);
+        let [stuck, working] = [start, later].map(Doing::CaseSince);
+        assert!(!needs_a_hand(&[stuck, stuck, working, working, Doing::Nothing], 4, later));
+        assert!(needs_a_hand(&[stuck, stuck, stuck, working, Doing::Nothing], 4, later));
+        // One is enough, however long it takes to start.
+        assert!(!needs_a_hand(&[stuck, stuck, stuck, working, Doing::Starting], 4, later));
     }
 }

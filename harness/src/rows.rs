@@ -431,16 +431,16 @@ impl Outcome {
 
     /// Whether the fault may be transient, so that the case is retried. This applies to most faults of a broker:
     /// changes propagate with a delay, so a response can be briefly wrong on a busy machine. It also applies to wrong
-    /// bytes from a client, because a port scanner may have sent them to the scripted broker, and to a crash in a session,
-    /// which the client of an earlier case in the same process may have caused.
+    /// bytes from a client, because a port scanner may have sent them to the scripted broker, and to the end of a client's
+    /// process, which an earlier case in that process may have caused.
     pub fn may_be_chance(&self) -> bool {
         let by_stranger = self.role == Role::Client && self.class == Some(Class::WrongBytes);
-        let is_uncertain = self.role == Role::Broker || by_stranger || self.is_crash_in_session() || self.is_cut_off();
+        let is_uncertain = self.role == Role::Broker || by_stranger || self.ends_client() || self.is_cut_off();
         self.blames() && !self.breaks_protocol() && is_uncertain
     }
 
-    fn is_crash_in_session(&self) -> bool {
-        self.role == Role::Client && self.class == Some(Class::Crash) && self.case.contains("/session-")
+    fn ends_client(&self) -> bool {
+        self.role == Role::Client && matches!(self.class, Some(Class::Crash | Class::Memory))
     }
 
     /// Whether a broker sent a response that no delay or load can explain, such as one that does not decode. Once is
@@ -591,6 +591,11 @@ pub fn with_retries(judge: &mut dyn FnMut() -> (Outcome, bool)) -> Outcome {
             break;
         }
         (second, lost) = judge();
+    }
+    // Only a session, or the end of the process, gives the next attempt a fresh one.
+    if !lost && second.ends_client() && !first.ends_client() && !first.case.contains("/session-") {
+        let (fresh, _) = judge();
+        return if fresh.ends_client() { fresh } else { second.repeated(fresh) };
     }
     // A lost peer has already been confirmed, and other faults do not count as transient on a retry.
     let certain = second.blames() && (lost || !second.is_cut_off());
@@ -750,21 +755,25 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_in_a_session_counts_only_if_a_fresh_process_has_it_too() {
-        let case = "client/fetch/v4/session-consumer".to_owned();
-        let pass = Outcome { role: Role::Client, verdict: Verdict::Pass, case, ..outcome(json!(0), String::new()) };
-        let [crash, stall] = [Class::Crash, Class::NoAnswer].map(|class| Outcome {
+    fn the_end_of_a_client_counts_only_if_a_fresh_process_has_it() {
+        let pass = Outcome { role: Role::Client, verdict: Verdict::Pass, ..outcome(json!(0), String::new()) };
+        let [crash, memory, stall] = [Class::Crash, Class::Memory, Class::NoAnswer].map(|class| Outcome {
             verdict: Verdict::Fail,
             class: Some(class),
             ..pass.clone()
         });
-        for (attempts, due) in [
-            (vec![&crash, &crash], Verdict::Fail),
-            (vec![&crash, &pass], Verdict::Flaky),
-            (vec![&stall, &crash], Verdict::Fail),
+        let (session, call) = ("client/fetch/v4/session-consumer", "client/fetch/v4/records");
+        for (case, attempts, due) in [
+            (session, vec![&crash, &crash], Verdict::Fail),
+            (session, vec![&crash, &pass], Verdict::Flaky),
+            (session, vec![&stall, &crash], Verdict::Fail),
+            (call, vec![&crash, &memory], Verdict::Fail),
+            (call, vec![&memory, &pass], Verdict::Flaky),
+            (call, vec![&stall, &crash, &crash], Verdict::Fail),
+            (call, vec![&stall, &crash, &stall], Verdict::Flaky),
         ] {
-            let mut attempts = attempts.into_iter();
-            assert_eq!(with_retries(&mut || (attempts.next().unwrap().clone(), false)).verdict, due);
+            let mut attempts = attempts.into_iter().map(|one| Outcome { case: case.to_owned(), ..one.clone() });
+            assert_eq!(with_retries(&mut || (attempts.next().unwrap(), false)).verdict, due);
             assert!(attempts.next().is_none());
         }
     }

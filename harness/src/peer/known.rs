@@ -257,7 +257,10 @@ pub fn withhold(results: &mut Results, manifest: &Manifest) {
             entry.is_for(version) && entry.is_of(outcome.class) && matches()
         };
         let listed = || manifest.known.iter().filter(lists);
+        let ended_first =
+            outcome.first.as_ref().and_then(|first| first.class).is_some_and(|class| class.severity() == 1);
         let may_end_it = outcome.severity == Some(1)
+            || ended_first
             || outcome.class == Some(Class::Panic)
             || listed().any(|entry| entry.severe || entry.class.severity() == 1);
         // An entry of another class or cause may describe another fault.
@@ -266,6 +269,7 @@ pub fn withhold(results: &mut Results, manifest: &Manifest) {
         if may_end_it && !is_reported {
             (outcome.sent, outcome.at, outcome.frames, outcome.story) = (None, None, Vec::new(), None);
             (outcome.given, outcome.want, outcome.got) = (None, None, None);
+            outcome.first.iter_mut().for_each(|first| (first.got, first.detail) = (None, None));
             outcome.detail =
                 Some("The report omits the bytes until the maintainers have them. `replay` shows them.".to_owned());
         }
@@ -289,6 +293,20 @@ mod tests {
     fn results(outcomes: Vec<Outcome>) -> Results {
         let run = Run::default();
         Results { run, peers: Vec::new(), outcomes }
+    }
+
+    #[test]
+    fn bytes_are_withheld_after_a_crash_that_did_not_recur() {
+        let manifest = crate::peer::manifests(&[]).unwrap().into_iter().find(|one| one.name == "kadm").unwrap();
+        let flaky = |class| {
+            let first = outcome("client/x", Verdict::Fail, Some(class));
+            Outcome { peer: "kadm@1".to_owned(), ..first.repeated(outcome("client/x", Verdict::Pass, None)) }
+        };
+        let mut results = results(vec![flaky(Class::Crash), flaky(Class::NoAnswer)]);
+        withhold(&mut results, &manifest);
+        let shown =
+            |one: &Outcome| [one.sent.is_some(), !one.frames.is_empty(), one.first.as_ref().unwrap().detail.is_some()];
+        assert_eq!(Vec::from_iter(results.outcomes.iter().map(shown)), [[false; 3], [true; 3]]);
     }
 
     fn known(cases: &[&str], count: usize, class: &str, reported: &str) -> Known {

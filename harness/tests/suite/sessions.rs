@@ -70,7 +70,8 @@ fn each_attempt_at_a_session_has_a_process_of_its_own() {
     let client = r#"read line; echo '{"protocol":1,"peer":"p","version":"1","sessions":["producer"]}'
         while read -r line; do
             case $line in *'"stop"'*) exit ;; *'"open"'*) echo $$ >>opened ;; esac
-            id=${line##*'"id":'}; echo '{"id":'${id%%[,\}]*}',"error":"no"}'
+            id=${line##*'"id":'}; id='"id":'${id%%[,\}]*}
+            case $line in *'"decode"'*) echo "{$id,\"unsupported\":\"no\"}" ;; *) echo "{$id,\"error\":\"no\"}" ;; esac
         done"#;
     let folder = tempfile::tempdir().unwrap();
     let case = "client/produce/v13/session-producer";

@@ -172,6 +172,17 @@ fn of_partial_expiry() -> SessionCase {
     Work::Idempotent.case(&about, ("expiry-in-one-partition", " after those of another partition have timed out"), plan)
 }
 
+/// One leader's part of a send fails while another's is still under way. That must not end up in the next transaction.
+fn of_straggler() -> [SessionCase; 2] {
+    [(AddPartitionsToTxnRequest::API, 3), (ProduceRequest::API, 13)].map(|(api, version)| {
+        let about = About { api, versions: version..=version, cite: "KIP-98" };
+        let denied = Effect::Error(ErrorCode::TOPIC_AUTHORIZATION_FAILED.0);
+        let plan = trapped(Work::Commit, Trap { holds_next: true, ..Trap::new(api, denied) }, Due::Either);
+        let when = format!(" if one {api} request is denied, and the next is answered late");
+        Work::Commit.case(&about, ("denied-then-late", &when), plan)
+    })
+}
+
 /// Each new connection needs a login of its own.
 fn of_second_login() -> impl Iterator<Item = SessionCase> {
     let requests = [
@@ -206,7 +217,7 @@ fn of_own_rebalance() -> [SessionCase; 2] {
 
 pub fn cases() -> Vec<SessionCase> {
     let mut cases = Vec::from_iter(of_expiry().chain([of_partial_expiry()]).chain(of_second_login()));
-    cases.extend(of_own_rebalance());
+    cases.extend(of_own_rebalance().into_iter().chain(of_straggler()));
     for request in &table() {
         for &work in &request.works {
             cases.extend(of_network(request, work));

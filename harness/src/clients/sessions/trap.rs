@@ -61,11 +61,15 @@ pub struct Trap {
     pub skip: u32,
     /// What happens to the cluster at the first strike.
     pub change: Option<Change>,
+    /// Whether the next request of its API is applied, and answered late.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub holds_next: bool,
 }
 
 impl Trap {
     pub fn new(api: &str, effect: Effect) -> Trap {
-        Trap { api: api.to_owned(), effect, is_applied: false, lasts: Lasts::Once, since: 0, skip: 0, change: None }
+        let (api, lasts) = (api.to_owned(), Lasts::Once);
+        Trap { api, effect, is_applied: false, lasts, since: 0, skip: 0, change: None, holds_next: false }
     }
 
     pub fn is_slow(&self) -> bool {
@@ -103,6 +107,7 @@ pub struct Seen {
     skipped: u32,
     /// The numbers of the requests that were struck.
     struck: Vec<u64>,
+    has_held: bool,
     noted: usize,
 }
 
@@ -131,6 +136,17 @@ impl Seen {
         }
         self.skipped = self.skipped.saturating_add(1);
         self.skipped > trap.skip
+    }
+
+    /// Decides whether the response to a request that was not struck is late, and notes that.
+    fn holds(&mut self, trap: &Trap, call: &Call) -> bool {
+        let holds = trap.holds_next && !self.has_held && self.first_strike.is_some() && call.api == trap.api;
+        if holds {
+            self.has_held = true;
+            let what = Trap { is_applied: true, ..Trap::new(&trap.api, Effect::Late) }.told();
+            self.note(Event::Struck { node: call.node, what, body: None });
+        }
+        holds
     }
 }
 
@@ -216,8 +232,11 @@ impl Hook for Watch {
     }
 
     fn delivery(&self, call: &Call) -> Option<Reply> {
-        let seen = self.seen();
+        let mut seen = self.seen();
         let Some(trap) = self.trap.as_ref().filter(|_| seen.struck.contains(&call.number)) else {
+            if self.trap.as_ref().is_some_and(|trap| seen.holds(trap, call)) {
+                return Some(Reply { delay_ms: LATE_MS, ..Reply::default() });
+            }
             return (seen.noted > NOTED).then(|| Reply { delay_ms: BRAKE_MS, ..Reply::default() });
         };
         let delay_ms = match trap.effect {

@@ -7,7 +7,7 @@ use messages::owned::{FetchRequest, Request as _};
 use serde_json::json;
 
 use super::plan::Due;
-use super::trap::Watch;
+use super::trap::{Effect, Trap, Watch};
 use super::*;
 use crate::case::cite;
 use crate::peer::Answer;
@@ -67,6 +67,25 @@ fn only_a_flood_of_requests_is_slowed_down() {
         watch.delivery(&call).is_some_and(|reply| reply.delay_ms > 0)
     });
     assert_eq!(first_delayed, Some(401));
+}
+
+#[test]
+fn only_the_next_request_of_the_struck_api_is_held() {
+    let delays = |holds_next| {
+        let trap = Trap { holds_next, skip: 1, ..Trap::new(FetchRequest::API, Effect::Close) };
+        let (watch, mut model) = (Watch::new("t", Some(trap)), Model::new([].into(), vec![1]));
+        watch.seen().is_armed = true;
+        let apis = [FetchRequest::API, FetchRequest::API, "Metadata", FetchRequest::API, FetchRequest::API];
+        let delay = |(number, api)| {
+            let (call, fetch) = idle_fetch();
+            let mut call = Call { api, number, ..call };
+            watch.answer(&mut model, &mut call, &fetch);
+            watch.delivery(&call).map(|reply| reply.delay_ms)
+        };
+        Vec::from_iter((0..).zip(apis).map(delay))
+    };
+    assert_eq!(delays(true), [None, Some(0), None, Some(1_200), None]);
+    assert_eq!(delays(false), [None, Some(0), None, None, None]);
 }
 
 #[test]

@@ -24,7 +24,7 @@ use codec::{ApiVersion, VersionRange};
 
 pub use self::faults::FILE;
 pub use self::judge::judge;
-use self::plan::Plan;
+use self::plan::{Plan, Step};
 pub use self::run::{Abilities, run, warm_up};
 use crate::case::file::Head;
 use crate::case::ids;
@@ -81,9 +81,9 @@ impl SessionCase {
     pub fn turn(&self) -> impl Ord + use<> {
         let Plan { trap, steps, log, is_about_version, .. } = &self.plan;
         let is_slow = trap.as_ref().is_some_and(trap::Trap::is_slow)
-            || steps.iter().any(|step| matches!(step, plan::Step::Stay(_)))
-            || log.iter().any(shapes::is_rare);
-        (!is_slow, *is_about_version)
+            || steps.iter().any(|step| matches!(step, Step::Stay(_) | Step::Change(_) | Step::Overtake(_)));
+        let transacts = steps.iter().any(|step| matches!(step, Step::Transact(_)));
+        (!log.iter().any(shapes::is_rare), !is_slow, !is_slow && !transacts, *is_about_version)
     }
 }
 

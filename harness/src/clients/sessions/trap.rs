@@ -73,7 +73,7 @@ impl Trap {
     }
 
     pub fn is_slow(&self) -> bool {
-        self.effect == Effect::Never || self.lasts != Lasts::Once
+        matches!(self.effect, Effect::Never | Effect::Close) || self.lasts != Lasts::Once || self.change.is_some()
     }
 
     fn told(&self) -> String {

@@ -232,6 +232,44 @@ fn leftovers(broker: &Broker) -> Vec<&'static str> {
 
 #[test]
 #[ignore = "needs Java and Maven"]
+fn nothing_is_left_of_runs_killed_in_a_rebalance() {
+    let broker = start("4.4.0", "");
+    let name = live::scratch_prefix(Some("18000000000"), [7; 6]);
+    let name = format!("{:04x}{}", name.len(), String::from_iter(name.bytes().map(|byte| format!("{byte:02x}"))));
+    // JoinGroup without a member id, with timeouts of 15 s. Returns the error code.
+    let join = |version: u8| {
+        let body = "00003a98 00003a98 0000 0001 70 00000001 0001 70 00000000";
+        ask(&broker, &format!("000b00{version:02x} 00000007 ffff {name} {body}"))[9]
+    };
+    ask(&broker, &format!("00130002 00000007 ffff 00000001 {name} 00000001 0001 00000000 00000000 00001388 00"));
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while join(3) != 0 {
+        assert!(Instant::now() < deadline, "the coordinator did not load");
+        ask(&broker, &format!("000a0000 00000007 ffff {name}"));
+        sleep(Duration::from_millis(100));
+    }
+    // MEMBER_ID_REQUIRED: the group now waits for a member that no response lists (KIP-394).
+    assert_eq!(join(4), 79);
+    let folder = tempfile::tempdir().unwrap();
+    let said = std::thread::scope(|scope| {
+        scope.spawn(|| join(3));
+        let describe = format!("000f0000 00000007 ffff 00000001 {name}");
+        while !String::from_utf8_lossy(&ask(&broker, &describe)).contains("PreparingRebalance") {
+            assert!(Instant::now() < deadline, "the second member started no rebalance");
+        }
+        let mut run = Command::new(crate::binary());
+        run.args(["certify", "broker", &broker.address().to_string(), "--allow-writes"]);
+        run.args(["--case", "broker/api-versions/v0/answered"]);
+        run.arg("--out").arg(folder.path().join("report")).env("XDG_STATE_HOME", folder.path());
+        String::from_utf8(run.output().unwrap().stderr).unwrap()
+    });
+    assert!(!leftovers(&broker).contains(&"group"), "{said}");
+    assert!(said.contains("1 group that earlier runs had left"), "{said}");
+    stop(broker);
+}
+
+#[test]
+#[ignore = "needs Java and Maven"]
 fn nothing_is_left_of_runs_that_ended_or_were_killed() {
     let broker = start("4.4.0", "");
     let folder = tempfile::tempdir().unwrap();

@@ -3,6 +3,9 @@
 //! The name of each contains the id of its run. Transactional ids are not covered: the protocol cannot delete them, and
 //! the broker expires them.
 
+use std::time::{Duration, Instant};
+
+use codec::ErrorCode;
 use messages::owned::describe_client_quotas_response::EntryData as Quota;
 use messages::owned::{
     DescribeAclsRequest, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest, ListGroupsRequest,
@@ -14,6 +17,10 @@ use super::LiveBroker;
 use super::own_request::METADATA;
 use crate::brokers::transcript::Why;
 use crate::driver::{Caller, Error, Route, admin};
+use crate::interrupt::interrupted;
+
+/// The longest rebalance timeout of a case is 15 s.
+const LONGEST_REBALANCE: Duration = Duration::from_secs(20);
 
 /// The kinds of resource that cases create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,6 +117,19 @@ pub(super) fn summary(resources: &[Scratch]) -> String {
     Kind::ALL.into_iter().filter_map(of_kind).collect::<Vec<_>>().join(", ")
 }
 
+/// A rebalance also waits for a member that has only received its id (KIP-394). No response lists such a member, so the
+/// suite cannot remove it, and the group is not empty until the rebalance ends.
+fn delete_group_after_rebalance(broker: &mut dyn Caller, group: &str, deadline: Instant) -> Result<(), Error> {
+    loop {
+        match admin::delete_group(broker, group) {
+            Err(Error::Refused(_, ErrorCode::NON_EMPTY_GROUP)) if Instant::now() < deadline && !interrupted() => {
+                std::thread::sleep(Duration::from_millis(500));
+            }
+            deleted => return deleted,
+        }
+    }
+}
+
 impl LiveBroker<'_> {
     /// Lists the scratch resources of all runs. Also returns whether the broker answered every request.
     pub(super) fn list_scratch(&self, kinds: &[Kind]) -> (Vec<Scratch>, bool) {
@@ -127,17 +147,17 @@ impl LiveBroker<'_> {
 
     /// Deletes resources. Returns the deleted ones, and those that may still exist.
     pub(super) fn delete_scratch(&self, resources: Vec<Scratch>) -> (Vec<Scratch>, Vec<Scratch>) {
-        let waits = self.waits();
+        let (waits, deadline) = (self.waits(), Instant::now() + LONGEST_REBALANCE);
         // Stop at the first timeout, because there may be hundreds of resources.
-        resources.into_iter().partition(|resource| self.waits() == waits && self.delete(resource))
+        resources.into_iter().partition(|resource| self.waits() == waits && self.delete(resource, deadline))
     }
 
-    fn delete(&self, Scratch { kind, name, quota, .. }: &Scratch) -> bool {
+    fn delete(&self, Scratch { kind, name, quota, .. }: &Scratch, deadline: Instant) -> bool {
         let deleted = self.own(|broker| match kind {
             Kind::Topic => {
                 self.at_controller(broker, |broker| admin::delete_topics(broker, std::slice::from_ref(name)))
             }
-            Kind::Group => admin::delete_group(broker, name),
+            Kind::Group => delete_group_after_rebalance(broker, name, deadline),
             Kind::Acl => admin::delete_acls(broker, name),
             Kind::Quota => admin::delete_quota(broker, quota),
             Kind::User => admin::delete_scram_user(broker, name),

@@ -235,7 +235,7 @@ fn leftovers(broker: &Broker) -> Vec<&'static str> {
 fn nothing_is_left_of_runs_killed_in_a_rebalance() {
     let broker = start("4.4.0", "");
     let name = live::scratch_prefix(Some("18000000000"), [7; 6]);
-    let name = format!("{:04x}{}", name.len(), String::from_iter(name.bytes().map(|byte| format!("{byte:02x}"))));
+    let name = format!("{:04x}{}", name.len(), codec::hex(name.as_bytes()));
     // JoinGroup without a member id, with timeouts of 15 s. Returns the error code.
     let join = |version: u8| {
         let body = "00003a98 00003a98 0000 0001 70 00000001 0001 70 00000000";

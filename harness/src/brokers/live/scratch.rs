@@ -19,8 +19,8 @@ use crate::brokers::transcript::Why;
 use crate::driver::{Caller, Error, Route, admin};
 use crate::interrupt::interrupted;
 
-/// The longest rebalance timeout of a case is 15 s.
-const LONGEST_REBALANCE: Duration = Duration::from_secs(20);
+/// Written cases rebalance for at most 15 s. Generated sequences may take longer, and the next run deletes their groups.
+const REBALANCE_WAIT: Duration = Duration::from_secs(20);
 
 /// The kinds of resource that cases create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,6 +123,7 @@ fn delete_group_after_rebalance(broker: &mut dyn Caller, group: &str, deadline: 
     loop {
         match admin::delete_group(broker, group) {
             Err(Error::Refused(_, ErrorCode::NON_EMPTY_GROUP)) if Instant::now() < deadline && !interrupted() => {
+                // Each attempt opens several connections, so it waits much longer than `driver::retrying` does.
                 std::thread::sleep(Duration::from_millis(500));
             }
             deleted => return deleted,
@@ -147,7 +148,7 @@ impl LiveBroker<'_> {
 
     /// Deletes resources. Returns the deleted ones, and those that may still exist.
     pub(super) fn delete_scratch(&self, resources: Vec<Scratch>) -> (Vec<Scratch>, Vec<Scratch>) {
-        let (waits, deadline) = (self.waits(), Instant::now() + LONGEST_REBALANCE);
+        let (waits, deadline) = (self.waits(), Instant::now() + REBALANCE_WAIT);
         // Stop at the first timeout, because there may be hundreds of resources.
         resources.into_iter().partition(|resource| self.waits() == waits && self.delete(resource, deadline))
     }

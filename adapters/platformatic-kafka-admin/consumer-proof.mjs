@@ -1,7 +1,8 @@
 // Shows faults of the Consumer of @platformatic/kafka without the suite. Two scripted nodes lead a partition each, and the first
 // partition has one record. The proof prints what a member of a KIP-848 group gets.
 //
-// `consumer-proof.mjs PACKAGE_FOLDER FAULT`, where FAULT is `new-leader` or `new-partition`.
+// `consumer-proof.mjs PACKAGE_FOLDER FAULT`, where FAULT is `new-leader`, `new-partition`, `close` or `classic-close`. With the last
+// two, the application closes the consumer while it joins. The last one uses a classic group.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -51,25 +52,38 @@ const metadata = () => {
   return [none, int32(0), compactArray(nodes), compactText('cluster'), int32(0), compactArray([topic]), none]
 }
 
+const closeMeanwhile = async () => {
+  consumer.close(true).catch(error => console.log(`close reports: ${error.message}`))
+  await sleep(200)
+}
+
 // The member gets all partitions, in an epoch that grows with them.
-const heartbeat = () => {
+const heartbeat = async () => {
+  if (fault === 'close') await closeMeanwhile()
   const assignment = [int8(1), compactArray([[topicId, compactArray(leaders.map((_, at) => int32(at))), none]]), none]
   return [none, int32(0), int16(0), none, compactText('member'), int32(leaders.length), int32(300), ...assignment, none]
 }
 
-const versions = { 1: 4, 2: 1, 3: 12, 10: 1, 18: 3, 68: 0 }
+const versions = { 1: 4, 2: 1, 3: 12, 10: 1, 11: 2, 13: 1, 14: 1, 18: 3, 68: 0 }
 const ports = await startNodes(2, {
   1: fetch,
   2: () => [array([[text('topic'), array(leaders.map((_, at) => [int32(at), int16(0), int64(-1), int64(0)]))]])],
   3: metadata,
   10: () => [int32(0), int16(0), int16(-1), int32(0), text('127.0.0.1'), int32(ports[0])],
+  11: () => [int32(0), int16(0), int32(1), text('roundrobin'), text('leader'), text('member'), array([])],
+  13: () => [int32(0), int16(0)],
+  14: () => closeMeanwhile().then(() => [int32(0), int16(0), int32(0)]),
   18: () => [int16(0), compactArray(Object.entries(versions).map(([api, one]) => [int16(api), int16(one), int16(one), none])), int32(0), none],
   68: heartbeat,
 })
 
-const consumer = new Consumer({ clientId: 'proof', bootstrapBrokers: [`127.0.0.1:${ports[0]}`], groupId: 'group', groupProtocol: 'consumer' })
+const groupProtocol = fault === 'classic-close' ? 'classic' : 'consumer'
+const consumer = new Consumer({ clientId: 'proof', bootstrapBrokers: [`127.0.0.1:${ports[0]}`], groupId: 'group', groupProtocol })
 consumer.on('error', error => console.log(`the consumer reports: ${error.message}`))
-const stream = await consumer.consume({ topics: ['topic'], mode: 'earliest', autocommit: false })
+const stream = await consumer.consume({ topics: ['topic'], mode: 'earliest', autocommit: false }).catch(error => {
+  console.log(`consume reports: ${error.message}`)
+  process.exit(0)
+})
 const offsets = []
 stream.on('data', message => offsets.push(message.offset))
 stream.on('error', error => console.log(`the stream reports: ${error.message}`))

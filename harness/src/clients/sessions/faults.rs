@@ -9,9 +9,9 @@ use messages::owned::{
 use serde::Deserialize;
 
 use super::changes::watchful;
-use super::plan::Step::{Arm, Change as Undergo, Flush, Pause, Send, SendTo};
-use super::plan::{Due, Plan};
-use super::trap::{Effect, Lasts, Trap};
+use super::plan::Step::{Arm, AwaitTrap, Change as Undergo, Close, Flush, Open, Pause, Send, SendTo, Subscribe};
+use super::plan::{Due, Plan, Who};
+use super::trap::{Effect, LATE_MS, Lasts, Trap};
 use super::works::Work;
 use super::{About, SessionCase};
 use crate::case::bundled;
@@ -215,12 +215,25 @@ fn of_own_rebalance() -> [SessionCase; 2] {
     })
 }
 
+/// The application closes a consumer that is still joining its group.
+fn of_early_close(request: &Request, work: Work) -> Option<SessionCase> {
+    let (api, who) = (&*request.api, Who::Consumer);
+    let plan = trapped(work, Trap { is_applied: true, ..Trap::new(api, Effect::Late) }, Due::Retry);
+    let is_of_joining = plan.is_set("group") && plan.steps.first() == Some(&Arm) && api != FetchRequest::API;
+    // The last call shows whether the process has outlived the response.
+    let steps = vec![Arm, Open(who), Subscribe(who), AwaitTrap, Close(who), Pause(LATE_MS), Open(who)];
+    let about = About { api, versions: request.version..=request.version, cite: "guide:network" };
+    let (name, member) = work.named();
+    let requires = format!("{member} survives a close while its first {api} request waits for a response.");
+    is_of_joining.then(|| about.case(&format!("{name}-late-at-close"), requires, Plan { steps, ..plan }))
+}
+
 pub fn cases() -> Vec<SessionCase> {
     let mut cases = Vec::from_iter(of_expiry().chain([of_partial_expiry()]).chain(of_second_login()));
     cases.extend(of_own_rebalance().into_iter().chain(of_straggler()));
     for request in &table() {
         for &work in &request.works {
-            cases.extend(of_network(request, work));
+            cases.extend(of_network(request, work).chain(of_early_close(request, work)));
             for row in request.errors.iter().filter(|row| row.only.as_ref().is_none_or(|only| only.contains(&work))) {
                 cases.push(of_error(request, work, row, false));
                 cases.extend(row.after.then(|| of_error(request, work, row, true)));

@@ -15,7 +15,7 @@ use crate::server::model::{AnyRequest, AnyResponse, Call, Change, Model, can_ref
 use crate::server::{Hook, Reply};
 
 /// Longer than several polls, and shorter than any client's timeout.
-const LATE_MS: u64 = 1_200;
+pub const LATE_MS: u64 = 1_200;
 /// A response that never comes holds up its connection, as it does on Apache Kafka.
 const NEVER_MS: u64 = 3_600_000;
 /// How long a struck Produce request takes, so that later ones queue behind it.

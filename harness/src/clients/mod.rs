@@ -241,6 +241,14 @@ impl AsRef<Head> for ClientCase {
 }
 
 impl ClientCase {
+    /// Whether the case is about the list of results or what identifies one. A client may hang if a result is missing.
+    pub(crate) fn may_lack_a_result(&self) -> bool {
+        let is_key = |field: &str| self.operation.facts.same_by.iter().any(|key| key == field);
+        let is_it = |field: &str| field == self.operation.results_in() || is_key(field);
+        let may_fail = self.expect.outcome.iter().any(|due| *due != Due::Answer);
+        may_fail && self.head.cite.iter().filter_map(|path| path.rsplit_once('.')).any(|(_, field)| is_it(field))
+    }
+
     /// The versions that the broker advertises at one version of the case, by API.
     fn advertised(&self, protocol: &Protocol, version: ApiVersion) -> BTreeMap<String, VersionRange> {
         let mut advertised = advertised_always(protocol, self.operation.name, self.operation.api);

@@ -663,3 +663,13 @@ fn every_operation_is_documented() {
         assert!(pages.iter().all(|page| page.contains(&format!("`{operation}`"))), "{operation} is on both pages");
     }
 }
+
+#[test]
+fn only_a_case_about_the_results_or_their_keys_may_lack_a_result() {
+    let may_lack = |slug: &str| {
+        let is_it = |case: &&ClientCase| case.head.api == "AlterConfigs" && case.head.slug == slug;
+        crate::all_cases::Cases::shared().clients.iter().find(is_it).expect(slug).may_lack_a_result()
+    };
+    assert_eq!(["no-results", "answer-responses-null", "answer-responses-resource-name-null"].map(may_lack), [true; 3]);
+    assert_eq!(["answer-several-unchanged", "answer-responses-error-code-min"].map(may_lack), [false; 2]);
+}

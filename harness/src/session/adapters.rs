@@ -154,7 +154,9 @@ impl Session<'_> {
         let operations = first.handshake().operations.clone();
         let mut drive = |message, limit| self.ask(name, &mut first, message, limit);
         let client = Client::meet(self.protocol, name, &operations, &mut drive).context("meeting the client")?;
-        let cases = client.checks(self.protocol, cases, &mut drive);
+        let mut cases = client.checks(self.protocol, cases, &mut drive);
+        // A hang holds up all other calls for a while, so hangs cost least if they come together.
+        cases.sort_by_key(|(case, _)| !case.may_lack_a_result());
         bar.set_length((cases.len() + self.session_cases().count()) as u64);
         let first = Mutex::new(Some(first));
         let start = || {

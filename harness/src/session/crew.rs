@@ -31,6 +31,8 @@ pub(super) struct Crew<'c, T> {
 #[derive(Clone, Copy)]
 enum Doing {
     Nothing,
+    /// It runs, and waits for its turn to take a case.
+    Waiting,
     Starting,
     CaseSince(Instant),
 }
@@ -38,7 +40,7 @@ enum Doing {
 impl Doing {
     fn gets_on(&self, now: Instant) -> bool {
         match self {
-            Doing::Nothing => false,
+            Doing::Nothing | Doing::Waiting => false,
             Doing::Starting => true,
             Doing::CaseSince(start) => now - *start < STUCK,
         }
@@ -50,6 +52,11 @@ fn needs_a_hand(processes: &[Doing], steady: usize, now: Instant) -> bool {
     processes.iter().filter(|doing| doing.gets_on(now)).count() < steady / 2
 }
 
+/// Whether a process that runs could take the next case. A start can take as much CPU time as a hundred cases.
+fn has_one_waiting(processes: &[Doing]) -> bool {
+    processes.iter().any(|doing| matches!(doing, Doing::Waiting))
+}
+
 /// The cases that no process has taken yet.
 struct Queue<'q, T> {
     cases: &'q [T],
@@ -57,6 +64,8 @@ struct Queue<'q, T> {
     next: AtomicUsize,
     /// Spare processes look at the load one after the other, so that one idle core lets in only one.
     gate: Mutex<()>,
+    /// The same for those that have not started.
+    outer_gate: Mutex<()>,
     steady: usize,
     processes: Mutex<Vec<Doing>>,
 }
@@ -66,19 +75,34 @@ impl<T> Queue<'_, T> {
         !self.session.stopped() && self.next.load(Ordering::Relaxed) + count <= self.cases.len()
     }
 
-    /// Like `has`, once a core is idle or the others are stuck.
-    fn has_for_spare(&self, process: usize, count: usize) -> bool {
-        self.note(process, Doing::Nothing);
-        let _gate = locked(&self.gate);
+    /// Whether a core is idle or the others are stuck.
+    fn has_room(&self) -> bool {
+        let is_needed = needs_a_hand(&locked(&self.processes), self.steady, Instant::now());
+        (is_needed || has_idle_core()) && !is_holding_back()
+    }
+
+    /// Like `has`, once a spare process may go on.
+    fn has_when(&self, process: usize, count: usize, may_go_on: impl Fn() -> bool) -> bool {
         while self.has(count) {
             pause(LOOK);
-            let is_needed = needs_a_hand(&locked(&self.processes), self.steady, Instant::now());
-            if (is_needed || has_idle_core()) && !is_holding_back() {
+            if may_go_on() {
                 break;
             }
         }
         self.note(process, Doing::Starting);
         self.has(count)
+    }
+
+    fn has_for_spare(&self, process: usize) -> bool {
+        self.note(process, Doing::Waiting);
+        let _gate = locked(&self.gate);
+        self.has_when(process, 1, || self.has_room())
+    }
+
+    fn has_for_new_spare(&self, process: usize, count: usize) -> bool {
+        self.note(process, Doing::Nothing);
+        let _gate = locked(&self.outer_gate);
+        self.has_when(process, count, || self.has_room() && !has_one_waiting(&locked(&self.processes)))
     }
 
     fn note(&self, process: usize, doing: Doing) {
@@ -107,6 +131,7 @@ impl<T: Sync> Crew<'_, T> {
             session,
             next: AtomicUsize::new(0),
             gate: Mutex::new(()),
+            outer_gate: Mutex::new(()),
             steady: self.steady,
             processes: Mutex::new(vec![Doing::Starting; processes]),
         };
@@ -134,8 +159,8 @@ impl<T: Sync> Crew<'_, T> {
             anyhow::Ok(adapter.and_then(|adapter| work(part, adapter, &goes_on)))
         };
         let spare = |part: usize| {
-            let goes_on = |adapter: &Adapter| adapter.given_up().is_none() && queue.has_for_spare(part, 1);
-            let adapter = queue.has_for_spare(part, self.worth_a_process).then(&start).transpose()?;
+            let goes_on = |adapter: &Adapter| adapter.given_up().is_none() && queue.has_for_spare(part);
+            let adapter = queue.has_for_new_spare(part, self.worth_a_process).then(&start).transpose()?;
             anyhow::Ok(adapter.and_then(|adapter| work(part, adapter, &goes_on)))
         };
         let ended = in_parts(processes, |part| if part < self.steady { steady(part) } else { spare(part) });

@@ -439,7 +439,7 @@ impl Outcome {
         self.blames() && !self.breaks_protocol() && is_uncertain
     }
 
-    fn ends_client(&self) -> bool {
+    pub(crate) fn ends_client(&self) -> bool {
         self.role == Role::Client && matches!(self.class, Some(Class::Crash | Class::Memory))
     }
 

@@ -369,6 +369,11 @@ impl Adapter {
         &self.features
     }
 
+    /// Whether its process has survived the last request.
+    pub(crate) fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
     /// Sets the time limit for all cases, starting now.
     pub fn limit(&mut self, limit: Duration) {
         self.waits_left.limit(limit);

@@ -12,6 +12,10 @@ use crate::judge::outcome_of;
 use crate::peer::{Adapter, Answer, Launch};
 use crate::rows::{Done, Op, Role, with_retries};
 
+fn warm_up(abilities: &Abilities, adapter: &mut Adapter) -> bool {
+    sessions::warm_up(abilities, &mut |message, limit| adapter.call(message, limit))
+}
+
 impl Session<'_> {
     pub(super) fn session_cases(&self) -> impl Iterator<Item = (&'static SessionCase, ApiVersion)> {
         sessions::checks().filter(|(case, version)| self.selected.contains(&case.head.id(*version)))
@@ -35,7 +39,7 @@ impl Session<'_> {
         cases.sort_by_key(|(case, _)| case.turn());
         let start = || {
             let mut adapter = self.start(launch, Role::Client)?;
-            sessions::warm_up(abilities, &mut |message, limit| adapter.call(message, limit));
+            warm_up(abilities, &mut adapter);
             Ok(adapter)
         };
         Crew { cases: &cases, steady: 12, worth_a_process: 3 }.work(self, start, |adapter, (case, version)| {
@@ -53,35 +57,43 @@ impl Session<'_> {
         case: &SessionCase,
         version: ApiVersion,
     ) {
-        let (mut kept, mut is_retry) = (Vec::new(), false);
-        let outcome = with_retries(&mut || {
-            // What the client of an earlier attempt has left in the process could crash it.
-            if std::mem::replace(&mut is_retry, true)
-                && let Some(adapter) = &mut adapter
-            {
-                adapter.end_process();
-                sessions::warm_up(abilities, &mut |message, limit| adapter.call(message, limit));
-            }
+        let attempt = |mut adapter: Option<&mut Adapter>| {
             let started = Instant::now();
             let mut ask = |message, limit| match &mut adapter {
                 Some(adapter) => adapter.call(message, limit),
                 None => Answer::Gone("the adapter was not started".to_owned()),
             };
             let record = sessions::run(case, version, abilities, &mut ask);
-            let (elapsed, lost) =
-                (started.elapsed(), adapter.as_ref().is_some_and(|adapter| adapter.given_up().is_some()));
-            if self.recorder.keeps() {
-                kept.push(Done::new(
-                    &case.head.id(version),
-                    Op::Drive,
-                    case.head.sends.clone(),
-                    elapsed,
-                    lost,
-                    &record,
-                ));
-            }
+            let elapsed = started.elapsed();
             let subject = case.head.subject(self.protocol, version, Op::Drive);
-            (outcome_of(subject, name, sessions::judge(case, version, &record), self.plan.level, elapsed), lost)
+            let judgement = sessions::judge(case, version, &record);
+            (outcome_of(subject, name, judgement, self.plan.level, elapsed), record, elapsed)
+        };
+        let retry = |adapter: &mut Adapter| {
+            // A start is slow, so a process that still works gets the retry.
+            if adapter.is_running() && warm_up(abilities, adapter) {
+                let again = attempt(Some(adapter));
+                // What an earlier client has left in the process could crash it.
+                if !again.0.ends_client() {
+                    return again;
+                }
+            }
+            adapter.end_process();
+            warm_up(abilities, adapter);
+            attempt(Some(adapter))
+        };
+        let (mut kept, mut is_retry) = (Vec::new(), false);
+        let outcome = with_retries(&mut || {
+            let (outcome, record, elapsed) = match (adapter.as_deref_mut(), std::mem::replace(&mut is_retry, true)) {
+                (Some(adapter), true) => retry(adapter),
+                (adapter, _) => attempt(adapter),
+            };
+            let lost = adapter.as_ref().is_some_and(|adapter| adapter.given_up().is_some());
+            if self.recorder.keeps() {
+                let (id, sends) = (case.head.id(version), case.head.sends.clone());
+                kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));
+            }
+            (outcome, lost)
         });
         self.recorder.repeated(Role::Client, name, kept);
         self.recorder.outcome(outcome);

@@ -64,24 +64,38 @@ fn a_misspelled_feature_is_an_error() {
     assert!(exit != Some(0) && said.contains("sessions: unknown variant `produce`"), "{said}");
 }
 
-#[test]
-fn each_attempt_at_a_session_has_a_process_of_its_own() {
-    // A client that cannot open anything. Each of its processes has a line for each `open`.
-    let client = r#"read line; echo '{"protocol":1,"peer":"p","version":"1","sessions":["producer"]}'
+/// Judges a client that cannot open an idempotent producer. `other` is the key of its reply to any other `open`, and it
+/// runs `again` if a process is asked for a second one. Returns the verdict and the number of attempts in each process.
+fn attempts(other: &str, again: &str) -> (Verdict, Vec<usize>) {
+    let client = r#"read line; echo '{"protocol":1,"peer":"p","version":"1","sessions":["producer","idempotent"]}'
         while read -r line; do
-            case $line in *'"stop"'*) exit ;; *'"open"'*) echo $$ >>opened ;; esac
             id=${line##*'"id":'}; id='"id":'${id%%[,\}]*}
-            case $line in *'"decode"'*) echo "{$id,\"unsupported\":\"no\"}" ;; *) echo "{$id,\"error\":\"no\"}" ;; esac
+            case $line in
+                *'"stop"'*) exit ;;
+                *'"idempotent":true'*) echo $$ >>opened; $next; next=$1; key=error ;;
+                *'"open"'*) key=$0 ;;
+                *) key=unsupported ;;
+            esac
+            echo "{$id,\"$key\":\"no\"}"
         done"#;
     let folder = tempfile::tempdir().unwrap();
-    let case = "client/produce/v13/session-producer";
-    let (_, said) =
-        run(folder.path(), &["certify", "client", "--case", case, "--out", "out", "--", "sh", "-c", client], None);
-    assert_eq!(outcomes(&folder.path().join("out"))[0].verdict, Verdict::Differs, "{said}");
-    let opened = std::fs::read_to_string(folder.path().join("opened")).unwrap();
+    let certify = ["certify", "client", "--case", "client/produce/v13/session-idempotent", "--out", "out"];
+    let (_, said) = run(folder.path(), &[&certify[..], &["--", "sh", "-c", client, other, again]].concat(), None);
+    let opened = std::fs::read_to_string(folder.path().join("opened")).expect(&said);
     let opens = Vec::from_iter(opened.lines());
-    // Four attempts, each after the session that warms its process up.
-    assert_eq!(Vec::from_iter(opens.chunk_by(|one, next| one == next).map(<[_]>::len)), [2; 4]);
+    let counts = opens.chunk_by(|one, next| one == next).map(<[_]>::len).collect();
+    (outcomes(&folder.path().join("out"))[0].verdict, counts)
+}
+
+#[test]
+fn a_session_is_retried_in_its_process_only_if_that_still_works() {
+    assert_eq!(attempts("unsupported", "true"), (Verdict::Differs, vec![4]));
+    assert_eq!(attempts("error", "true"), (Verdict::Differs, vec![1; 4]));
+}
+
+#[test]
+fn a_crash_that_an_earlier_attempt_causes_does_not_count() {
+    assert_eq!(attempts("unsupported", "exit 1"), (Verdict::Differs, vec![2, 2, 2, 1]));
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod shapes;
 #[cfg(test)]
 mod tests;
 mod trap;
+mod warm_up;
 mod works;
 
 use std::collections::BTreeMap;
@@ -25,7 +26,8 @@ use codec::{ApiVersion, VersionRange};
 pub use self::faults::FILE;
 pub use self::judge::judge;
 use self::plan::{Plan, Step};
-pub use self::run::{Abilities, run, warm_up};
+pub use self::run::{Abilities, run};
+pub use self::warm_up::warm_up;
 use crate::case::file::Head;
 use crate::case::ids;
 use crate::rows::{Basis, Level, Role};
@@ -83,7 +85,12 @@ impl SessionCase {
         let is_slow = trap.as_ref().is_some_and(trap::Trap::is_slow)
             || steps.iter().any(|step| matches!(step, Step::Stay(_) | Step::Change(_) | Step::Overtake(_)));
         let transacts = steps.iter().any(|step| matches!(step, Step::Transact(_)));
-        (!log.iter().any(shapes::is_rare), !is_slow, !is_slow && !transacts, *is_about_version)
+        // A client that stalls may spin, and the more do so at once, the less each gets of the cores.
+        let is_lasting = trap.as_ref().is_some_and(|trap| trap.lasts != trap::Lasts::Once);
+        let is_first = is_lasting || log.iter().any(shapes::is_rare);
+        let joins = steps.iter().any(|step| matches!(step, Step::Subscribe(_)));
+        let shares = steps.iter().any(|step| matches!(step, Step::Share));
+        (!is_first, !is_slow && !shares, !is_slow && !transacts && !joins, *is_about_version)
     }
 }
 

@@ -14,11 +14,10 @@ use messages::owned::{FetchRequest, ListOffsetsRequest, MetadataRequest, Produce
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value as Json, json};
 
+use super::SessionCase;
 use super::plan::{Plan, Step, Who};
 use super::record::{Event, Ran, Record};
 use super::trap::{Lasts, Watch};
-use super::works::Work;
-use super::{About, SessionCase};
 use crate::case::expect::map_text;
 use crate::clients::judge::masked;
 use crate::interrupt::pause;
@@ -140,16 +139,6 @@ pub fn run(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: 
     player.keep_logs();
     let mut seen = player.watch.seen();
     Record::Ran(Ran { events: std::mem::take(&mut seen.events), logs: player.logs, versions: seen.versions.clone() })
-}
-
-/// Runs a short session of each kind, so that no case pays for loading the client's code.
-pub fn warm_up(abilities: &Abilities, ask: Ask) {
-    let producer = vec![Step::Open(Who::Producer), Step::Send, Step::Flush];
-    let consumer = vec![Step::Append, Step::Open(Who::Consumer), Step::Assign(0), Step::Drain];
-    for (work, steps) in [(Work::Producer, producer), (Work::Consumer, consumer)] {
-        let about = About { api: MetadataRequest::API, versions: 13..=13, cite: "" };
-        run(&about.case("", String::new(), Plan { steps, ..work.blank() }), ApiVersion(13), abilities, ask);
-    }
 }
 
 fn script(case: &SessionCase, version: ApiVersion, name: &str) -> Script {

@@ -27,6 +27,7 @@ pub use self::faults::FILE;
 pub use self::judge::judge;
 use self::plan::{Plan, Step};
 pub use self::run::{Abilities, run};
+use self::trap::{Effect, Lasts, Trap};
 pub use self::warm_up::warm_up;
 use crate::case::file::Head;
 use crate::case::ids;
@@ -82,15 +83,15 @@ impl SessionCase {
     /// A sort key by which the cases that are most likely to wait for a timeout come first.
     pub fn turn(&self) -> impl Ord + use<> {
         let Plan { trap, steps, log, is_about_version, .. } = &self.plan;
-        let is_slow = trap.as_ref().is_some_and(trap::Trap::is_slow)
-            || steps.iter().any(|step| matches!(step, Step::Stay(_) | Step::Change(_) | Step::Overtake(_)));
-        let transacts = steps.iter().any(|step| matches!(step, Step::Transact(_)));
+        let has = |is_it: fn(&Step) -> bool| steps.iter().any(is_it);
+        let joins = has(|step| matches!(step, Step::Subscribe(_)));
         // A client that stalls may spin, and the more do so at once, the less each gets of the cores.
-        let is_lasting = trap.as_ref().is_some_and(|trap| trap.lasts != trap::Lasts::Once);
-        let is_first = is_lasting || log.iter().any(shapes::is_rare);
-        let joins = steps.iter().any(|step| matches!(step, Step::Subscribe(_)));
-        let shares = steps.iter().any(|step| matches!(step, Step::Share));
-        (!is_first, !is_slow && !shares, !is_slow && !transacts && !joins, *is_about_version)
+        let is_long = |trap: &Trap| trap.lasts != Lasts::Once || joins && trap.effect == Effect::Never;
+        let is_first = trap.as_ref().is_some_and(is_long) || log.iter().any(shapes::is_rare);
+        let is_slow = trap.as_ref().is_some_and(Trap::is_slow)
+            || has(|step| matches!(step, Step::Stay(_) | Step::Change(_) | Step::Overtake(_)))
+            || has(|step| matches!(step, Step::Share | Step::Transact(_)));
+        (!is_first, !is_slow, !is_slow && !joins, !is_slow && *is_about_version)
     }
 }
 

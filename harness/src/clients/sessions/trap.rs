@@ -6,7 +6,9 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use codec::ErrorCode;
-use messages::owned::{FetchRequest, JoinGroupRequest, OffsetFetchRequest, ProduceRequest, Request as _};
+use messages::owned::{
+    FetchRequest, JoinGroupRequest, MetadataRequest, OffsetFetchRequest, ProduceRequest, Request as _,
+};
 use serde::Serialize;
 
 use super::record::Event;
@@ -73,7 +75,9 @@ impl Trap {
     }
 
     pub fn is_slow(&self) -> bool {
-        matches!(self.effect, Effect::Never | Effect::Close) || self.lasts != Lasts::Once || self.change.is_some()
+        matches!(self.effect, Effect::Never | Effect::Close)
+            || self.api == MetadataRequest::API
+            || self.change.is_some()
     }
 
     fn told(&self) -> String {

@@ -42,6 +42,12 @@ pub(super) fn read(case: &ClientCase, driven: &Driven, got: &ByPartition, failed
     compare(&due, got, &shows, failed, ["the client does not return", "the client returns"])
 }
 
+/// Whether a Fetch request starts after this offset in any partition.
+pub(super) fn fetches_past(request: &Json, offset: i64) -> bool {
+    let mut partitions = elements(request, "Topics").iter().flat_map(|topic| elements(topic, "Partitions"));
+    partitions.any(|partition| number(&partition["FetchOffset"]) > offset)
+}
+
 /// Checks that the broker received each expected record exactly once.
 pub(super) fn written(protocol: &Protocol, case: &ClientCase, driven: &Driven) -> Result<(), Box<Deviation>> {
     let asked = || {

@@ -673,3 +673,34 @@ fn only_a_case_about_the_results_or_their_keys_may_lack_a_result() {
     assert_eq!(["no-results", "answer-responses-null", "answer-responses-resource-name-null"].map(may_lack), [true; 3]);
     assert_eq!(["answer-several-unchanged", "answer-responses-error-code-min"].map(may_lack), [false; 2]);
 }
+
+#[test]
+fn a_consumer_that_runs_out_of_time_has_dropped_no_record_unless_it_fetched_past_it() {
+    let case = json!({
+        "id": "some-case", "versions": "4", "level": "must", "cite": ["FetchRequest.IsolationLevel"],
+        "requires": "A client does what it should do.",
+        "drive": { "resources": [{ "Topic": "t", "Partition": 0, "Offset": 0 }], "count": 1 },
+        "broker": { "records": { "0": [{ "Records": [{ "Value": "a" }] }] } },
+        "expect": { "records": { "0": [{ "Offset": 0, "Value": "a" }] } },
+    });
+    let (text, protocol) = (json!({ "api": "Fetch", "cases": [case] }).to_string(), definitions::bundled());
+    let (case, version) = (load(&[("some.json", &text)], protocol).unwrap().remove(0), ApiVersion(4));
+    let operations = BTreeMap::from([("consume".to_owned(), OperationSupport::default())]);
+    let client = Client::meet(protocol, "fake@1", &operations, &mut |_, _| unreachable!()).unwrap();
+    let class = |offset: Option<i64>, seconds| {
+        let mut record = super::run(protocol, &case, version, &client, &mut |message, _| {
+            if let Some(offset) = offset {
+                // Fetch version 4 for partition 0 of `t`, without a wait.
+                let start = "00000036 0001 0004 00000007 ffff ffffffff 00000000 00000000 00010000 00";
+                let fetch = format!("{start} 00000001 000174 00000001 00000000 {offset:016x} 00010000");
+                exchange(message["bootstrap"].as_str().unwrap(), &fetch);
+            }
+            line(json!({ "value": { "Responses": [{ "Topic": "t", "Partition": 0, "Records": [] }] } }))
+        });
+        let Record::Driven(driven) = &mut record else { panic!("{record:?}") };
+        driven[0].elapsed = Duration::from_secs(seconds);
+        judge(protocol, &case, version, &record).class.unwrap()
+    };
+    assert_eq!([class(None, 5), class(Some(0), 5)], [Class::NoAnswer; 2]);
+    assert_eq!([class(Some(1), 5), class(Some(0), 4)], [Class::Lossy; 2]);
+}

@@ -1,6 +1,7 @@
 //! Judges what a client returned to its caller, by what the broker sent.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::time::Duration;
 
 use codec::{DecodeErrorKind, FrameLayout, MessageKind, decode_frame};
 use serde_json::{Value as Json, json};
@@ -57,8 +58,21 @@ impl<'a> Judge<'a> {
                 let detail = "the client returns records from malformed bytes".to_owned();
                 Err(Box::new(Deviation { class: Class::TooLenient, detail, ..*shown }))
             }
+            (Err(lack), _) if reads && self.has_run_out_of_time(&lack) => {
+                let detail = "the call times out before the client has read all records".to_owned();
+                Err(Box::new(Deviation { class: Class::NoAnswer, detail, ..*lack }))
+            }
             (judged, _) => judged,
         }
+    }
+
+    /// Whether a record may be missing only because the client was slow. One that fetches past the record has dropped it.
+    fn has_run_out_of_time(&self, lack: &Deviation) -> bool {
+        let missing = lack.want.as_ref().filter(|_| lack.class == Class::Lossy && lack.got == Some(Json::Null));
+        let Some(offset) = missing.and_then(|record| record["Offset"].as_i64()) else { return false };
+        let mut requests = self.called().filter_map(|exchange| exchange.decoded.as_ref().ok());
+        self.driven.elapsed >= Duration::from_millis(self.case.operation.timeout_ms)
+            && !requests.any(|request| clients::records::fetches_past(&request.body, offset))
     }
 
     /// Judges the client's result.

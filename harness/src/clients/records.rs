@@ -4,12 +4,15 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use codec::{MessageKind, Protocol, decode_frame};
+use messages::owned::{FetchRequest, Message as _};
 use serde_json::{Value as Json, json};
 
 use super::ClientCase;
 use super::compare::{Deviation, deviation, differs};
 use super::run::Driven;
 use crate::rows::Class;
+use crate::server::ServedRequest;
+use crate::wire::header::Header;
 
 /// Records by partition.
 type ByPartition = BTreeMap<i64, Vec<Json>>;
@@ -43,9 +46,13 @@ pub(super) fn read(case: &ClientCase, driven: &Driven, got: &ByPartition, failed
 }
 
 /// Whether a Fetch request starts after this offset in any partition.
-pub(super) fn fetches_past(request: &Json, offset: i64) -> bool {
-    let mut partitions = elements(request, "Topics").iter().flat_map(|topic| elements(topic, "Partitions"));
-    partitions.any(|partition| number(&partition["FetchOffset"]) > offset)
+pub(super) fn fetches_past(exchange: &ServedRequest, offset: i64) -> bool {
+    let request = exchange.api.and_then(|(key, version)| {
+        let body = Header { key, version, correlation_id: 0 }.request_body(&exchange.request).ok()?;
+        FetchRequest::decode(version, body).ok()
+    });
+    let mut partitions = request.iter().flat_map(|request| &request.topics).flat_map(|topic| &topic.partitions);
+    partitions.any(|partition| partition.fetch_offset > offset)
 }
 
 /// Checks that the broker received each expected record exactly once.

@@ -70,9 +70,8 @@ impl<'a> Judge<'a> {
     fn has_run_out_of_time(&self, lack: &Deviation) -> bool {
         let missing = lack.want.as_ref().filter(|_| lack.class == Class::Lossy && lack.got == Some(Json::Null));
         let Some(offset) = missing.and_then(|record| record["Offset"].as_i64()) else { return false };
-        let mut requests = self.called().filter_map(|exchange| exchange.decoded.as_ref().ok());
         self.driven.elapsed >= Duration::from_millis(self.case.operation.timeout_ms)
-            && !requests.any(|request| clients::records::fetches_past(&request.body, offset))
+            && !self.called().any(|exchange| clients::records::fetches_past(exchange, offset))
     }
 
     /// Judges the client's result.

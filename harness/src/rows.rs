@@ -592,7 +592,7 @@ pub fn with_retries(judge: &mut dyn FnMut() -> (Outcome, bool)) -> Outcome {
         }
         (second, lost) = judge();
     }
-    // Only a session, or the end of the process, gives the next attempt a fresh one.
+    // The crash has ended the process, so the next attempt gets a fresh one. A session has already made that attempt.
     if !lost && second.ends_client() && !first.ends_client() && !first.case.contains("/session-") {
         let (fresh, _) = judge();
         return if fresh.ends_client() { fresh } else { second.repeated(fresh) };

@@ -31,7 +31,7 @@ pub(super) struct Crew<'c, T> {
 #[derive(Clone, Copy)]
 enum Doing {
     Nothing,
-    /// It runs, and waits for its turn to take a case.
+    /// It has started, and waits for its turn to take a case.
     Waiting,
     Starting,
     CaseSince(Instant),
@@ -52,7 +52,7 @@ fn needs_a_hand(processes: &[Doing], steady: usize, now: Instant) -> bool {
     processes.iter().filter(|doing| doing.gets_on(now)).count() < steady / 2
 }
 
-/// Whether a process that runs could take the next case. A start can take as much CPU time as a hundred cases.
+/// Whether a started process is waiting for a case. A start can take as much CPU time as a hundred cases.
 fn has_one_waiting(processes: &[Doing]) -> bool {
     processes.iter().any(|doing| matches!(doing, Doing::Waiting))
 }

@@ -82,15 +82,15 @@ impl SessionCase {
 
     /// A sort key by which the cases that are most likely to wait for a timeout come first.
     pub fn turn(&self) -> impl Ord + use<> {
+        use Step::{Change, Overtake, Share, Stay, Subscribe, Transact};
         let Plan { trap, steps, log, is_about_version, .. } = &self.plan;
         let has = |is_it: fn(&Step) -> bool| steps.iter().any(is_it);
-        let joins = has(|step| matches!(step, Step::Subscribe(_)));
-        // A client that stalls may spin, and the more do so at once, the less each gets of the cores.
+        let joins = has(|step| matches!(step, Subscribe(_)));
+        // A stalled client may spin. Such stalls waste the least CPU time if they overlap.
         let is_long = |trap: &Trap| trap.lasts != Lasts::Once || joins && trap.effect == Effect::Never;
         let is_first = trap.as_ref().is_some_and(is_long) || log.iter().any(shapes::is_rare);
         let is_slow = trap.as_ref().is_some_and(Trap::is_slow)
-            || has(|step| matches!(step, Step::Stay(_) | Step::Change(_) | Step::Overtake(_)))
-            || has(|step| matches!(step, Step::Share | Step::Transact(_)));
+            || has(|step| matches!(step, Stay(_) | Change(_) | Overtake(_) | Share | Transact(_)));
         (!is_first, !is_slow, !is_slow && !joins, !is_slow && *is_about_version)
     }
 }

@@ -12,8 +12,8 @@ use crate::clients::sessions::record::{Event, Sent};
 use crate::interrupt::pause;
 use crate::peer::session::{Flushed, NoValue, Produced};
 
-/// The time between a send that fails although it was written, and the abort. If the abort overtakes the Java client's
-/// own handling of that failure, it loses records. No public issue says so, and so no case has that race.
+/// How long a case waits before it aborts, if a send fails although it was written. The Java client can lose records if
+/// the abort comes at once. We know no public issue for that race, so the cases avoid it.
 const BEFORE_ABORT: Duration = Duration::from_millis(500);
 
 impl Player<'_> {

@@ -426,7 +426,8 @@ impl Outcome {
     /// hangs and excessive memory use of codecs and clients do not count.
     fn is_cut_off(&self) -> bool {
         let hangs = self.role == Role::Broker && self.class == Some(Class::Hang);
-        self.gave_up() || hangs || matches!(self.class, Some(Class::NoAnswer | Class::Closed))
+        let timed_out = self.reason == Some(Reason::TimedOut);
+        self.gave_up() || hangs || timed_out || matches!(self.class, Some(Class::NoAnswer | Class::Closed))
     }
 
     /// Whether the fault may be transient, so that the case is retried. This applies to most faults of a broker:

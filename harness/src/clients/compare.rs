@@ -6,7 +6,7 @@ use codec::{FrameLayout, decode_frame};
 use serde_json::{Map, Value as Json, json};
 
 use crate::api::NO_ID;
-use crate::rows::{At, Class};
+use crate::rows::{At, Class, Reason};
 use show::error_name;
 
 /// The source of a value that is Kafka's own default (KIP-226).
@@ -24,6 +24,8 @@ pub(super) struct Deviation {
     pub got: Option<Json>,
     /// A one-sentence description.
     pub detail: String,
+    /// What programs need to know about it.
+    pub reason: Option<Reason>,
 }
 
 impl Deviation {
@@ -36,13 +38,13 @@ impl Deviation {
 
 /// A deviation without evidence.
 pub(super) fn deviation(class: Class, detail: impl Into<String>) -> Box<Deviation> {
-    Box::new(Deviation { class, at: None, want: None, got: None, detail: detail.into() })
+    Box::new(Deviation { class, at: None, want: None, got: None, detail: detail.into(), reason: None })
 }
 
 /// A deviation at a path.
 pub(super) fn differs(class: Class, path: &str, want: &Json, got: &Json, detail: impl Into<String>) -> Box<Deviation> {
     let at = Some(At { path: path.to_owned(), offset: None, length: None });
-    Box::new(Deviation { class, at, want: Some(want.clone()), got: Some(got.clone()), detail: detail.into() })
+    Box::new(Deviation { at, want: Some(want.clone()), got: Some(got.clone()), ..*deviation(class, detail) })
 }
 
 /// One result from the broker: its path and value, with the bytes and layout of the response.

@@ -117,7 +117,7 @@ fn judge_call(protocol: &'static Protocol, case: &ClientCase, version: ApiVersio
             Judgement { level: Some(case.head.level.max(Level::Should)), ..Judgement::against(Class::WrongBytes, what) }
         }
         Err(Stopped::Deviation(deviation)) => {
-            let Deviation { class, at, want, got, mut detail } = *deviation;
+            let Deviation { class, at, want, got, mut detail, reason } = *deviation;
             // Only the client's own words tell one failed call from another.
             if let Some(error) = got.as_ref().filter(|_| class == Class::TooStrict).and_then(error_text) {
                 detail = format!("{detail}: {}", peer::cut(error.lines().next().unwrap_or_default()));
@@ -128,6 +128,7 @@ fn judge_call(protocol: &'static Protocol, case: &ClientCase, version: ApiVersio
             let lenient = is_harmless.then_some(case.head.level.max(Level::Should));
             Judgement {
                 level: lenient,
+                reason,
                 at,
                 sent: sent(protocol, case, driven),
                 want: want.map(|want| without_ports(want, &driven.ports)),

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::*;
 use crate::judge::outcome_of;
 use crate::peer::{Answer, OperationSupport};
-use crate::rows::{Class, Level, Op, Outcome, Verdict};
+use crate::rows::{Class, Level, Op, Outcome, Verdict, with_retries};
 use crate::tester::fake_client::{self, FAULTS};
 
 /// Runs a case and judges its record after a round trip through JSON.
@@ -675,7 +675,7 @@ fn only_a_case_about_the_results_or_their_keys_may_lack_a_result() {
 }
 
 #[test]
-fn a_consumer_that_runs_out_of_time_has_dropped_no_record_unless_it_fetched_past_it() {
+fn a_consumer_that_runs_out_of_time_has_dropped_no_record_unless_it_fetches_past_it_twice() {
     let case = json!({
         "id": "some-case", "versions": "4", "level": "must", "cite": ["FetchRequest.IsolationLevel"],
         "requires": "A client does what it should do.",
@@ -687,7 +687,7 @@ fn a_consumer_that_runs_out_of_time_has_dropped_no_record_unless_it_fetched_past
     let (case, version) = (load(&[("some.json", &text)], protocol).unwrap().remove(0), ApiVersion(4));
     let operations = BTreeMap::from([("consume".to_owned(), OperationSupport::default())]);
     let client = Client::meet(protocol, "fake@1", &operations, &mut |_, _| unreachable!()).unwrap();
-    let class = |offset: Option<i64>, seconds| {
+    let attempt = |offset: Option<i64>, seconds, records: &[Json]| {
         let mut record = super::run(protocol, &case, version, &client, &mut |message, _| {
             if let Some(offset) = offset {
                 // Fetch version 4 for partition 0 of `t`, without a wait.
@@ -695,12 +695,25 @@ fn a_consumer_that_runs_out_of_time_has_dropped_no_record_unless_it_fetched_past
                 let fetch = format!("{start} 00000001 000174 00000001 00000000 {offset:016x} 00010000");
                 exchange(message["bootstrap"].as_str().unwrap(), &fetch);
             }
-            line(json!({ "value": { "Responses": [{ "Topic": "t", "Partition": 0, "Records": [] }] } }))
+            line(json!({ "value": { "Responses": [{ "Topic": "t", "Partition": 0, "Records": records }] } }))
         });
         let Record::Driven(driven) = &mut record else { panic!("{record:?}") };
         driven[0].elapsed = Duration::from_secs(seconds);
-        judge(protocol, &case, version, &record).class.unwrap()
+        let judgement = judge(protocol, &case, version, &record);
+        outcome_of(case.head.subject(protocol, version, Op::Drive), "fake@1", judgement, Level::Must, Duration::ZERO)
     };
+    let class = |offset, seconds| attempt(offset, seconds, &[]).class.unwrap();
     assert_eq!([class(None, 5), class(Some(0), 5)], [Class::NoAnswer; 2]);
     assert_eq!([class(Some(1), 5), class(Some(0), 4)], [Class::Lossy; 2]);
+
+    let verdict = |attempts: [&Outcome; 2]| {
+        let mut attempts = attempts.into_iter();
+        with_retries(&mut || (attempts.next().unwrap().clone(), false)).verdict
+    };
+    let (late, right) = (attempt(Some(1), 5, &[]), attempt(Some(0), 1, &[json!({ "Offset": 0, "Value": "a" })]));
+    assert_eq!(right.verdict, Verdict::Pass);
+    assert_eq!([verdict([&late, &right]), verdict([&late, &late])], [Verdict::Flaky, Verdict::Fail]);
+    // No delay explains a call that ends early, or a later record in place of this one.
+    let (early, gap) = (attempt(Some(1), 4, &[]), attempt(Some(1), 5, &[json!({ "Offset": 1, "Value": "b" })]));
+    assert_eq!([verdict([&early, &right]), verdict([&gap, &right])], [Verdict::Fail; 2]);
 }

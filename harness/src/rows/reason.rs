@@ -20,6 +20,8 @@ pub enum Reason {
     MalformedOutput,
     /// The run did not have the fault that this check is about.
     LacksFault,
+    /// A consumer's call timed out before it returned its last records.
+    TimedOut,
 }
 
 impl Outcome {

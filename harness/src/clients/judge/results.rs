@@ -13,7 +13,7 @@ use crate::clients::compare::{
 use crate::clients::scripted_broker::ServedRequest;
 use crate::clients::tls::Certificate;
 use crate::clients::{self, Due, OPTIONS};
-use crate::rows::Class;
+use crate::rows::{Class, Reason};
 use show::error_name;
 
 impl<'a> Judge<'a> {
@@ -58,20 +58,24 @@ impl<'a> Judge<'a> {
                 let detail = "the client returns records from malformed bytes".to_owned();
                 Err(Box::new(Deviation { class: Class::TooLenient, detail, ..*shown }))
             }
-            (Err(lack), _) if reads && self.has_run_out_of_time(&lack) => {
-                let detail = "the call times out before the client has read all records".to_owned();
-                Err(Box::new(Deviation { class: Class::NoAnswer, detail, ..*lack }))
+            (Err(lack), _) if reads && self.driven.elapsed >= Duration::from_millis(self.case.operation.timeout_ms) => {
+                Err(self.after_timeout(lack))
             }
             (judged, _) => judged,
         }
     }
 
-    /// Whether a record may be missing only because the client was slow. One that fetches past the record has dropped it.
-    fn has_run_out_of_time(&self, lack: &Deviation) -> bool {
+    /// The last records may be missing only because the client was slow. One that has fetched past them has dropped them
+    /// or still holds them, and only a retry can tell which.
+    fn after_timeout(&self, mut lack: Box<Deviation>) -> Box<Deviation> {
         let missing = lack.want.as_ref().filter(|_| lack.class == Class::Lossy && lack.got == Some(Json::Null));
-        let Some(offset) = missing.and_then(|record| record["Offset"].as_i64()) else { return false };
-        self.driven.elapsed >= Duration::from_millis(self.case.operation.timeout_ms)
-            && !self.called().any(|exchange| clients::records::fetches_past(exchange, offset))
+        let Some(offset) = missing.and_then(|record| record["Offset"].as_i64()) else { return lack };
+        lack.reason = Some(Reason::TimedOut);
+        if !self.called().any(|exchange| clients::records::fetches_past(exchange, offset)) {
+            lack.class = Class::NoAnswer;
+            lack.detail = "the call times out before the client has read all records".to_owned();
+        }
+        lack
     }
 
     /// Judges the client's result.

@@ -50,6 +50,12 @@ fn of_roles() -> Vec<SessionCase> {
 fn of_leaderless() -> Vec<SessionCase> {
     let (lost, elect) = (Undergo(Leaderless(1)), Undergo(Elect));
     let (told, at_start) = (" while a partition has no leader", " if a partition has no leader at its start");
+    let from_start = |work: Work, outage: Step| {
+        let mut plan = work.around(&[lost], &[outage, elect]);
+        // Nothing can be committed in that partition yet.
+        plan.steps.iter_mut().filter(|step| **step == Settle).take(1).for_each(|step| *step = Drain);
+        watchful(plan)
+    };
     let mut cases = Vec::new();
     for work in [Producer, Idempotent] {
         let plan = work.around(&[], &[lost, SendTo(0), Flush, SendTo(1), Pause(250), elect, Flush]);
@@ -59,11 +65,12 @@ fn of_leaderless() -> Vec<SessionCase> {
         let plan = work.around(&[], &[lost, Append, Drain, Linger(1_000), elect]);
         cases.push(work.case(&ROUTING, ("leaderless", told), watchful(plan)));
         // A classic member must not give up its other partition over this one.
-        let mut plan = work.around(&[lost], &[if work == Group { Stay(5_000) } else { Linger(1_000) }, elect]);
-        // Nothing can be committed in that partition yet.
-        plan.steps.iter_mut().filter(|step| **step == Settle).take(1).for_each(|step| *step = Drain);
-        cases.push(work.case(&ROUTING, ("leaderless-at-start", at_start), watchful(plan)));
+        let outage = if work == Group { Stay(5_000) } else { Linger(1_000) };
+        cases.push(work.case(&ROUTING, ("leaderless-at-start", at_start), from_start(work, outage)));
     }
+    // In an idle topic, each retry of a client may wait behind a fetch, so its retries outlast the outage.
+    let told = ("leaderless-while-busy", " if one partition has no leader while another gets records");
+    cases.push(Group.case(&ROUTING, told, from_start(Group, StayBusy(8_000))));
     cases
 }
 

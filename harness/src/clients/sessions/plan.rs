@@ -118,6 +118,8 @@ pub enum Step {
     Share,
     /// Polls until the group has all open consumers, and then for so many milliseconds, in which it must not rebalance.
     Stay(u64),
+    /// Likewise, and the suite appends before each poll.
+    StayBusy(u64),
     /// Polls for so many milliseconds.
     Linger(u64),
     /// Polls until the trap has struck, and until the client has reported an error if it has to.

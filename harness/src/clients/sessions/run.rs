@@ -185,7 +185,8 @@ impl Player<'_> {
             Step::Drain => self.drain()?,
             Step::Settle => self.settle()?,
             Step::Share => self.share()?,
-            Step::Stay(millis) => self.stay(Duration::from_millis(millis))?,
+            Step::Stay(millis) => self.stay(Duration::from_millis(millis), Self::poll)?,
+            Step::StayBusy(millis) => self.stay(Duration::from_millis(millis), Self::feed)?,
             Step::Linger(millis) => self.linger(Duration::from_millis(millis))?,
             Step::AwaitTrap => self.await_trap()?,
         }

@@ -1,15 +1,19 @@
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::time::{Duration, Instant};
 
 use codec::ErrorCode;
 use messages::owned::{FetchRequest, Request as _};
 use serde_json::json;
 
-use super::plan::Due;
+use super::plan::{Due, Who};
 use super::trap::{Effect, Trap, Watch};
 use super::*;
 use crate::case::cite;
+use crate::driver::consent::Consent;
+use crate::driver::group::Member;
+use crate::driver::{Driver, Node, admin};
 use crate::peer::Answer;
 use crate::peer::session::Feature;
 use crate::server::Hook as _;
@@ -112,6 +116,41 @@ fn a_client_gets_less_time_only_below_the_version_that_is_judged() {
     };
     let ids = ["v4/session-consumer", "v5/session-consumer", "v18/session-consumer-closed"];
     assert_eq!(ids.map(|id| time_for_a_poll(&format!("client/fetch/{id}"))), [15, 2, 15]);
+}
+
+#[test]
+fn a_member_that_is_away_when_the_watch_starts_is_watched_once_it_is_back() {
+    let plan = Plan { steps: vec![Step::Open(Who::Consumer), Step::Stay(300)], ..works::Work::Group.blank() };
+    let abilities = Abilities { features: plan.needs.clone(), ..Abilities::default() };
+    let case = About { api: "Heartbeat", versions: 4..=4, cite: "" }.case("stays", String::new(), plan);
+    // The member leaves at its first poll. After two seconds, it joins in each of so many polls.
+    let detail = |mut joins: u32| {
+        let (mut client, mut left) = (None, None::<Instant>);
+        let record = run(&case, ApiVersion(4), &abilities, &mut |message, _| {
+            let (driver, member) = client.get_or_insert_with(|| {
+                let address = message["bootstrap"].as_str().unwrap().split(',').next().unwrap().parse().unwrap();
+                let node = Node::new(vec![address], Default::default(), Consent::ALL.into());
+                let name = message["group"].as_str().unwrap();
+                (Driver::new(vec![node]), Member::new(name, vec![name.to_owned()]))
+            });
+            match left {
+                None if message["op"] == "open" => member.join(driver).unwrap(),
+                None => {
+                    admin::remove_member(driver, &member.group, &member.id).unwrap();
+                    (member.id, left) = (String::new(), Some(Instant::now()));
+                }
+                Some(left) if joins > 0 && left.elapsed() > Duration::from_secs(2) => {
+                    member.join(driver).unwrap();
+                    joins -= 1;
+                }
+                Some(_) => {}
+            }
+            Answer::Line(json!({ "value": { "Records": [] } }))
+        });
+        judge(&case, ApiVersion(4), &record).detail
+    };
+    assert_eq!(detail(1), None);
+    assert_eq!(detail(2).unwrap(), "a member leaves or joins its group again without a cause");
 }
 
 #[test]

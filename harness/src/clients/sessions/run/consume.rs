@@ -34,7 +34,7 @@ impl Player<'_> {
     }
 
     /// Polls each consumer once.
-    fn poll(&mut self) -> Result<(), Over> {
+    pub(super) fn poll(&mut self) -> Result<(), Over> {
         for who in self.open.clone() {
             let started = Instant::now();
             let polled: Polled = self.call(who, "poll", json!({ "timeout_ms": POLL_MS }))?.unwrap_or_default();
@@ -56,6 +56,13 @@ impl Player<'_> {
         } else {
             Ok(())
         }
+    }
+
+    /// Appends and polls, at a pace that keeps a case below `MOST_RECORDS`.
+    pub(super) fn feed(&mut self) -> Result<(), Over> {
+        self.append();
+        pause(BACKOFF);
+        self.poll()
     }
 
     fn stalled(&self, what: &str) -> Over {
@@ -110,24 +117,36 @@ impl Player<'_> {
         self.drain()
     }
 
-    pub(super) fn stay(&mut self, time: Duration) -> Result<(), Over> {
-        let group = |player: &Player| player.server.with_model(|model| model.stable_group(&player.name));
+    /// The generation of the group, if it has all open consumers and does not rebalance.
+    fn generation(&self) -> Option<i32> {
+        let (generation, members) = self.server.with_model(|model| model.stable_group(&self.name))?;
+        (members >= self.open.len()).then_some(generation)
+    }
+
+    fn await_generation(&mut self) -> Result<i32, Over> {
         let started = Instant::now();
-        while group(self).is_none_or(|(_, members)| members < self.open.len()) {
-            if self.is_overdue(started) {
+        loop {
+            if let Some(generation) = self.generation() {
+                return Ok(generation);
+            } else if self.is_overdue(started) {
                 return Err(self.stalled("a member does not join in time"));
             }
             self.poll()?;
         }
+    }
+
+    pub(super) fn stay(&mut self, time: Duration, work: fn(&mut Self) -> Result<(), Over>) -> Result<(), Over> {
+        self.await_generation()?;
         // A member may ask for one more rebalance once it knows the topic.
         self.linger(Duration::from_secs(1))?;
-        let before = group(self);
-        self.linger(time)?;
-        if before.is_none() || group(self) == before {
-            Ok(())
-        } else {
-            Err(self.stalled("a member leaves or joins its group again without a cause"))
+        let (generation, started) = (self.await_generation()?, Instant::now());
+        while started.elapsed() < time {
+            work(self)?;
+            if self.generation() != Some(generation) {
+                return Err(self.stalled("a member leaves or joins its group again without a cause"));
+            }
         }
+        Ok(())
     }
 
     pub(super) fn linger(&mut self, time: Duration) -> Result<(), Over> {

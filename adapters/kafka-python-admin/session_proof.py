@@ -1,12 +1,14 @@
 """Shows faults of kafka-python's KafkaProducer without the suite. A scripted broker prints what it gets.
 
-`session_proof.py FAULT`, where FAULT is `aborted-offset` for release 3, or `written` for release 2.
+`session_proof.py FAULT`, where FAULT is `aborted-offset` for release 3, or `written` or `expired` for release 2. `in-time`
+is `expired` without its delay, and loses nothing.
 """
 
 from __future__ import annotations
 
 import pathlib
 import sys
+import time
 
 from kafka import KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.errors import KafkaError
@@ -14,7 +16,7 @@ from kafka.errors import KafkaError
 sys.path.append(str(pathlib.Path(__file__).parents[1] / "python-client"))
 from scripted_broker import PRODUCE, TXN_OFFSET_COMMIT, Broker, Log, Request, of_topic, pack
 
-UNKNOWN_SERVER_ERROR, GROUP_AUTHORIZATION_FAILED = -1, 30
+UNKNOWN_SERVER_ERROR, REQUEST_TIMED_OUT, GROUP_AUTHORIZATION_FAILED = -1, 7, 30
 
 
 def aborted_offset() -> None:
@@ -50,6 +52,34 @@ def written() -> None:
     """The broker writes the first batch of an idempotent producer, and then the request fails."""
     log = Log([UNKNOWN_SERVER_ERROR])
     producer = KafkaProducer(bootstrap_servers=Broker({PRODUCE: log.produce}).address, enable_idempotence=True)
+    send_two(producer, log)
+
+
+def timed_out(delay: float) -> None:
+    """The first batch of partition 0 is written, and gets a retriable error.
+
+    A callback for partition 1 delays the producer's thread, as a busy machine can. If the batch's delivery timeout passes
+    meanwhile, the producer fails the batch and keeps its id.
+    """
+    logs = [Log([REQUEST_TIMED_OUT]), Log([])]
+
+    def produce(request: Request) -> bytes:
+        request.text(), request.numbers("hi")
+        results = {}
+        for _ in request.partitions():
+            partition, size = request.numbers("ii")
+            results[partition] = logs[partition].append(partition, request.take(size))
+        return of_topic([results[partition] for partition in sorted(results, reverse=True)]) + pack("i", 0)
+
+    producer = KafkaProducer(
+        bootstrap_servers=Broker({PRODUCE: produce}).address, enable_idempotence=True,
+        linger_ms=1000, request_timeout_ms=3000, delivery_timeout_ms=5000,
+    )
+    producer.send("t", b"other", partition=1).add_callback(lambda _: time.sleep(delay))
+    send_two(producer, logs[0])
+
+
+def send_two(producer: KafkaProducer, log: Log) -> None:
     told = []
     for value in ("first", "second"):
         try:
@@ -60,4 +90,5 @@ def written() -> None:
     print(f"{', '.join(told)}; the partition has {log.values}")
 
 
-{"aborted-offset": aborted_offset, "written": written}[sys.argv[1]]()
+FAULTS = {"aborted-offset": aborted_offset, "written": written, "expired": lambda: timed_out(5), "in-time": lambda: timed_out(0)}
+FAULTS[sys.argv[1]]()

@@ -77,13 +77,16 @@ class Log:
     def produce(self, request: Request) -> bytes:
         request.text(), request.numbers("hi"), request.partitions()
         partition, size = request.numbers("ii")
-        batch = request.take(size)
+        return of_topic([self.append(partition, request.take(size))]) + pack("i", 0)
+
+    def append(self, partition: int, batch: bytes) -> bytes:
+        """Returns the partition's part of the response."""
         if batch[43:57] != self.last:
             # The record has six bytes before its value, and the count of its headers after it.
             self.values.append(batch[67:-1].decode())
         self.last = batch[43:57]
         code = self.codes.pop(0) if self.codes else 0
-        return of_topic([pack("ihqq", partition, code, -1 if code else len(self.values) - 1, -1)]) + pack("i", 0)
+        return pack("ihqq", partition, code, -1 if code else len(self.values) - 1, -1)
 
 
 class Broker:

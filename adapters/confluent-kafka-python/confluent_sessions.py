@@ -8,7 +8,7 @@ from typing import Any
 import confluent_kafka
 from client import security_protocol
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
-from sessions import LOGINS, MOST_RECORDS, News, Sessions, fetch_wait, given, receipt, received, to_send
+from sessions import LOGINS, MOST_RECORDS, News, Sessions, drain, fetch_wait, given, receipt, received, to_send
 
 # librdkafka's local error codes are below this value.
 LOCAL_CODES_END = -100
@@ -55,7 +55,9 @@ class ProducerSession:
             settings["transactional.id"] = asked["transactional_id"]
             for name in settings.keys() & {"socket.timeout.ms", "delivery.timeout.ms"}:
                 settings[name] = min(settings[name], TRANSACTION_TIMEOUT_MS)
-        self.producer = Producer(settings)
+        # Only this callback tells of a rejected login, while the records go on waiting.
+        self.errors: list[KafkaError] = []
+        self.producer = Producer({**settings, "error_cb": self.errors.append})
         # An element is empty until its record has succeeded or failed.
         self.sent: list[dict] = []
         if "transactional_id" in asked:
@@ -76,7 +78,9 @@ class ProducerSession:
     def flush(self, _: dict) -> dict:
         sent, self.sent = self.sent, []
         try:
-            self.producer.flush()
+            while self.producer.flush(0.1):
+                if rejected := [one for one in drain(self.errors) if one.code() == KafkaError._AUTHENTICATION]:
+                    return {"Sent": [outcome or failure(KafkaException(rejected[0])) for outcome in sent]}
         except KafkaException as error:
             # A fatal error interrupts the call. The reports of the records are still in the queue.
             self.producer.flush()

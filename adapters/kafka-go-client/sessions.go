@@ -104,6 +104,8 @@ func (r *receiver) Assign(positions []client.Position) error {
 	for _, p := range positions {
 		config := r.config
 		config.Topic, config.Partition = p.Topic, int(p.Partition)
+		// The library has no reset for an offset beyond the end. With this, it leaves that to its application.
+		config.OffsetOutOfRangeError = true
 		reader := kafka.NewReader(config)
 		r.readers = append(r.readers, reader)
 		if err := reader.SetOffset(p.Offset); err != nil {
@@ -130,6 +132,9 @@ func (r *receiver) Poll(ctx context.Context) {
 			for range max(client.MaxPoll/len(r.readers), 1) {
 				m, err := reader.FetchMessage(ctx)
 				if err != nil {
+					if errors.Is(err, kafka.OffsetOutOfRange) && reader.Config().OffsetOutOfRangeError {
+						err = errors.Join(err, reader.SetOffset(kafka.FirstOffset))
+					}
 					if !errors.Is(err, ctx.Err()) {
 						r.inbox.Fail(err)
 					}
@@ -172,6 +177,8 @@ func (r *receiver) Commit() error {
 	err := r.readers[0].CommitMessages(context.Background(), slices.Collect(maps.Values(r.uncommitted))...)
 	if err == nil {
 		clear(r.uncommitted)
+	} else if code, ok := errors.AsType[kafka.Error](err); ok && code.Temporary() {
+		return client.Retriable{Why: err}
 	}
 	return err
 }

@@ -128,18 +128,15 @@ const openConsumer = async (library, asked) => {
       inbox.drop(place)
     }
   }
-  const start = topics => {
-    const run = async () => {
-      await consumer.subscribe({ topics, fromBeginning: true })
-      if (!isClosed) await consumer.run({ autoCommit: false, eachBatchAutoResolve: false, eachBatch })
-    }
-    run().catch(error => inbox.fail(failure(error)))
+  const start = async topics => {
+    await consumer.subscribe({ topics, fromBeginning: true })
+    consumer.run({ autoCommit: false, eachBatchAutoResolve: false, eachBatch }).catch(error => inbox.fail(failure(error)))
   }
 
   return {
     assign: ({ partitions }) => {
       for (const one of partitions) positions.set(placeOf(one), { ...one })
-      start(byTopic(partitions).map(([topic]) => topic))
+      return start(byTopic(partitions).map(([topic]) => topic))
     },
     subscribe: ({ topics }) => start(topics),
     poll: ({ timeout_ms: limit }) => inbox.poll(limit),

@@ -66,6 +66,10 @@ const openConsumer = ({ Consumer }, asked) => {
     rebalanceTimeout: inRebalance && Math.max(inRebalance, sessionTimeout ?? usualSessionTimeout),
   }))
   consumer.on('error', error => inbox.fail(failure(error)))
+  // In the protocol of KIP-848, only this event tells of a heartbeat that no retry mends.
+  consumer.on('consumer:heartbeat:error', ({ error }) => {
+    if (protocol === 'consumer' && !leaves(error).some(one => one.canRetry)) inbox.fail(failure(error))
+  })
 
   const start = options => {
     const isolationLevel = isCommitted === undefined ? undefined : Number(isCommitted)

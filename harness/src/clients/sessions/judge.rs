@@ -51,7 +51,12 @@ pub fn judge(case: &SessionCase, version: ApiVersion, record: &Record) -> Judgem
             let why = format!("the client does not support version {version} of {api}");
             Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) }
         }
-        (Err(wrong), _) => Judgement { level: Some(case.head.level.max(Level::Should)), ..against(wrong) },
+        (Err(mut wrong), _) => {
+            if plan.trap.is_some() && strike.is_none_or(|strike| strike > wrong.at) {
+                wrong.what += ", before the fault of this case";
+            }
+            Judgement { level: Some(case.head.level.max(Level::Should)), ..against(wrong) }
+        }
         (Ok(()), None) if plan.trap.is_some() => {
             Judgement::of(Verdict::Unsupported, format!("the client sends no {api} request that this fault applies to"))
         }
@@ -129,6 +134,10 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
                 "poll" if !plan.is_quiet => continue,
                 "commit" if !commits_retry => continue,
                 op if may_fail && op != "abort_transaction" => continue,
+                op if reported.retriable && op != "poll" && !plan.due.may_end() => {
+                    let what = format!("{op} still asks for a retry after {seconds} s");
+                    return Err(Wrong { class: Class::NoAnswer, what, at });
+                }
                 op => (op, &reported.error),
             },
             Event::Polled(_, polled) if plan.is_quiet && Some(at) > trouble && !polled.errors.is_empty() => {

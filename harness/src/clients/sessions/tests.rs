@@ -8,6 +8,7 @@ use messages::owned::{FetchRequest, Request as _};
 use serde_json::json;
 
 use super::plan::{Due, Who};
+use super::record::{Event, Ran, Record};
 use super::trap::{Effect, Trap, Watch};
 use super::*;
 use crate::case::cite;
@@ -15,7 +16,7 @@ use crate::driver::consent::Consent;
 use crate::driver::group::Member;
 use crate::driver::{Driver, Node, admin};
 use crate::peer::Answer;
-use crate::peer::session::Feature;
+use crate::peer::session::{Feature, value_of};
 use crate::server::Hook as _;
 use crate::server::model::{Call, Model, Standing, Stored};
 
@@ -151,6 +152,33 @@ fn a_member_that_is_away_when_the_watch_starts_is_watched_once_it_is_back() {
     };
     assert_eq!(detail(1), None);
     assert_eq!(detail(2).unwrap(), "a member leaves or joins its group again without a cause");
+}
+
+/// Judges these events as those of a case with a trap.
+fn detail_of(events: Vec<Event>) -> String {
+    let case = all().iter().find(|case| case.head.api == "Metadata" && case.head.slug == "session-group-closed");
+    judge(case.unwrap(), ApiVersion(13), &Record::Ran(Ran { events, ..Ran::default() })).detail.unwrap()
+}
+
+fn strike() -> Event {
+    Event::Struck { node: 1, what: String::new(), body: None }
+}
+
+#[test]
+fn a_stall_before_the_fault_is_not_put_down_to_it() {
+    let stall = || Event::Stalled("it stalls".to_owned());
+    assert_eq!(detail_of(vec![strike(), stall()]), "it stalls");
+    assert_eq!(detail_of(vec![stall(), strike()]), "it stalls, before the fault of this case");
+    assert_eq!(detail_of(vec![stall()]), "it stalls, before the fault of this case");
+}
+
+#[test]
+fn a_client_that_asks_for_a_retry_has_not_given_up() {
+    let details = [true, false].map(|retriable| {
+        let failure = value_of::<()>(Answer::Line(json!({ "error": "closed", "retriable": retriable }))).err();
+        detail_of(vec![strike(), Event::Call { who: Who::Consumer, op: "subscribe".to_owned(), failure }])
+    });
+    assert_eq!(details, ["subscribe still asks for a retry after 15 s", "the client gives up in subscribe: closed"]);
 }
 
 #[test]

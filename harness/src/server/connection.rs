@@ -225,6 +225,7 @@ impl<'s> Connection<'s> {
         state.requests += 1;
         (call.number, call.stage, call.is_guest) = (state.requests, self.stage.clone(), self.stage.is_guest());
         let reply = self.shared.hooks().find_map(|hook| hook.reply(&mut state.model, call));
+        call.arrived = Some(state.model.clock.now());
         if reply.is_some() {
             self.shared.changed.notify_all();
         }

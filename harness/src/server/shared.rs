@@ -105,7 +105,7 @@ impl Shared {
     /// until another request or a timeout may have changed the response, and asks again.
     pub fn answer(&self, call: &mut Call, request: &dyn AnyRequest) -> Option<Box<dyn AnyResponse>> {
         let mut state = self.state();
-        let (arrived, mut is_first) = (state.model.clock.now(), true);
+        let (arrived, mut is_first) = (call.arrived.unwrap_or_else(|| state.model.clock.now()), true);
         while !state.stop {
             let (now, model) = (state.model.clock.now(), &mut state.model);
             let mut until = model.muted_until(&call.client);
@@ -144,6 +144,17 @@ mod tests {
             self.0.fetch_add(1, Ordering::Relaxed);
             None
         }
+    }
+
+    #[test]
+    fn a_jump_of_the_clock_before_a_request_is_handled_counts_as_waiting() {
+        static COUNT: Count = Count(AtomicUsize::new(0));
+        let shared = Shared::new(definitions::bundled(), Script::default(), [].into(), Purpose::Broker(Some(&COUNT)));
+        let mut call = Call::new(FetchRequest::API, FetchRequest::KEY, codec::ApiVersion(11), 1);
+        call.arrived = Some(shared.state().model.clock.now());
+        shared.state().model.clock.advance(Duration::from_secs(2));
+        shared.answer(&mut call, &FetchRequest { min_bytes: 1, max_wait_ms: 2_000, ..Default::default() });
+        assert_eq!(COUNT.0.load(Ordering::Relaxed), 1);
     }
 
     #[test]

@@ -154,6 +154,8 @@ pub struct Call {
     pub node: i32,
     /// Identifies the request. A request that waits is handled again under the same number.
     pub number: u64,
+    /// When the hooks saw it, by the model's clock. The clock may jump before the request is handled.
+    pub arrived: Option<Instant>,
     pub client: String,
     /// The login of the connection.
     pub stage: login::Stage,
@@ -169,7 +171,19 @@ impl Call {
     /// Returns a call without a client id, on a listener without a login.
     pub fn new(api: &'static str, key: ApiKey, version: ApiVersion, node: i32) -> Call {
         let (client, stage, waits) = (String::new(), login::Stage::Open, Duration::ZERO);
-        Call { api, key, version, node, number: 0, client, stage, is_guest: false, waits, is_silent: false }
+        Call {
+            api,
+            key,
+            version,
+            node,
+            number: 0,
+            arrived: None,
+            client,
+            stage,
+            is_guest: false,
+            waits,
+            is_silent: false,
+        }
     }
 
     /// Returns the id of a topic if this version names topics by id.

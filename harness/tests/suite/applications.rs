@@ -12,8 +12,8 @@ const COPIER: &str = r#"
 import json, os, subprocess, sys
 suite, habit, bootstrap, name = sys.argv[1:]
 client = subprocess.Popen([suite, "fake", "client"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-def ask(op, **resource):
-    print(json.dumps({"id": 1, "op": op, "bootstrap": bootstrap, "resources": [resource], "count": 1, "timeout_ms": 300}), file=client.stdin, flush=True)
+def ask(op, timeout_ms=300, **resource):
+    print(json.dumps({"id": 1, "op": op, "bootstrap": bootstrap, "resources": [resource], "count": 1, "timeout_ms": timeout_ms}), file=client.stdin, flush=True)
     return json.loads(client.stdout.readline())
 def position(partition):
     return 0 if habit == "forgets" or not os.path.exists(f"{partition}") else int(open(f"{partition}").read())
@@ -23,7 +23,8 @@ while True:
         read = ask("consume", Topic=f"{name}-input", Partition=partition, Offset=positions[partition])
         records = [{"Value": one["Value"]} for result in read.get("value", {}).get("Responses", []) for one in result.get("Records", [])]
         if records:
-            ask("produce", Topic=f"{name}-output", Partition=0, Records=records)
+            if "value" not in ask("produce", 60000, Topic=f"{name}-output", Partition=0, Records=records):
+                sys.exit("the write failed")
             if habit == "lists" and "error" in ask("list_groups"):
                 sys.exit("the groups are unknown")
             positions[partition] += len(records)

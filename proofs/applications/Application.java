@@ -1,0 +1,110 @@
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Future;
+import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+
+/** A plain application on the Java client. docs/session-proofs.md describes its settings and its output. */
+public final class Application {
+    private static final String WORK = System.getenv("WORK");
+    private static final String NAME = System.getenv("NAME");
+    private static final Map<String, Object> SETTINGS = new HashMap<>();
+    private static boolean hasUncommitted;
+
+    private interface Action {
+        void run() throws Exception;
+    }
+
+    public static void main(String[] arguments) {
+        Map.of("SERVERS", "bootstrap.servers", "REQUEST_MS", "request.timeout.ms", "METADATA_MS", "metadata.max.age.ms",
+                "DELIVERY_MS", "delivery.timeout.ms").forEach((key, name) -> SETTINGS.computeIfAbsent(name, any -> System.getenv(key)));
+        tries("open", List.of("consumer", "group", "new-group").contains(WORK) ? Application::consume : Application::produce);
+    }
+
+    private static boolean tries(String call, Action action) {
+        try {
+            action.run();
+            return true;
+        } catch (Exception error) {
+            System.out.println("error " + call + " " + error);
+            return false;
+        }
+    }
+
+    private static void send(KafkaProducer<String, String> producer) throws Exception {
+        List<Future<?>> sent = new ArrayList<>();
+        for (int number = 0; number < Integer.parseInt(System.getenv("RECORDS")); number++) {
+            sent.add(producer.send(new ProducerRecord<>(NAME, number % 2, null, "value")));
+        }
+        producer.flush();
+        for (Future<?> one : sent) {
+            one.get();
+        }
+    }
+
+    // The constructor is the only way to name a group without joining it.
+    @SuppressWarnings("removal")
+    private static void sendOffsets(KafkaProducer<String, String> producer) {
+        producer.sendOffsetsToTransaction(Map.of(new TopicPartition(NAME, 0), new OffsetAndMetadata(1)), new ConsumerGroupMetadata(NAME));
+    }
+
+    private static void produce() throws InterruptedException {
+        boolean isTransactional = List.of("commit", "abort", "offsets").contains(WORK);
+        if (isTransactional) {
+            SETTINGS.put("transactional.id", NAME);
+        } else if (WORK.equals("login")) {
+            SETTINGS.putAll(Map.of("security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "PLAIN", "sasl.jaas.config",
+                    "org.apache.kafka.common.security.plain.PlainLoginModule required username=proof password=proof;"));
+        }
+        var producer = new KafkaProducer<>(SETTINGS, new StringSerializer(), new StringSerializer());
+        if (isTransactional) {
+            producer.initTransactions();
+        }
+        while (!isTransactional || tries("begin", producer::beginTransaction)) {
+            boolean isFine = tries("send", () -> send(producer))
+                    && (!WORK.equals("offsets") || tries("send_offsets", () -> sendOffsets(producer)));
+            boolean hasEnded = !isTransactional
+                    || isFine && !WORK.equals("abort") && tries("commit_transaction", producer::commitTransaction);
+            if (!hasEnded && !tries("abort_transaction", producer::abortTransaction)) {
+                return;
+            }
+            System.out.println("round");
+            Thread.sleep(300);
+        }
+    }
+
+    private static void consume() throws InterruptedException {
+        SETTINGS.putAll(Map.of("enable.auto.commit", false, "auto.offset.reset", "earliest", "isolation.level", "read_committed"));
+        if (WORK.equals("group")) {
+            SETTINGS.putAll(Map.of("group.id", NAME, "session.timeout.ms", 6000, "max.poll.interval.ms", 6000, "heartbeat.interval.ms", 300));
+        } else if (WORK.equals("new-group")) {
+            SETTINGS.putAll(Map.of("group.id", NAME, "group.protocol", "consumer"));
+        }
+        var consumer = new KafkaConsumer<>(SETTINGS, new StringDeserializer(), new StringDeserializer());
+        if (WORK.equals("consumer")) {
+            consumer.assign(List.of(new TopicPartition(NAME, 0), new TopicPartition(NAME, 1)));
+            consumer.assignment().forEach(partition -> consumer.seek(partition, 0));
+        } else {
+            consumer.subscribe(List.of(NAME));
+        }
+        Action poll = () -> consumer.poll(Duration.ofMillis(200)).forEach(record -> {
+            System.out.println("record " + record.partition() + " " + record.value());
+            hasUncommitted = !WORK.equals("consumer");
+        });
+        while (true) {
+            if (!tries("poll", poll)) {
+                Thread.sleep(200);
+            }
+            hasUncommitted = hasUncommitted && !tries("commit", consumer::commitSync);
+        }
+    }
+}

@@ -1,0 +1,87 @@
+// A plain application on kafka-go. docs/session-proofs.md describes its settings and its output.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/segmentio/kafka-go"
+	"github.com/segmentio/kafka-go/sasl/plain"
+)
+
+var work, name, servers = os.Getenv("WORK"), os.Getenv("NAME"), strings.Split(os.Getenv("SERVERS"), ",")
+
+func millis(key string) time.Duration {
+	number, _ := strconv.Atoi(os.Getenv(key))
+	return time.Duration(number) * time.Millisecond
+}
+
+func succeeds(call string, err error) bool {
+	if err != nil {
+		fmt.Println("error", call, err)
+	}
+	return err == nil
+}
+
+func produce(timeout time.Duration) {
+	transport := &kafka.Transport{MetadataTTL: millis("METADATA_MS")}
+	if work == "login" {
+		transport.SASL = plain.Mechanism{Username: "proof", Password: "proof"}
+	}
+	writer := &kafka.Writer{
+		Addr: kafka.TCP(servers...), Topic: name, Transport: transport, RequiredAcks: kafka.RequireAll,
+		ReadTimeout: timeout, WriteTimeout: timeout,
+	}
+	for {
+		succeeds("send", writer.WriteMessages(context.Background(), make([]kafka.Message, 6)...))
+		fmt.Println("round")
+		time.Sleep(300 * time.Millisecond)
+	}
+}
+
+func commit(reader *kafka.Reader, message kafka.Message) error {
+	for {
+		err := reader.CommitMessages(context.Background(), message)
+		if code, ok := errors.AsType[kafka.Error](err); !ok || !code.Temporary() {
+			return err
+		}
+	}
+}
+
+func consume(config kafka.ReaderConfig) {
+	reader := kafka.NewReader(config)
+	for {
+		if message, err := reader.FetchMessage(context.Background()); succeeds("poll", err) {
+			fmt.Println("record", message.Partition, string(message.Value))
+			if work == "group" {
+				succeeds("commit", commit(reader, message))
+			}
+		}
+	}
+}
+
+func main() {
+	timeout, age := millis("REQUEST_MS"), millis("METADATA_MS")
+	config := kafka.ReaderConfig{
+		Brokers: servers, Topic: name, Dialer: &kafka.Dialer{Timeout: cmp.Or(timeout, kafka.DefaultDialer.Timeout)},
+		MaxWait: 2 * time.Second, ReadBatchTimeout: timeout, WatchPartitionChanges: age != 0, PartitionWatchInterval: age,
+		SessionTimeout: 6 * time.Second, RebalanceTimeout: 6 * time.Second, HeartbeatInterval: 300 * time.Millisecond,
+	}
+	switch work {
+	case "group":
+		config.GroupID = name
+		consume(config)
+	case "consumer":
+		go consume(config)
+		config.Partition = 1
+		consume(config)
+	default:
+		produce(timeout)
+	}
+}

@@ -1,0 +1,68 @@
+"""A plain application on confluent-kafka. docs/session-proofs.md describes its settings and its output."""
+
+import os
+import time
+from collections.abc import Callable
+from typing import Any
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+WORK, NAME = os.environ["WORK"], os.environ["NAME"]
+TIMES = {"REQUEST_MS": "socket.timeout.ms", "METADATA_MS": "topic.metadata.refresh.interval.ms"}
+settings: dict[str, Any] = {name: os.environ[key] for key, name in TIMES.items() if key in os.environ}
+settings |= {"bootstrap.servers": os.environ["SERVERS"], "error_cb": lambda error: print("error poll", error)}
+
+
+def tries(call: str, action: Callable[[], object]) -> bool:
+    while True:
+        try:
+            action()
+            return True
+        except KafkaException as error:
+            if not error.args[0].retriable():
+                print("error", call, error)
+                return False
+
+
+def produce() -> None:
+    login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "proof", "sasl.password": "proof"}
+    producer = Producer(settings | {"login": login, "commit": {"transactional.id": NAME}}.get(WORK, {}))
+
+    def send() -> None:
+        errors = []
+        for number in range(int(os.environ["RECORDS"])):
+            producer.produce(NAME, b"value", partition=number % 2, on_delivery=lambda error, _: errors.append(error))
+        producer.flush()
+        for error in filter(None, errors):
+            raise KafkaException(error)
+
+    if WORK == "commit":
+        producer.init_transactions()
+    while WORK != "commit" or tries("begin", producer.begin_transaction):
+        is_fine = tries("send", send)
+        has_ended = WORK != "commit" or is_fine and tries("commit_transaction", producer.commit_transaction)
+        if not has_ended and not tries("abort_transaction", producer.abort_transaction):
+            return
+        print("round")
+        time.sleep(0.3)
+
+
+def consume() -> None:
+    classic = {"session.timeout.ms": 6000, "max.poll.interval.ms": 6000, "heartbeat.interval.ms": 300}
+    settings.update({"group.protocol": "consumer"} if WORK == "new-group" else classic)
+    consumer = Consumer(settings | {"group.id": NAME, "enable.auto.commit": False, "auto.offset.reset": "earliest"})
+    if WORK == "consumer":
+        consumer.assign([TopicPartition(NAME, 0, 0), TopicPartition(NAME, 1, 0)])
+    else:
+        consumer.subscribe([NAME])
+    while True:
+        message = consumer.poll()
+        if message.error():
+            print("error poll", message.error())
+            continue
+        print("record", message.partition(), message.value().decode())
+        if WORK != "consumer":
+            tries("commit", lambda: consumer.commit(asynchronous=False))
+
+
+tries("open", consume if WORK in ("consumer", "group", "new-group") else produce)

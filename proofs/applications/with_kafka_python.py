@@ -1,0 +1,89 @@
+"""A plain application on kafka-python 2 or 3. docs/session-proofs.md describes its settings and its output."""
+
+import os
+import time
+from collections.abc import Callable
+from typing import Any
+
+from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition, __version__
+from kafka.errors import KafkaError
+
+WORK, NAME = os.environ["WORK"], os.environ["NAME"]
+TIMES = {"REQUEST_MS": "request_timeout_ms", "METADATA_MS": "metadata_max_age_ms", "DELIVERY_MS": "delivery_timeout_ms"}
+settings: dict[str, Any] = {name: int(os.environ[key]) for key, name in TIMES.items() if key in os.environ}
+settings["bootstrap_servers"] = os.environ["SERVERS"]
+
+
+def tries(call: str, action: Callable[[], object]) -> bool:
+    try:
+        action()
+    except KafkaError as error:
+        print("error", call, repr(error))
+        return False
+    return True
+
+
+def produce() -> None:
+    is_transactional = WORK in ("commit", "abort", "offsets")
+    if WORK == "login":
+        settings.update(security_protocol="SASL_PLAINTEXT", sasl_mechanism="PLAIN")
+        settings.update(sasl_plain_username="proof", sasl_plain_password="proof")
+    if WORK == "idempotent":
+        settings["enable_idempotence"] = True
+    producer = KafkaProducer(acks="all", transactional_id=NAME if is_transactional else None, **settings)
+
+    def send() -> None:
+        sent = []
+        for number in range(int(os.environ["RECORDS"])):
+            sent.append(producer.send(NAME, b"value", partition=number % 2))
+            # This gives a partition several batches.
+            time.sleep(0.02)
+        producer.flush()
+        for one in sent:
+            one.get()
+
+    offsets = {TopicPartition(NAME, 0): OffsetAndMetadata(1, "", -1)}
+    if is_transactional:
+        producer.init_transactions()
+    while not is_transactional or tries("begin", producer.begin_transaction):
+        is_fine = tries("send", send)
+        if is_fine and WORK == "offsets":
+            is_fine = tries("send_offsets", lambda: producer.send_offsets_to_transaction(offsets, NAME))
+        if is_transactional:
+            has_committed = is_fine and WORK != "abort" and tries("commit_transaction", producer.commit_transaction)
+            if not has_committed and not tries("abort_transaction", producer.abort_transaction):
+                return
+        print("round")
+        time.sleep(0.3)
+
+
+def consume() -> None:
+    if WORK == "group":
+        settings.update(group_id=NAME, session_timeout_ms=6000, max_poll_interval_ms=6000, heartbeat_interval_ms=300)
+        if "request_timeout_ms" in settings and __version__.startswith("2."):
+            # The library requires more than the session timeout.
+            settings["request_timeout_ms"] = 6001
+    consumer = KafkaConsumer(enable_auto_commit=False, auto_offset_reset="earliest", isolation_level="read_committed", **settings)
+    if WORK == "group":
+        consumer.subscribe([NAME])
+    else:
+        consumer.assign([TopicPartition(NAME, 0), TopicPartition(NAME, 1)])
+        for partition in consumer.assignment():
+            consumer.seek(partition, 0)
+    uncommitted = []
+
+    def poll() -> None:
+        for batch in consumer.poll(200).values():
+            for record in batch:
+                print("record", record.partition, record.value.decode())
+                uncommitted.append(record)
+
+    while True:
+        tries("poll", poll)
+        # An application has other work between two polls.
+        time.sleep(0.2)
+        if WORK == "group" and uncommitted and tries("commit", consumer.commit):
+            uncommitted.clear()
+
+
+tries("open", consume if WORK in ("consumer", "group") else produce)

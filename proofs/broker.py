@@ -1,0 +1,82 @@
+"""One node of Apache Kafka, and the requests with which a proof prepares and checks it."""
+
+import asyncio
+import contextlib
+import socket
+import subprocess
+import time
+from collections.abc import Iterator
+from datetime import timedelta
+from pathlib import Path
+from types import SimpleNamespace as Part
+from typing import Any
+
+import wire
+from batches import batch
+
+HOST = "127.0.0.1"
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
+TIMEOUT = timedelta(seconds=90)
+
+
+class Broker:
+    def __init__(self, jars: Path, data: Path) -> None:
+        self.java, self.data = [*JAVA, "-Xmx1g", "-cp", f"{jars}/*"], data
+        self.port = self.login_port = 0
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        with contextlib.ExitStack() as held:
+            ports = [held.enter_context(socket.create_server((HOST, 0))).getsockname()[1] for _ in range(3)]
+        self.port, self.login_port, _ = ports
+        settings = self.data.with_suffix(".properties")
+        settings.write_text(Path(__file__).with_name("server.properties").read_text().format(*ports, data=self.data))
+        if not self.data.exists():
+            # The cases are about transaction version 1.
+            options = ["-t", "abcdefghijklmnopqrstuv", "-c", str(settings), "--feature", "transaction.version=1"]
+            subprocess.run([*self.java, "kafka.tools.StorageTool", "format", *options], check=True, stdout=subprocess.DEVNULL)
+        with (
+            self.data.with_suffix(".log").open("w") as log,
+            subprocess.Popen([*self.java, "kafka.Kafka", settings], stdout=log, stderr=log) as process,
+        ):
+            try:
+                yield
+            finally:
+                process.kill()
+
+    async def ask(self, api: str, version: int, **fields: Any) -> Any:
+        """Repeats a request until the broker is ready for it."""
+        deadline, problem = time.monotonic() + TIMEOUT.seconds, ""
+        while time.monotonic() < deadline:
+            try:
+                connection = await asyncio.open_connection(HOST, self.port)
+            except ConnectionRefusedError:
+                problem = self.data.with_suffix(".log").read_text()[-2000:]
+            else:
+                with contextlib.closing(connection[1]):
+                    body = (await wire.exchange(connection, wire.request(api, version, **fields))).body
+                if not any(result.error_code for result in wire.results(body)):
+                    return body
+                problem = str(body)
+            await asyncio.sleep(0.1)
+        raise TimeoutError(f"Apache Kafka does not accept {api}: {problem}")
+
+    async def create(self, name: str, partitions: int) -> None:
+        topic = Part(name=name, num_partitions=partitions, replication_factor=1, assignments=(), configs=())
+        await self.ask("create-topics", 2, topics=[topic])
+        await self.epoch(name)
+
+    async def epoch(self, name: str) -> int:
+        """Waits until the broker leads the topic."""
+        end = Part(name=name, partitions=[Part(partition_index=0, current_leader_epoch=-1, timestamp=-1)])
+        return (await self.ask("list-offsets", 4, replica_id=-1, isolation_level=0, topics=[end])).topics[0].partitions[0].leader_epoch
+
+    async def append(self, name: str, partition: int, values: list[str]) -> int:
+        """Returns the end of the log."""
+        topic = Part(name=name, partition_data=[Part(index=partition, records=batch(values))])
+        body = await self.ask("produce", 3, acks=-1, timeout=TIMEOUT, topic_data=[topic])
+        return next(wire.results(body)).base_offset + len(values)
+
+    async def committed(self, name: str) -> dict[int, int]:
+        body = await self.ask("offset-fetch", 2, group_id=name, topics=None)
+        return {one.partition_index: one.committed_offset for topic in body.topics for one in topic.partitions}

@@ -1,0 +1,70 @@
+"""The troubles that strike a request: an error, a delay, silence or a closed connection."""
+
+import asyncio
+import time
+
+from case import Case
+from kio.schema.errors import ErrorCode
+from relay import OF_LEADERS, OF_TRANSACTIONS, Forward, Relay, refuse
+from wire import Message
+
+LATE = 1.2
+EXPIRY = 4.5
+# How long a struck Produce request takes, so that others are under way.
+QUEUE = 0.12
+EFFECTS = {
+    "late": "late", "closed": "closed", "unanswered": "unanswered", "new-partition-late": "late",
+    "expiry-closed": "closed", "expiry-unanswered": "unanswered", "expiry-timed-out": "request-timed-out",
+    "denied-then-late": "topic-authorization-failed",
+}
+
+
+def effect(case: Case) -> str | None:
+    return case.trouble if case.duty else EFFECTS.get(case.trouble)
+
+
+class Fault:
+    def __init__(self, case: Case, relay: Relay) -> None:
+        self.case, self.relay, self.effect = case, relay, effect(case)
+        is_of_work = case.api in ("produce", "fetch", "heartbeat", "offset-commit", *OF_TRANSACTIONS)
+        # The others come once the client is at work.
+        self.is_armed = not is_of_work and case.work != "new-member" and case.trouble != "new-partition-late"
+        self.strikes: list[float] = []
+
+    def next_effect(self, asked: Message) -> str | None:
+        asks_for_id = asked.api == "join-group" and asked.schema.__version__ >= 4 and not asked.body.member_id
+        lacks_topic = asked.api == "metadata" and self.case.duty and asked.body.topics == ()
+        if not self.is_armed or asked.api != self.case.api or asks_for_id or lacks_topic:
+            return None
+        if not self.strikes or self.case.duty == "report":
+            return self.effect
+        if self.case.trouble.startswith("expiry") and time.monotonic() < self.strikes[0] + EXPIRY:
+            return self.effect
+        return "late" if self.case.trouble == "denied-then-late" and len(self.strikes) == 1 else None
+
+    async def make_true(self, asked: Message) -> None:
+        if self.case.duty == "refresh" and asked.api not in OF_LEADERS:
+            self.relay.coordinator = 2
+        elif self.effect in ("unknown-member-id", "fenced-member-epoch"):
+            member = {"group_id": self.relay.name, "member_id": asked.body.member_id}
+            if self.case.work != "group":
+                await self.relay.broker.ask("consumer-group-heartbeat", 1, member_epoch=-1, topic_partitions=None, **member)
+            elif asked.body.member_id:
+                await self.relay.broker.ask("leave-group", 1, **member)
+
+    async def __call__(self, asked: Message, forward: Forward) -> Message:
+        what = self.next_effect(asked)
+        if what is None:
+            return await forward(asked)
+        self.strikes.append(time.monotonic())
+        if what == "late":
+            return await asyncio.sleep(LATE, await forward(asked))
+        await asyncio.sleep(QUEUE if asked.api == "produce" else 0)
+        if what not in ("closed", "unanswered"):
+            await self.make_true(asked)
+            return await refuse(asked, forward, ErrorCode[what.replace("-", "_")], self.case.is_applied)
+        if self.case.is_applied:
+            await forward(asked)
+        if what == "unanswered":
+            await asyncio.Event().wait()
+        raise ConnectionAbortedError

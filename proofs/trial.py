@@ -1,0 +1,189 @@
+"""Takes one application through the trouble of one case."""
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from types import SimpleNamespace as Part
+
+from batches import SHAPES
+from broker import TIMEOUT, Broker
+from case import PRODUCERS, Case
+from fault import Fault, effect
+from relay import Relay
+from symptom import Seen, Symptom
+
+# How long a trial waits for progress. It is above the usual timeout of 30 s, so a client that is only slow shows as such.
+LIMIT = 35
+
+
+class Over(Exception):
+    """The application makes no more progress."""
+
+
+class Trial:
+    """`replica` starts from a copy of the broker's data, after `prepare` and `shape`."""
+
+    def __init__(self, case: Case, command: list[str], name: str, broker: Broker, replica: Broker) -> None:
+        self.case, self.command, self.name, self.broker, self.replica = case, command, name, broker, replica
+        self.relay = Relay(case, name, broker)
+        self.relay.fault = self.fault = Fault(case, self.relay)
+        self.seen = Seen()
+        self.partitions = 1 if case.trouble == "idle-member" else 2
+        self.ends: dict[int, int] = {}
+        self.written = 0
+        self.is_at_work = False
+        self.settings = case.settings() | {"NAME": name}
+        self.held = contextlib.AsyncExitStack()
+
+    async def prepare(self) -> None:
+        await self.broker.create(self.name, self.partitions)
+        if self.case.trouble == "log-truncated":
+            await self.append(self.broker)
+
+    def shape(self, data: Path) -> None:
+        if self.case.trouble in SHAPES:
+            (data / f"{self.name}-0" / f"{0:020}.log").write_bytes(SHAPES[self.case.trouble])
+
+    async def run(self) -> Symptom:
+        if self.case.trouble not in (*CHANGES, *SHAPES, "", "empty") and not effect(self.case):
+            return Symptom("no proof", "this trouble has no script")
+        async with self.held:
+            self.settings["SERVERS"] = await self.relay.start()
+            self.held.callback(self.relay.close)
+            with contextlib.suppress(Over):
+                await self.play()
+            if failure := self.relay.failure():
+                return Symptom("no proof", f"the relay failed: {failure!r}")
+            if not self.has_met_trouble():
+                return Symptom("no proof", "the application did not get as far as the trouble")
+            return self.seen.symptom(self.case)
+
+    def has_met_trouble(self) -> bool:
+        if self.case.trouble in CHANGES and not self.case.trouble.startswith("leaderless"):
+            return self.is_at_work
+        return bool(self.fault.strikes if self.fault.effect else self.relay.requests)
+
+    async def play(self) -> None:
+        if self.case.trouble in SHAPES:
+            await self.elect_replica()
+        elif self.case.trouble.startswith("leaderless"):
+            self.relay.leaders[1] = -1
+        await self.append(self.relay.leader)
+        await self.held.enter_async_context(self.seen.watching(self.command, self.settings))
+        await self.until(lambda: bool(self.relay.requests))
+        # The start of a process is no stall.
+        self.seen.longest_wait = 0
+        await self.progress()
+        self.is_at_work = self.fault.is_armed = True
+        if self.case.trouble in CHANGES:
+            await CHANGES[self.case.trouble](self)
+        for _ in range(3):
+            await self.progress()
+            await asyncio.sleep(0.3)
+        if self.case.duty == "report":
+            await self.until(lambda: False)
+
+    async def until(self, is_reached: Callable[[], bool], meanwhile: Callable[[], Awaitable[None]] | None = None) -> None:
+        started = time.monotonic()
+        while not is_reached():
+            waited = time.monotonic() - started
+            self.seen.longest_wait = max(self.seen.longest_wait, waited)
+            if waited > LIMIT or self.seen.has_ended or self.seen.is_decided(self.case):
+                self.seen.is_stuck = True
+                raise Over
+            await asyncio.sleep(0.2)
+            if meanwhile:
+                await meanwhile()
+
+    async def append(self, broker: Broker) -> None:
+        """Writes the next three numbers to each partition."""
+        self.written += 3
+        values = [str(number) for number in range(self.written - 2, self.written + 1)]
+        self.ends = {partition: await broker.append(self.name, partition, values) for partition in range(self.partitions)}
+
+    async def progress(self) -> None:
+        """Waits until a producer has done another round, or a consumer has returned and committed new records."""
+        if self.case.work in PRODUCERS:
+            rounds = self.seen.lines.count("round")
+            return await self.until(lambda: self.seen.lines.count("round") > rounds)
+        await self.append(self.relay.leader)
+        ends = {partition: end for partition, end in self.ends.items() if self.relay.leaders[partition] > 0}
+        await self.until(lambda: all(f"record {partition} {self.written}" in self.seen.lines for partition in ends))
+        committed: dict[int, int] = {}
+
+        async def look() -> None:
+            committed.update(await self.broker.committed(self.name))
+
+        await self.until(lambda: self.case.work == "consumer" or ends.items() <= committed.items(), look)
+
+    async def elect_replica(self) -> None:
+        self.relay.epoch = await self.replica.epoch(self.name)
+        self.relay.leader, self.relay.leaders = self.replica, [3, 3]
+
+    async def truncate(self) -> None:
+        """The replica lacks the last two batches, and gets others at their offsets."""
+        self.seen.owed = [f"record 0 {self.written + number}" for number in range(1, 7)]
+        for _ in range(3):
+            await self.append(self.replica)
+        await self.elect_replica()
+        # This ends the fetches that wait at the old leaders.
+        await self.append(self.broker)
+
+    async def elect(self) -> None:
+        await asyncio.sleep(5)
+        self.relay.leaders[1] = 2
+
+    async def forget_epoch(self) -> None:
+        self.relay.leaders, self.relay.epoch = [2, 3], -1
+
+    async def move_coordinator(self) -> None:
+        self.relay.coordinator = 2
+
+    async def stop_node(self) -> None:
+        """As in a controlled shutdown, the node answers its waiting fetches before it closes its connections."""
+        self.relay.leaders[0] = self.relay.coordinator = 2
+        self.relay.nodes.remove(1)
+        await self.append(self.broker)
+        await asyncio.sleep(0.1)
+        self.relay.stop(1)
+
+    async def grow(self) -> None:
+        self.partitions += 1
+        topic = Part(name=self.name, count=self.partitions, assignments=None)
+        await self.broker.ask("create-partitions", 0, topics=[topic], timeout=TIMEOUT, validate_only=False)
+
+    async def recreate(self) -> None:
+        await self.broker.ask("delete-topics", 1, topic_names=[self.name], timeout=TIMEOUT)
+        await self.broker.create(self.name, self.partitions)
+
+    async def overtake(self) -> None:
+        self.relay.gate.clear()
+        for _ in range(3):
+            await self.append(self.broker)
+        starts = [Part(partition_index=partition, offset=end - 3) for partition, end in self.ends.items()]
+        await self.broker.ask("delete-records", 0, topics=[Part(name=self.name, partitions=starts)], timeout=TIMEOUT)
+        self.relay.gate.set()
+
+    async def add_member(self) -> None:
+        """Waits until both members have an assignment and the group is at rest."""
+        requests, before = self.relay.requests, self.relay.requests.count("sync-group")
+        await self.held.enter_async_context(self.seen.watching(self.command, self.settings))
+        await self.until(lambda: requests.count("sync-group") >= before + 2 and "join-group" not in requests[-20:])
+
+
+CHANGES: dict[str, Callable[[Trial], Awaitable[None]]] = {
+    "log-truncated": Trial.truncate,
+    "leaderless-at-start": Trial.elect,
+    "leaderless-while-busy": Trial.elect,
+    "leaders-move-without-epoch": Trial.forget_epoch,
+    "coordinators-move": Trial.move_coordinator,
+    "node-stops": Trial.stop_node,
+    "new-partition": Trial.grow,
+    "new-partition-late": Trial.grow,
+    "topic-created-again": Trial.recreate,
+    "overtaken": Trial.overtake,
+    "overtaken-by-older": Trial.overtake,
+    "idle-member": Trial.add_member,
+}

@@ -13,15 +13,15 @@ CLASSIC = ("consumer", "group")
 APPLICATIONS = {
     "aiokafka-admin": ("with_aiokafka.py", ("producer", "idempotent", "commit", *CLASSIC)),
     "confluent-kafka-python": ("with_confluent_kafka.py", ("producer", "login", "commit", *CONSUMERS)),
-    "kadm": ("kadm/main.go", ("producer", "idempotent", "login", "commit", *CONSUMERS)),
+    "kadm": ("go/kadm.go", ("producer", "idempotent", "login", "commit", *CONSUMERS)),
     "kafka-admin-client": ("Application.java", PRODUCERS + CONSUMERS),
-    "kafka-go-client": ("kafka-go-client/main.go", ("producer", "login", *CLASSIC)),
+    "kafka-go-client": ("go/kafka-go-client.go", ("producer", "login", *CLASSIC)),
     "kafka-python-2-admin": ("with_kafka_python.py", PRODUCERS + CLASSIC),
     "kafka-python-admin": ("with_kafka_python.py", PRODUCERS + CLASSIC),
     "kafkajs-admin": ("kafkajs.mjs", PRODUCERS + CLASSIC),
     "librdkafka": ("librdkafka.c", ("commit", *CONSUMERS)),
     "platformatic-kafka-admin": ("platformatic.mjs", ("commit", "abort", *CONSUMERS)),
-    "sarama-admin": ("sarama-admin/main.go", CLASSIC),
+    "sarama-admin": ("go/sarama-admin.go", CLASSIC),
 }
 
 
@@ -53,7 +53,7 @@ def build(peer: str, scratch: Path) -> list[str]:
         return [*JAVA, "-Xmx128m", "-cp", f"{built}:{library}/jars/*", "Application"]
     if source.suffix == ".go":
         # The adapter's module pins the release.
-        output("go", "build", "-C", adapter, "-trimpath", "-o", built, source)
+        output("go", "build", "-C", adapter, "-trimpath", "-o", built, source, source.with_name("shared.go"))
     else:
         crates = json.loads(output("cargo", "metadata", "--locked", "--format-version=1", "--manifest-path", adapter / "Cargo.toml"))
         crate = next(Path(one["manifest_path"]).parent for one in crates["packages"] if one["name"] == "rdkafka-sys")

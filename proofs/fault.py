@@ -19,15 +19,12 @@ EFFECTS = {
 }
 
 
-def effect(case: Case) -> str | None:
-    return case.trouble if case.duty else EFFECTS.get(case.trouble)
-
-
 class Fault:
     def __init__(self, case: Case, relay: Relay) -> None:
-        self.case, self.relay, self.effect = case, relay, effect(case)
+        self.case, self.relay = case, relay
+        self.effect = case.trouble if case.duty else EFFECTS.get(case.trouble)
         is_of_work = case.api in ("produce", "fetch", "heartbeat", "offset-commit", *OF_TRANSACTIONS)
-        # The others come once the client is at work.
+        # A fault in the client's start is armed at once. The trial arms any other after the first round.
         self.is_armed = not is_of_work and case.work != "new-member" and case.trouble != "new-partition-late"
         self.strikes: list[float] = []
 

@@ -10,7 +10,7 @@ from types import SimpleNamespace as Part
 from batches import SHAPES
 from broker import TIMEOUT, Broker
 from case import PRODUCERS, Case
-from fault import Fault, effect
+from fault import Fault
 from relay import Relay
 from symptom import Seen, Symptom
 
@@ -47,7 +47,7 @@ class Trial:
             (data / f"{self.name}-0" / f"{0:020}.log").write_bytes(SHAPES[self.case.trouble])
 
     async def run(self) -> Symptom:
-        if self.case.trouble not in (*CHANGES, *SHAPES, "", "empty") and not effect(self.case):
+        if self.case.trouble not in (*CHANGES, *SHAPES, "", "empty") and not self.fault.effect:
             return Symptom("no proof", "this trouble has no script")
         async with self.held:
             self.settings["SERVERS"] = await self.relay.start()

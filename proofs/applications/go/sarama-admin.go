@@ -5,27 +5,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/IBM/sarama"
 )
-
-var work, name, servers = os.Getenv("WORK"), os.Getenv("NAME"), strings.Split(os.Getenv("SERVERS"), ",")
-
-func millis(key string) time.Duration {
-	number, _ := strconv.Atoi(os.Getenv(key))
-	return time.Duration(number) * time.Millisecond
-}
-
-func succeeds(call string, err error) bool {
-	if err != nil {
-		fmt.Println("error", call, err)
-	}
-	return err == nil
-}
 
 type handler struct{}
 

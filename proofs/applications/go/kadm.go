@@ -6,26 +6,11 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
-
-var work, name, servers = os.Getenv("WORK"), os.Getenv("NAME"), strings.Split(os.Getenv("SERVERS"), ",")
-
-func millis(key string) time.Duration {
-	number, _ := strconv.Atoi(os.Getenv(key))
-	return time.Duration(number) * time.Millisecond
-}
-
-func succeeds(call string, err error) bool {
-	if err != nil {
-		fmt.Println("error", call, err)
-	}
-	return err == nil
-}
 
 func produce(ctx context.Context, client *kgo.Client) {
 	if work == "commit" {

@@ -6,28 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/segmentio/kafka-go"
 	"github.com/segmentio/kafka-go/sasl/plain"
 )
-
-var work, name, servers = os.Getenv("WORK"), os.Getenv("NAME"), strings.Split(os.Getenv("SERVERS"), ",")
-
-func millis(key string) time.Duration {
-	number, _ := strconv.Atoi(os.Getenv(key))
-	return time.Duration(number) * time.Millisecond
-}
-
-func succeeds(call string, err error) bool {
-	if err != nil {
-		fmt.Println("error", call, err)
-	}
-	return err == nil
-}
 
 func produce(timeout time.Duration) {
 	transport := &kafka.Transport{MetadataTTL: millis("METADATA_MS")}

@@ -335,6 +335,8 @@ struct Running {
     reserves: Option<u64>,
     /// Whether the user was warned about stray text on the adapter's standard output.
     prints: bool,
+    /// Whether the last request has left a client open for the next.
+    keeps_client: bool,
     /// `sessions` of its handshake.
     features: BTreeSet<session::Feature>,
 }
@@ -393,10 +395,16 @@ impl Adapter {
     pub fn ask(&mut self, request: Json, deadline: Duration) -> Answer {
         self.exchange(request, |running, waits_left, request, id| {
             let (answer, late, quiet_before) = {
-                let quiet = time_limit::holding_back(|| ALONE.read().unwrap_or_else(PoisonError::into_inner));
+                // An open client has timers, so a pause between two of its calls could change what it does.
+                let quiet = if running.keeps_client {
+                    ALONE.try_read().ok()
+                } else {
+                    Some(time_limit::holding_back(|| ALONE.read().unwrap_or_else(PoisonError::into_inner)))
+                };
                 let started = Instant::now();
-                (running.exchange(request, deadline, id), started.elapsed() >= deadline, *quiet)
+                (running.exchange(request, deadline, id), started.elapsed() >= deadline, quiet.as_deref().copied())
             };
+            running.keeps_client = request["client"].is_string() && request["op"] != CLOSE;
             if late {
                 waits_left.passed(deadline);
             }
@@ -404,7 +412,8 @@ impl Adapter {
             // The machine may be busy, so wait longer while no other adapter gets requests.
             let mut quiet = ALONE.write().unwrap_or_else(PoisonError::into_inner);
             // The extra waits of other adapters since the timeout were as quiet.
-            let left = deadline.min(WaitsLeft::WAIT).saturating_sub(*quiet - quiet_before);
+            let shared = quiet_before.map_or(Duration::ZERO, |before| *quiet - before);
+            let left = deadline.min(WaitsLeft::WAIT).saturating_sub(shared);
             let (started, later) = (Instant::now(), running.receive(left.max(WATCH * 4), id));
             *quiet += started.elapsed();
             match later {
@@ -529,7 +538,7 @@ impl Running {
             }
         });
         let (reserves, features) = (launch.reserves, BTreeSet::new());
-        let mut running = Running { process, requests, lines, reserves, prints: false, features };
+        let mut running = Running { process, requests, lines, reserves, prints: false, keeps_client: false, features };
         let request = json!({ "op": "start", "protocol": 1 });
         let mut answer = running.exchange(&request, START_EXPECTED, None);
         if let Answer::Hung(_) = answer {
@@ -689,6 +698,25 @@ mod tests {
             asking.join().unwrap()
         });
         assert!(whole - own > pause / 10, "{own:?} of {whole:?}");
+    }
+
+    #[test]
+    fn the_extra_wait_for_another_peer_does_not_come_between_the_calls_of_a_client() {
+        let script = r#"read line; echo '{"protocol":1,"peer":"p","version":"1"}'
+            for id in 1 2 3 4; do read line; echo "{\"id\":$id}"; done"#;
+        let command = ["sh", "-c", script].map(str::to_owned).into();
+        let launch = Launch { command, env: Default::default(), reserves: None, longest_line: 1000 };
+        let (mut adapter, limit) = (Adapter::start(launch).unwrap(), Duration::from_secs(60));
+        let mut call = move |op| adapter.ask(json!({ "op": op, "client": "c" }), limit);
+        call("list_topics");
+        let (alone, (answered, answers)) = (ALONE.write(), std::sync::mpsc::channel());
+        std::thread::spawn(move || ["list_topics", CLOSE, "list_topics"].map(|op| answered.send(call(op))));
+        for id in [2, 3] {
+            assert_eq!(answers.recv_timeout(limit), Ok(Answer::Line(json!({ "id": id }))));
+        }
+        assert_eq!(answers.recv_timeout(Duration::from_millis(200)), Err(RecvTimeoutError::Timeout), "a new client");
+        drop(alone);
+        assert_eq!(answers.recv_timeout(limit), Ok(Answer::Line(json!({ "id": 4 }))));
     }
 
     #[test]

@@ -88,6 +88,8 @@ struct Player<'p> {
     reached: BTreeMap<i32, i64>,
     leaderless: BTreeSet<i32>,
     has_second_read: bool,
+    /// Whether a consumer has given up a partition, and no new records have made up for that.
+    has_given_up: bool,
     returned: usize,
 }
 
@@ -130,6 +132,7 @@ pub fn run(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: 
         reached: BTreeMap::new(),
         leaderless: BTreeSet::new(),
         has_second_read: false,
+        has_given_up: false,
         returned: 0,
     };
     let (Ok(()) | Err(Over)) = plan.steps.iter().try_for_each(|step| player.take(*step));

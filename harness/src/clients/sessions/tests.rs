@@ -119,6 +119,48 @@ fn a_client_gets_less_time_only_below_the_version_that_is_judged() {
     assert_eq!(ids.map(|id| time_for_a_poll(&format!("client/fetch/{id}"))), [15, 2, 15]);
 }
 
+/// Returns our own client as the member that an `open` asks for.
+fn opened(message: &serde_json::Value) -> (Driver, Member) {
+    let address = message["bootstrap"].as_str().unwrap().split(',').next().unwrap().parse().unwrap();
+    let node = Node::new(vec![address], Default::default(), Consent::ALL.into());
+    let name = message["group"].as_str().unwrap();
+    (Driver::new(vec![node]), Member::new(name, vec![name.to_owned()]))
+}
+
+#[test]
+fn a_member_that_keeps_its_position_in_a_rebalance_gets_something_to_commit() {
+    let steps = vec![Step::Append, Step::Open(Who::Consumer), Step::Settle];
+    let plan = Plan { steps, partitions: 1, committed: [].into(), ..works::Work::Group.blank() };
+    let abilities = Abilities { features: plan.needs.clone(), ..Abilities::default() };
+    let case = About { api: "Heartbeat", versions: 4..=4, cite: "" }.case("settles", String::new(), plan);
+    let (mut client, mut position, mut uncommitted) = (None, 0, None);
+    let record = run(&case, ApiVersion(4), &abilities, &mut |message, _| {
+        let (driver, member) = client.get_or_insert_with(|| opened(&message));
+        let partition = &admin::partitions(driver, &[&member.group]).unwrap()[0];
+        let mut value = json!({});
+        if message["op"] == "open" {
+            member.join(driver).unwrap();
+        } else if message["op"] == "poll" {
+            let end = admin::end_offset(driver, partition).unwrap();
+            value["Records"] = (position..end).map(|offset| json!({ "Partition": 0, "Offset": offset })).collect();
+            if position == 0 {
+                value["Rebalances"] =
+                    json!([{ "revoked": [{ "Partition": 0 }] }, { "assigned": [{ "Partition": 0 }] }]);
+            } else if position < end {
+                uncommitted = Some(end);
+            }
+            position = end;
+        } else if let Some(offset) = uncommitted.take() {
+            member.commit(driver, &[(partition, offset)]).unwrap();
+        }
+        Answer::Line(json!({ "value": value }))
+    });
+    let Record::Ran(Ran { events, .. }) = record else { panic!("the case did not run") };
+    assert!(!events.iter().any(|event| matches!(event, Event::Stalled(_))));
+    let committed = events.iter().rev().find(|event| matches!(event, Event::Committed(_)));
+    assert_eq!(committed.unwrap().told(), "the group's offsets are {0: 6}");
+}
+
 #[test]
 fn a_member_that_is_away_when_the_watch_starts_is_watched_once_it_is_back() {
     let plan = Plan { steps: vec![Step::Open(Who::Consumer), Step::Stay(300)], ..works::Work::Group.blank() };
@@ -128,12 +170,7 @@ fn a_member_that_is_away_when_the_watch_starts_is_watched_once_it_is_back() {
     let detail = |mut joins: u32| {
         let (mut client, mut left) = (None, None::<Instant>);
         let record = run(&case, ApiVersion(4), &abilities, &mut |message, _| {
-            let (driver, member) = client.get_or_insert_with(|| {
-                let address = message["bootstrap"].as_str().unwrap().split(',').next().unwrap().parse().unwrap();
-                let node = Node::new(vec![address], Default::default(), Consent::ALL.into());
-                let name = message["group"].as_str().unwrap();
-                (Driver::new(vec![node]), Member::new(name, vec![name.to_owned()]))
-            });
+            let (driver, member) = client.get_or_insert_with(|| opened(&message));
             match left {
                 None if message["op"] == "open" => member.join(driver).unwrap(),
                 None => {

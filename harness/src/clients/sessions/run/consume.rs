@@ -10,12 +10,14 @@ use super::{BACKOFF, Over, Player};
 use crate::clients::sessions::plan::{Due, Who};
 use crate::clients::sessions::record::Event;
 use crate::interrupt::pause;
-use crate::peer::session::Polled;
+use crate::peer::session::{Polled, Rebalance};
 use crate::server::model::{Standing, Stored};
 
 const POLL_MS: u64 = 200;
 /// How long the suite waits for a request that a client sends in the background, if it sends it at all.
 const BACKGROUND: Duration = Duration::from_secs(4);
+/// How long a member gets to return again what it had not committed before a rebalance.
+const REPLAY: Duration = Duration::from_secs(2);
 /// No case has so many records, so a client that returns more repeats them.
 const MOST_RECORDS: usize = 2_000;
 
@@ -43,6 +45,10 @@ impl Player<'_> {
                 *reached = record.offset.max(*reached);
             }
             self.has_second_read |= who == Who::Second && !polled.records.is_empty();
+            self.has_given_up |= polled.rebalances.iter().any(|change| match change {
+                Rebalance::Assigned(_) => false,
+                Rebalance::Revoked(partitions) | Rebalance::Lost(partitions) => !partitions.is_empty(),
+            });
             self.returned += polled.records.len();
             if polled.records.is_empty() {
                 pause(BACKOFF.saturating_sub(started.elapsed()));
@@ -100,6 +106,9 @@ impl Player<'_> {
                 return Ok(());
             } else if self.is_overdue(started) {
                 return Err(self.stalled("the consumer does not get its offsets committed in time"));
+            } else if started.elapsed() > REPLAY && std::mem::take(&mut self.has_given_up) {
+                // An application forgets its offset with the partition, but the library may keep its position.
+                self.append();
             }
             self.poll()?;
         }

@@ -79,6 +79,13 @@ type receiver struct {
 	readers []*kafka.Reader
 	// uncommitted has the last message of each partition that a poll has returned since the last commit.
 	uncommitted map[topicPartition]kafka.Message
+	// pending gets the result of the group's FetchMessage, which may outlast a poll.
+	pending chan fetched
+}
+
+type fetched struct {
+	message kafka.Message
+	err     error
 }
 
 func newReceiver(s client.Settings, inbox *client.Inbox) (client.Receiver, error) {
@@ -130,7 +137,7 @@ func (r *receiver) Poll(ctx context.Context) {
 		all.Go(func() {
 			defer endSoon()
 			for range max(client.MaxPoll/len(r.readers), 1) {
-				m, err := reader.FetchMessage(ctx)
+				m, err := r.fetch(ctx, reader)
 				if err != nil {
 					if errors.Is(err, kafka.OffsetOutOfRange) && reader.Config().OffsetOutOfRangeError {
 						err = errors.Join(err, reader.SetOffset(kafka.FirstOffset))
@@ -146,6 +153,28 @@ func (r *receiver) Poll(ctx context.Context) {
 		})
 	}
 	all.Wait()
+}
+
+// fetch keeps a call waiting in a group, because the library drops the error of a failed join unless one is.
+func (r *receiver) fetch(ctx context.Context, reader *kafka.Reader) (kafka.Message, error) {
+	if r.config.GroupID == "" {
+		return reader.FetchMessage(ctx)
+	}
+	if r.pending == nil {
+		result := make(chan fetched, 1)
+		r.pending = result
+		go func() {
+			message, err := reader.FetchMessage(context.Background())
+			result <- fetched{message, err}
+		}()
+	}
+	select {
+	case result := <-r.pending:
+		r.pending = nil
+		return result.message, result.err
+	case <-ctx.Done():
+		return kafka.Message{}, ctx.Err()
+	}
 }
 
 func (r *receiver) take(m kafka.Message) {

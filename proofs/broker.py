@@ -19,6 +19,15 @@ JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData
 TIMEOUT = timedelta(seconds=90)
 
 
+@contextlib.contextmanager
+def reserved_port() -> Iterator[int]:
+    """The broker can listen on this port, but the system gives it to no program that asks for a free one."""
+    with socket.socket() as held:
+        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        held.bind((HOST, 0))
+        yield held.getsockname()[1]
+
+
 class Broker:
     def __init__(self, jars: Path, data: Path) -> None:
         self.java, self.data = [*JAVA, "-Xmx1g", "-cp", f"{jars}/*"], data
@@ -26,14 +35,18 @@ class Broker:
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        with contextlib.ExitStack() as held:
-            ports = [held.enter_context(socket.create_server((HOST, 0))).getsockname()[1] for _ in range(3)]
+        with reserved_port() as first, reserved_port() as second, reserved_port() as third, self.running_at([first, second, third]):
+            yield
+
+    @contextlib.contextmanager
+    def running_at(self, ports: list[int]) -> Iterator[None]:
         self.port, self.login_port, _ = ports
         settings = self.data.with_suffix(".properties")
         settings.write_text(Path(__file__).with_name("server.properties").read_text().format(*ports, data=self.data))
         if not self.data.exists():
             # The cases are about transaction version 1.
             options = ["-t", "abcdefghijklmnopqrstuv", "-c", str(settings), "--feature", "transaction.version=1"]
+            options += [f"--add-scram=SCRAM-SHA-{bits}=[name=proof,password=proof]" for bits in (256, 512)]
             subprocess.run([*self.java, "kafka.tools.StorageTool", "format", *options], check=True, stdout=subprocess.DEVNULL)
         with (
             self.data.with_suffix(".log").open("w") as log,
@@ -44,17 +57,22 @@ class Broker:
             finally:
                 process.kill()
 
+    def last_words(self) -> str:
+        return self.data.with_suffix(".log").read_text()[-2000:]
+
     async def ask(self, api: str, version: int, **fields: Any) -> Any:
         """Repeats a request until the broker is ready for it."""
         deadline, problem = time.monotonic() + TIMEOUT.seconds, ""
         while time.monotonic() < deadline:
             try:
                 connection = await asyncio.open_connection(HOST, self.port)
-            except ConnectionRefusedError:
-                problem = self.data.with_suffix(".log").read_text()[-2000:]
-            else:
                 with contextlib.closing(connection[1]):
                     body = (await wire.exchange(connection, wire.request(api, version, **fields))).body
+            except ConnectionRefusedError:
+                problem = self.last_words()
+            except (ConnectionError, EOFError) as error:
+                raise ConnectionError(f"Apache Kafka closes the connection at {api}: {self.last_words()}") from error
+            else:
                 if not any(result.error_code for result in wire.results(body)):
                     return body
                 problem = str(body)

@@ -31,7 +31,7 @@ class Case:
         if not found:
             raise ValueError(f"{text} is not the id of a session case")
         api, version, work, trouble, applied = found.groups()
-        return Case(text, api, int(version), work or "consumer", trouble, bool(applied))
+        return Case(text, api, int(version), work or "consumer", trouble, bool(applied) or trouble == "expiry-in-one-partition")
 
     def calm(self) -> "Case":
         """The same work without trouble."""
@@ -43,6 +43,12 @@ class Case:
         return DUTIES.get((self.api.replace("-", ""), self.trouble))
 
     @property
+    def mechanism(self) -> str | None:
+        """The login that the trouble is about."""
+        found = re.fullmatch("(plain|scram-sha-256|scram-sha-512)-closed", self.trouble)
+        return found[1].upper() if found else None
+
+    @property
     def may_end(self) -> bool:
         """Whether it is enough that the client reports an error."""
         is_final = self.trouble.startswith(("expiry", "denied", "topic-created-again", "log-truncated"))
@@ -50,7 +56,11 @@ class Case:
 
     def settings(self) -> dict[str, str]:
         settings = {"WORK": self.work.replace("new-member", "new-group"), "RECORDS": "0" if self.trouble == "empty" else "6"}
-        if self.trouble == "unanswered":
+        if self.mechanism:
+            settings["MECHANISM"] = self.mechanism
+        elif self.trouble == "expiry-in-one-partition":
+            settings |= {"REQUEST_MS": "1000", "DELIVERY_MS": "5000", "GAP_MS": "3500"}
+        elif self.trouble == "unanswered":
             settings["REQUEST_MS"] = "2000"
         elif self.trouble.startswith("expiry"):
             settings |= {"REQUEST_MS": "1000", "DELIVERY_MS": "3000"}

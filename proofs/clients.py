@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 from broker import JAVA
-from case import CONSUMERS, PRODUCERS, ROOT
+from case import CONSUMERS, PRODUCERS, ROOT, Case
 
 SOURCES = ROOT / "proofs/applications"
 CLASSIC = ("consumer", "group")
@@ -23,6 +23,11 @@ APPLICATIONS = {
     "platformatic-kafka-admin": ("platformatic.mjs", ("commit", "abort", *CONSUMERS)),
     "sarama-admin": ("go/sarama-admin.go", CLASSIC),
 }
+# The variables that not every application reads.
+READ_BY = {
+    "MECHANISM": ("Application.java", "kafkajs.mjs", "with_kafka_python.py"),
+    "GAP_MS": ("Application.java", "with_kafka_python.py"),
+}
 
 
 def output(*command: str | Path) -> str:
@@ -34,8 +39,9 @@ def install(peer: str) -> Path:
     return ROOT / "target/peers" / peer.replace("@", "/")
 
 
-def has(peer: str, work: str) -> bool:
-    return work in APPLICATIONS.get(peer.partition("@")[0], ("", ()))[1]
+def has(peer: str, case: Case) -> bool:
+    source, works = APPLICATIONS.get(peer.partition("@")[0], ("", ()))
+    return case.work in works and all(source in sources for name, sources in READ_BY.items() if name in case.settings())
 
 
 def build(peer: str, scratch: Path) -> list[str]:

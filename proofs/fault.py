@@ -9,23 +9,27 @@ from relay import OF_LEADERS, OF_TRANSACTIONS, Forward, Relay, refuse
 from wire import Message
 
 LATE = 1.2
-EXPIRY = 4.5
+# Longer than one poll, and shorter than the time until the next.
+SLOW = 0.3
+# How long the trouble of an expiry outlasts the delivery timeout.
+OVERTIME = 1.5
 # How long a struck Produce request takes, so that others are under way.
 QUEUE = 0.12
 EFFECTS = {
     "late": "late", "closed": "closed", "unanswered": "unanswered", "new-partition-late": "late",
     "expiry-closed": "closed", "expiry-unanswered": "unanswered", "expiry-timed-out": "request-timed-out",
-    "denied-then-late": "topic-authorization-failed",
+    "expiry-in-one-partition": "request-timed-out", "denied-then-late": "topic-authorization-failed", "always-slow": "slow",
 }
 
 
 class Fault:
     def __init__(self, case: Case, relay: Relay) -> None:
         self.case, self.relay = case, relay
-        self.effect = case.trouble if case.duty else EFFECTS.get(case.trouble)
+        self.effect = case.trouble if case.duty else "closed" if case.mechanism else EFFECTS.get(case.trouble)
         is_of_work = case.api in ("produce", "fetch", "heartbeat", "offset-commit", *OF_TRANSACTIONS)
         # A fault in the client's start is armed at once. The trial arms any other after the first round.
         self.is_armed = not is_of_work and case.work != "new-member" and case.trouble != "new-partition-late"
+        self.lasts = int(case.settings()["DELIVERY_MS"]) / 1000 + OVERTIME if case.trouble.startswith("expiry") else 0
         self.strikes: list[float] = []
 
     def next_effect(self, asked: Message) -> str | None:
@@ -33,9 +37,9 @@ class Fault:
         lacks_topic = asked.api == "metadata" and self.case.duty and asked.body.topics == ()
         if not self.is_armed or asked.api != self.case.api or asks_for_id or lacks_topic:
             return None
-        if not self.strikes or self.case.duty == "report":
+        if not self.strikes or self.case.duty == "report" or self.effect == "slow":
             return self.effect
-        if self.case.trouble.startswith("expiry") and time.monotonic() < self.strikes[0] + EXPIRY:
+        if time.monotonic() < self.strikes[0] + self.lasts:
             return self.effect
         return "late" if self.case.trouble == "denied-then-late" and len(self.strikes) == 1 else None
 
@@ -54,8 +58,8 @@ class Fault:
         if what is None:
             return await forward(asked)
         self.strikes.append(time.monotonic())
-        if what == "late":
-            return await asyncio.sleep(LATE, await forward(asked))
+        if what in ("late", "slow"):
+            return await asyncio.sleep(LATE if what == "late" else SLOW, await forward(asked))
         await asyncio.sleep(QUEUE if asked.api == "produce" else 0)
         if what not in ("closed", "unanswered"):
             await self.make_true(asked)

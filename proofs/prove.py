@@ -3,49 +3,30 @@
 import argparse
 import asyncio
 import contextlib
-import json
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 import zlib
-from fnmatch import fnmatch
 from pathlib import Path
 
 import clients
+import report
 from broker import TIMEOUT, Broker
-from case import Case
+from judge import Check, cases_of, result, with_controls
+from report import Claim
 from symptom import Symptom
 from trial import Trial
 
-BROKER, CONTROL = "apache-kafka@4.4.0", "kafka-admin-client@4.4.0"
+BROKER = "apache-kafka@4.4.0"
 SIDE_BY_SIDE = 14
 # Some findings need a race.
 ATTEMPTS = 3
-Check = tuple[str, Case]
+Commands = dict[str, list[str]]
 
 
-def findings(report: Path, peers: list[str], cases: list[str]) -> dict[Check, str]:
-    """Returns the class of each check that differs."""
-    rows = [json.loads(line) for line in (report / "results.jsonl").read_text().splitlines() if line.strip()]
-    return {
-        (row["peer"], Case.parse(row["case"])): row["class"]
-        for row in rows
-        if row["type"] == "outcome" and row["verdict"] == "differs" and fnmatch(row["case"], "client/*/session-*")
-        and any(fnmatch(row["peer"], glob) or fnmatch(row["peer"], f"{glob}@*") for glob in peers)
-        and any(fnmatch(row["case"], glob) for glob in cases)
-    }
-
-
-def with_controls(peer: str, case: Case) -> list[Check]:
-    """The application has to work without the trouble, and the Java client with it."""
-    return [(peer, case), (peer, case.calm()), (CONTROL, case)]
-
-
-async def try_all(checks: list[Check], scratch: Path, is_verbose: bool) -> dict[Check, Symptom]:
-    commands = {peer: clients.build(peer, scratch) for peer in sorted({peer for peer, _ in checks})}
-    jars = clients.install(BROKER) / "jars"
+async def try_all(checks: list[Check], commands: Commands, jars: Path, scratch: Path, is_verbose: bool) -> dict[Check, Symptom]:
     broker, replica = Broker(jars, scratch / "broker"), Broker(jars, scratch / "replica")
     trials = {
         (peer, case): Trial(case, commands[peer], f"proof{number}", broker, replica) for number, (peer, case) in enumerate(checks)
@@ -78,30 +59,23 @@ async def try_all(checks: list[Check], scratch: Path, is_verbose: bool) -> dict[
     return symptoms
 
 
-def result(check: Check, claimed: str, symptoms: dict[Check, Symptom]) -> tuple[str, str]:
-    shown, calm, java = (symptoms[one] for one in with_controls(*check))
-    if shown.kind == "no proof":
-        return "NO PROOF", shown.detail
-    for who, control in ("without the trouble", calm), ("the Java client", java):
-        if control.kind != "works":
-            return "VOID", f"{who}: {control.kind}: {control.detail}"
-    return "proved" if shown.shows(claimed) else "NOT SEEN", ": ".join(filter(None, shown[:2]))
-
-
-def prove(claims: dict[Check, str], is_verbose: bool) -> dict[Check, tuple[str, str]]:
+def prove(claims: list[Claim], is_verbose: bool) -> dict[Claim, tuple[str, str]]:
     results = dict.fromkeys(claims, ("NO PROOF", "there is no application for this client and work"))
-    left = [(peer, case) for peer, case in claims if clients.has(peer, case.work)]
-    for attempt in range(1, ATTEMPTS + 1):
-        if not left:
-            break
-        # This order spreads the clients that spin over the run.
-        checks = sorted({one for check in left for one in with_controls(*check)}, key=lambda one: zlib.crc32(repr(one).encode()))
-        with tempfile.TemporaryDirectory(prefix="kafka-conform-proofs-") as scratch:
-            symptoms = asyncio.run(try_all(checks, Path(scratch), is_verbose))
-        for check in left:
-            word, detail = result(check, claims[check], symptoms)
-            results[check] = word, detail if attempt == 1 else f"in attempt {attempt}: {detail}"
-        left = [check for check in left if results[check][0] != "proved"]
+    left = [claim for claim in claims if clients.has(claim.peer, claim.case)]
+    with tempfile.TemporaryDirectory(prefix="kafka-conform-proofs-") as scratch:
+        peers = {peer for claim in left for peer, _ in with_controls(claim.peer, claim.case)}
+        commands = {peer: clients.build(peer, Path(scratch)) for peer in sorted(peers)}
+        jars = clients.install(BROKER) / "jars"
+        for attempt in range(1, ATTEMPTS + 1):
+            if not left:
+                break
+            checks = {one for claim in left for case in cases_of(claim, attempt) for one in with_controls(claim.peer, case)}
+            # This order spreads the clients that spin over the run.
+            spread = sorted(checks, key=lambda one: zlib.crc32(repr(one).encode()))
+            with tempfile.TemporaryDirectory(dir=scratch) as data:
+                symptoms = asyncio.run(try_all(spread, commands, jars, Path(data), is_verbose))
+            results |= {claim: result(claim, attempt, symptoms) for claim in left}
+            left = [claim for claim in left if results[claim][0] != "proved"]
     return results
 
 
@@ -113,14 +87,14 @@ def main() -> int:
     parser.add_argument("--verbose", action="store_true", help="show the first lines and requests of each application")
     given = parser.parse_args()
     try:
-        claims = findings(given.report, given.peer or ["*"], given.case or ["*"])
-    except (OSError, ValueError, KeyError, TypeError) as error:
+        claims = report.claims(given.report, given.peer or ["*"], given.case or ["*"])
+    except (OSError, ValueError) as error:
         parser.error(f"{given.report} is not a report of `matrix`: {error}")
     if not claims:
         parser.error(f"no selected session check differs in {given.report}")
     results = prove(claims, given.verbose)
-    for (peer, case), (word, detail) in results.items():
-        print(f"{word:8}  {peer}  {case.id}  {detail}")
+    for claim, (word, detail) in results.items():
+        print(f"{word:8}  {claim.peer}  {claim.case.id}  {detail}")
     proved = sum(word == "proved" for word, _ in results.values())
     print(f"\n{proved} of {len(results)} proved")
     return 0 if proved == len(results) else 1

@@ -30,7 +30,8 @@ class Seen:
     owed: list[str] = field(default_factory=list)
     longest_wait: float = 0
     is_stuck: bool = False
-    has_ended: bool = False
+    # The exit status of an application that has ended by itself.
+    status: int | None = None
 
     @contextlib.asynccontextmanager
     async def watching(self, command: list[str], settings: dict[str, str]) -> AsyncIterator[None]:
@@ -43,7 +44,7 @@ class Seen:
         async def read() -> None:
             while process.stdout and (line := await process.stdout.readline()):
                 self.lines.append(line.decode(errors="replace").rstrip())
-            self.has_ended = True
+            self.status = await process.wait()
 
         reading = asyncio.create_task(read())
         try:
@@ -72,6 +73,10 @@ class Seen:
     def is_decided(self, case: Case) -> bool:
         return bool(self.errors() if case.may_end else self.given_up(case))
 
+    def ending(self) -> Symptom | None:
+        """An application that has ended shows neither a stall nor a hidden error."""
+        return None if self.status is None else Symptom("exit", "; ".join([f"status {self.status}", *self.lines[-1:]]))
+
     def symptom(self, case: Case) -> Symptom:
         errors, seconds = self.errors(), f"{self.longest_wait:.0f} s"
         is_slow = self.longest_wait > PATIENCE
@@ -79,11 +84,11 @@ class Seen:
             late = "error-hidden" if case.duty == "report" else "no-answer"
             return Symptom(late if is_slow else "works", f"after {seconds}: {errors[0]}")
         if case.duty == "report":
-            return Symptom("error-hidden", f"no error in {seconds}")
+            return self.ending() or Symptom("error-hidden", f"no error in {seconds}")
         if error := self.given_up(case):
             return Symptom("too-strict", f"after {seconds}: {error}", is_slow)
         if self.is_stuck:
-            return Symptom("no-answer", "; ".join(["it ends" if self.has_ended else f"no progress in {seconds}", *errors[:1]]))
+            return self.ending() or Symptom("no-answer", "; ".join([f"no progress in {seconds}", *errors[:1]]))
         if skipped := [line for line in self.owed if line not in self.lines]:
             return Symptom("wrong-value", f"it skips {len(skipped)} records of a partition without an error")
         return Symptom("no-answer", f"it goes on after {seconds}") if is_slow else Symptom("works")

@@ -90,7 +90,7 @@ class Trial:
         while not is_reached():
             waited = time.monotonic() - started
             self.seen.longest_wait = max(self.seen.longest_wait, waited)
-            if waited > LIMIT or self.seen.has_ended or self.seen.is_decided(self.case):
+            if waited > LIMIT or self.seen.status is not None or self.seen.is_decided(self.case):
                 self.seen.is_stuck = True
                 raise Over
             await asyncio.sleep(0.2)

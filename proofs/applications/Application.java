@@ -27,6 +27,12 @@ public final class Application {
     public static void main(String[] arguments) {
         Map.of("SERVERS", "bootstrap.servers", "REQUEST_MS", "request.timeout.ms", "METADATA_MS", "metadata.max.age.ms",
                 "DELIVERY_MS", "delivery.timeout.ms").forEach((key, name) -> SETTINGS.computeIfAbsent(name, any -> System.getenv(key)));
+        if (WORK.equals("login") || System.getenv("MECHANISM") != null) {
+            String mechanism = System.getenv().getOrDefault("MECHANISM", "PLAIN");
+            String module = mechanism.equals("PLAIN") ? "plain.PlainLoginModule" : "scram.ScramLoginModule";
+            SETTINGS.putAll(Map.of("security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", mechanism, "sasl.jaas.config",
+                    "org.apache.kafka.common.security." + module + " required username=proof password=proof;"));
+        }
         tries("open", List.of("consumer", "group", "new-group").contains(WORK) ? Application::consume : Application::produce);
     }
 
@@ -42,8 +48,11 @@ public final class Application {
 
     private static void send(KafkaProducer<String, String> producer) throws Exception {
         List<Future<?>> sent = new ArrayList<>();
-        for (int number = 0; number < Integer.parseInt(System.getenv("RECORDS")); number++) {
-            sent.add(producer.send(new ProducerRecord<>(NAME, number % 2, null, "value")));
+        for (int partition = 0; partition < 2; partition++) {
+            Thread.sleep(partition * Long.parseLong(System.getenv().getOrDefault("GAP_MS", "0")));
+            for (int number = 0; number < Integer.parseInt(System.getenv("RECORDS")) / 2; number++) {
+                sent.add(producer.send(new ProducerRecord<>(NAME, partition, null, "value")));
+            }
         }
         producer.flush();
         for (Future<?> one : sent) {
@@ -61,9 +70,6 @@ public final class Application {
         boolean isTransactional = List.of("commit", "abort", "offsets").contains(WORK);
         if (isTransactional) {
             SETTINGS.put("transactional.id", NAME);
-        } else if (WORK.equals("login")) {
-            SETTINGS.putAll(Map.of("security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "PLAIN", "sasl.jaas.config",
-                    "org.apache.kafka.common.security.plain.PlainLoginModule required username=proof password=proof;"));
         }
         var producer = new KafkaProducer<>(SETTINGS, new StringSerializer(), new StringSerializer());
         if (isTransactional) {

@@ -3,7 +3,8 @@
 import { NAME, SERVERS, WORK, insist, isTransactional, report, rounds, times, tries } from './rounds.mjs'
 
 const { Kafka, logLevel } = (await import(`${process.argv[2]}/index.js`)).default
-const sasl = WORK === 'login' ? { mechanism: 'plain', username: 'proof', password: 'proof' } : undefined
+const mechanism = process.env.MECHANISM ?? (WORK === 'login' && 'plain')
+const sasl = mechanism ? { mechanism, username: 'proof', password: 'proof' } : undefined
 const kafka = new Kafka({ brokers: SERVERS.split(','), logLevel: logLevel.NOTHING, sasl, ...times })
 
 const produce = async () => {

@@ -6,6 +6,9 @@ export const { WORK, NAME, SERVERS, REQUEST_MS, METADATA_MS, RECORDS } = process
 export const isTransactional = ['commit', 'abort', 'offsets'].includes(WORK)
 export const times = { ...(REQUEST_MS && { requestTimeout: Number(REQUEST_MS) }), ...(METADATA_MS && { metadataMaxAge: Number(METADATA_MS) }) }
 
+// A library that has stopped its work must not end the process, or its stall would pass for an exit.
+setInterval(() => {}, 60_000)
+
 const causes = error => [error.message, ...(error.errors ?? []).flatMap(causes)]
 export const report = (call, error) => console.log('error', call, ...new Set(causes(error)))
 
@@ -39,7 +42,7 @@ export const rounds = async (begin, send) => {
   while (await tries('begin', async () => (target = await begin()))) {
     const messages = Array.from({ length: Number(RECORDS) }, (_, number) => ({ topic: NAME, partition: number % 2, value: Buffer.from('value') }))
     const isFine = (!messages.length || await tries('send', () => send(target, messages))) &&
-      (WORK !== 'offsets' || await tries('send_offsets', () => target.sendOffsets(offsets)))
+      (WORK !== 'offsets' || await tries('send_offsets', () => insist(() => target.sendOffsets(offsets))))
     const hasEnded = !isTransactional || isFine && WORK !== 'abort' && await tries('commit_transaction', () => target.commit())
     if (!hasEnded && !await tries('abort_transaction', () => target.abort())) return
     console.log('round')

@@ -6,7 +6,6 @@ from collections.abc import Awaitable
 from typing import Any
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
-from aiokafka.errors import KafkaError
 
 WORK, NAME = os.environ["WORK"], os.environ["NAME"]
 TIMES = {"REQUEST_MS": "request_timeout_ms", "METADATA_MS": "metadata_max_age_ms"}
@@ -17,7 +16,7 @@ settings["bootstrap_servers"] = os.environ["SERVERS"]
 async def tries(call: str, action: Awaitable[object]) -> bool:
     try:
         await action
-    except KafkaError as error:
+    except Exception as error:  # noqa: BLE001
         print("error", call, repr(error))
         return False
     return True

@@ -6,18 +6,20 @@ from collections.abc import Callable
 from typing import Any
 
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition, __version__
-from kafka.errors import KafkaError
 
 WORK, NAME = os.environ["WORK"], os.environ["NAME"]
 TIMES = {"REQUEST_MS": "request_timeout_ms", "METADATA_MS": "metadata_max_age_ms", "DELIVERY_MS": "delivery_timeout_ms"}
 settings: dict[str, Any] = {name: int(os.environ[key]) for key, name in TIMES.items() if key in os.environ}
 settings["bootstrap_servers"] = os.environ["SERVERS"]
+if WORK == "login" or "MECHANISM" in os.environ:
+    settings.update(security_protocol="SASL_PLAINTEXT", sasl_mechanism=os.environ.get("MECHANISM", "PLAIN"))
+    settings.update(sasl_plain_username="proof", sasl_plain_password="proof")
 
 
 def tries(call: str, action: Callable[[], object]) -> bool:
     try:
         action()
-    except KafkaError as error:
+    except Exception as error:  # noqa: BLE001
         print("error", call, repr(error))
         return False
     return True
@@ -25,19 +27,18 @@ def tries(call: str, action: Callable[[], object]) -> bool:
 
 def produce() -> None:
     is_transactional = WORK in ("commit", "abort", "offsets")
-    if WORK == "login":
-        settings.update(security_protocol="SASL_PLAINTEXT", sasl_mechanism="PLAIN")
-        settings.update(sasl_plain_username="proof", sasl_plain_password="proof")
     if WORK == "idempotent":
         settings["enable_idempotence"] = True
     producer = KafkaProducer(acks="all", transactional_id=NAME if is_transactional else None, **settings)
 
     def send() -> None:
         sent = []
-        for number in range(int(os.environ["RECORDS"])):
-            sent.append(producer.send(NAME, b"value", partition=number % 2))
-            # This gives a partition several batches.
-            time.sleep(0.02)
+        for partition, gap in enumerate([0, int(os.environ.get("GAP_MS", "0"))]):
+            time.sleep(gap / 1000)
+            for _ in range(int(os.environ["RECORDS"]) // 2):
+                sent.append(producer.send(NAME, b"value", partition=partition))
+                # This gives a partition several batches.
+                time.sleep(0.02)
         producer.flush()
         for one in sent:
             one.get()
@@ -81,7 +82,7 @@ def consume() -> None:
     while True:
         tries("poll", poll)
         # An application has other work between two polls.
-        time.sleep(0.2)
+        time.sleep(0.5)
         if WORK == "group" and uncommitted and tries("commit", consumer.commit):
             uncommitted.clear()
 

@@ -40,11 +40,20 @@ func join(config *sarama.Config) {
 	}
 }
 
-func read(consumer sarama.Consumer, number int32) {
-	partition, err := consumer.ConsumePartition(name, number, 0)
-	if !succeeds("assign", err) {
-		return
+func assign(consumer sarama.Consumer) {
+	var partitions []sarama.PartitionConsumer
+	for number := range int32(2) {
+		partition, err := consumer.ConsumePartition(name, number, 0)
+		if !succeeds("assign", err) {
+			return
+		}
+		partitions = append(partitions, partition)
 	}
+	go read(partitions[1])
+	read(partitions[0])
+}
+
+func read(partition sarama.PartitionConsumer) {
 	go func() {
 		for err := range partition.Errors() {
 			succeeds("poll", err)
@@ -66,7 +75,6 @@ func main() {
 	if work == "group" {
 		join(config)
 	} else if consumer, err := sarama.NewConsumer(servers, config); succeeds("open", err) {
-		go read(consumer, 1)
-		read(consumer, 0)
+		assign(consumer)
 	}
 }

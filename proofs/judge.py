@@ -1,0 +1,37 @@
+"""Decides whether the symptoms of an application and its controls prove a claim."""
+
+from case import Case
+from report import Claim
+from symptom import Symptom
+
+CONTROL = "kafka-admin-client@4.4.0"
+# A peer and a case.
+Check = tuple[str, Case]
+
+
+def with_controls(peer: str, case: Case) -> list[Check]:
+    """The application has to work without the trouble, and the Java client with it."""
+    return [(peer, case), (peer, case.calm()), (CONTROL, case)]
+
+
+def cases_of(claim: Claim, attempt: int) -> list[Case]:
+    """The claim's own case gets the first attempt alone."""
+    return [claim.case, claim.stand_in] if claim.stand_in and attempt > 1 else [claim.case]
+
+
+def result_in(case: Case, claim: Claim, symptoms: dict[Check, Symptom]) -> tuple[str, str]:
+    shown, calm, java = (symptoms[one] for one in with_controls(claim.peer, case))
+    if shown.kind == "no proof":
+        return "NO PROOF", shown.detail
+    for who, control in ("without the trouble", calm), ("the Java client", java):
+        if control.kind != "works":
+            return "VOID", f"{who}: {control.kind}: {control.detail}"
+    return "proved" if shown.shows(claim.kind) else "NOT SEEN", ": ".join(filter(None, shown[:2]))
+
+
+def result(claim: Claim, attempt: int, symptoms: dict[Check, Symptom]) -> tuple[str, str]:
+    """Returns the result of an attempt, and its reason."""
+    (word, detail), *others = (result_in(case, claim, symptoms) for case in cases_of(claim, attempt))
+    if word != "proved" and others and others[0][0] == "proved":
+        word, detail = "proved", f"with a slow SyncGroup in place of the trouble: {others[0][1]}"
+    return word, detail if attempt == 1 else f"in attempt {attempt}: {detail}"

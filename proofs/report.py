@@ -1,0 +1,58 @@
+"""Reads from a report what the proofs have to show."""
+
+import json
+import re
+from dataclasses import dataclass
+from fnmatch import fnmatch
+from pathlib import Path
+
+from case import Case
+
+# In any case of a group, a poll may end during a rebalance by chance. Here it always does: in one, or in each.
+SLOW_REBALANCE = Case.parse("client/sync-group/v5/session-group-new-partition-late")
+SLOW_REBALANCES = Case.parse("client/sync-group/v5/session-group-always-slow")
+# A long finding keeps so many events from its end.
+LAST_EVENTS = 15
+
+
+@dataclass(frozen=True)
+class Claim:
+    peer: str
+    case: Case
+    # The class of the finding.
+    kind: str
+    # A case that always causes the race which the finding met.
+    stand_in: Case | None = None
+
+
+def stand_in(events: object) -> Case | None:
+    """Tells from the last events of a stall whether the member keeps joining, or has stopped right after a rebalance."""
+    last = events[-LAST_EVENTS:] if isinstance(events, list) else []
+    requests = re.findall(r"gets (JoinGroup|SyncGroup|Heartbeat) v", json.dumps(last))
+    if requests.count("JoinGroup") > 2:
+        return SLOW_REBALANCES
+    return SLOW_REBALANCE if requests[-1:] == ["SyncGroup"] else None
+
+
+def claim(row: dict) -> Claim:
+    case = Case.parse(row["case"])
+    is_stall = case.work == "group" and row["class"] == "no-answer"
+    return Claim(row["peer"], case, row["class"], stand_in(row.get("got")) if is_stall else None)
+
+
+def claims(report: Path, peers: list[str], cases: list[str]) -> list[Claim]:
+    """Returns the selected session checks that differ. Raises ValueError with the number of a malformed line."""
+    found = []
+    for number, line in enumerate((report / "results.jsonl").read_text(encoding="utf-8-sig").split("\n"), 1):
+        try:
+            row = json.loads(line) if line.strip() else {"type": None}
+            if row["type"] == "outcome" and row["verdict"] == "differs" and fnmatch(row["case"], "client/*/session-*"):
+                found.append(claim(row))
+        except (ValueError, KeyError, TypeError) as error:
+            why = f"it lacks {error}" if isinstance(error, KeyError) else error
+            raise ValueError(f"line {number} of results.jsonl: {why}") from error
+    return [
+        one for one in dict.fromkeys(found)
+        if any(fnmatch(one.peer, glob) or fnmatch(one.peer, f"{glob}@*") for glob in peers)
+        and any(fnmatch(one.case.id, glob) for glob in cases)
+    ]

@@ -1,0 +1,108 @@
+"""Tests the parts of tools/prove-sessions that need no broker."""
+
+import asyncio
+import json
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import report
+from case import Case
+from judge import CONTROL, cases_of, result
+from report import SLOW_REBALANCE, SLOW_REBALANCES, Claim
+from symptom import Seen, Symptom
+
+CLOSED = Case.parse("client/heartbeat/v4/session-group-closed")
+DENIED = Case.parse("client/fetch/v18/session-consumer-topic-authorization-failed")
+WORKS, STALLS = Symptom("works"), Symptom("no-answer", "no progress")
+
+
+def row(**changed):
+    return {"type": "outcome", "verdict": "differs", "peer": "p@1", "case": CLOSED.id, "class": "no-answer", **changed}
+
+
+def read(text, peers=("*",), cases=("*",)):
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "results.jsonl").write_bytes(text.encode())
+        return report.claims(Path(folder), list(peers), list(cases))
+
+
+def lines(*rows):
+    return "".join(json.dumps(one, ensure_ascii=False) + "\n" for one in rows)
+
+
+class Cases(unittest.TestCase):
+    def test_an_id_has_the_work_and_the_trouble(self):
+        for text, parts in {
+            "end-txn/v4/session-commit-not-coordinator-applied": ("commit", "not-coordinator", True, None),
+            "fetch/v4/session-log-empty": ("consumer", "log-empty", False, None),
+            "metadata/v13/session-new-member-new-partition": ("new-member", "new-partition", False, None),
+            "heartbeat/v4/session-group-scram-sha-256-closed": ("group", "scram-sha-256-closed", False, "SCRAM-SHA-256"),
+        }.items():
+            case = Case.parse(f"client/{text}")
+            self.assertEqual((case.work, case.trouble, case.is_applied, case.mechanism), parts)
+
+
+class Reports(unittest.TestCase):
+    def test_only_selected_session_checks_that_differ_are_claims(self):
+        text = lines({"type": "run"}, row(), row(verdict="flaky"), row(case="client/fetch/v4/bytes"), row(peer="pq@1"))
+        self.assertEqual(read(text, peers=["p"]), [Claim("p@1", CLOSED, "no-answer")])
+        self.assertEqual(read(text, cases=["*-late"]), [])
+
+    def test_a_report_may_be_saved_on_windows_and_quote_any_text(self):
+        self.assertEqual(len(read("\ufeff" + lines(row(detail="a\u2028b")).replace("\n", "\r\n\r\n"))), 1)
+
+    def test_a_malformed_line_is_named(self):
+        for line in '{"type": "outco', "[]", '{"type": "outcome"}':
+            with self.assertRaisesRegex(ValueError, "line 2 of"):
+                read(lines(row()) + line)
+
+    def test_only_a_stall_in_a_rebalance_has_a_stand_in(self):
+        events = ["node 1 gets JoinGroup v7", "node 1 gets SyncGroup v5", "node 1 gets Metadata v13"]
+        rows = row(got=events), row(got=[*events, "node 1 gets Heartbeat v4"]), row(got=events, **{"class": "too-strict"})
+        self.assertEqual([report.claim(one).stand_in for one in rows], [SLOW_REBALANCE, None, None])
+        self.assertEqual(report.claim(row(got=events * 3)).stand_in, SLOW_REBALANCES)
+
+
+class Symptoms(unittest.TestCase):
+    def test_a_stall_needs_an_application_that_still_runs(self):
+        async def watch(script):
+            seen = Seen(is_stuck=True)
+            async with seen.watching([sys.executable, "-uc", script], {}):
+                while seen.status is None and "waits" not in seen.lines:
+                    await asyncio.sleep(0.01)
+                return seen.symptom(CLOSED).kind, seen.symptom(DENIED).kind
+
+        self.assertEqual(asyncio.run(watch("import time; print('waits'); time.sleep(600)")), ("no-answer", "error-hidden"))
+        self.assertEqual(asyncio.run(watch("raise KeyError")), ("exit", "exit"))
+
+    def test_an_error_is_right_only_if_no_retry_mends_it(self):
+        seen = Seen(["error assign denied"])
+        self.assertEqual([seen.symptom(case).kind for case in (CLOSED, DENIED)], ["too-strict", "works"])
+
+    def test_only_the_struck_transaction_may_fail(self):
+        case = Case.parse("client/produce/v13/session-commit-transaction-abortable")
+        self.assertEqual(case.duty, "abort")
+        failed = ["error send fenced", "round"]
+        self.assertEqual([Seen(said).symptom(case).kind for said in (failed, failed * 2)], ["works", "too-strict"])
+
+
+class Results(unittest.TestCase):
+    def symptoms(self, shown, calm=WORKS, java=WORKS, case=CLOSED):
+        return {("p@1", case): shown, ("p@1", case.calm()): calm, (CONTROL, case): java}
+
+    def test_a_proof_needs_the_claimed_class_and_both_controls(self):
+        for given, word in [
+            ([STALLS], "proved"), ([WORKS], "NOT SEEN"), ([Symptom("exit")], "NOT SEEN"), ([Symptom("too-strict")], "NOT SEEN"),
+            ([STALLS, STALLS], "VOID"), ([STALLS, WORKS, STALLS], "VOID"), ([Symptom("no proof")], "NO PROOF"),
+        ]:
+            self.assertEqual(result(Claim("p@1", CLOSED, "no-answer"), 1, self.symptoms(*given))[0], word, given)
+
+    def test_a_stand_in_comes_second_and_is_named(self):
+        claim = Claim("p@1", CLOSED, "no-answer", SLOW_REBALANCE)
+        self.assertEqual(cases_of(claim, 1), [CLOSED])
+        word, detail = result(claim, 2, self.symptoms(WORKS) | self.symptoms(STALLS, case=SLOW_REBALANCE))
+        self.assertEqual(word, "proved")
+        self.assertIn("slow SyncGroup", detail)
+        self.assertEqual(result(claim, 2, self.symptoms(WORKS) | self.symptoms(WORKS, case=SLOW_REBALANCE))[0], "NOT SEEN")

@@ -60,6 +60,8 @@ class Case:
             settings["MECHANISM"] = self.mechanism
         elif self.trouble == "expiry-in-one-partition":
             settings |= {"REQUEST_MS": "1000", "DELIVERY_MS": "5000", "GAP_MS": "3500"}
+        elif self.trouble == "always-slow":
+            settings["GAP_MS"] = "500"
         elif self.trouble == "unanswered":
             settings["REQUEST_MS"] = "2000"
         elif self.trouble.startswith("expiry"):

@@ -31,6 +31,7 @@ class Fault:
         self.is_armed = not is_of_work and case.work != "new-member" and case.trouble != "new-partition-late"
         self.lasts = int(case.settings()["DELIVERY_MS"]) / 1000 + OVERTIME if case.trouble.startswith("expiry") else 0
         self.strikes: list[float] = []
+        self.is_answered = asyncio.Event()
 
     def next_effect(self, asked: Message) -> str | None:
         asks_for_id = asked.api == "join-group" and asked.schema.__version__ >= 4 and not asked.body.member_id
@@ -63,7 +64,9 @@ class Fault:
         await asyncio.sleep(QUEUE if asked.api == "produce" else 0)
         if what not in ("closed", "unanswered"):
             await self.make_true(asked)
-            return await refuse(asked, forward, ErrorCode[what.replace("-", "_")], self.case.is_applied)
+            answer = await refuse(asked, forward, ErrorCode[what.replace("-", "_")], self.case.is_applied)
+            self.is_answered.set()
+            return answer
         if self.case.is_applied:
             await forward(asked)
         if what == "unanswered":

@@ -45,7 +45,9 @@ def claims(report: Path, peers: list[str], cases: list[str]) -> list[Claim]:
     found = []
     for number, line in enumerate((report / "results.jsonl").read_text(encoding="utf-8-sig").split("\n"), 1):
         try:
-            row = json.loads(line) if line.strip() else {"type": None}
+            if not line.strip():
+                continue
+            row = json.loads(line)
             if row["type"] == "outcome" and row["verdict"] == "differs" and fnmatch(row["case"], "client/*/session-*"):
                 found.append(claim(row))
         except (ValueError, KeyError, TypeError) as error:

@@ -61,14 +61,14 @@ class Trial:
             return self.seen.symptom(self.case)
 
     def has_met_trouble(self) -> bool:
-        if self.case.trouble in CHANGES and not self.case.trouble.startswith("leaderless"):
+        if self.case.trouble in CHANGES and not self.case.trouble.startswith("leaderless-"):
             return self.is_at_work
         return bool(self.fault.strikes if self.fault.effect else self.relay.requests)
 
     async def play(self) -> None:
         if self.case.trouble in SHAPES:
             await self.elect_replica()
-        elif self.case.trouble.startswith("leaderless"):
+        elif self.case.trouble.startswith("leaderless-"):
             self.relay.leaders[1] = -1
         await self.append(self.relay.leader)
         await self.held.enter_async_context(self.seen.watching(self.command, self.settings))
@@ -79,6 +79,10 @@ class Trial:
         self.is_at_work = self.fault.is_armed = True
         if self.case.trouble in CHANGES:
             await CHANGES[self.case.trouble](self)
+        elif self.case.duty and self.case.api.endswith("heartbeat"):
+            # As in the case, the next records come right after the error.
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self.fault.is_answered.wait(), LIMIT)
         for _ in range(3):
             await self.progress()
             await asyncio.sleep(0.3)
@@ -135,6 +139,13 @@ class Trial:
         await asyncio.sleep(5)
         self.relay.leaders[1] = 2
 
+    async def lose_leader(self) -> None:
+        self.relay.leaders[1] = -1
+        if self.case.work not in PRODUCERS:
+            await self.progress()
+        await asyncio.sleep(1.5)
+        self.relay.leaders[1] = 2
+
     async def forget_epoch(self) -> None:
         self.relay.leaders, self.relay.epoch = [2, 3], -1
 
@@ -175,6 +186,7 @@ class Trial:
 
 CHANGES: dict[str, Callable[[Trial], Awaitable[None]]] = {
     "log-truncated": Trial.truncate,
+    "leaderless": Trial.lose_leader,
     "leaderless-at-start": Trial.elect,
     "leaderless-while-busy": Trial.elect,
     "leaders-move-without-epoch": Trial.forget_epoch,

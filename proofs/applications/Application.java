@@ -17,6 +17,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 public final class Application {
     private static final String WORK = System.getenv("WORK");
     private static final String NAME = System.getenv("NAME");
+    private static final long GAP_MS = Long.parseLong(System.getenv().getOrDefault("GAP_MS", "0"));
     private static final Map<String, Object> SETTINGS = new HashMap<>();
     private static boolean hasUncommitted;
 
@@ -49,7 +50,7 @@ public final class Application {
     private static void send(KafkaProducer<String, String> producer) throws Exception {
         List<Future<?>> sent = new ArrayList<>();
         for (int partition = 0; partition < 2; partition++) {
-            Thread.sleep(partition * Long.parseLong(System.getenv().getOrDefault("GAP_MS", "0")));
+            Thread.sleep(partition * GAP_MS);
             for (int number = 0; number < Integer.parseInt(System.getenv("RECORDS")) / 2; number++) {
                 sent.add(producer.send(new ProducerRecord<>(NAME, partition, null, "value")));
             }
@@ -111,6 +112,7 @@ public final class Application {
                 Thread.sleep(200);
             }
             hasUncommitted = hasUncommitted && !tries("commit", consumer::commitSync);
+            Thread.sleep(GAP_MS);
         }
     }
 }

@@ -82,7 +82,7 @@ def consume() -> None:
     while True:
         tries("poll", poll)
         # An application has other work between two polls.
-        time.sleep(0.5)
+        time.sleep(int(os.environ.get("GAP_MS", "200")) / 1000)
         if WORK == "group" and uncommitted and tries("commit", consumer.commit):
             uncommitted.clear()
 

@@ -166,8 +166,11 @@ class Trial:
         await self.broker.ask("create-partitions", 0, topics=[topic], timeout=TIMEOUT, validate_only=False)
 
     async def recreate(self) -> None:
+        """Fetches wait, so that a consumer always learns of the new topic from its metadata first."""
+        self.relay.gate.clear()
         await self.broker.ask("delete-topics", 1, topic_names=[self.name], timeout=TIMEOUT)
         await self.broker.create(self.name, self.partitions)
+        asyncio.get_running_loop().call_later(2, self.relay.gate.set)
 
     async def overtake(self) -> None:
         self.relay.gate.clear()

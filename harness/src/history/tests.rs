@@ -195,6 +195,14 @@ fn two_writes() -> (Script, Time) {
 }
 
 #[test]
+fn an_aborted_transaction_is_not_torn_if_its_reader_only_stopped_early() {
+    let (mut script, transaction) = two_writes();
+    script.end(transaction, false, Phase::Ok).read(1, &[(0, 0)]);
+    script.note(6, Op::Read { partition: 0, from: 0, next: 3, seek: true, transaction: None, spans: Vec::new() });
+    assert_eq!(script.finish(&[0]).found(), ["aborted-read"]);
+}
+
+#[test]
 fn a_transaction_is_all_or_nothing() {
     let (both, first) = ([(0, 0), (1, 1)], [(0, 0)]);
     for (commits, phase, got, due) in [

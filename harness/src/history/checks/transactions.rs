@@ -1,8 +1,11 @@
 //! Checks that transactions are isolated and atomic. Their writes may interleave in any order (G0).
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::Found;
 use super::visibility::Missing;
-use crate::history::load::Placed;
+use crate::history::event::{Place, Process};
+use crate::history::load::{Placed, Read};
 use crate::history::view::{Fate, View};
 
 /// A commit is noted before it is sent, and a read after its response.
@@ -24,14 +27,41 @@ pub fn precommitted_read(view: &View) -> Found {
     found
 }
 
+/// Who has read what. A consumer that gets aborted records may stop before it has all, while another rightly gets none.
+struct Readers<'v> {
+    of_transaction: Vec<BTreeSet<Process>>,
+    reads: BTreeMap<(Process, Place), Vec<&'v Read>>,
+}
+
+impl<'v> Readers<'v> {
+    fn of(view: &'v View) -> Readers<'v> {
+        let (mut of_transaction, mut reads) = (vec![BTreeSet::new(); view.transactions.len()], BTreeMap::new());
+        for read in &view.reads {
+            reads.entry((read.process, read.partition)).or_insert_with(Vec::new).push(read);
+            for number in view.read[read.placed.clone()].iter().filter_map(|placed| view.send_of(placed).transaction) {
+                of_transaction[number].insert(read.process);
+            }
+        }
+        Readers { of_transaction, reads }
+    }
+
+    /// Whether a consumer that got a record of the transaction has passed this offset.
+    fn have_passed(&self, transaction: usize, partition: Place, offset: i64) -> bool {
+        let reads =
+            self.of_transaction[transaction].iter().filter_map(|process| self.reads.get(&(*process, partition)));
+        reads.flatten().any(|read| (read.from..read.next).contains(&offset))
+    }
+}
+
 pub fn torn_transaction(view: &View) -> Found {
-    let mut found = Found::default();
+    let (mut found, readers) = (Found::default(), Readers::of(view));
     for (number, (transaction, read)) in view.transactions.iter().zip(&view.first_read).enumerate() {
         let (Some(read), mut sends) = (read, transaction.sends.iter().map(|send| &view.sends[*send])) else { continue };
         let lacking = match view.fate_of_transaction(number) {
             Fate::Void => sends.find_map(|send| {
-                let is_passed = send.offset.is_some_and(|offset| view.has_passed(send.partition, offset));
-                (is_passed && !view.seen[send.values().start]).then_some((send, send.values().start))
+                let is_passed = |offset| readers.have_passed(number, send.partition, offset);
+                (!view.seen[send.values().start] && send.offset.is_some_and(is_passed))
+                    .then_some((send, send.values().start))
             }),
             _ => sends
                 .filter_map(|send| Missing::of(view, send))

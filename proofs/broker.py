@@ -20,12 +20,14 @@ TIMEOUT = timedelta(seconds=90)
 
 
 @contextlib.contextmanager
-def reserved_port() -> Iterator[int]:
-    """The broker can listen on this port, but the system gives it to no program that asks for a free one."""
-    with socket.socket() as held:
-        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        held.bind((HOST, 0))
-        yield held.getsockname()[1]
+def reserved_ports(count: int) -> Iterator[list[int]]:
+    """The broker can listen on these ports, but the system does not hand them to other programs."""
+    with contextlib.ExitStack() as held:
+        sockets = [held.enter_context(socket.socket()) for _ in range(count)]
+        for one in sockets:
+            one.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            one.bind((HOST, 0))
+        yield [one.getsockname()[1] for one in sockets]
 
 
 class Broker:
@@ -34,12 +36,7 @@ class Broker:
         self.port = self.login_port = 0
 
     @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        with reserved_port() as first, reserved_port() as second, reserved_port() as third, self.running_at([first, second, third]):
-            yield
-
-    @contextlib.contextmanager
-    def running_at(self, ports: list[int]) -> Iterator[None]:
+    def running(self, ports: list[int]) -> Iterator[None]:
         self.port, self.login_port, _ = ports
         settings = self.data.with_suffix(".properties")
         settings.write_text(Path(__file__).with_name("server.properties").read_text().format(*ports, data=self.data))

@@ -15,7 +15,7 @@ def with_controls(peer: str, case: Case) -> list[Check]:
 
 
 def cases_of(claim: Claim, attempt: int) -> list[Case]:
-    """The claim's own case gets the first attempt alone."""
+    """The first attempt runs only the claim's own case."""
     return [claim.case, claim.stand_in] if claim.stand_in and attempt > 1 else [claim.case]
 
 

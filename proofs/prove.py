@@ -13,7 +13,7 @@ from pathlib import Path
 
 import clients
 import report
-from broker import TIMEOUT, Broker
+from broker import TIMEOUT, Broker, reserved_ports
 from judge import Check, cases_of, result, with_controls
 from report import Claim
 from symptom import Symptom
@@ -42,7 +42,8 @@ async def try_all(checks: list[Check], commands: Commands, jars: Path, scratch: 
                 print("   ", line, file=sys.stderr)
 
     with contextlib.ExitStack() as held:
-        held.enter_context(broker.running())
+        ports = held.enter_context(reserved_ports(6))
+        held.enter_context(broker.running(ports[:3]))
         for trial in trials.values():
             await trial.prepare()
         for kind in 0, 1:
@@ -51,7 +52,7 @@ async def try_all(checks: list[Check], commands: Commands, jars: Path, scratch: 
         shutil.copytree(broker.data, replica.data, ignore=shutil.ignore_patterns("*index", "*.tmp"))
         for trial in trials.values():
             trial.shape(replica.data)
-        held.enter_context(replica.running())
+        held.enter_context(replica.running(ports[3:]))
         await replica.epoch("proof0")
         async with asyncio.TaskGroup() as group:
             for _ in range(SIDE_BY_SIDE):

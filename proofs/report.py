@@ -8,10 +8,10 @@ from pathlib import Path
 
 from case import Case
 
-# In any case of a group, a poll may end during a rebalance by chance. Here it always does: in one, or in each.
+# In any group case, a poll may end during a rebalance. The first of these cases forces that once, the second every time.
 SLOW_REBALANCE = Case.parse("client/sync-group/v5/session-group-new-partition-late")
 SLOW_REBALANCES = Case.parse("client/sync-group/v5/session-group-always-slow")
-# A long finding keeps so many events from its end.
+# A report shortens a long list of events, but keeps the last 15.
 LAST_EVENTS = 15
 
 

@@ -155,7 +155,7 @@ func (r *receiver) Poll(ctx context.Context) {
 	all.Wait()
 }
 
-// fetch keeps a call waiting in a group, because the library drops the error of a failed join unless one is.
+// fetch leaves a group's FetchMessage pending between polls. The library reports a failed join only to a pending call.
 func (r *receiver) fetch(ctx context.Context, reader *kafka.Reader) (kafka.Message, error) {
 	if r.config.GroupID == "" {
 		return reader.FetchMessage(ctx)

@@ -88,7 +88,7 @@ struct Player<'p> {
     reached: BTreeMap<i32, i64>,
     leaderless: BTreeSet<i32>,
     has_second_read: bool,
-    /// Whether a consumer has given up a partition, and no new records have made up for that.
+    /// Whether a consumer has lost a partition in a rebalance. `settle` clears it when it appends new records.
     has_given_up: bool,
     returned: usize,
 }

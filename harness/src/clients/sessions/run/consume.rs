@@ -16,7 +16,7 @@ use crate::server::model::{Standing, Stored};
 const POLL_MS: u64 = 200;
 /// How long the suite waits for a request that a client sends in the background, if it sends it at all.
 const BACKGROUND: Duration = Duration::from_secs(4);
-/// How long a member gets to return again what it had not committed before a rebalance.
+/// How long the suite waits for a member to redeliver uncommitted records after a rebalance.
 const REPLAY: Duration = Duration::from_secs(2);
 /// No case has so many records, so a client that returns more repeats them.
 const MOST_RECORDS: usize = 2_000;

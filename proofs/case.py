@@ -56,12 +56,12 @@ class Case:
 
     def settings(self) -> dict[str, str]:
         settings = {"WORK": self.work.replace("new-member", "new-group"), "RECORDS": "0" if self.trouble == "empty" else "6"}
-        if self.mechanism:
-            settings["MECHANISM"] = self.mechanism
-        elif self.trouble == "expiry-in-one-partition":
-            settings |= {"REQUEST_MS": "1000", "DELIVERY_MS": "5000", "GAP_MS": "3500"}
+        if self.mechanism or self.work == "login":
+            settings["MECHANISM"] = self.mechanism or "PLAIN"
+        if self.trouble == "expiry-in-one-partition":
+            settings |= {"REQUEST_MS": "1000", "DELIVERY_MS": "5000", "SEND_GAP_MS": "3500"}
         elif self.trouble == "always-slow":
-            settings["GAP_MS"] = "500"
+            settings["POLL_GAP_MS"] = "500"
         elif self.trouble == "unanswered":
             settings["REQUEST_MS"] = "2000"
         elif self.trouble.startswith("expiry"):

@@ -26,7 +26,8 @@ APPLICATIONS = {
 # The variables that not every application reads.
 READ_BY = {
     "MECHANISM": ("Application.java", "kafkajs.mjs", "with_kafka_python.py"),
-    "GAP_MS": ("Application.java", "with_kafka_python.py"),
+    "SEND_GAP_MS": ("Application.java", "with_kafka_python.py"),
+    "POLL_GAP_MS": ("Application.java", "with_kafka_python.py"),
 }
 
 
@@ -41,7 +42,8 @@ def install(peer: str) -> Path:
 
 def has(peer: str, case: Case) -> bool:
     source, works = APPLICATIONS.get(peer.partition("@")[0], ("", ()))
-    return case.work in works and all(source in sources for name, sources in READ_BY.items() if name in case.settings())
+    of_trouble = dict(case.settings().items() - case.calm().settings().items())
+    return case.work in works and all(source in sources for name, sources in READ_BY.items() if name in of_trouble)
 
 
 def build(peer: str, scratch: Path) -> list[str]:

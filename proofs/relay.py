@@ -89,7 +89,7 @@ class Relay:
 
         async def connection(broker: Broker) -> wire.Connection:
             if broker not in connections:
-                port = broker.login_port if self.case.work == "login" or self.case.mechanism else broker.port
+                port = broker.login_port if "MECHANISM" in self.case.settings() else broker.port
                 connections[broker] = await asyncio.open_connection(HOST, port)
                 held.callback(connections[broker][1].close)
             return connections[broker]

@@ -13,6 +13,11 @@ SLOW_REBALANCE = Case.parse("client/sync-group/v5/session-group-new-partition-la
 SLOW_REBALANCES = Case.parse("client/sync-group/v5/session-group-always-slow")
 # A report shortens a long list of events, but keeps the last 15.
 LAST_EVENTS = 15
+TYPES = ("run", "peer", "outcome")
+VERDICTS = (
+    "pass", "fail", "differs", "variant", "unsupported", "not-run", "known", "unexpected-pass", "flaky", "adapter-gap",
+    "harness-error",
+)
 
 
 @dataclass(frozen=True)
@@ -40,6 +45,12 @@ def claim(row: dict) -> Claim:
     return Claim(row["peer"], case, row["class"], stand_in(row.get("got")) if is_stall else None)
 
 
+def word(row: dict, key: str, known: tuple[str, ...]) -> str:
+    if row[key] not in known:
+        raise ValueError(f"its {key} is {json.dumps(row[key])}, which is none of {', '.join(known)}")
+    return row[key]
+
+
 def claims(report: Path, peers: list[str], cases: list[str]) -> list[Claim]:
     """Returns the selected session checks that differ. Raises ValueError with the number of a malformed line."""
     found = []
@@ -48,7 +59,8 @@ def claims(report: Path, peers: list[str], cases: list[str]) -> list[Claim]:
             if not line.strip():
                 continue
             row = json.loads(line)
-            if row["type"] == "outcome" and row["verdict"] == "differs" and fnmatch(row["case"], "client/*/session-*"):
+            differs = word(row, "type", TYPES) == "outcome" and word(row, "verdict", VERDICTS) == "differs"
+            if differs and fnmatch(row["case"], "client/*/session-*"):
                 found.append(claim(row))
         except (ValueError, KeyError, TypeError) as error:
             why = f"it lacks {error}" if isinstance(error, KeyError) else error

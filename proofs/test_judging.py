@@ -2,13 +2,14 @@
 
 import asyncio
 import json
+import re
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 import report
-from case import Case
+from case import ROOT, Case
 from judge import CONTROL, cases_of, result
 from report import SLOW_REBALANCE, SLOW_REBALANCES, Claim
 from symptom import Seen, Symptom
@@ -43,6 +44,10 @@ class Cases(unittest.TestCase):
             case = Case.parse(f"client/{text}")
             self.assertEqual((case.work, case.trouble, case.is_applied, case.mechanism), parts)
 
+    def test_a_mechanism_is_set_for_every_login(self):
+        for text, mechanism in {"login": "PLAIN", "group-scram-sha-512-closed": "SCRAM-SHA-512", "group-closed": None}.items():
+            self.assertEqual(Case.parse(f"client/metadata/v13/session-{text}").settings().get("MECHANISM"), mechanism)
+
 
 class Reports(unittest.TestCase):
     def test_only_selected_session_checks_that_differ_are_claims(self):
@@ -54,9 +59,14 @@ class Reports(unittest.TestCase):
         self.assertEqual(len(read("\ufeff" + lines(row(detail="a\u2028b")).replace("\n", "\r\n\r\n"))), 1)
 
     def test_a_malformed_line_is_named(self):
-        for line in '{"type": "outco', "[]", '{"type": "outcome"}':
+        for line in '{"type": "outco', "[]", '{"type": "outcome"}', lines(row(verdict="Differs")), lines(row(type="outcom")):
             with self.assertRaisesRegex(ValueError, "line 2 of"):
                 read(lines(row()) + line)
+
+    def test_every_documented_verdict_is_read(self):
+        table = (ROOT / "docs/verdicts.md").read_text().partition("| verdict |")[2].partition("\n\n")[0]
+        verdicts = re.findall(r"^\| `(.+?)` \|", table, re.MULTILINE)
+        self.assertEqual(read(lines(*(row(verdict=verdict) for verdict in verdicts))), [Claim("p@1", CLOSED, "no-answer")])
 
     def test_only_a_stall_in_a_rebalance_has_a_stand_in(self):
         events = ["node 1 gets JoinGroup v7", "node 1 gets SyncGroup v5", "node 1 gets Metadata v13"]

@@ -17,7 +17,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
 public final class Application {
     private static final String WORK = System.getenv("WORK");
     private static final String NAME = System.getenv("NAME");
-    private static final long GAP_MS = Long.parseLong(System.getenv().getOrDefault("GAP_MS", "0"));
+    private static final long SEND_GAP_MS = Long.parseLong(System.getenv().getOrDefault("SEND_GAP_MS", "0"));
+    private static final long POLL_GAP_MS = Long.parseLong(System.getenv().getOrDefault("POLL_GAP_MS", "0"));
     private static final Map<String, Object> SETTINGS = new HashMap<>();
     private static boolean hasUncommitted;
 
@@ -28,8 +29,8 @@ public final class Application {
     public static void main(String[] arguments) {
         Map.of("SERVERS", "bootstrap.servers", "REQUEST_MS", "request.timeout.ms", "METADATA_MS", "metadata.max.age.ms",
                 "DELIVERY_MS", "delivery.timeout.ms").forEach((key, name) -> SETTINGS.computeIfAbsent(name, any -> System.getenv(key)));
-        if (WORK.equals("login") || System.getenv("MECHANISM") != null) {
-            String mechanism = System.getenv().getOrDefault("MECHANISM", "PLAIN");
+        String mechanism = System.getenv("MECHANISM");
+        if (mechanism != null) {
             String module = mechanism.equals("PLAIN") ? "plain.PlainLoginModule" : "scram.ScramLoginModule";
             SETTINGS.putAll(Map.of("security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", mechanism, "sasl.jaas.config",
                     "org.apache.kafka.common.security." + module + " required username=proof password=proof;"));
@@ -50,7 +51,7 @@ public final class Application {
     private static void send(KafkaProducer<String, String> producer) throws Exception {
         List<Future<?>> sent = new ArrayList<>();
         for (int partition = 0; partition < 2; partition++) {
-            Thread.sleep(partition * GAP_MS);
+            Thread.sleep(partition * SEND_GAP_MS);
             for (int number = 0; number < Integer.parseInt(System.getenv("RECORDS")) / 2; number++) {
                 sent.add(producer.send(new ProducerRecord<>(NAME, partition, null, "value")));
             }
@@ -112,7 +113,7 @@ public final class Application {
                 Thread.sleep(200);
             }
             hasUncommitted = hasUncommitted && !tries("commit", consumer::commitSync);
-            Thread.sleep(GAP_MS);
+            Thread.sleep(POLL_GAP_MS);
         }
     }
 }

@@ -3,7 +3,7 @@
 import { NAME, SERVERS, WORK, insist, isTransactional, report, rounds, times, tries } from './rounds.mjs'
 
 const { Kafka, logLevel } = (await import(`${process.argv[2]}/index.js`)).default
-const mechanism = process.env.MECHANISM ?? (WORK === 'login' && 'plain')
+const mechanism = process.env.MECHANISM
 const sasl = mechanism ? { mechanism, username: 'proof', password: 'proof' } : undefined
 const kafka = new Kafka({ brokers: SERVERS.split(','), logLevel: logLevel.NOTHING, sasl, ...times })
 

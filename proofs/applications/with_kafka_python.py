@@ -11,8 +11,8 @@ WORK, NAME = os.environ["WORK"], os.environ["NAME"]
 TIMES = {"REQUEST_MS": "request_timeout_ms", "METADATA_MS": "metadata_max_age_ms", "DELIVERY_MS": "delivery_timeout_ms"}
 settings: dict[str, Any] = {name: int(os.environ[key]) for key, name in TIMES.items() if key in os.environ}
 settings["bootstrap_servers"] = os.environ["SERVERS"]
-if WORK == "login" or "MECHANISM" in os.environ:
-    settings.update(security_protocol="SASL_PLAINTEXT", sasl_mechanism=os.environ.get("MECHANISM", "PLAIN"))
+if "MECHANISM" in os.environ:
+    settings.update(security_protocol="SASL_PLAINTEXT", sasl_mechanism=os.environ["MECHANISM"])
     settings.update(sasl_plain_username="proof", sasl_plain_password="proof")
 
 
@@ -33,7 +33,7 @@ def produce() -> None:
 
     def send() -> None:
         sent = []
-        for partition, gap in enumerate([0, int(os.environ.get("GAP_MS", "0"))]):
+        for partition, gap in enumerate([0, int(os.environ.get("SEND_GAP_MS", "0"))]):
             time.sleep(gap / 1000)
             for _ in range(int(os.environ["RECORDS"]) // 2):
                 sent.append(producer.send(NAME, b"value", partition=partition))
@@ -82,7 +82,7 @@ def consume() -> None:
     while True:
         tries("poll", poll)
         # An application has other work between two polls.
-        time.sleep(int(os.environ.get("GAP_MS", "200")) / 1000)
+        time.sleep(int(os.environ.get("POLL_GAP_MS", "200")) / 1000)
         if WORK == "group" and uncommitted and tries("commit", consumer.commit):
             uncommitted.clear()
 

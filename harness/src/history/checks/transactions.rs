@@ -1,5 +1,6 @@
 //! Checks that transactions are isolated and atomic. Their writes may interleave in any order (G0).
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Found;
@@ -54,7 +55,7 @@ impl<'v> Readers<'v> {
 }
 
 pub fn torn_transaction(view: &View) -> Found {
-    let (mut found, readers) = (Found::default(), Readers::of(view));
+    let (mut found, readers) = (Found::default(), LazyCell::new(|| Readers::of(view)));
     for (number, (transaction, read)) in view.transactions.iter().zip(&view.first_read).enumerate() {
         let (Some(read), mut sends) = (read, transaction.sends.iter().map(|send| &view.sends[*send])) else { continue };
         let lacking = match view.fate_of_transaction(number) {

@@ -102,9 +102,7 @@ fn a_request_without_consent_is_not_sent() {
 
 #[test]
 fn a_bootstrap_node_that_is_down_is_passed_over() {
-    // A socket that is bound, but does not listen.
-    let taken = rustix::net::socket(rustix::net::AddressFamily::INET, rustix::net::SocketType::STREAM, None).unwrap();
-    rustix::net::bind(&taken, &SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).unwrap();
+    let taken = crate::wire::port::refusing(0).unwrap();
     let down = SocketAddr::try_from(rustix::net::getsockname(&taken).unwrap()).unwrap();
     let error = admin::metadata(&mut driver(&[down], &[]), None).unwrap_err();
     assert!(!error.is_in_doubt() && error.to_string() == "no connection: connection refused", "{error}");

@@ -21,6 +21,7 @@ use super::shared::{Purpose, Shared};
 use super::tls::{CLIENT, Certificate};
 use crate::output;
 use crate::parallel::locked;
+use crate::wire::port::{close, refusing};
 
 /// The maximum number of concurrent connections in a client case.
 const CONNECTION_LIMIT: usize = 64;
@@ -145,15 +146,6 @@ impl Drop for Server {
     }
 }
 
-/// Binds a port without listening on it, so that connections are refused.
-fn refusing(port: u16) -> io::Result<OwnedFd> {
-    let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
-    // A port that had a listener still has its connections.
-    net::sockopt::set_socket_reuseaddr(&socket, port != 0)?;
-    net::bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, port)))?;
-    Ok(socket)
-}
-
 fn accept(node: i32, listener: TcpListener, stage: &Stage, shared: &Shared) {
     thread::scope(|scope| {
         for socket in listener.incoming() {
@@ -182,7 +174,7 @@ fn accept(node: i32, listener: TcpListener, stage: &Stage, shared: &Shared) {
                 shared.state().sockets.remove(&number);
             });
         }
-        drop(listener);
+        close(listener);
     });
 }
 
@@ -208,4 +200,21 @@ fn serve(shared: &Shared, mut socket: &TcpStream, origin: Origin, stage: &Stage)
     stream.conn.send_close_notify();
     let _ = stream.conn.write_tls(&mut stream.sock);
     Ok(ended)
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_of_the_listener_does_not_keep_the_port_open() {
+        let mut server = Server::start(definitions::bundled(), Script::default()).unwrap();
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        // As a child process has between `fork` and `exec`.
+        let copy = listener.try_clone().unwrap();
+        server.listen(1, listener, Stage::Open).unwrap();
+        assert!(net::sockopt::socket_acceptconn(&copy).unwrap());
+        drop(server);
+        assert!(!net::sockopt::socket_acceptconn(&copy).unwrap());
+    }
 }

@@ -3,6 +3,7 @@
 pub mod connection;
 pub mod frame;
 pub mod header;
+pub mod port;
 pub mod sasl;
 pub mod security;
 mod stream;

@@ -46,3 +46,10 @@ fn binary() -> String {
     // At run time: the compiler wrapper is a shell script, and shells drop variables with a hyphen.
     std::env::var("CARGO_BIN_EXE_kafka-conform").expect("cargo says where the binary is")
 }
+
+/// Stops listening, even if a child that another test is starting has a copy of the socket. Returns the address.
+fn close(listener: std::net::TcpListener) -> std::net::SocketAddr {
+    let address = listener.local_addr().expect("it is bound");
+    let _ = rustix::net::shutdown(listener, rustix::net::Shutdown::Both);
+    address
+}

@@ -249,7 +249,7 @@ fn a_side_that_stalls_or_floods_harms_nobody_else() {
 
 #[test]
 fn an_address_that_leads_to_the_proxy_stays() {
-    let listen = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let listen = crate::close(TcpListener::bind("127.0.0.1:0").unwrap());
     let node = json!({ "NodeId": 1, "Host": "127.0.0.1", "Port": listen.port() });
     let broker = replies(json!({ "api": "Metadata", "value": { "Brokers": [node], "Topics": [] } }));
     let upstream = ("127.0.0.1", broker.address().port());

@@ -2,7 +2,7 @@
 //! runnable peer or a full disk. The brokers are small TCP servers in this file. Their bytes were written by hand from
 //! the protocol guide.
 
-use crate::binary;
+use crate::{binary, close};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -126,10 +126,13 @@ fn serve(
                 Act::Send(bytes) => bytes,
                 Act::Silence => continue,
                 Act::Close => break,
-                Act::End(pause) => return pause,
+                Act::End(pause) => {
+                    close(listener);
+                    return pause;
+                }
                 Act::AnswerAndEnd(pause) => {
                     // Close the port first, so that the client cannot reconnect after the response.
-                    drop(listener);
+                    close(listener);
                     let _ = stream.write_all(&answer());
                     return pause;
                 }

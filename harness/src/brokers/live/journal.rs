@@ -185,7 +185,8 @@ pub(super) fn runs(folder: &Path, user: u32) -> Vec<Run> {
             return None;
         }
         let file = File::open(&path).ok()?;
-        let lives = matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+        // A shared lock, because another reader of this journal is not its run.
+        let lives = matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock));
         // A truncated note means that the run ended before it made the change.
         let mut text = Vec::new();
         (&file).take(NOTE_LIMIT).read_to_end(&mut text).ok()?;
@@ -206,6 +207,14 @@ mod tests {
         let first = begin("1", "cluster at 127.0.0.1:1");
         let (second, elsewhere) = (begin("2", "cluster at 127.0.0.1:2"), begin("3", "127.0.0.1:3"));
         assert_eq!([first.shared, second.shared, elsewhere.shared], [false, true, false]);
+    }
+
+    #[test]
+    fn a_reader_of_a_journal_does_not_make_its_run_live() {
+        let folder = tempfile::tempdir().unwrap();
+        let reader = File::create(folder.path().join("run")).unwrap();
+        reader.lock_shared().unwrap();
+        assert!(!runs(folder.path(), geteuid().as_raw())[0].lives);
     }
 
     #[test]

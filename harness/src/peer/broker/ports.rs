@@ -6,6 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use super::links::Links;
+use crate::wire::port;
 
 const NAMES: [&str; 6] = ["port", "port2", "port3", "sasl_port", "scram_port", "tls_port"];
 
@@ -33,7 +34,7 @@ impl Ports {
 
     /// Lets the nodes bind their ports.
     pub fn release(&mut self) {
-        self.held.clear();
+        self.held.drain(..).for_each(port::close);
     }
 
     pub fn address(&self, node: usize, name: &'static str) -> SocketAddr {
@@ -63,6 +64,15 @@ impl Ports {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_copy_of_a_released_port_does_not_listen() {
+        let mut ports = Ports::find(1, Arc::default()).unwrap();
+        let copy = ports.held[0].try_clone().unwrap();
+        ports.release();
+        assert!(!rustix::net::sockopt::socket_acceptconn(&copy).unwrap());
+    }
 
     #[test]
     fn all_nodes_agree_on_each_port_and_each_relay() {

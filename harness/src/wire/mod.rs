@@ -1,4 +1,4 @@
-//! Frames, headers, TLS and SASL on a socket. This layer knows no cases and no verdicts.
+//! Ports, frames, headers, TLS and SASL on a socket. This layer knows no cases and no verdicts.
 
 pub mod connection;
 pub mod frame;

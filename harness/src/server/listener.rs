@@ -210,7 +210,7 @@ mod tests {
     fn a_copy_of_the_listener_does_not_keep_the_port_open() {
         let mut server = Server::start(definitions::bundled(), Script::default()).unwrap();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-        // As a child process has between `fork` and `exec`.
+        // A child process holds such a copy between `fork` and `exec`.
         let copy = listener.try_clone().unwrap();
         server.listen(1, listener, Stage::Open).unwrap();
         assert!(net::sockopt::socket_acceptconn(&copy).unwrap());

@@ -185,7 +185,7 @@ pub(super) fn runs(folder: &Path, user: u32) -> Vec<Run> {
             return None;
         }
         let file = File::open(&path).ok()?;
-        // A shared lock, because another reader of this journal is not its run.
+        // Readers take a shared lock, so that one reader does not mistake another for the live run.
         let lives = matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock));
         // A truncated note means that the run ended before it made the change.
         let mut text = Vec::new();

@@ -28,7 +28,7 @@ pub fn precommitted_read(view: &View) -> Found {
     found
 }
 
-/// Who has read what. A consumer that gets aborted records may stop before it has all, while another rightly gets none.
+/// The reads of each consumer. One may stop halfway through an aborted transaction while another correctly skips it.
 struct Readers<'v> {
     of_transaction: Vec<BTreeSet<Process>>,
     reads: BTreeMap<(Process, Place), Vec<&'v Read>>,

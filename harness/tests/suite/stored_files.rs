@@ -127,6 +127,15 @@ fn bundles_and_recordings_open() {
     }
 }
 
+#[test]
+fn the_history_and_the_client_recording_of_the_third_release_pass_again() {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["history.jsonl", "client-record"] {
+        let (code, printed, said) = suite(folder.path(), &["rejudge", &format!("{RELEASES}/2d8ad440/{name}")]);
+        assert_eq!(code, Some(0), "{name}: {printed}{said}");
+    }
+}
+
 /// Runs `certify broker` with a journal of a killed run. Returns what it said, and whether the journal is left.
 fn after_killed_run(journal: &str) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();

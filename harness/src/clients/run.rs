@@ -4,7 +4,7 @@ mod baseline;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use codec::{ApiVersion, MessageKind, Protocol, VersionRange};
 use serde::{Deserialize, Serialize};
@@ -26,6 +26,10 @@ const HANG_GRACE: Duration = Duration::from_secs(5);
 
 /// Probing stops after this many consecutive hangs. That saves the rest of the client's timeout budget for the cases.
 const HUNG_IN_A_ROW: u32 = 3;
+
+/// The factors for the timeout of a call that ends before our broker has sent the changed response. A busy machine can
+/// cause that, and the client would then pass without having read the change.
+const TIMEOUT_FACTORS: [u64; 3] = [1, 4, 16];
 
 /// Sends a message (without an id) to the client's adapter and waits for the reply, up to the given timeout.
 pub type Drive<'d> = &'d mut dyn FnMut(Json, Duration) -> Answer;
@@ -290,7 +294,7 @@ pub enum Record {
 pub struct Driven {
     /// The adapter's reply.
     pub answer: Answer,
-    /// How long the operation took.
+    /// How long the operation took, less any time that the suite added to its timeout.
     pub elapsed: Duration,
     /// The exchanges that the scripted broker recorded.
     pub exchanges: Vec<ServedRequest>,
@@ -352,25 +356,44 @@ pub fn run(
     if let Some(blocked) = baseline::blocked(protocol, case, version, client, drive) {
         return blocked;
     }
+    for factor in TIMEOUT_FACTORS {
+        if let Some(record) = play(protocol, case, version, client, substitute, factor, drive) {
+            return record;
+        }
+    }
+    let why = "the call timed out before the suite had sent the response: run the case on a less busy machine";
+    Record::Unasked(Verdict::NotRun, why.to_owned())
+}
+
+/// Makes the calls of a case, the first with `factor` times its timeout. Returns `None` if that call timed out, and had
+/// the changed response of a derived case for less than half of its time.
+fn play(
+    protocol: &'static Protocol,
+    case: &ClientCase,
+    version: ApiVersion,
+    client: &Client,
+    substitute: Option<&str>,
+    factor: u64,
+    drive: Drive<'_>,
+) -> Option<Record> {
     let broker = match ScriptedBroker::start(protocol, case.script(protocol, version)) {
         Ok(broker) => broker,
         Err(error) => {
-            return Record::Unasked(Verdict::HarnessError, format!("the scripted broker did not start: {error}"));
+            return Some(Record::Unasked(Verdict::HarnessError, format!("the scripted broker did not start: {error}")));
         }
     };
     let ports: BTreeSet<u16> = broker.addresses().values().map(|address| address.port()).collect();
     // In a TLS case, the client receives the CA certificate as a file.
     let authority = case.tls.map(|_| authority()).transpose();
     let Ok(authority) = authority else {
-        return Record::Unasked(
-            Verdict::HarnessError,
-            "cannot write the CA certificate to a temporary file".to_owned(),
-        );
+        let why = "cannot write the CA certificate to a temporary file";
+        return Some(Record::Unasked(Verdict::HarnessError, why.to_owned()));
     };
     // All operations of a case share one client object.
     const NAME: &str = "c";
     let mut driven: Vec<Driven> = Vec::new();
     let mut seen = 0;
+    let mut change_due = None;
     for operation in std::iter::once(&case.operation).chain(case.then.iter().map(|(operation, _)| operation)) {
         let mut message = operation.message.clone();
         if let Some(Json::String(bootstrap)) = message.get_mut("bootstrap") {
@@ -382,12 +405,22 @@ pub fn run(
         if !case.then.is_empty() {
             message.insert("client".to_owned(), NAME.into());
         }
+        let mut timeout_ms = operation.timeout_ms;
+        if driven.is_empty() && factor > 1 {
+            timeout_ms *= factor;
+            message.insert("timeout_ms".to_owned(), timeout_ms.into());
+        }
+        let timeout = Duration::from_millis(timeout_ms);
         let started = crate::peer::time_limit::Stopwatch::start();
-        let answer = drive(message.into(), Duration::from_millis(3 * operation.timeout_ms) + HANG_GRACE);
+        let answer = drive(message.into(), 3 * timeout + HANG_GRACE);
+        let elapsed = started.elapsed();
+        if driven.is_empty() && case.baseline.is_some() && elapsed >= timeout {
+            change_due = Some(Instant::now() - elapsed + timeout / 2);
+        }
         let is_there = matches!(answer, Answer::Line(_));
         driven.push(Driven {
             answer,
-            elapsed: started.elapsed(),
+            elapsed: elapsed.saturating_sub(Duration::from_millis(timeout_ms - operation.timeout_ms)),
             exchanges: Vec::new(),
             flooded: broker.is_flooded(),
             ports: ports.clone(),
@@ -411,6 +444,10 @@ pub fn run(
             last.answer = answer;
         }
     }
+    let has_survived = driven.iter().all(|driven| matches!(driven.answer, Answer::Line(_)));
+    if has_survived && !broker.is_flooded() && change_due.is_some_and(|due| broker.sent_change_after(due)) {
+        return None;
+    }
     let mut exchanges = broker.exchanges();
     for driven in driven.iter_mut().rev() {
         driven.exchanges = exchanges.split_off(driven.before.min(exchanges.len()));
@@ -419,5 +456,5 @@ pub fn run(
     if case.baseline.is_some() && case.replies.iter().any(Reply::has_long_string) {
         driven.iter_mut().take(1).for_each(Driven::forget_long_strings);
     }
-    Record::Driven(driven)
+    Some(Record::Driven(driven))
 }

@@ -570,6 +570,27 @@ fn each_faulty_client_is_caught_and_a_right_one_passes_all() {
 }
 
 #[test]
+fn a_call_that_times_out_before_the_changed_response_does_not_pass() {
+    let protocol = definitions::bundled();
+    let cases = crate::all_cases::Cases::like(protocol, &["client/alter-configs/**".to_owned()], &[]).unwrap();
+    let case = cases.clients.iter().find(|case| case.head.slug == "answer-responses-error-message-10-mb").unwrap();
+    let mut faulty = fake_client::FakeClient::new("strings-on-the-stack");
+    let operations = serde_json::from_value(faulty.handshake()["operations"].take()).unwrap();
+    let client = Client::meet(protocol, "starved@1", &operations, &mut |message, _| faulty.drive(&message)).unwrap();
+    // As on a busy machine, the request arrives late, and the call ends without having read the response.
+    let mut starved = |message: Json, _| {
+        if message["timeout_ms"] != case.operation.timeout_ms {
+            return faulty.drive(&message);
+        }
+        std::thread::sleep(Duration::from_millis(case.operation.timeout_ms));
+        fake_client::FakeClient::default().drive(&message);
+        line(json!({ "error": "timed out" }))
+    };
+    let outcome = run(protocol, case, ApiVersion(2), &client, Level::Must, &mut starved);
+    assert_eq!(outcome.class, Some(Class::Crash), "{outcome:?}");
+}
+
+#[test]
 fn no_source_sets_a_time_limit_for_clients() {
     for case in bundled().iter().filter(|case| ["closed", "cut-off", "no-answer"].contains(&case.head.slug.as_str())) {
         assert_eq!(case.head.level, Level::Should, "{}", case.head.file);

@@ -14,7 +14,7 @@ use serde_json::{Map, Value as Json};
 
 use super::bootstrap::{Bootstrap, stand_in};
 use super::model::{self, Call, Rejected, login::Stage};
-use super::record::{Record, Request, ServedRequest, VALUES_LIMIT, decode_request};
+use super::record::{Changed, Record, Request, ServedRequest, VALUES_LIMIT, decode_request};
 use super::reply::{Answering, Frames, Reply};
 use super::script::Script;
 use super::shared::{Purpose, Shared};
@@ -157,6 +157,14 @@ impl<'s> Connection<'s> {
         self.record().map(|mut record| record.push(exchange, longest).ok_or(Close::Full)).transpose()
     }
 
+    fn note_progress(&self, reply: &Reply, progress: Changed) {
+        if reply.change.is_some()
+            && let Some(mut record) = self.record()
+        {
+            record.changed = progress;
+        }
+    }
+
     /// Records a request and answers it.
     fn handle(&mut self, request: Vec<u8>) -> Result<(), Close> {
         let shared = self.shared;
@@ -173,6 +181,9 @@ impl<'s> Connection<'s> {
         let spec = shared.protocol.api_by_key(key, MessageKind::Request);
         let mut call = Call::new(spec.map_or("", |spec| spec.api_name()), key, version, self.origin.node);
         let (reply, is_advertised) = self.arrive(&mut call);
+        if let Some(reply) = &reply {
+            self.note_progress(reply, Changed::Sending);
+        }
         // Decoding needs several hundred times the request's size in memory. The record's lock allows one at a time.
         let decoded = match self.record() {
             Some(mut record) => {
@@ -208,6 +219,9 @@ impl<'s> Connection<'s> {
             return Err(Close::Stop);
         } else if reply.close || reply.silent {
             return if reply.close { Err(Close::Hook) } else { Ok(()) };
+        }
+        if frames.is_err() {
+            self.note_progress(&reply, Changed::Sent(Instant::now()));
         }
         let Some(Frames { stray, answer }) = frames? else { return Ok(()) };
         self.write(&stray.unwrap_or_default(), None)?;
@@ -307,7 +321,9 @@ impl<'s> Connection<'s> {
 
     fn send(&mut self, answer: &[u8], reply: &Reply) -> Result<(), Close> {
         let sent = answer.get(..reply.cut.unwrap_or(answer.len())).unwrap_or(answer);
-        self.write(sent, reply.split)?;
+        let written = self.write(sent, reply.split);
+        self.note_progress(reply, Changed::Sent(Instant::now()));
+        written?;
         if reply.cut.is_some() { Err(Close::Hook) } else { Ok(()) }
     }
 

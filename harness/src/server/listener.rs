@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use codec::Protocol;
 use rustix::net;
@@ -15,7 +15,7 @@ use rustls::{ServerConnection, StreamOwned};
 use super::connection::{self, Close, Origin};
 use super::hook::Hook;
 use super::model::{Model, login::Stage};
-use super::record::ServedRequest;
+use super::record::{Changed, ServedRequest};
 use super::script::{Script, ScriptFile};
 use super::shared::{Purpose, Shared};
 use super::tls::{CLIENT, Certificate};
@@ -118,6 +118,15 @@ impl Server {
     /// The exchanges so far, in order of arrival.
     pub fn exchanges(&self) -> Vec<ServedRequest> {
         self.shared.record.iter().flat_map(|record| locked(record).exchanges.clone()).collect()
+    }
+
+    /// Whether a client requested the response that the script changes, and the server had not sent all of it by `time`.
+    pub(crate) fn sent_change_after(&self, time: Instant) -> bool {
+        self.shared.record.as_ref().is_some_and(|record| match locked(record).changed {
+            Changed::NotRequested => false,
+            Changed::Sending => true,
+            Changed::Sent(sent) => sent > time,
+        })
     }
 
     /// Whether a client was disconnected for exceeding a recording limit: 1,000 requests, 1 MiB including responses, or

@@ -1,5 +1,7 @@
 //! The requests that a server received during a client case, with its responses.
 
+use std::time::Instant;
+
 use codec::{ApiKey, ApiVersion, ErrorCode, MessageKind, Protocol, decode_frame};
 use messages::owned::{CreateTopicsRequest, CreateTopicsResponse, Message as _, Request as _};
 use serde::{Deserialize, Serialize};
@@ -61,8 +63,19 @@ pub struct Request {
     pub anomalies: Vec<String>,
 }
 
+/// The progress of the response that a script changes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) enum Changed {
+    #[default]
+    NotRequested,
+    Sending,
+    /// The server wrote its last byte then, or found that the client had left.
+    Sent(Instant),
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Record {
+    pub changed: Changed,
     pub exchanges: Vec<ServedRequest>,
     /// The topics whose creation a response confirmed.
     pub created: Vec<String>,

@@ -411,21 +411,17 @@ fn memory_counts_while_answers_come_fast() {
 }
 
 /// The suite's address space limit in bytes. It is less than the total size of the replies below.
-const ADDRESS_SPACE: u64 = 448 << 20;
+const ADDRESS_SPACE: u64 = 410 << 20;
 
 #[test]
 #[ignore = "minutes, unless built with --release"]
 fn slow_a_run_of_the_largest_answers_takes_bounded_memory() {
     let out = tempfile::tempdir().expect("there is a temporary folder");
     // About 100 replies of 4 MiB.
-    let script = format!(
-        "ulimit -v {}; exec \"$0\" certify codec --case 'codec/describe-configs-request/v4/*' --out \"$1\" -- \"$0\" fake codec --fault bloated",
-        ADDRESS_SPACE >> 10
-    );
-    let output = Command::new("sh")
-        .args(["-c", &script])
-        .arg(binary())
+    let output = crate::capped::capped(ADDRESS_SPACE as usize / 1_024_000, None)
+        .args(["certify", "codec", "--case", "codec/describe-configs-request/v4/*", "--out"])
         .arg(out.path())
+        .args(["--", &binary(), "fake", "codec", "--fault", "bloated"])
         // Each arena takes address space that is never used.
         .env("MALLOC_ARENA_MAX", "1")
         .output()

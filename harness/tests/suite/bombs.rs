@@ -5,19 +5,20 @@ use std::process::{Command, Output, Stdio};
 
 use records::{Codec, OwnedBatch, OwnedRecord};
 
-use crate::binary;
+use crate::capped::capped;
 use crate::corpus::batches::{HEADER, set_checksums, set_length};
 
 const SIZE_LIMIT: &str = "exceed the size limit";
-/// For a refusal: 200 MB of address space, and ten seconds of CPU.
-const TIGHT: &str = "ulimit -v 200000 -t 10";
 
-fn decode(limits: &str, bytes: &[u8], options: &[&str], stdout: Stdio) -> Output {
+/// The limits for a refusal.
+fn tight() -> Command {
+    capped(162, Some(10))
+}
+
+fn decode(mut command: Command, bytes: &[u8], options: &[&str], stdout: Stdio) -> Output {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, bytes).unwrap();
-    let mut command = Command::new("bash");
-    command.args(["-c", &format!("{limits}; exec \"$@\""), "bash", &binary(), "decode"]);
-    command.args(options).arg(format!("@{}", file.path().display())).stdout(stdout).output().unwrap()
+    command.arg("decode").args(options).arg(format!("@{}", file.path().display())).stdout(stdout).output().unwrap()
 }
 
 fn zeros(codec: Codec, count: usize) -> Vec<u8> {
@@ -72,11 +73,11 @@ const PRODUCE: [&str; 6] = ["--request", "--body", "--api", "Produce", "--versio
 fn assert_refused(name: &str, records: &[u8], code: i32, why: &str) {
     let says = |output: &Output| String::from_utf8_lossy(&output.stdout).contains(why);
     for format in ["text", "json"] {
-        let output = decode(TIGHT, records, &["--format", format], Stdio::piped());
+        let output = decode(tight(), records, &["--format", format], Stdio::piped());
         assert!(output.status.code() == Some(code) && says(&output), "{name}, {format}: {output:?}");
     }
     // The request around the records is valid.
-    let output = decode(TIGHT, &produce(records), &[&PRODUCE[..], &["--format", "json"]].concat(), Stdio::piped());
+    let output = decode(tight(), &produce(records), &[&PRODUCE[..], &["--format", "json"]].concat(), Stdio::piped());
     assert!(output.status.success() && says(&output), "{name}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
@@ -105,7 +106,7 @@ fn the_window_of_a_zstd_frame_takes_no_memory() {
     // libzstd has the same limit on a window.
     assert_refused("2 TiB", &batch(Codec::Zstd, &zstd_frame(41, 8000)), 1, "window_size");
     let valid = batch(Codec::Zstd, &[&zeros(Codec::Zstd, 1)[HEADER..], &zstd_frame(27, 0)].concat());
-    let output = decode("ulimit -v 100000", &valid, &[], Stdio::piped());
+    let output = decode(capped(62, None), &valid, &[], Stdio::piped());
     assert!(output.status.success(), "{output:?}");
 }
 
@@ -113,7 +114,7 @@ fn the_window_of_a_zstd_frame_takes_no_memory() {
 fn frames_that_fail_late_use_up_the_limit_of_their_message() {
     let mut frame = zstd_frame(27, 250);
     frame.truncate(frame.len() - 3);
-    let output = decode(TIGHT, &produce(&batch(Codec::Zstd, &frame).repeat(1000)), &PRODUCE, Stdio::piped());
+    let output = decode(tight(), &produce(&batch(Codec::Zstd, &frame).repeat(1000)), &PRODUCE, Stdio::piped());
     assert!(output.status.success() && String::from_utf8_lossy(&output.stdout).contains(SIZE_LIMIT));
 }
 
@@ -124,7 +125,7 @@ fn records_just_within_the_limit_are_printed_in_little_memory() {
     for records in [many, zeros(Codec::Gzip, 20 << 20)] {
         for format in [["--format", "text"], ["--format", "json"]] {
             for (bytes, options) in [(&records, &[][..]), (&produce(&records), &PRODUCE)] {
-                let output = decode("ulimit -v 200000", bytes, &[options, &format].concat(), Stdio::null());
+                let output = decode(capped(162, None), bytes, &[options, &format].concat(), Stdio::null());
                 assert!(output.status.success(), "{options:?} {format:?}: {output:?}");
             }
         }
@@ -134,7 +135,7 @@ fn records_just_within_the_limit_are_printed_in_little_memory() {
 #[test]
 fn a_gzipped_file_is_refused_at_the_limit_of_a_message() {
     let bomb = gzip(&[0xff; 1 << 20]).repeat(2000);
-    let output = decode("ulimit -v 700000 -t 30", &bomb, &["--request"], Stdio::piped());
+    let output = decode(capped(662, Some(30)), &bomb, &["--request"], Stdio::piped());
     assert!(
         output.status.code() == Some(2) && String::from_utf8_lossy(&output.stderr).contains("256 MiB"),
         "{output:?}"

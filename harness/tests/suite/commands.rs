@@ -785,10 +785,9 @@ fn a_long_message_is_shown_without_being_held_as_lines() {
     let input = format!("@{}", file.path().display());
     for format in ["text", "json"] {
         let decode = command(&["decode", "--request", "--format", format, &input]);
-        // The program itself needs 25 MB of address space, or more in the dev profile. This 195 kB message used to add
-        // 50 MB as text and 120 MB as JSON.
-        let mut capped = Command::new("bash");
-        capped.args(["-c", "ulimit -v 60000; exec \"$0\" \"$@\""]).arg(decode.get_program()).args(decode.get_args());
+        // Holding the whole output of this 195 kB message would take 50 MB as text, and 120 MB as JSON.
+        let mut capped = crate::capped::capped(22, None);
+        capped.args(decode.get_args());
         let output = capped.stdin(Stdio::null()).output().expect("bash runs");
         assert!(output.status.success(), "{format}: {}", stderr(&output));
         assert!(stdout(&output).contains("Resources[1799].Configs[7].Value") || format == "text");

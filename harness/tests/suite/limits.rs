@@ -1,12 +1,12 @@
 //! Commands stay within their limits on large input.
 
-use std::process::{Command, Output};
+use std::process::Output;
 
 use codec::wire::write_uvarint;
 
-use crate::binary;
+use crate::capped::capped;
 
-/// Decodes a DeleteGroups body with `count` empty names and then `last`, in 1 GB of address space.
+/// Decodes a DeleteGroups body with `count` empty names and then `last`, in less than 1 GB of address space.
 fn decode_names(count: usize, last: &[u8], options: &[&str]) -> Output {
     let mut body = Vec::new();
     write_uvarint(&mut body, u32::try_from(count + 2).unwrap());
@@ -14,8 +14,8 @@ fn decode_names(count: usize, last: &[u8], options: &[&str]) -> Output {
     body.extend(last);
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, body).unwrap();
-    let mut command = Command::new("sh");
-    command.args(["-c", "ulimit -v 1000000; exec \"$@\"", "sh", &binary(), "decode", "--request", "--body"]);
+    let mut command = capped(962, None);
+    command.args(["decode", "--request", "--body"]);
     command.args(["--api", "DeleteGroups", "--version", "2"]).args(options).arg(format!("@{}", file.path().display()));
     command.output().unwrap()
 }

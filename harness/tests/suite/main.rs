@@ -8,6 +8,7 @@ mod attest;
 mod batches;
 mod bombs;
 mod brokers;
+mod capped;
 mod capture;
 mod client_versions;
 mod commands;

@@ -536,10 +536,9 @@ fn slow_a_broker_of_the_largest_answers_takes_bounded_memory() {
         frame(request, &[&[0, 0][..], &APIS.to_be_bytes(), &apis].concat())
     });
     let out = tempfile::tempdir().unwrap();
-    let script =
-        "ulimit -v 786432; exec \"$0\" certify broker \"$1\" --case broker/api-versions/v0/each-api-once --out \"$2\"";
-    let mut command = Command::new("sh");
-    command.args(["-c", script]).arg(binary()).arg(server.address.to_string()).arg(out.path());
+    let mut command = crate::capped::capped(748, None);
+    command.args(["certify", "broker", &server.address.to_string(), "--case", "broker/api-versions/v0/each-api-once"]);
+    command.arg("--out").arg(out.path());
     // Each arena takes address space that is never used.
     let output = command.env("MALLOC_ARENA_MAX", "1").output().unwrap();
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));

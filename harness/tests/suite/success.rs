@@ -294,8 +294,7 @@ fn a_small_bundle_cannot_exhaust_memory() {
     };
     let verify = |rows: String| {
         craft_bundle(folder.path(), &(lines([run_row(), peer_row()]) + &rows));
-        let mut command = Command::new("sh");
-        finished(command.args(["-c", "ulimit -v 300000; exec \"$0\" verify b.zip", &binary()]).current_dir(&folder))
+        finished(crate::capped::capped(262, None).args(["verify", "b.zip"]).current_dir(&folder))
     };
     // Each row takes about 15 MiB once it is parsed.
     let row = lines([failure(0, json!({ "got": vec![json!({ "a": 0 }); 30_000] }))]);

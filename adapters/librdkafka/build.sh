@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the adapter and the proof with the librdkafka that a Python package in $1 bundles. $2 is its version.
+# Builds the adapter in the current folder, and its proofs, with the librdkafka that a Python package in $1 bundles. $2 is its version.
 set -e
 library=$(find "$1/venv" -name 'librdkafka*.so.1')
 mkdir -p "$1/lib"
@@ -7,6 +7,7 @@ ln -sf "$library" "$1/lib/librdkafka.so"
 printf 'Name: rdkafka\nDescription: librdkafka\nVersion: %s\nLibs: -L%s/lib -lrdkafka\n' "$2" "$1" > "$1/lib/rdkafka.pc"
 export PKG_CONFIG_PATH="$1/lib" RUSTFLAGS="-C link-arg=-Wl,-rpath,$(dirname "$library")"
 cargo build --release --locked --bins --examples --target-dir "$1"
+[ -f proof.c ] || exit 0
 # The package has no header, but the crate with the declarations does.
 crate=$(cargo metadata --locked --format-version 1 | "$1/venv/bin/python" -c '
 import json, sys

@@ -170,25 +170,39 @@ fn perform(asked: &Value) -> Result<Value, (&'static str, String)> {
     }
 }
 
-/// `Json` for structures: each field with its name in the definition.
+/// Makes an object of the fields that are present.
+fn object(fields: &mut [(&str, Option<Value>)]) -> Value {
+    let mut object: Map<_, _> =
+        fields.iter_mut().filter_map(|(name, value)| Some((name.to_string(), value.take()?))).collect();
+    object.retain(|name, value| name != "_tags" || value.as_array().is_some_and(|tags| !tags.is_empty()));
+    Value::Object(object)
+}
+
+/// Sets the field of that name, or returns `None` if there is none.
+type SetField<'s> = &'s mut dyn FnMut(&str, &Value) -> Option<Result<(), String>>;
+
+fn each_field(object: &Value, set: SetField) -> Result<(), String> {
+    for (name, value) in object.as_object().ok_or_else(|| cannot_be(object))? {
+        let result = set(name, value).ok_or_else(|| format!("the library has no field {name}"))?;
+        result.map_err(|why| format!("{name}: {why}"))?;
+    }
+    Ok(())
+}
+
+/// `Json` for structures: each field with its name in the definition. There are hundreds, so the code of each is minimal.
 macro_rules! structures {
     ($($structure:path { $($field:ident $name:literal $kind:ident,)+ })+) => {$(
         impl Json for $structure {
             fn json(&self) -> Value {
-                let mut fields = Map::new();
-                $(fields.extend($kind::json(&self.$field).map(|value| ($name.to_owned(), value)));)+
-                fields.retain(|name, value| name != "_tags" || value.as_array().is_some_and(|tags| !tags.is_empty()));
-                Value::Object(fields)
+                object(&mut [$(($name, $kind::json(&self.$field)),)+])
             }
 
             fn parse(value: &Value) -> Result<Self, String> {
                 let mut structure = Self::default();
-                for (name, value) in value.as_object().ok_or_else(|| cannot_be(value))? {
-                    match name.as_str() {
-                        $($name => structure.$field = $kind::parse(value).map_err(|why| format!("{name}: {why}"))?,)+
-                        _ => return Err(format!("the library has no field {name}")),
-                    }
-                }
+                each_field(value, &mut |name, value| match name {
+                    $($name => Some($kind::set(&mut structure.$field, value)),)+
+                    _ => None,
+                })?;
                 Ok(structure)
             }
         }
@@ -203,8 +217,9 @@ mod plain {
     pub fn json<T: Json>(value: &T) -> Option<Value> {
         Some(value.json())
     }
-    pub fn parse<T: Json>(value: &Value) -> Result<T, String> {
-        T::parse(value)
+    pub fn set<T: Json>(field: &mut T, value: &Value) -> Result<(), String> {
+        *field = T::parse(value)?;
+        Ok(())
     }
 }
 
@@ -216,8 +231,9 @@ mod tagged {
     pub fn json<T: Json>(value: &Option<T>) -> Option<Value> {
         value.as_ref().map(Json::json)
     }
-    pub fn parse<T: Json>(value: &Value) -> Result<Option<T>, String> {
-        T::parse(value).map(Some)
+    pub fn set<T: Json>(field: &mut Option<T>, value: &Value) -> Result<(), String> {
+        *field = Some(T::parse(value)?);
+        Ok(())
     }
 }
 
@@ -306,12 +322,22 @@ impl<T: Json> Json for Option<T> {
     }
 }
 
+// `collect` would compile a chain of iterators for each of hundreds of types.
 impl<T: Json> Json for Vec<T> {
     fn json(&self) -> Value {
-        self.iter().map(Json::json).collect()
+        let mut elements = Vec::new();
+        for element in self {
+            elements.push(element.json());
+        }
+        Value::Array(elements)
     }
     fn parse(value: &Value) -> Result<Self, String> {
-        value.as_array().ok_or_else(|| cannot_be(value))?.iter().map(T::parse).collect()
+        let Value::Array(values) = value else { return Err(cannot_be(value)) };
+        let mut elements = Vec::new();
+        for value in values {
+            elements.push(T::parse(value)?);
+        }
+        Ok(elements)
     }
 }
 

@@ -1,17 +1,18 @@
 //! `results.jsonl`: a run's results, one JSON object per line. Every report is a function of these rows and the cases.
 
+pub(crate) mod attempts;
 mod basis;
 mod blocked_by;
 mod reason;
 mod results;
 mod story;
 
+pub use self::attempts::with_retries;
 pub use self::basis::Basis;
 pub use self::reason::Reason;
 pub use self::results::Results;
 pub use self::story::{Operation, Period, Story, Timeline};
 use crate::format::Format;
-use crate::interrupt::interrupted;
 use crate::secrets::Secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -422,81 +423,9 @@ pub const EVIDENCE_KEPT: usize = 192 << 10;
 pub const SENTENCE_KEPT: usize = 4 << 10;
 
 impl Outcome {
-    /// Whether this is a lost connection or a timeout, which a bad network or a busy machine could cause. Crashes,
-    /// hangs and excessive memory use of codecs and clients do not count.
-    fn is_cut_off(&self) -> bool {
-        let hangs = self.role == Role::Broker && self.class == Some(Class::Hang);
-        let timed_out = self.reason == Some(Reason::TimedOut);
-        self.gave_up() || hangs || timed_out || matches!(self.class, Some(Class::NoAnswer | Class::Closed))
-    }
-
-    /// Whether the fault may be transient, so that the case is retried. This applies to most faults of a broker:
-    /// changes propagate with a delay, so a response can be briefly wrong on a busy machine. It also applies to wrong
-    /// bytes from a client, because a port scanner may have sent them to the scripted broker, and to the end of a client's
-    /// process, which an earlier case in that process may have caused.
-    pub fn may_be_chance(&self) -> bool {
-        let by_stranger = self.role == Role::Client && self.class == Some(Class::WrongBytes);
-        let is_uncertain = self.role == Role::Broker || by_stranger || self.ends_client() || self.is_cut_off();
-        self.blames() && !self.breaks_protocol() && is_uncertain
-    }
-
-    pub(crate) fn ends_client(&self) -> bool {
-        self.role == Role::Client && matches!(self.class, Some(Class::Crash | Class::Memory))
-    }
-
-    /// Whether a broker sent a response that no delay or load can explain, such as one that does not decode. Once is
-    /// enough to break a client, so no retry forgives it.
-    pub fn breaks_protocol(&self) -> bool {
-        self.blames() && self.always_must && !self.is_cut_off() && self.severity != Some(1)
-    }
-
     /// Whether it fails the run.
     pub fn is_new_failure(&self) -> bool {
         matches!(self.verdict, Verdict::Fail | Verdict::UnexpectedPass) && !self.in_baseline
-    }
-
-    /// Whether the connection was lost, or a client gave up soon. A busy machine can cause that twice in a row.
-    fn is_quick_to_retry(&self) -> bool {
-        self.class == Some(Class::Closed) || self.gave_up() && self.elapsed_ms < 2000
-    }
-
-    /// Whether a client reported a failed call, as it does after a timeout.
-    fn gave_up(&self) -> bool {
-        self.role == Role::Client && self.class == Some(Class::TooStrict)
-    }
-
-    fn blames(&self) -> bool {
-        matches!(self.verdict, Verdict::Fail | Verdict::Differs)
-    }
-
-    /// Whether both outcomes have the same verdict, class and detail.
-    pub fn is_like(&self, other: &Outcome) -> bool {
-        (self.verdict, self.class, &self.detail) == (other.verdict, other.class, &other.detail)
-    }
-
-    /// Combines an outcome with its retry. Returns `second` if they agree, and otherwise `flaky` with both judgements.
-    /// A retry that is `not-run` is ignored.
-    pub fn repeated(self, second: Outcome) -> Outcome {
-        if second.verdict == Verdict::NotRun {
-            return self;
-        }
-        if (self.verdict, self.class) == (second.verdict, second.class) {
-            return second;
-        }
-        let detail = second.detail.as_deref().map(|detail| format!(": {detail}")).unwrap_or_default();
-        let first = First { verdict: self.verdict, class: self.class, got: self.got, detail: self.detail };
-        Outcome {
-            verdict: Verdict::Flaky,
-            class: None,
-            severity: None,
-            sent: second.sent.or(self.sent),
-            given: second.given.or(self.given),
-            want: second.want.or(self.want),
-            detail: Some(format!("a retry had a different result{detail}")),
-            reason: None,
-            first: Some(Box::new(first)),
-            ..second
-        }
     }
 
     /// Redacts secrets from the expected and actual results, the path and the details.
@@ -576,33 +505,6 @@ impl Outcome {
     }
 }
 
-/// The maximum number of attempts after faults that are quick to retry. A long timeout gets two attempts.
-const RUNS: usize = 4;
-
-/// Judges a case, and retries it if the fault may be transient. A fault that does not recur is `flaky`. `judge` also
-/// returns whether the peer is lost, which ends the retries.
-pub fn with_retries(judge: &mut dyn FnMut() -> (Outcome, bool)) -> Outcome {
-    let (first, lost) = judge();
-    if lost || !first.may_be_chance() {
-        return first;
-    }
-    let (mut second, mut lost) = judge();
-    for _ in 2..RUNS {
-        if lost || !second.may_be_chance() || !second.is_quick_to_retry() {
-            break;
-        }
-        (second, lost) = judge();
-    }
-    // The crash has ended the process, so the next attempt gets a fresh one. A session has already made that attempt.
-    if !lost && second.ends_client() && !first.ends_client() && !first.case.contains("/session-") {
-        let (fresh, _) = judge();
-        return if fresh.ends_client() { fresh } else { second.repeated(fresh) };
-    }
-    // A lost peer has already been confirmed, and other faults do not count as transient on a retry.
-    let certain = second.blames() && (lost || !second.is_cut_off());
-    if certain || second.verdict == Verdict::HarnessError || interrupted() { second } else { first.repeated(second) }
-}
-
 /// Limits evidence to `most` bytes, and also returns its estimated memory use. A two-byte JSON value needs about a
 /// hundred bytes when parsed, so even short evidence may have to become a string.
 fn bounded(json: Json, most: usize) -> (Json, usize) {
@@ -660,6 +562,9 @@ pub struct Done {
     pub elapsed_ms: u64,
     /// Whether the peer was lost after this check.
     pub lost: bool,
+    /// Whether other cases ran on the same broker meanwhile.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub in_parallel: bool,
     /// The input for the role's judge, or null if there was nothing to record.
     pub record: Json,
 }
@@ -674,6 +579,7 @@ impl Done {
             sends,
             elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
             lost,
+            in_parallel: false,
             record: Secrets::of_environment().blanked_json(record),
         }
     }
@@ -684,126 +590,11 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn outcome(got: Json, detail: String) -> Outcome {
+    pub(super) fn outcome(got: Json, detail: String) -> Outcome {
         let row = json!({ "peer": "p@1", "role": "codec", "message": "M", "api": "M", "version": 0, "case": "c",
             "op": "decode", "level": "must", "verdict": "fail", "class": null, "severity": null, "elapsed_ms": 0,
             "at": { "path": detail, "offset": 1, "length": 2 }, "got": got, "detail": detail });
         serde_json::from_value(row).unwrap()
-    }
-
-    #[test]
-    fn a_case_that_is_judged_differently_when_repeated_is_flaky_and_keeps_both() {
-        let lost =
-            || Outcome { class: Some(Class::Closed), ..outcome(json!("closed"), "the connection was lost".to_owned()) };
-        let passed = Outcome { verdict: Verdict::Pass, got: None, detail: None, ..outcome(json!(0), String::new()) };
-        assert!(lost().may_be_chance() && !passed.may_be_chance());
-        assert_eq!(lost().repeated(lost()), lost());
-        let flaky = lost().repeated(passed);
-        assert_eq!((flaky.verdict, flaky.class), (Verdict::Flaky, None));
-        let first = flaky.first.unwrap();
-        assert_eq!(
-            (first.verdict, first.class, first.got),
-            (Verdict::Fail, Some(Class::Closed), Some("closed".into()))
-        );
-        let wrong = Outcome { class: Some(Class::WrongValue), ..lost() };
-        assert!(!wrong.may_be_chance(), "a wrong value is not transient");
-        let bytes = Outcome { role: Role::Client, class: Some(Class::WrongBytes), ..lost() };
-        assert!(bytes.may_be_chance(), "a stranger may have sent them");
-        assert_eq!(lost().repeated(wrong).verdict, Verdict::Flaky);
-        assert_eq!(lost().repeated(Outcome { verdict: Verdict::NotRun, ..lost() }), lost());
-    }
-
-    #[test]
-    fn blamed_is_what_shows_again() {
-        let of = |verdict, class| Outcome { verdict, class, ..outcome(json!(0), String::new()) };
-        let fail = |class| of(Verdict::Fail, Some(class));
-        let pass = || of(Verdict::Pass, None);
-        // Arguments: the outcome of each attempt, whether the last one loses the peer, and the expected verdict, class
-        // and number of attempts.
-        let check = |runs: Vec<Outcome>, lost: bool, due: (Verdict, Option<Class>, usize)| {
-            let (mut count, last) = (0, runs.len());
-            let outcome = with_retries(&mut || {
-                count += 1;
-                (runs[count - 1].clone(), lost && count == last)
-            });
-            assert_eq!((outcome.verdict, outcome.class, count), due);
-        };
-        use Class::{Closed, Crash, Hang, NoAnswer, WrongValue};
-        check(vec![pass()], false, (Verdict::Pass, None, 1));
-        check(vec![fail(WrongValue)], false, (Verdict::Fail, Some(WrongValue), 1));
-        check(vec![fail(NoAnswer), pass()], false, (Verdict::Flaky, None, 2));
-        check(vec![fail(NoAnswer), fail(NoAnswer)], false, (Verdict::Fail, Some(NoAnswer), 2));
-        check(vec![fail(Closed), fail(Closed), fail(Closed), pass()], false, (Verdict::Flaky, None, 4));
-        check(vec![fail(Closed); 4], false, (Verdict::Fail, Some(Closed), 4));
-        let gave_up = |elapsed_ms| Outcome { role: Role::Client, elapsed_ms, ..fail(Class::TooStrict) };
-        check(vec![gave_up(1000), gave_up(1000), pass()], false, (Verdict::Flaky, None, 3));
-        check(vec![gave_up(5000); 2], false, (Verdict::Fail, Some(Class::TooStrict), 2));
-        // Not transient: a different fault on the retry, or a peer that is lost for good.
-        check(vec![fail(Closed), fail(Crash)], false, (Verdict::Fail, Some(Crash), 2));
-        check(vec![fail(Hang)], true, (Verdict::Fail, Some(Hang), 1));
-        // A codec that hangs once is to blame. A broker may have been cut off.
-        check(vec![fail(Hang)], false, (Verdict::Fail, Some(Hang), 1));
-        let cut_off = Outcome { role: Role::Broker, ..fail(Hang) };
-        check(vec![cut_off, pass()], false, (Verdict::Flaky, None, 2));
-        check(vec![fail(Closed), fail(Hang)], true, (Verdict::Fail, Some(Hang), 2));
-        // A broker may have been late with a change.
-        let wrong = Outcome { role: Role::Broker, ..fail(WrongValue) };
-        check(vec![wrong.clone(), pass()], false, (Verdict::Flaky, None, 2));
-        check(vec![wrong.clone(), wrong], false, (Verdict::Fail, Some(WrongValue), 2));
-        // A client that timed out.
-        let gave_up = Outcome { role: Role::Client, ..fail(Class::TooStrict) };
-        check(vec![gave_up, pass()], false, (Verdict::Flaky, None, 2));
-    }
-
-    #[test]
-    fn the_end_of_a_client_counts_only_if_a_fresh_process_has_it() {
-        let pass = Outcome { role: Role::Client, verdict: Verdict::Pass, ..outcome(json!(0), String::new()) };
-        let [crash, memory, stall] = [Class::Crash, Class::Memory, Class::NoAnswer].map(|class| Outcome {
-            verdict: Verdict::Fail,
-            class: Some(class),
-            ..pass.clone()
-        });
-        let (session, call) = ("client/fetch/v4/session-consumer", "client/fetch/v4/records");
-        for (case, attempts, due) in [
-            (session, vec![&crash, &crash], Verdict::Fail),
-            (session, vec![&crash, &pass], Verdict::Flaky),
-            (session, vec![&stall, &crash], Verdict::Fail),
-            (call, vec![&crash, &memory], Verdict::Fail),
-            (call, vec![&memory, &pass], Verdict::Flaky),
-            (call, vec![&stall, &crash, &crash], Verdict::Fail),
-            (call, vec![&stall, &crash, &stall], Verdict::Flaky),
-        ] {
-            let mut attempts = attempts.into_iter().map(|one| Outcome { case: case.to_owned(), ..one.clone() });
-            assert_eq!(with_retries(&mut || (attempts.next().unwrap(), false)).verdict, due);
-            assert!(attempts.next().is_none());
-        }
-    }
-
-    #[test]
-    fn no_retry_forgives_a_response_that_breaks_the_protocol() {
-        let pass = Outcome { role: Role::Broker, verdict: Verdict::Pass, ..outcome(json!(0), String::new()) };
-        let fail = |class: Class| Outcome {
-            verdict: Verdict::Fail,
-            class: Some(class),
-            severity: Some(class.severity()),
-            always_must: true,
-            ..pass.clone()
-        };
-        let verdict = |attempts: Vec<Outcome>| {
-            let mut attempts = attempts.into_iter();
-            with_retries(&mut || (attempts.next().unwrap(), false)).verdict
-        };
-        // A wrong correlation id, a body that does not decode, and a leaked secret.
-        for class in [Class::WrongAnswer, Class::WrongBytes, Class::WrongValue] {
-            assert_eq!(verdict(vec![fail(class), pass.clone()]), Verdict::Fail, "{class:?}");
-            assert_eq!(verdict(vec![fail(Class::Closed), fail(class), pass.clone()]), Verdict::Fail, "{class:?}");
-            let of_case = Outcome { always_must: false, ..fail(class) };
-            assert_eq!(verdict(vec![of_case, pass.clone()]), Verdict::Flaky, "{class:?}");
-        }
-        // A busy machine or a bad network can cause these.
-        for class in [Class::Closed, Class::NoAnswer, Class::Hang] {
-            assert_eq!(verdict(vec![fail(class), pass.clone()]), Verdict::Flaky, "{class:?}");
-        }
     }
 
     #[test]

@@ -11,7 +11,8 @@ use crate::codecs::{self, Vector, judge::Observation};
 use crate::judge::{Judgement, outcome_of};
 use crate::record::{self, Line, Recorder};
 use crate::rows::Done;
-use crate::rows::{Peer, Results, Role, Run, Verdict, with_retries};
+use crate::rows::attempts::{self, Attempt, Ran};
+use crate::rows::{Peer, Results, Role, Run, Verdict};
 use crate::secrets::Secrets;
 use crate::session::mark;
 use crate::{brokers, clients, output};
@@ -145,22 +146,17 @@ impl<'c> Judge<'c> {
                 return;
             };
             let mut is_stale = false;
-            recorder.outcome(with_retries(&mut || {
-                let (judgement, elapsed_ms, lost) = match runs.next() {
-                    Some(done) => {
-                        let judged = self.judge(role, &done, facts, &mut secrets);
-                        is_stale |= judged.is_err();
-                        (
-                            judged.unwrap_or_else(|why| Judgement::of(Verdict::NotRun, format!("{why}"))),
-                            done.elapsed_ms,
-                            done.lost,
-                        )
-                    }
-                    None => (Judgement::of(Verdict::NotRun, "the recorded run did not retry this check"), 0, true),
-                };
-                let elapsed = Duration::from_millis(elapsed_ms);
-                (outcome_of(subject.clone(), &peer, judgement, run.level, elapsed), lost)
-            }));
+            let mut all = Vec::new();
+            for done in runs {
+                let judged = self.judge(role, &done, facts, &mut secrets);
+                is_stale |= judged.is_err();
+                let judgement = judged.unwrap_or_else(|why| Judgement::of(Verdict::NotRun, why.to_string()));
+                let elapsed = Duration::from_millis(done.elapsed_ms);
+                let outcome = outcome_of(subject.clone(), &peer, judgement, run.level, elapsed);
+                let ran = if done.in_parallel { Ran::InParallel } else { Ran::Alone };
+                all.push(Attempt { outcome, ran, is_lost: done.lost });
+            }
+            recorder.outcome(attempts::settle(&all));
             stale += usize::from(is_stale);
         };
         for line in lines {

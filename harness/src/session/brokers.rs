@@ -1,14 +1,15 @@
 //! Schedules the cases of one broker.
 //!
 //! Cases that touch only their own topics and groups run in parallel first. A case that does not pass there runs again
-//! alone, because another case may have disturbed it. All other cases run alone.
+//! alone, because another case may have disturbed it. Both attempts count. All other cases run alone.
 
 use super::{Session, others_go_on, show_case};
 use crate::brokers::live::{LiveBroker, Settings, Target};
 use crate::brokers::{Case, Consent};
 use crate::parallel::{in_parts, locked};
 use crate::peer::{self, PeerVersion};
-use crate::rows::{Done, Outcome, Peer, Role, with_retries};
+use crate::rows::attempts::{self, Attempt, Ran};
+use crate::rows::{Done, Outcome, Peer, Role};
 use crate::secrets::Secrets;
 use codec::ApiVersion;
 use indicatif::ProgressBar;
@@ -29,8 +30,10 @@ const PARALLEL: [Consent; 2] = [Consent::Describe, Consent::Writes];
 pub(super) struct Check<'c> {
     case: &'c Case,
     version: ApiVersion,
-    /// Its outcome in the parallel phase, if it did not pass there.
-    parallel_outcome: Option<Outcome>,
+    /// Its attempt in the parallel phase, if it had one.
+    parallel: Option<Attempt>,
+    /// The transcript of each attempt, if the run is recorded.
+    transcripts: RefCell<Vec<Done>>,
     /// The last confirmed outcome of the same case at another version.
     other_version: Arc<Mutex<Option<Outcome>>>,
 }
@@ -63,7 +66,13 @@ pub(super) fn checks<'c>(session: &'c Session) -> impl Iterator<Item = Check<'c>
     cases.sort_by_cached_key(|case| (case.kills(), case.needs().last().copied(), case.is_malformed()));
     let checks = cases.into_iter().flat_map(|case| {
         let shared = Arc::default();
-        let check = move |version| Check { case, version, parallel_outcome: None, other_version: Arc::clone(&shared) };
+        let check = move |version| Check {
+            case,
+            version,
+            parallel: None,
+            transcripts: RefCell::default(),
+            other_version: Arc::clone(&shared),
+        };
         case.head.versions.iter().map(check)
     });
     checks.filter(|check| session.selected.contains(&check.case.head.id(check.version)))
@@ -207,16 +216,16 @@ impl<'s> Schedule<'s> {
                     && broker.given_up().is_none()
                     && let Some(check) = pop(&checks)
                 {
-                    let transcripts = RefCell::default();
-                    let (outcome, _) = self.attempt(&broker, &check, &transcripts);
+                    let attempt = self.attempt(&broker, &check, Ran::InParallel);
+                    let outcome = &attempt.outcome;
                     let glob = outcome.case.replacen(&format!("/v{}/", check.version), "/*/", 1);
                     let runs_away = !outcome.verdict.is_expected() && !broker.is_external() && broker.runs_away();
-                    // No other case can cause a response that breaks the protocol, unless it ends the broker.
-                    if outcome.verdict.is_expected() || outcome.breaks_protocol() && !broker.is_gone() {
+                    if attempts::next(std::slice::from_ref(&attempt)).is_none() {
                         show_case(self.bar, &self.peer, &outcome.case);
-                        self.record(&broker, outcome, transcripts.take());
+                        self.record(&broker, attempts::settle(&[attempt]), check.transcripts.take());
                     } else {
-                        retries.push(Check { parallel_outcome: Some(outcome), ..check });
+                        self.learn_secrets(&broker, &mut locked(&self.secrets));
+                        retries.push(Check { parallel: Some(attempt), ..check });
                     }
                     if runs_away || broker.is_gone() || is_lost() {
                         locked(&suspects).insert(glob);
@@ -243,25 +252,25 @@ impl<'s> Schedule<'s> {
             let Some(check) = next.take().or_else(|| pop(&self.serial)) else { break };
             given_up = now;
             show_case(self.bar, &self.peer, &check.case.head.id(check.version));
-            let (waits, transcripts) = (broker.waits(), RefCell::default());
-            let first = self.attempt(broker, &check, &transcripts);
-            // An earlier case may have caused the memory growth, so retry on a fresh process.
-            let runs_away = !first.0.verdict.is_expected() && (turn.may_start)() && broker.runs_away();
+            let waits = broker.waits();
+            let first = self.attempt(broker, &check, Ran::Alone);
+            // An earlier case may have caused the memory growth, so start again on a fresh process.
+            let runs_away = !first.outcome.verdict.is_expected() && (turn.may_start)() && broker.runs_away();
             if runs_away && number > 0 {
+                check.transcripts.borrow_mut().pop();
                 *next = Some(check);
                 break;
             }
-            // The same outcome in the parallel phase or at another version rules out a transient fault.
-            let is_confirmed =
-                check.parallel_outcome.iter().chain(&*locked(&check.other_version)).any(|seen| seen.is_like(&first.0));
+            // The same outcome at another version rules out a transient fault.
+            let is_confirmed = locked(&check.other_version).as_ref().is_some_and(|seen| seen.is_like(&first.outcome));
+            let so_far: Vec<Attempt> = check.parallel.iter().cloned().chain([first]).collect();
             let outcome = if is_confirmed || runs_away {
-                first.0
+                attempts::settle(&so_far)
             } else {
-                let mut first = Some(first);
-                with_retries(&mut || first.take().unwrap_or_else(|| self.attempt(broker, &check, &transcripts)))
+                attempts::run(so_far, &mut |ran| self.attempt(broker, &check, ran))
             };
             locked(&check.other_version).replace(outcome.clone());
-            self.record(broker, outcome, transcripts.take());
+            self.record(broker, outcome, check.transcripts.take());
             self.session.warn_of_waits(&self.peer, waits, broker.waits());
             if runs_away {
                 break;
@@ -270,19 +279,25 @@ impl<'s> Schedule<'s> {
         given_up
     }
 
-    /// Runs a check once, and adds its transcript if the run is recorded. Also returns whether the broker is lost.
-    fn attempt(&self, broker: &LiveBroker, check: &Check, transcripts: &RefCell<Vec<Done>>) -> (Outcome, bool) {
-        let keep = |done| transcripts.borrow_mut().push(done);
-        broker.judge(check.case, check.version, self.session.recorder.keeps().then_some(&keep))
+    /// Runs a check once, and adds its transcript if the run is recorded.
+    fn attempt(&self, broker: &LiveBroker, check: &Check, ran: Ran) -> Attempt {
+        let keep = |done| check.transcripts.borrow_mut().push(Done { in_parallel: ran == Ran::InParallel, ..done });
+        let (outcome, is_lost) =
+            broker.judge(check.case, check.version, self.session.recorder.keeps().then_some(&keep));
+        Attempt { outcome, ran, is_lost }
     }
 
     fn record(&self, broker: &LiveBroker, outcome: Outcome, transcripts: Vec<Done>) {
         let mut secrets = locked(&self.secrets);
         self.session.recorder.exchanged(&self.peer, broker.facts(), transcripts);
-        if secrets.merge(&broker.secrets()) {
-            self.redact_earlier_rows(&secrets);
-        }
+        self.learn_secrets(broker, &mut secrets);
         self.session.recorder.outcome(outcome.without(&secrets));
+    }
+
+    fn learn_secrets(&self, broker: &LiveBroker, secrets: &mut Secrets) {
+        if secrets.merge(&broker.secrets()) {
+            self.redact_earlier_rows(secrets);
+        }
     }
 
     /// A broker may show a value long before it marks that value as sensitive.
@@ -298,7 +313,7 @@ impl<'s> Schedule<'s> {
 fn processes_for(checks: &Queue) -> usize {
     const MOST: usize = 4;
     const WORTH_A_PROCESS_MS: u64 = 30_000;
-    let waits: u64 = checks.iter().filter_map(|check| Some(check.parallel_outcome.as_ref()?.elapsed_ms)).sum();
+    let waits: u64 = checks.iter().filter_map(|check| Some(check.parallel.as_ref()?.outcome.elapsed_ms)).sum();
     usize::try_from(waits / WORTH_A_PROCESS_MS).unwrap_or(MOST).clamp(1, MOST)
 }
 

@@ -10,10 +10,21 @@ use super::{Session, show_case};
 use crate::clients::sessions::{self, Abilities, SessionCase};
 use crate::judge::outcome_of;
 use crate::peer::{Adapter, Answer, Launch};
-use crate::rows::{Done, Op, Role, with_retries};
+use crate::rows::attempts::{self, Attempt, Ran};
+use crate::rows::{Done, Op, Role};
 
 fn warm_up(abilities: &Abilities, adapter: &mut Adapter) -> bool {
     sessions::warm_up(abilities, &mut |message, limit| adapter.call(message, limit))
+}
+
+/// Returns how the retry will run. A start is slow, so a process that still works stays, unless a fresh one is `wanted`.
+fn prepare_retry(abilities: &Abilities, adapter: &mut Adapter, wanted: Ran) -> Ran {
+    if wanted != Ran::InFreshProcess && adapter.is_running() && warm_up(abilities, adapter) {
+        return wanted;
+    }
+    adapter.end_process();
+    warm_up(abilities, adapter);
+    Ran::InFreshProcess
 }
 
 impl Session<'_> {
@@ -69,31 +80,20 @@ impl Session<'_> {
             let judgement = sessions::judge(case, version, &record);
             (outcome_of(subject, name, judgement, self.plan.level, elapsed), record, elapsed)
         };
-        let retry = |adapter: &mut Adapter| {
-            // A start is slow, so a process that still works gets the retry.
-            if adapter.is_running() && warm_up(abilities, adapter) {
-                let again = attempt(Some(adapter));
-                // What an earlier client has left in the process could crash it.
-                if !again.0.ends_client() {
-                    return again;
-                }
+        let mut kept = Vec::new();
+        let mut is_retry = false;
+        let outcome = attempts::run(Vec::new(), &mut |mut ran| {
+            if is_retry && let Some(adapter) = adapter.as_deref_mut() {
+                ran = prepare_retry(abilities, adapter, ran);
             }
-            adapter.end_process();
-            warm_up(abilities, adapter);
-            attempt(Some(adapter))
-        };
-        let (mut kept, mut is_retry) = (Vec::new(), false);
-        let outcome = with_retries(&mut || {
-            let (outcome, record, elapsed) = match (adapter.as_deref_mut(), std::mem::replace(&mut is_retry, true)) {
-                (Some(adapter), true) => retry(adapter),
-                (adapter, _) => attempt(adapter),
-            };
+            is_retry = true;
+            let (outcome, record, elapsed) = attempt(adapter.as_deref_mut());
             let lost = adapter.as_ref().is_some_and(|adapter| adapter.given_up().is_some());
             if self.recorder.keeps() {
                 let (id, sends) = (case.head.id(version), case.head.sends.clone());
                 kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));
             }
-            (outcome, lost)
+            Attempt { outcome, ran, is_lost: lost }
         });
         self.recorder.repeated(Role::Client, name, kept);
         self.recorder.outcome(outcome);

@@ -3,17 +3,16 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 
 use codec::{ApiVersion, Protocol};
 
 use super::{Client, Drive, Record, run};
 use crate::clients::derived::{self, Baseline};
 use crate::clients::{ClientCase, judge};
+use crate::judge::{Judgement, outcome_of};
 use crate::parallel::locked;
-use crate::rows::{Reason, UNPASSED_BASE, Verdict};
-
-/// How often a baseline may fail before it blocks its cases. A busy machine can make a client time out.
-const ATTEMPTS: usize = 3;
+use crate::rows::{Level, Op, Reason, UNPASSED_BASE, Verdict, with_retries};
 
 /// The verdict and the reason for the cases that a baseline blocks, or `None` if the client passes it.
 type Blocked = Option<(Verdict, String, Option<Reason>)>;
@@ -41,19 +40,20 @@ pub(super) fn blocked(
     let id = unchanged.head.id(version);
     let once = locked(&client.baselines.0).entry(id.clone()).or_default().clone();
     let blocked = once.get_or_init(|| {
-        for _ in 0..ATTEMPTS {
-            let judgement = judge(protocol, &unchanged, version, &run(protocol, &unchanged, version, client, drive));
-            match judgement.verdict {
-                Verdict::Pass => return None,
-                Verdict::Fail => {}
-                other => return Some((other, judgement.detail.unwrap_or_default(), judgement.reason)),
+        let mut last = Judgement::pass();
+        with_retries(&mut || {
+            last = judge(protocol, &unchanged, version, &run(protocol, &unchanged, version, client, drive));
+            let subject = unchanged.head.subject(protocol, version, Op::Drive);
+            (outcome_of(subject, &client.name, last.clone(), Level::Must, Duration::ZERO), false)
+        });
+        match last.verdict {
+            Verdict::Pass => None,
+            Verdict::Fail => {
+                let why = format!("{UNPASSED_BASE}{id}, which has the response without the change");
+                Some((Verdict::NotRun, why, Some(Reason::BaseFailed)))
             }
+            other => Some((other, last.detail.unwrap_or_default(), last.reason)),
         }
-        Some((
-            Verdict::NotRun,
-            format!("{UNPASSED_BASE}{id}, which has the response without the change"),
-            Some(Reason::BaseFailed),
-        ))
     });
     blocked.clone().map(|(verdict, why, reason)| match reason {
         Some(reason) => Record::Skipped(verdict, why, reason),

@@ -4,6 +4,7 @@ use crate::output;
 use rustix::time::{ClockId, clock_gettime};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
+use std::cell::Cell;
 use std::io;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -16,8 +17,9 @@ const ONE_WISH: Duration = Duration::from_millis(500);
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// Returns whether a termination signal has arrived. If so, finish the current case and write the results so far.
+/// A thread that cleans up a user's broker does not see the signal.
 pub fn interrupted() -> bool {
-    INTERRUPTED.load(Ordering::Relaxed)
+    INTERRUPTED.load(Ordering::Relaxed) && CLEANUPS.get() == 0
 }
 
 /// Installs the signal handlers. The first Ctrl-C, SIGTERM or SIGHUP sets [`interrupted`]. A second one exits
@@ -70,6 +72,28 @@ impl Hold {
 impl Drop for Hold {
     fn drop(&mut self) {
         HOLDS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+thread_local! {
+    static CLEANUPS: Cell<usize> = const { Cell::new(0) };
+}
+
+/// While one exists, its thread waits and retries as if no Ctrl-C had come. A second Ctrl-C still ends the process.
+pub(crate) struct Cleanup {
+    _hold: Hold,
+}
+
+impl Cleanup {
+    pub fn begin() -> Cleanup {
+        CLEANUPS.set(CLEANUPS.get() + 1);
+        Cleanup { _hold: Hold::new() }
+    }
+}
+
+impl Drop for Cleanup {
+    fn drop(&mut self) {
+        CLEANUPS.set(CLEANUPS.get() - 1);
     }
 }
 

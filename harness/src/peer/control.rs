@@ -1,12 +1,12 @@
 //! Breaks and heals the nodes of a cluster: those that the suite started, or the user's through a command.
 
 use std::fmt::Debug;
-use std::process::Command;
-use std::time::Duration;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 
-use super::process::Guarded;
 use crate::files;
 
 /// How long the user's command may take.
@@ -87,22 +87,33 @@ impl ByCommand {
         Ok(self.0.iter().cloned().chain(more).collect())
     }
 
-    /// Ctrl-C does not end the command, because a half-done action may not be reversible.
+    /// Ctrl-C does not end the command, because a half-done action may not be reversible. The command has no supervisor,
+    /// which would kill the node that `start` leaves running.
     fn run(&self, action: &str, node: &NodeAddress) -> anyhow::Result<()> {
         let (words, log) = (self.words(action, node)?, tempfile::NamedTempFile::new()?);
         let command = shell_words::join(&words);
-        let mut process = Guarded::spawn_logged(Command::new(&words[0]).args(&words[1..]), log.reopen()?)
-            .with_context(|| format!("starting {command}"))?;
-        match process.end(COMMAND_DEADLINE) {
+        let output = log.reopen()?;
+        let mut process = Command::new(&words[0]);
+        process.args(&words[1..]).process_group(0).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
+        match wait_for(process.spawn().with_context(|| format!("starting {command}"))?)? {
             Some(status) if status.success() => Ok(()),
             Some(status) => {
                 let said = files::end_of_log(log.path()).unwrap_or_default();
                 let last = said.lines().rfind(|line| !line.trim().is_empty()).map(|line| format!(": {line}"));
                 bail!("{command} ended with {status}{}", last.unwrap_or_default())
             }
-            None => bail!("{command} did not finish within {} s", COMMAND_DEADLINE.as_secs()),
+            None => bail!("{command} did not finish within {} s, and is still running", COMMAND_DEADLINE.as_secs()),
         }
     }
+}
+
+/// Returns `None` if the command outlasts its time. It then lives on, because it may have become the user's node.
+fn wait_for(mut command: Child) -> std::io::Result<Option<ExitStatus>> {
+    let started = Instant::now();
+    while command.try_wait()?.is_none() && started.elapsed() < COMMAND_DEADLINE {
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    command.try_wait()
 }
 
 impl Control for ByCommand {
@@ -126,6 +137,19 @@ impl Control for ByCommand {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_process_that_the_command_starts_lives_on() {
+        let folder = tempfile::tempdir().unwrap();
+        let sign = folder.path().join("alive");
+        let control = ByCommand::new(&format!("sh -c '(sleep 1; touch \"$0\") &' '{}'", sign.display())).unwrap();
+        control.heal(Outage::Kill, &NodeAddress { id: 1, host: "localhost".to_owned(), port: 1 }).unwrap();
+        let started = Instant::now();
+        while !sign.exists() {
+            assert!(started.elapsed() < Duration::from_secs(30), "the process was killed");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
 
     #[test]
     fn a_host_that_a_shell_would_run_reaches_no_command() {

@@ -71,23 +71,28 @@ impl<'n> Nodes<'n> {
             victim = (victim + 1 + choose(count - 1)) % count;
             let node = &self.entry.nodes[victim as usize];
             let of = stage.log.note(SUITE, fault.outage().map(|_| node.id), Op::Fault { what: word(fault) });
+            let mut recover = || self.await_recovery(&mut drivers, whole, fault);
             match (fault.outage(), &self.control) {
                 (Some(outage), Some(control)) => {
-                    self.break_and_heal(&**control, outage, node, || {
-                        stage.sleep(Duration::from_millis(1000 + choose(11_000)))
-                    })?;
+                    let meanwhile = || stage.sleep(Duration::from_millis(1000 + choose(11_000)));
+                    self.break_and_heal(&**control, outage, node, meanwhile, recover)?;
                 }
-                _ => self.move_leaders(stage, &mut choose),
+                _ => {
+                    self.move_leaders(stage, &mut choose);
+                    recover()?;
+                }
             }
-            let is_whole = Health::wait(&mut drivers, Instant::now() + RECOVERY, |now| now.is_as_whole_as(whole));
-            anyhow::ensure!(
-                is_whole,
-                "the cluster was not whole again {} s after the fault `{}`",
-                RECOVERY.as_secs(),
-                word(fault)
-            );
             stage.log.note(SUITE, None, Op::Healed { of });
         }
+        Ok(())
+    }
+
+    /// Waits until the cluster is whole again. For a node of the user, it also waits after Ctrl-C.
+    fn await_recovery(&self, drivers: &mut [Driver], whole: Health, fault: Fault) -> anyhow::Result<()> {
+        let _cleanup = self.unhealed.exists().then(interrupt::Cleanup::begin);
+        let is_whole = Health::wait(drivers, Instant::now() + RECOVERY, |now| now.is_as_whole_as(whole));
+        let seconds = RECOVERY.as_secs();
+        anyhow::ensure!(is_whole, "the cluster was not whole again {seconds} s after the fault `{}`", word(fault));
         Ok(())
     }
 
@@ -100,13 +105,15 @@ impl<'n> Nodes<'n> {
         is_whole.then_some(whole).context("a node is down or a replica is out of sync, so the suite breaks no node")
     }
 
-    /// Heals the node even if causing the outage failed halfway, and after Ctrl-C.
+    /// Heals the node even if causing the outage failed halfway, and after Ctrl-C. The remedy stays on file until the
+    /// node is back.
     fn break_and_heal(
         &self,
         control: &dyn Control,
         outage: Outage,
         node: &NodeAddress,
         meanwhile: impl FnOnce(),
+        recover: impl FnOnce() -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let remedy = control.remedy(outage, node);
         if let Some(remedy) = &remedy {
@@ -115,7 +122,7 @@ impl<'n> Nodes<'n> {
         }
         let _hold = remedy.as_ref().map(|_| interrupt::Hold::new());
         let caused = control.cause(outage, node).map(|()| meanwhile());
-        match (control.heal(outage, node), remedy) {
+        match (control.heal(outage, node).and_then(|()| recover()), remedy) {
             (Ok(()), _) => drop(std::fs::remove_file(&self.unhealed)),
             (Err(why), Some(remedy)) => {
                 output::tell(format_args!("node {} may still be out of service. To heal it, run: {remedy}", node.id));

@@ -18,23 +18,27 @@ const LIBRDKAFKA: [(&str, &str); 10] = [
     ("ssl.key.pem", "ssl.keystore.key"),
 ];
 
-/// Returns the settings of a file, as `Properties.load` and Kafka read them. Values are trimmed.
+/// Returns the settings of a file, as `Properties.load` and Kafka read them. Values are trimmed. Two sections
+/// of an INI file must not describe different connections, or one cluster would get the password of another.
 pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
     // Java's own encoding for these files is ISO 8859-1.
     let text = show::text::decoded(content).unwrap_or_else(|| content.iter().map(|byte| char::from(*byte)).collect());
     let text = text.replace("\r\n", "\n");
     let mut lines = text.split(['\n', '\r']).map(str::trim_start).zip(1..);
-    let mut settings = HashMap::new();
+    let mut settings = Settings::default();
     while let Some((first, number)) = lines.next() {
         if first.is_empty() || first.starts_with(['#', '!']) {
             continue;
+        }
+        if let Some((section, _)) = first.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+            settings.section = section;
         }
         let own = |(key, value): (&str, &str)| {
             let (_, name) = LIBRDKAFKA.iter().find(|(own, _)| *own == key.trim())?;
             Some(((*name).to_owned(), value.trim().replace("\\:", ":").replace("\\=", "=")))
         };
         if let Some((key, value)) = first.split_once('=').and_then(own) {
-            settings.insert(key, value);
+            settings.insert(key, value)?;
             continue;
         }
         let mut line = first.to_owned();
@@ -47,9 +51,35 @@ pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
             unescaped(text)
                 .with_context(|| format!("line {number}: \\u needs four hex digits; write \\\\ for a backslash"))
         };
-        settings.insert(unescaped(key)?, unescaped(value)?.trim().to_owned());
+        settings.insert(unescaped(key)?, unescaped(value)?.trim().to_owned())?;
     }
-    Ok(settings)
+    Ok(settings.values.into_iter().map(|(key, (value, _))| (key, value)).collect())
+}
+
+#[derive(Default)]
+struct Settings<'t> {
+    /// The current section of an INI file. It is empty before the first.
+    section: &'t str,
+    /// The value of each key, and the section that set it.
+    values: HashMap<String, (String, &'t str)>,
+}
+
+impl Settings<'_> {
+    fn insert(&mut self, key: String, value: String) -> anyhow::Result<()> {
+        const OF_CONNECTION: [&str; 6] = ["bootstrap.", "metadata.broker.list", "security.", "sasl.", "ssl.", "oauth."];
+        if let Some((earlier, section)) = self.values.get(&key)
+            && *section != self.section
+            && *earlier != value
+            && OF_CONNECTION.iter().any(|word| key.contains(word))
+            && !key.starts_with(';')
+        {
+            let first = if section.is_empty() { "the start of the file".to_owned() } else { format!("[{section}]") };
+            let second = self.section;
+            anyhow::bail!("{first} and [{second}] set {key} differently: give a file with the settings of one cluster");
+        }
+        self.values.insert(key, (value, self.section));
+        Ok(())
+    }
 }
 
 /// Splits a line at the first `=`, `:` or space without a backslash.
@@ -162,6 +192,19 @@ mod tests {
             assert_eq!(parse(text).unwrap()["a"], value, "{}", text.escape_ascii());
         }
         assert!(parse(b"\na=C:\\users").unwrap_err().to_string().starts_with("line 2"));
+    }
+
+    #[test]
+    fn sections_must_agree_on_the_connection() {
+        for key in ["bootstrap.servers", "sasl.password", "sasl.jaas.config", "security.protocol", "ssl.key.location"] {
+            for first in ["[test]\n", ""] {
+                let text = format!("{first}{key}=hunter1\n [production] ; live\r\n{key} = hunter2");
+                let error = parse(text.as_bytes()).unwrap_err().to_string();
+                assert!(error.contains(&format!("[production] set {key}")) && !error.contains("hunter"), "{error}");
+            }
+        }
+        let text = b"[producer]\nsasl.password=a\nclient.id=p\n[consumer]\nsasl.password=a\nclient.id=c";
+        assert_eq!(parse(text).unwrap()["sasl.password"], "a");
     }
 
     #[test]

@@ -106,7 +106,7 @@ struct FileArgs {
     /// show an entry with `declared = "2026-01-31"` as declared by the owner, with its date and reason
     #[arg(long, alias = "declared", value_name = "FILE")]
     known: Option<PathBuf>,
-    /// Write this run's failures to a file that you can edit and pass to --known
+    /// Add this run's failures to a file that you can edit and pass to --known. Its entries and comments stay
     #[arg(long, value_name = "FILE")]
     write_known: Option<PathBuf>,
     /// Pack the report and the transcripts into one file that others can check with `verify`. Transcripts hide secrets,
@@ -137,6 +137,9 @@ impl FileArgs {
             if !folder.is_dir() {
                 return Err(wrong(&format!("there is no folder {}: create it first", folder.display())));
             }
+        }
+        if let Some(path) = &self.write_known {
+            earlier_known(path)?;
         }
         let Some(path) = &self.known else { return Ok(Vec::new()) };
         let wrong = |what: anyhow::Error| Failure::usage(format!("--known {}: {what}", path.display()));
@@ -173,14 +176,55 @@ impl FileArgs {
                 proof: None,
             })
         };
+        let (earlier_text, earlier) = earlier_known(path)?;
+        let mut results = results.clone();
+        for peer in results.peers.clone() {
+            mark_known(&mut results, peer.peer.split('@').next().unwrap_or_default(), &earlier, false);
+        }
         let fails = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::Fail);
         let mut known: Vec<Known> = findings::among(fails).iter().filter_map(entry).collect();
         known.sort_by(|one, other| one.cases.cmp(&other.cases));
-        let entries = toml::to_string(&KnownFile { format: Format, known })?;
-        let text = format!("# Each entry is one finding. Describe its cause in `why`.\n\n{entries}");
-        std::fs::write(path, text).with_context(|| format!("--write-known {}", path.display()))?;
+        let text = match earlier_text {
+            Some(_) if known.is_empty() => return Ok(()),
+            Some(text) => format!("{text}\n{}", toml::to_string(&BTreeMap::from([("known", known)]))?),
+            None => {
+                let entries = toml::to_string(&KnownFile { format: Format, known })?;
+                format!("# Each entry is one finding. Describe its cause in `why`.\n\n{entries}")
+            }
+        };
+        replace(path, &text).with_context(|| format!("--write-known {}", path.display()))?;
         Ok(())
     }
+}
+
+/// Reads the file of `--write-known`, if it exists. Returns its text, ready for more entries, and those that it has.
+fn earlier_known(path: &Path) -> Result<(Option<String>, Vec<Known>), Failure> {
+    if !path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0) {
+        return Ok((None, Vec::new()));
+    }
+    let read = || {
+        let known = parse_known(path)?;
+        let text = files::read_text(path)?;
+        let text: String = text.split_inclusive('\n').filter(|line| line.trim() != "known = []").collect();
+        let takes_more = format!("{text}\n[[known]]").parse::<toml::Table>().is_ok();
+        anyhow::ensure!(takes_more, "its entries are not [[known]] tables");
+        Ok((Some(text), known))
+    };
+    let advice = "the suite cannot add to this file, so mend it or choose another";
+    read().map_err(|why| Failure::usage(format!("--write-known {}: {advice}: {why}", path.display())))
+}
+
+/// Writes a file. One that exists stays whole if that fails.
+fn replace(path: &Path, text: &str) -> std::io::Result<()> {
+    if !path.is_file() {
+        return std::fs::write(path, text);
+    }
+    let path = path.canonicalize()?;
+    let new = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(&path))?;
+    std::fs::write(&new, text)?;
+    new.as_file().set_permissions(path.metadata()?.permissions())?;
+    new.persist(path)?;
+    Ok(())
 }
 
 /// Parses a file of known deviations.

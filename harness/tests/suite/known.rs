@@ -80,3 +80,28 @@ fn verify_does_not_succeed_without_running_a_proof() {
     assert_eq!(output.status.code(), Some(4), "{output:?}");
     assert!(String::from_utf8_lossy(&output.stderr).contains("is withheld"), "{output:?}");
 }
+
+#[test]
+fn write_known_keeps_earlier_entries_and_their_comments() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("known.toml");
+    let certify = |version: u8, options: &str| {
+        let words =
+            format!("certify codec --case codec/describe-configs-response/v{version}/null-documentation {options} --");
+        let binary = crate::binary();
+        let words: Vec<&str> =
+            words.split(' ').chain([&binary, "fake", "codec", "--fault", "null-text-empty"]).collect();
+        let (code, ..) = crate::promises::suite(folder.path(), &words);
+        (code.unwrap(), std::fs::read_to_string(&file).unwrap())
+    };
+    std::fs::write(&file, "# Reviewed in March.\nknown = []").unwrap();
+    let (_, first) = certify(4, "--write-known known.toml");
+    assert!(first.starts_with("# Reviewed in March.") && first.contains("/v4/"), "{first}");
+    assert_eq!(certify(4, "--known known.toml --write-known known.toml"), (0, first.clone()));
+    assert_eq!(certify(4, "--write-known known.toml"), (1, first.clone()));
+    let (_, second) = certify(3, "--known known.toml --write-known known.toml");
+    assert!(second.starts_with(&first) && second.contains("/v3/"), "{second}");
+    assert_eq!(certify(3, "--known known.toml").0, 0);
+    std::fs::write(&file, "my notes").unwrap();
+    assert_eq!(certify(4, "--write-known known.toml"), (2, "my notes".to_owned()));
+}

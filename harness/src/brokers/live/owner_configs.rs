@@ -22,6 +22,8 @@ use crate::driver::{Error, admin};
 /// The sources from which a broker inherits a config: the cluster-wide default, the file, and the built-in default.
 const INHERITED: [i8; 3] = [3, 4, DEFAULT_CONFIG];
 const DEFAULT_CONFIG: i8 = 5;
+/// The levels that a request can give a logger (KIP-412). A broker's own files can also set others, such as OFF.
+const LEVELS: [&str; 6] = ["FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
 
 /// A config as DescribeConfigs shows it.
 struct Described {
@@ -71,6 +73,13 @@ impl LiveBroker<'_> {
             // Every logger has a level. Any other key was absent, or the case would not run.
             let levels = if kind == BROKER_LOGGER { self.describe(kind, resource_name)? } else { BTreeMap::new() };
             for (name, config) in named(resource) {
+                if let Some(logger) = levels.get(name) {
+                    let level = logger.value.as_deref().unwrap_or("null");
+                    ensure!(
+                        LEVELS.contains(&level),
+                        "the logger {name} has the level {level}, which no request can restore"
+                    );
+                }
                 let is_it = |change: &Change| change.is_of(kind, resource_name, name);
                 let at = changes.iter().position(is_it).unwrap_or_else(|| {
                     let before = levels.get(name).and_then(|level| level.value.clone());

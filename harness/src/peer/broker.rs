@@ -1,5 +1,6 @@
 //! Starts a broker or a cluster from its manifest with fresh data and free ports, breaks its nodes, and stops it.
 
+pub(crate) mod data;
 mod links;
 mod node;
 mod ports;
@@ -252,8 +253,7 @@ fn laid_out(
     ports: &mut Ports,
     behind: Option<&Broker>,
 ) -> anyhow::Result<(Node, Vec<Vec<String>>)> {
-    let data = tempfile::Builder::new().prefix("kafka-conform-broker-").tempdir();
-    let data = data.context("creating a temporary folder for the broker's data")?;
+    let data = data::DataFolder::new().context("creating a temporary folder for the broker's data")?;
     let mut values = vec![("{data}", data.path().display().to_string())];
     if let Some(behind @ Broker { listeners, .. }) = behind {
         values.push(("{behind}", behind.address().to_string()));

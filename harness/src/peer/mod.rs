@@ -2,7 +2,7 @@
 //! the suite or exhausts memory, the result is an [`Answer`], never a failure of the suite.
 
 mod adapter_check;
-mod broker;
+pub(crate) mod broker;
 mod build;
 pub mod control;
 mod embedded;

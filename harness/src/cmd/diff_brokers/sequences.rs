@@ -14,6 +14,7 @@ use show::text::{counted, visible};
 use super::{Known, Side, asked, described};
 use crate::brokers::live::{Cause, Hunt, News, Settings};
 use crate::parallel::locked;
+use crate::peer::broker::data::IN_MEMORY;
 use crate::rows::PROGRAM;
 use crate::{files, output, procfs};
 
@@ -23,12 +24,11 @@ const WORKERS: usize = 32;
 /// Lets brokers that start from now on keep their files in memory, if there is room and the user has not chosen a folder.
 /// Sequences create so many partitions that a disk costs a quarter of their speed.
 pub(super) fn keep_files_in_memory(sequences: u64) {
-    const FOLDER: &str = "/dev/shm";
     let needed = sequences.saturating_mul(256 << 10).saturating_add(2 << 30);
-    let free = rustix::fs::statvfs(FOLDER).map_or(0, |folder| folder.f_bavail.saturating_mul(folder.f_frsize));
+    let free = rustix::fs::statvfs(IN_MEMORY).map_or(0, |folder| folder.f_bavail.saturating_mul(folder.f_frsize));
     let has_room = free.min(procfs::size("meminfo", "MemAvailable").unwrap_or_default() / 2) >= needed;
-    if has_room && std::env::var_os("TMPDIR").is_none() && tempfile::tempdir_in(FOLDER).is_ok() {
-        let _ = tempfile::env::override_temp_dir(Path::new(FOLDER));
+    if has_room && std::env::var_os("TMPDIR").is_none() && tempfile::tempdir_in(IN_MEMORY).is_ok() {
+        let _ = tempfile::env::override_temp_dir(Path::new(IN_MEMORY));
     }
 }
 

@@ -9,9 +9,9 @@ use std::process::Command;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use super::data::DataFolder;
 use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process_group};
-use tempfile::TempDir;
 
 use crate::interrupt::interrupted;
 use crate::parallel::locked;
@@ -35,7 +35,7 @@ pub(super) struct Node {
     /// `None` before its start, and after the suite killed it.
     pub process: Mutex<Option<Guarded>>,
     // Declared last, so that the folder is removed after the process is killed.
-    pub data: TempDir,
+    pub data: DataFolder,
 }
 
 impl Node {

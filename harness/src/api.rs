@@ -75,6 +75,9 @@ pub struct ApiFacts {
     /// Response fields that are enums starting at 0, each with its highest value in Apache Kafka.
     #[serde(default)]
     pub highest: BTreeMap<String, i64>,
+    /// Like `highest`, for the request.
+    #[serde(default)]
+    request_highest: BTreeMap<String, i64>,
     /// The adapter operation that makes a client call this API.
     pub operation: Option<OperationFacts>,
     /// Another such operation.
@@ -286,6 +289,11 @@ fn ranges<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Vec<codec::Versio
 }
 
 impl ApiFacts {
+    /// Whether `field` is an enum of the request that has no such value.
+    pub(crate) fn is_undefined(&self, field: &str, value: i64) -> bool {
+        self.request_highest.get(field).is_some_and(|highest| !(0..=*highest).contains(&value))
+    }
+
     /// The ranges of versions in which a request that succeeds has the same effect.
     pub(crate) fn alike(&self) -> impl Iterator<Item = codec::VersionRange> {
         self.alike.iter().copied()

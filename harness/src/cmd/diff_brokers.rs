@@ -212,7 +212,12 @@ fn requests_and_cases(
     selected: &BTreeSet<String>,
     known: &Known,
 ) -> std::io::Result<Option<String>> {
-    let mut pair = Pair::new([&brokers[0], &brokers[1]], cases, BTreeSet::from([Consent::Describe]));
+    let mut of_generated = BTreeSet::from([Consent::Describe]);
+    if !brokers.iter().any(|broker| broker.is_external()) {
+        // They may then have undefined enum values.
+        of_generated.insert(Consent::Hostile);
+    }
+    let mut pair = Pair::new([&brokers[0], &brokers[1]], cases, of_generated);
     let is_new = |request: &Request, difference: &Difference| !known.has(request, difference);
     let checks = cases.iter().filter(|case| case.needs().is_subset(&settings.consents) && !case.kills());
     let checks = checks.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));

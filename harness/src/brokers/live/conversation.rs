@@ -26,6 +26,7 @@ use crate::brokers::transcript::{FailedRequest, Presence, Received, RoundTrip, S
 use crate::brokers::{Case, Consent, Coordinated, Listener, Send, Step, StepVersion, Token, Wrongly, negotiation};
 use crate::case::expect::Expect;
 use crate::driver::cluster::Health;
+use crate::driver::consent::AddedGroups;
 use crate::interrupt::interrupted;
 use crate::judge::Judgement;
 use crate::peer::control::NodeAddress;
@@ -83,6 +84,7 @@ pub struct CaseRun<'r, 'p> {
     pub(super) changes: Vec<Change>,
     /// For each connection that the broker throttles: when it reads from it again.
     muted: BTreeMap<usize, Instant>,
+    pub(super) added_groups: AddedGroups,
     /// The login in progress.
     login: Option<Tokens>,
     /// The node that the case killed, and the state of the cluster before.
@@ -107,6 +109,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             fits_limits: true,
             changes: Vec::new(),
             muted: BTreeMap::new(),
+            added_groups: AddedGroups::default(),
             login: None,
             killed: None,
         }
@@ -380,6 +383,11 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 return false;
             }
         }
+        let consents = &self.broker.settings.consents;
+        if let Err(why) = requests.iter().try_for_each(|request| self.added_groups.permit(consents, &request.frame)) {
+            self.stop(Verdict::NotRun, why.to_string());
+            return false;
+        }
         let mut pieces = pieces(group, &requests);
         // A token is a secret: reports show the request without it.
         let with_token = match &group[0].send {
@@ -608,6 +616,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         if let Received::Frame(frame) = &received
             && !request.is_bare
         {
+            self.added_groups.hear(&request.frame, frame);
             shows = shows_secret(frame, &known_secrets(&self.case.steps));
             match Answer::read(self.broker.protocol, request, frame) {
                 Ok(answer) => {

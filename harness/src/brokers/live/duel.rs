@@ -62,7 +62,7 @@ impl Common {
         Common {
             versions: api::all().iter().filter_map(versions).collect(),
             compacts: brokers.into_iter().all(cleans),
-            may_break_batches: brokers.iter().all(|broker| broker.settings.consents.contains(&Consent::Hostile)),
+            may_be_hostile: brokers.iter().all(|broker| broker.settings.consents.contains(&Consent::Hostile)),
         }
     }
 }
@@ -91,7 +91,7 @@ pub(super) fn play(
 
 fn steps(players: &mut [Player; 2], moves: &[Move], pace_ms: u64) -> anyhow::Result<Played> {
     let mut played = Played::default();
-    while played.views.len() < moves.len() {
+    'sequence: while played.views.len() < moves.len() {
         let first = played.views.len();
         let together = first..moves.len().min(first + 1 + usize::from(moves[first].timing == Timing::Blocks));
         let mut sent = Vec::new();
@@ -101,8 +101,14 @@ fn steps(players: &mut [Player; 2], moves: &[Move], pace_ms: u64) -> anyhow::Res
             if moves[..index].last().is_some_and(|before| before.plain.is_none()) {
                 players.iter().try_for_each(|player| player.run.gather_before(index))?;
             }
-            let [one, other] = players.each_mut().map(|player| player.send(index));
-            sent.push([one?, other?]);
+            let requests = [players[0].request(index)?, players[1].request(index)?];
+            if !players.iter_mut().zip(&requests).all(|(player, request)| player.may_send(request)) {
+                break 'sequence;
+            }
+            for (player, request) in players.iter_mut().zip(&requests) {
+                player.send(index, request)?;
+            }
+            sent.push(requests);
         }
         let (began, mut goes_on) = (Instant::now(), true);
         for (index, requests) in together.zip(sent) {
@@ -195,16 +201,23 @@ impl Player<'_, '_> {
         &self.run.case.steps[index]
     }
 
-    fn send(&mut self, index: usize) -> anyhow::Result<Request> {
+    fn request(&self, index: usize) -> anyhow::Result<Request> {
+        self.run.judge(&self.run.broker.secrets.borrow()).request(index, self.step(index)).map_err(anyhow::Error::msg)
+    }
+
+    /// Whether the owner's consents cover a request, after the responses so far.
+    fn may_send(&mut self, request: &Request) -> bool {
+        self.run.added_groups.permit(&self.run.broker.settings.consents, &request.frame).is_ok()
+    }
+
+    fn send(&mut self, index: usize, request: &Request) -> anyhow::Result<()> {
         let broker = self.run.broker;
-        let request =
-            self.run.judge(&broker.secrets.borrow()).request(index, self.step(index)).map_err(anyhow::Error::msg)?;
         let connection = &mut self.connections[self.run.case.steps[index].connection];
         let open =
             || broker.open(Urgency::Case).map_err(|error| anyhow!("{}: no connection: {error}", broker.target.peer));
         let opened = connection.take().map_or_else(open, Ok)?;
         connection.insert(opened).send_as(&request.frame, &[]);
-        Ok(request)
+        Ok(())
     }
 
     fn receive(&mut self, index: usize, until: Instant) -> Received {
@@ -223,7 +236,8 @@ impl Player<'_, '_> {
             Answer::read(protocol, request, frame)
                 .is_ok_and(|answer| crate::brokers::judge::codes(asked.api, &answer).any(is_waited))
         };
-        while is_not_yet(&received) && began.elapsed() < PATIENCE && !interrupted() && self.send(index).is_ok() {
+        while is_not_yet(&received) && began.elapsed() < PATIENCE && !interrupted() && self.send(index, request).is_ok()
+        {
             received = self.receive(index, Instant::now() + Duration::from_millis(DEADLINE_MS));
             pause(Duration::from_millis(10));
         }
@@ -239,6 +253,7 @@ impl Player<'_, '_> {
             Ok(answer) => answer,
             Err(error) => return error.to_string().into(),
         };
+        self.run.added_groups.hear(&request.frame, frame);
         for (name, path) in &self.run.case.steps[index].keep {
             if let Some(value) = path.find(answer.body()).next().map(Datum::json) {
                 self.names.ids.push((format!("${name}"), value.clone()));

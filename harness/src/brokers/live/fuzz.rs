@@ -73,7 +73,7 @@ pub struct Fault {
 impl<'b, 'p> Fuzzer<'b, 'p> {
     /// Creates a fuzzer. Its generated requests stay within the owner's consents and never change the broker itself.
     pub fn new(broker: &'b LiveBroker<'p>) -> Fuzzer<'b, 'p> {
-        let consents = &broker.settings.consents - &BTreeSet::from([Consent::BrokerWrites, Consent::Hostile]);
+        let consents = &broker.settings.consents - &BTreeSet::from([Consent::BrokerWrites]);
         broker.watch_memory();
         let generator = Generator::new(&[broker], consents);
         Fuzzer {

@@ -41,8 +41,8 @@ pub(crate) struct Common {
     pub versions: BTreeMap<String, VersionRange>,
     /// Whether both clean their logs within [`CLEANER`].
     pub compacts: bool,
-    /// Whether a batch may contradict itself.
-    pub may_break_batches: bool,
+    /// Whether a batch may contradict itself, and an enum may have an undefined value.
+    pub may_be_hostile: bool,
 }
 
 /// One request of a sequence. Strings of its body may contain variables.
@@ -207,7 +207,7 @@ impl Common {
     fn all(protocol: &Protocol) -> Common {
         let requests = protocol.messages().filter(|spec| spec.kind == codec::MessageKind::Request);
         let versions = requests.map(|spec| (spec.api_name().to_owned(), spec.valid_versions)).collect();
-        Common { versions, compacts: true, may_break_batches: true }
+        Common { versions, compacts: true, may_be_hostile: true }
     }
 }
 

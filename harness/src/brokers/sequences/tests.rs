@@ -43,7 +43,7 @@ fn sequences_name_only_their_own_resources() {
 #[test]
 fn without_the_consent_no_batch_is_broken() {
     let protocol = definitions::bundled();
-    let common = Common { may_break_batches: false, ..Common::all(protocol) };
+    let common = Common { may_be_hostile: false, ..Common::all(protocol) };
     for number in 0..300 {
         let (sequence, _) = Sequence::generate(protocol, &common, &Vec::from_iter(number << 8..(number + 1) << 8));
         let case = sequence.case(protocol, &common, number).unwrap();

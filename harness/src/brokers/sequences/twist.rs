@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::scene::{NO_SUCH_ID, Scene, kind_of};
 use super::{Move, Timing, groups, transactions};
+use crate::api;
 
 /// A topic that no act creates. Asking about it may.
 pub(super) const NO_SUCH_TOPIC: &str = "$prefix-none";
@@ -164,6 +165,11 @@ impl Search<'_, '_> {
             _ => Vec::new(),
         };
         values.extend(self.alike(now));
+        if !self.scene.common.may_be_hostile
+            && let Some(facts) = api::named(self.spec.api_name())
+        {
+            values.retain(|value| value.as_i64().is_none_or(|number| !facts.is_undefined(&field.name, number)));
+        }
         values
     }
 
@@ -189,7 +195,7 @@ impl Search<'_, '_> {
             ("ProducerEpoch", [near(&json!(0), &[0, 5]), self.alike(now("ProducerEpoch"))].concat().into()),
             ("BaseSequence", near(now("BaseSequence"), &[-1, 0, 9]).into()),
         ];
-        if self.scene.common.may_break_batches {
+        if self.scene.common.may_be_hostile {
             fields.extend([
                 // The old formats have no compressed form here.
                 ("Magic", if now("Codec").is_null() { json!([1]) } else { json!([]) }),

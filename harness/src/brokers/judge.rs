@@ -326,6 +326,7 @@ impl Judge<'_> {
             (Expect::Closed, Received::Alert, _) if self.case.listener == Some(Listener::Tls) => return Ok(()),
             (_, Received::Alert, _) => return breach(Class::WrongBytes, round_trip.received.describe()),
             (_, Received::Broken(what), _) => return breach(Class::WrongBytes, what.clone()),
+            (_, Received::TooLarge(_), _) => return Err(Mismatch::undecided(round_trip.received.describe())),
             (_, Received::Cut, _) => return breach(Class::Closed, round_trip.received.describe()),
             (Expect::Silent, Received::Unfinished, _) => return plain(Class::TooLenient, "unexpected response".into()),
             (_, Received::Unfinished, _) => return breach(Class::NoAnswer, round_trip.received.describe()),

@@ -46,6 +46,7 @@ use serde_json::{Value as Json, json};
 pub use self::access::Access;
 use self::conversation::CaseRun;
 pub use self::durability::durability;
+pub(crate) use self::durability::durability_with_history;
 pub use self::fuzz::{Fault, Fuzzer};
 pub(crate) use self::hunt::{Cause, Hunt, News};
 use self::journal::Journal;
@@ -61,7 +62,7 @@ use crate::brokers::transcript::{Facts, FailedRequest, Presence, Received, Trans
 use crate::brokers::{Case, Consent, Listener, StepVersion, Token};
 use crate::driver::group::Member;
 use crate::driver::{self, Driver, Node, Route, timeout_for};
-use crate::interrupt::interrupted;
+use crate::interrupt::{Cleanup, interrupted};
 use crate::judge::{Judgement, outcome_of};
 use crate::peer::control::Control;
 use crate::peer::time_limit::{Urgency, WaitsLeft};
@@ -72,6 +73,7 @@ use crate::wire::ANSWER;
 use crate::wire::connection::Connection;
 pub use crate::wire::sasl::MECHANISMS;
 pub use crate::wire::tls::{Options, Pem};
+use crate::wire::watch::Watch;
 
 /// The reason for skipping login cases on an external broker, which the suite did not start.
 pub const NO_LOGIN: &str = "the case needs a login: add --sasl";
@@ -147,9 +149,9 @@ impl std::error::Error for Unreachable {}
 #[derive(Debug)]
 pub struct LiveBroker<'p> {
     protocol: &'p Protocol,
-    target: Target,
+    pub(super) target: Target,
     /// The target address that answered.
-    address: SocketAddr,
+    pub(super) address: SocketAddr,
     settings: Settings,
     facts: Facts,
     /// The fault in the first ApiVersions response. If set, only cases for ApiVersions version 0 can run.
@@ -338,6 +340,20 @@ impl<'p> LiveBroker<'p> {
         )])
     }
 
+    /// What all connections to this broker have seen.
+    pub(crate) fn watch(&self) -> &Watch {
+        &self.target.access.security.watch
+    }
+
+    /// Does `work` as cleanup. On an external broker, Ctrl-C does not cut it short.
+    fn cleaning_up<T>(&self, work: impl FnOnce() -> T) -> T {
+        let _cleanup = self.is_external().then(Cleanup::begin);
+        let before = self.urgency.replace(Urgency::CleaningUp);
+        let result = work();
+        self.urgency.set(before);
+        result
+    }
+
     /// Opens a connection to the main address that is ready for requests.
     fn open(&self, urgency: Urgency) -> std::io::Result<Connection> {
         self.target.access.connect(self.protocol, self.address, urgency)
@@ -412,6 +428,15 @@ impl<'p> LiveBroker<'p> {
     /// Why the broker can no longer be used, if a case has left it so.
     pub fn why_gone(&self) -> Option<String> {
         self.gone.get().cloned()
+    }
+
+    /// Like [`Self::why_gone`], as a whole sentence. If the suite can no longer log in, it does not blame the broker.
+    pub(crate) fn why_lost(&self) -> Option<String> {
+        let why = self.gone.get()?;
+        Some(match self.watch().failed_login() {
+            Some(login) => format!("the suite can no longer log in: {login}"),
+            None => format!("{BROKER_GONE}: {why}"),
+        })
     }
 
     /// Marks the broker as gone. The remaining cases are `not-run` for this reason.
@@ -489,7 +514,7 @@ impl<'p> LiveBroker<'p> {
     /// Runs a case's conversation. After a hostile or failed case, checks that the broker is still up.
     fn converse(&self, case: &Case, version: ApiVersion) -> (Transcript, Judgement) {
         let mut run = CaseRun::new(self, case, version);
-        let gone = || Some((Verdict::NotRun, format!("{BROKER_GONE}: {}", self.gone.get()?)));
+        let gone = || Some((Verdict::NotRun, self.why_lost()?));
         let given_up = || Some((Verdict::NotRun, self.given_up()?));
         if let Some((verdict, why)) = run
             .obstacle()
@@ -531,10 +556,14 @@ impl<'p> LiveBroker<'p> {
             run.transcript.after = Some(self.after(presence, &case.head.id(version)));
             judgement = run.judged();
         }
+        if let Some(why) = self.watch().failed_login().and(self.why_lost()) {
+            run.transcript.after = None;
+            run.transcript.reason = Some(Reason::BrokerGone);
+            run.stop(Verdict::NotRun, why);
+            judgement = run.judged();
+        }
         if self.gone.get().is_none() {
-            self.urgency.set(Urgency::CleaningUp);
-            run.clean_up();
-            self.urgency.set(Urgency::Case);
+            self.cleaning_up(|| run.clean_up());
         } else if let Some(journal) = self.journal.get() {
             journal.unconfirmed.borrow_mut().append(&mut run.changes);
         }

@@ -9,6 +9,7 @@ mod environment;
 mod evidence;
 pub mod generated_cases;
 pub mod judge;
+pub(crate) mod lease;
 mod lint;
 pub mod live;
 pub(crate) mod message;

@@ -2,25 +2,25 @@
 
 mod sequences;
 
-use super::access::{AccessArgs, resolved};
+use super::access::AccessArgs;
+use super::ending::{Ending, tell};
 use super::matrix::{Select, select_cases};
-use super::peers::build_one;
 use super::selection::cases_like;
-use super::{Adapters, CommandResult, Exit, Failure, globs};
+use super::side::{Side, side};
+use super::{Adapters, CommandResult, Failure};
 use crate::brokers::difference::{Difference, Found, advertised, in_case, of_versions};
 use crate::brokers::judge::Judge;
-use crate::brokers::live::{Access, LiveBroker, Options, Pair, Settings, Target, new_run_id, persistent};
+use crate::brokers::lease::Lease;
+use crate::brokers::live::{LiveBroker, Pair, Settings, new_run_id, persistent};
 use crate::brokers::message::Request;
 use crate::brokers::releases::{self, Change};
 use crate::brokers::transcript::{Facts, Transcript};
 use crate::brokers::{Case, Consent};
 use crate::interrupt::{self, interrupted};
 use crate::output;
-use crate::peer::{self, PeerVersion};
 use crate::record::{self, Line};
 use crate::rows::{Done, Level, Role, kept};
 use crate::secrets::Secrets;
-use crate::session::Candidate;
 use codec::{ApiVersion, Protocol, VersionRange, hex};
 use indicatif::ProgressBar;
 use serde::Deserialize as _;
@@ -53,7 +53,8 @@ use std::path::{Path, PathBuf};
   kafka-conform diff-brokers before after
   kafka-conform diff-brokers before 127.0.0.1:9092 --allow-writes
 
-Exit codes: 0 no unexplained difference; 1 at least one; 2 usage error; 3 a broker did not run.")]
+Exit codes: 0 no unexplained difference; 1 at least one, or a response that breaks the protocol; 2 usage error;
+3 a broker did not run, or the run is incomplete.")]
 pub struct Args {
     /// The first broker: a name from `peers list`, an address, or a folder written by --record
     #[arg(value_name = "NAME|HOST:PORT|DIR")]
@@ -107,12 +108,6 @@ const SHOWN: usize = 2000;
 /// The maximum length of a printed value if the difference is explained.
 const SHOWN_SHORT: usize = 80;
 
-/// A broker to compare, with its process if the suite started it.
-pub(super) struct Side {
-    pub target: Target,
-    pub started: Option<peer::Broker>,
-}
-
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
@@ -159,7 +154,7 @@ pub fn run(args: Args) -> CommandResult {
     }
     let settings = args.settings(is_ours);
     let connect = |side: &Side| {
-        let met = LiveBroker::connect(side.target.clone(), protocol, settings.clone());
+        let met = Lease::open_node(side.target.clone(), settings.clone(), &tell);
         let both_are_addresses = [&args.one, &args.other].iter().all(|name| name.contains(':'));
         met.map_err(|error| match both_are_addresses {
             true => anyhow::anyhow!(
@@ -169,10 +164,14 @@ pub fn run(args: Args) -> CommandResult {
             false => error.into(),
         })
     };
-    let brokers = [connect(&sides[0])?, connect(&sides[1])?];
+    let leases = [connect(&sides[0])?, connect(&sides[1])?];
+    for (side, lease) in sides.iter_mut().zip(&leases) {
+        side.target = lease.target().clone();
+    }
+    let brokers = leases.each_ref().map(Lease::broker);
     let names = sides.each_ref().map(|side| side.target.peer.clone());
     let names = [&*names[0], &*names[1]];
-    if Pair::are_one_cluster([&brokers[0], &brokers[1]]) {
+    if Pair::are_one_cluster(brokers) {
         let why = "both addresses are nodes of one cluster, so they differ in what each leads and coordinates";
         return Err(anyhow::anyhow!("nothing was compared: {why}. Compare brokers of two clusters").into());
     }
@@ -181,32 +180,33 @@ pub fn run(args: Args) -> CommandResult {
     let known = Known::new(names, [brokers[0].facts(), brokers[1].facts()], &blanked);
     known.tell_versions(protocol)?;
     let done = match args.sequences {
-        Some(count) => {
-            brokers.iter().flat_map(LiveBroker::clean_up_after_killed_runs).for_each(output::tell);
-            let done = sequences::run(&mut sides, &settings, count, &args.out, &known);
-            brokers.iter().flat_map(LiveBroker::clean_up).for_each(output::tell);
-            Some(done?)
-        }
-        None => requests_and_cases(&args, &brokers, &settings, &cases.brokers, &selected, &known)?,
+        Some(count) => sequences::run(&mut sides, &settings, count, &args.out, &known).map(Some),
+        None => Ok(requests_and_cases(&args, brokers, &settings, &cases.brokers, &selected, &known)?),
     };
-    let exit = known.end(done.as_deref().unwrap_or("0 requests and cases"))?;
-    if exit == Exit::Expected && done.is_none() {
-        return Err(anyhow::anyhow!("nothing was compared: the selected cases need --allow-writes").into());
+    let mut ending = Ending::default();
+    ending.has_findings = known.unexplained.get() > 0;
+    let summary = done.as_ref().ok().map(|done| known.summary(done.as_deref().unwrap_or("0 requests and cases")));
+    let has_compared = matches!(done, Ok(Some(_)));
+    if let Err(why) = done {
+        ending.stop(format!("{why:#}"));
     }
-    if exit == Exit::Expected && brokers.iter().any(|broker| broker.is_gone() || broker.given_up().is_some()) {
-        return Err(anyhow::anyhow!("a broker stopped answering: run `certify broker` to find the cause").into());
+    for lease in leases {
+        ending.leave(lease)?;
     }
-    drop(brokers);
-    sides.into_iter().filter_map(|side| side.started).for_each(|broker| {
+    ending.require(has_compared, "nothing was compared: the selected cases need --allow-writes");
+    if let Some((text, json)) = summary {
+        output::result(&text, || json)?;
+    }
+    for broker in sides.into_iter().filter_map(|side| side.started) {
         broker.stop();
-    });
-    Ok(exit)
+    }
+    ending.exit()
 }
 
 /// Compares the responses to generated requests and to the selected cases. Returns what was compared, if anything was.
 fn requests_and_cases(
     args: &Args,
-    brokers: &[LiveBroker; 2],
+    brokers: [&LiveBroker; 2],
     settings: &Settings,
     cases: &[Case],
     selected: &BTreeSet<String>,
@@ -217,18 +217,19 @@ fn requests_and_cases(
         // They may then have undefined enum values.
         of_generated.insert(Consent::Hostile);
     }
-    let mut pair = Pair::new([&brokers[0], &brokers[1]], cases, of_generated);
+    let mut pair = Pair::new(brokers, cases, of_generated);
     let is_new = |request: &Request, difference: &Difference| !known.has(request, difference);
     let checks = cases.iter().filter(|case| case.needs().is_subset(&settings.consents) && !case.kills());
     let checks = checks.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
     let checks: Vec<_> = checks.filter(|(case, version)| selected.contains(&case.head.id(*version))).collect();
     let bar = crate::progress::counting(ProgressBar::new(args.generated + checks.len() as u64), "requests and cases");
-    for number in (0..args.generated).take_while(|_| !interrupted()) {
+    let goes_on = || !interrupted() && !brokers.iter().any(|broker| broker.is_gone());
+    for number in (0..args.generated).take_while(|_| goes_on()) {
         let found = pair.generated(args.seed.wrapping_mul(1 << 32).wrapping_add(number), &is_new);
         bar.suspend(|| known.tell(found, None))?;
         bar.inc(1);
     }
-    for (case, version) in checks.into_iter().take_while(|_| !interrupted()) {
+    for (case, version) in checks.into_iter().take_while(|_| goes_on()) {
         let found = pair.case(case, version, &is_new);
         bar.suspend(|| known.tell(found, Some(&case.head.id(version))))?;
         bar.inc(1);
@@ -239,7 +240,6 @@ fn requests_and_cases(
         let requests = counted(pair.unrouted(), "request");
         output::tell(format_args!("not compared: {requests} that only another node of the cluster can answer"));
     }
-    pair.clean_up().into_iter().for_each(output::tell);
     Ok((bar.position() > 0).then_some(done))
 }
 
@@ -362,12 +362,12 @@ impl<'k> Known<'k> {
         self.changes.iter().filter_map(cause).collect()
     }
 
-    /// Prints the known causes and the number of differences.
-    fn end(&self, compared: &str) -> std::io::Result<Exit> {
-        let causes = self.causes();
+    /// Returns the known causes and the number of differences, as text and as JSON.
+    fn summary(&self, compared: &str) -> (String, Json) {
+        let mut causes = self.causes();
         if !causes.is_empty() {
             let text = format!("explained by the release, {}:\n{causes}\n", self.in_order(self.names).join(" | "));
-            output::print(&visible(&(self.blanked)(text)))?;
+            causes = visible(&(self.blanked)(text)).to_string();
         }
         let (count, open) = (self.places.borrow().len(), self.unexplained.get());
         let explained = match self.changes.is_empty() {
@@ -375,15 +375,14 @@ impl<'k> Known<'k> {
             false => format!(", {} of them explained", count - open),
         };
         let stopped = if interrupted() { "interrupted: " } else { "" };
-        output::result(&format!("{stopped}{count} differences in the responses to {compared}{explained}\n"), || {
-            let changes = self.changes.iter().filter(|(_, shown)| !shown.borrow().is_empty());
-            let change = |(change, shown): &(&Change, RefCell<Vec<String>>)| json!({ "release": change.release, "what": change.what, "cite": change.cite, "places": *shown.borrow() });
-            self.without_secrets(&json!({
-                "type": "summary", "brokers": self.names, "differences": count, "unexplained": open,
-                "explained": changes.map(change).collect::<Json>(), "interrupted": interrupted(),
-            }))
-        })?;
-        Ok(Exit::of_search(open > 0))
+        let text = format!("{causes}{stopped}{count} differences in the responses to {compared}{explained}\n");
+        let changes = self.changes.iter().filter(|(_, shown)| !shown.borrow().is_empty());
+        let change = |(change, shown): &(&Change, RefCell<Vec<String>>)| json!({ "release": change.release, "what": change.what, "cite": change.cite, "places": *shown.borrow() });
+        let json = json!({
+            "type": "summary", "brokers": self.names, "differences": count, "unexplained": open,
+            "explained": changes.map(change).collect::<Json>(), "interrupted": interrupted(),
+        });
+        (text, self.without_secrets(&json))
     }
 }
 
@@ -447,10 +446,10 @@ fn compare_with_record(args: &Args, cases: &[Case], selected: &BTreeSet<String>)
     interrupt::catch_interrupts()?;
     let start = |at: usize| side(given[at], &args.access.options()?, &args.adapters);
     let side = records.iter().position(Option::is_none).map(start).transpose()?;
-    let connect =
-        |side: &Side| LiveBroker::connect(side.target.clone(), protocol, args.settings(side.started.is_some()));
-    let live = side.as_ref().map(connect).transpose()?;
-    let broker = || live.as_ref().expect("a side without a record is live");
+    let open = |side: &Side| Lease::open_node(side.target.clone(), args.settings(side.started.is_some()), &tell);
+    let lease = side.as_ref().map(open).transpose()?;
+    let live = lease.as_ref().map(Lease::broker);
+    let broker = || live.expect("a side without a record is live");
     let facts = records.each_ref().map(|kept| kept.as_ref().map_or_else(|| broker().facts(), |kept| &kept.facts));
     let names = match &records {
         [Some(one), Some(other)] if one.peer != other.peer => [&*one.peer, &*other.peer],
@@ -487,20 +486,24 @@ fn compare_with_record(args: &Args, cases: &[Case], selected: &BTreeSet<String>)
         };
         known.tell(if live.is_some() { persistent(compare) } else { compare() }, Some(&id))
     });
-    live.iter().flat_map(LiveBroker::clean_up).for_each(output::tell);
-    if let Some(started) = side.and_then(|side| side.started) {
-        started.stop();
-    }
     told?;
-    if live.as_ref().is_some_and(|broker| broker.is_gone() || broker.given_up().is_some()) {
-        return Err(anyhow::anyhow!("the broker stopped answering: run `certify broker` to find the cause").into());
-    }
-    if compared.is_empty() {
+    let is_lost = live.is_some_and(|broker| broker.is_gone() || broker.given_up().is_some());
+    if compared.is_empty() && !is_lost && !interrupted() {
         return Err(Failure::nothing_selected(
             "the two sides have no case in common; cases that write need --allow-writes",
         ));
     }
-    Ok(known.end(&format!("{} cases", compared.len()))?)
+    let mut ending = Ending::default();
+    ending.has_findings = known.unexplained.get() > 0;
+    let (text, json) = known.summary(&format!("{} cases", compared.len()));
+    if let Some(lease) = lease {
+        ending.leave(lease)?;
+    }
+    if let Some(started) = side.and_then(|side| side.started) {
+        started.stop();
+    }
+    output::result(&text, || json)?;
+    ending.exit()
 }
 
 /// Runs a case if the consents allow it. The transcript is redacted like a record, so that secrets do not differ.
@@ -533,49 +536,6 @@ fn described(found: &Found, names: [&str; 2], case: Option<&str>) -> String {
         let _ = writeln!(text, "  {name}: {value}{}", place.unwrap_or_default());
     }
     text + "\n"
-}
-
-/// Starts a broker from its manifest, or resolves the address of a running broker.
-pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result<Side, Failure> {
-    if text.contains(':') {
-        let (host, addresses) = resolved(text)?;
-        let access = Access::new(options.clone(), &host).map_err(Failure::usage)?;
-        let target = Target { host: Some(host), access, run_id: Some(new_run_id()), ..Target::new(addresses, text) };
-        return Ok(Side { target, started: None });
-    }
-    let peer = &built(text, Role::Broker, adapters)?;
-    let started = peer::Broker::start(peer)?;
-    let target = Target { peer: text.to_owned(), ..Target::of_started(&started, peer) };
-    Ok(Side { target, started: Some(started) })
-}
-
-/// Finds the one peer in a role that `text` names, and builds it.
-pub(super) fn built(text: &str, role: Role, adapters: &Adapters) -> Result<PeerVersion, Failure> {
-    let peers: Vec<PeerVersion> = adapters
-        .candidates()?
-        .into_iter()
-        .filter_map(|candidate| match candidate {
-            Candidate::Manifest(peer, of) if of == role => Some(peer),
-            _ => None,
-        })
-        .collect();
-    let names: Vec<String> = peers.iter().map(PeerVersion::name).collect();
-    let meant = globs(&[text.to_owned()])?;
-    let named: Vec<&PeerVersion> = peers.iter().filter(|peer| meant.matches(&peer.name())).collect();
-    let [peer] = named.as_slice() else {
-        return Err(match named.is_empty() {
-            true => Failure::unknown(role.name(), text, names.iter().map(String::as_str)),
-            false => {
-                let versions: Vec<String> = named.iter().map(|peer| peer.name()).collect();
-                Failure::usage(format!("{text} is ambiguous: choose one of {}", versions.join(", ")))
-            }
-        });
-    };
-    if !peer.is_built() {
-        output::tell(format_args!("building {} (once; it may take minutes)", peer.name()));
-    }
-    build_one(peer)?;
-    Ok((*peer).clone())
 }
 
 #[cfg(test)]

@@ -1,8 +1,11 @@
 //! `durability`: checks that acknowledged records survive when a broker is killed.
 
-use super::diff_brokers::side;
-use super::{Adapters, CommandResult, Exit, Failure};
-use crate::brokers::live::{Options, durability};
+use super::ending::Ending;
+use super::matrix::Select;
+use super::side::side;
+use super::{Adapters, CommandResult, Failure};
+use crate::brokers::live::{Options, durability_with_history};
+use crate::history;
 use crate::interrupt;
 use crate::output;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -49,20 +52,23 @@ pub fn run(args: Args) -> CommandResult {
     let Some(mut broker) = side.started else { unreachable!("addresses were rejected above") };
     let style = ProgressStyle::with_template("{elapsed} killed {pos} of {len} times").expect("the template is valid");
     let bar = crate::progress::counting(ProgressBar::new(args.kills.into()).with_style(style), "kills");
-    let kept = durability(&side.target, "conform-durability", args.kills, args.seed, &mut || {
+    let mut kill = || {
         broker.kill_and_start()?;
         bar.inc(1);
         Ok(())
-    });
+    };
+    let scratch = tempfile::tempdir()?;
+    let history = scratch.path().join(history::FILE);
+    let kept = durability_with_history(&side.target, "conform-durability", args.kills, args.seed, &mut kill, &history);
     let killed = bar.position();
     bar.finish_and_clear();
     broker.stop();
     let kept = kept?;
-    if kept.faults.is_empty() && (kept.acknowledged == 0 || killed == 0) {
-        return Err(anyhow::anyhow!(
-            "nothing was judged: the broker must acknowledge records and be killed at least once"
-        )
-        .into());
+    let mut ending = Ending::default();
+    ending.has_findings = !kept.faults.is_empty();
+    if !ending.has_findings && (kept.acknowledged == 0 || killed == 0) {
+        ending.stop("nothing was judged: the broker must acknowledge records and be killed at least once".to_owned());
+        return ending.exit();
     }
     for fault in &kept.faults {
         output::print(&visible(&format!("{fault}\n")))?;
@@ -82,5 +88,12 @@ pub fn run(args: Args) -> CommandResult {
         &text,
         || serde_json::json!({ "broker": name, "acknowledged": kept.acknowledged, "kills": killed, "faults": faults() }),
     )?;
-    Ok(if kept.faults.is_empty() { Exit::Expected } else { Exit::Failed })
+    if ending.has_findings {
+        let folder = Select::default().folder()?;
+        let proof = folder.join(history::FILE);
+        std::fs::create_dir_all(folder)?;
+        std::fs::copy(history, &proof)?;
+        output::tell(format_args!("history: {}. `rejudge` makes a report of it", proof.display()));
+    }
+    ending.exit()
 }

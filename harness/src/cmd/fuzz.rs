@@ -1,10 +1,12 @@
 //! `fuzz`: fuzzes a broker. See [`fuzz_peer`] for codecs and clients.
 
 use super::access::AccessArgs;
-use super::diff_brokers::side;
-use super::{Adapters, CommandResult, Exit, Failure, fuzz_peer};
+use super::ending::{Ending, tell};
+use super::side::side;
+use super::{Adapters, CommandResult, Failure, fuzz_peer};
 use crate::brokers::Consent;
-use crate::brokers::live::{Fault, Fuzzer, LiveBroker, Settings};
+use crate::brokers::lease::Lease;
+use crate::brokers::live::{Fault, Fuzzer, Settings};
 use crate::interrupt::{self, interrupted};
 use crate::output;
 use crate::rows::{Level, Role, kept};
@@ -50,7 +52,7 @@ enum What {
   kafka-conform fuzz broker apache-kafka@4.4.0 --seconds 60
   kafka-conform fuzz broker 127.0.0.1:9092 --allow-hostile --pid 4711
 
-Exit codes: 0 nothing found; 1 at least one fault; 2 usage error; 3 the broker did not run.")]
+Exit codes: 0 nothing found; 1 at least one fault; 2 usage error; 3 the broker did not run, or the run is incomplete.")]
 struct BrokerArgs {
     /// A broker from `peers list`, or the address of a running broker
     #[arg(value_name = "NAME|HOST:PORT")]
@@ -107,8 +109,10 @@ fn run_broker(args: BrokerArgs) -> CommandResult {
     let mut consents = BTreeSet::from([Consent::Describe, Consent::Hostile]);
     consents.extend((is_ours || args.allow_any_writes).then_some(Consent::Writes));
     let settings = Settings { seed: args.seed.into(), consents, level: Level::Must };
-    let broker = LiveBroker::connect(side.target.clone(), definitions::bundled(), settings)?;
-    let mut fuzzer = Fuzzer::new(&broker);
+    let lease = Lease::open(side.target.clone(), settings, &tell)?;
+    let broker = lease.broker();
+    let mut fuzzer = Fuzzer::new(broker);
+    let mut faulty_apis = BTreeSet::new();
 
     let bar = crate::progress::counting(ProgressBar::new_spinner(), "requests");
     bar.set_style(ProgressStyle::with_template("{elapsed} {pos} requests, {per_sec}").expect("the template is valid"));
@@ -124,6 +128,7 @@ fn run_broker(args: BrokerArgs) -> CommandResult {
         bar.inc(1);
         if let Some(fault) = fault {
             faults += 1;
+            faulty_apis.insert(fault.asked.0.clone());
             let text = broker.secrets().blanked_text(&described(&fault));
             let json = || {
                 let (api, version) = &fault.asked;
@@ -143,19 +148,21 @@ fn run_broker(args: BrokerArgs) -> CommandResult {
             closed.join(", ")
         ))?;
     }
-    let stopped = if broker.is_gone() { "the broker is gone: " } else { "" };
+    let is_gone = broker.is_gone() && broker.watch().failed_login().is_none();
+    let closed = std::mem::take(&mut fuzzer.closed);
+    let mut ending = Ending::default();
+    ending.has_findings = faults > 0;
+    ending.require(!was_silent, "nothing was judged: no request was sent");
+    faults += ending.leave_excusing(lease, &|api| faulty_apis.contains(api))?;
+    let stopped = if is_gone { "the broker is gone: " } else { "" };
     output::result(
         &format!("{stopped}{} in {}\n", counted(faults, "fault"), counted(sent, "request")),
-        || json!({ "type": "summary", "faults": faults, "inputs": sent, "closed": fuzzer.closed, "gone": broker.is_gone() }),
+        || json!({ "type": "summary", "faults": faults, "inputs": sent, "closed": closed, "gone": is_gone }),
     )?;
-    drop(broker);
-    side.started.into_iter().for_each(|broker| {
+    if let Some(broker) = side.started {
         broker.stop();
-    });
-    if was_silent {
-        return Err(anyhow::anyhow!("nothing was judged: no request was sent").into());
     }
-    Ok(Exit::of_search(faults > 0))
+    ending.exit()
 }
 
 /// Formats a fault: the broker's behavior and the request that caused it.

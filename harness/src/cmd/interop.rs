@@ -4,20 +4,22 @@ mod applications;
 mod traffic;
 
 use super::access::AccessArgs;
-use super::diff_brokers::{Side, side};
+use super::ending::{Ending, tell};
 use super::peers::build_one;
 use super::proxy::lines;
-use super::{Adapters, CommandResult, Exit, Failure};
+use super::side::{Side, side};
+use super::{Adapters, CommandResult, Failure};
+use crate::brokers::lease::Lease;
 use crate::brokers::live::{LiveBroker, Settings, Target, scratch_prefix};
 use crate::clients::needs;
-use crate::interop::{Cluster, Meeting, Scenario, ScenarioResult, Shown, TIMEOUT_MS, bundled, by_suite, settings};
+use crate::interop::{Meeting, Scenario, ScenarioResult, Shown, TIMEOUT_MS, bundled, by_suite, settings};
 use crate::interrupt::{self, interrupted};
 use crate::parallel::{in_parts, locked};
 use crate::pattern::{Globs, is_glob};
 use crate::peer::{self, Adapter, CLOSE, PeerVersion, known_failure};
 use crate::proxy::{Event, What};
 use crate::report::interop::{self, Pair, SUITE, Tried, is_marked};
-use crate::rows::Role;
+use crate::rows::{Class, Role};
 use crate::session::Candidate;
 use crate::{api, output};
 use serde_json::{Map, Value as Json};
@@ -120,6 +122,7 @@ pub fn run(args: Args) -> CommandResult {
     output::keep_asides(&args.out, false);
     let mut pairs: Vec<Pair> = Vec::new();
     let bar = &crate::progress::counting(indicatif::ProgressBar::hidden(), "scenarios tried with a client");
+    let mut ending = Ending::default();
     for name in &brokers {
         let peer = known.iter().find(|peer| peer.name() == *name);
         let lasts = peer.and_then(|peer| peer.manifest.cases_per_start).unwrap_or(usize::MAX);
@@ -128,8 +131,11 @@ pub fn run(args: Args) -> CommandResult {
             vec![Pair { client: SUITE.to_owned(), broker: name.clone(), not_run: Some(why), ..Pair::default() }]
         };
         if !applications.is_empty() && !interrupted() {
-            let ran = side(name, &options, &args.adapters)
-                .and_then(|side| with_applications(name, peer, side, &applications, &args.out, bar));
+            let ran = side(name, &options, &args.adapters).and_then(|side| {
+                leasing(side, peer, &mut ending, |side| {
+                    Ok(with_applications(name, peer, side, &applications, &args.out, bar))
+                })
+            });
             pairs.extend(ran.unwrap_or_else(|failure| not_run(format!("{:#}", failure.error))));
         }
         // A broker with a `cases_per_start` limit is restarted for each batch of clients.
@@ -139,7 +145,11 @@ pub fn run(args: Args) -> CommandResult {
             pairs.extend(match interrupted() {
                 true => not_run("the run was interrupted".to_owned()),
                 false => side(name, &options, &args.adapters)
-                    .and_then(|side| column(name, peer, side, some, &scenarios, &args.out, bar))
+                    .and_then(|side| {
+                        leasing(side, peer, &mut ending, |side| {
+                            column(name, peer, side, some, &scenarios, &args.out, bar)
+                        })
+                    })
                     .unwrap_or_else(|failure| not_run(format!("{:#}", failure.error))),
             });
         }
@@ -148,15 +158,34 @@ pub fn run(args: Args) -> CommandResult {
     output::print(&interop::terminal(&pairs, &args.out))?;
     pairs.iter().filter(|_| output::is_json()).try_for_each(|pair| output::json(&serde_json::json!(pair)))?;
     interop::write(&args.out, &pairs)?;
-    let (fails, not_run) = (
-        pairs.iter().any(|pair| pair.failures().any(|(tried, _)| tried.known.is_none())),
-        !interop::has_verdict(&pairs) || pairs.iter().any(Pair::is_incomplete),
-    );
-    Ok(match (fails, not_run || interrupted()) {
-        (true, _) => Exit::Failed,
-        (false, true) => Exit::Environment,
-        (false, false) => Exit::Expected,
-    })
+    ending.has_findings |= pairs.iter().any(|pair| pair.failures().any(|(tried, _)| tried.known.is_none()));
+    ending.require(interop::has_verdict(&pairs), "nothing was judged: no scenario ran with a client");
+    ending.require(!pairs.iter().any(Pair::is_incomplete), "a client, a broker or a scenario did not run");
+    ending.exit()
+}
+
+/// Does `work` under a lease on the broker, and then stops the broker if the suite started it.
+fn leasing(
+    mut side: Side,
+    peer: Option<&PeerVersion>,
+    ending: &mut Ending,
+    work: impl FnOnce(&mut Side) -> Result<Vec<Pair>, Failure>,
+) -> Result<Vec<Pair>, Failure> {
+    let lease = Lease::open(side.target.clone(), settings(), &tell)?;
+    let pairs = work(&mut side);
+    ending.leave_excusing(lease, &|api| peer.is_some_and(|peer| is_known_to_garble(peer, api)))?;
+    if let Some(broker) = side.started {
+        broker.stop();
+    }
+    pairs
+}
+
+/// Whether a broker has a known deviation about malformed responses of an API.
+fn is_known_to_garble(broker: &PeerVersion, api: &str) -> bool {
+    let entries =
+        broker.manifest.known.iter().filter(|entry| entry.class == Class::WrongBytes && entry.is_for(&broker.version));
+    let mut globs = entries.flat_map(|entry| &entry.cases).filter_map(|glob| glob.split('/').nth(1));
+    globs.any(|of_api| crate::pattern::matches(of_api, &cases::kebab(api)))
 }
 
 fn in_role(all: &[Candidate], role: Role) -> Vec<PeerVersion> {
@@ -190,16 +219,12 @@ fn selected(peers: Vec<PeerVersion>, names: &[String]) -> Result<Vec<PeerVersion
 fn with_applications(
     name: &str,
     peer: Option<&PeerVersion>,
-    side: Side,
+    side: &Side,
     all: &[PeerVersion],
     out: &Path,
     bar: &indicatif::ProgressBar,
-) -> Result<Vec<Pair>, Failure> {
-    let print = |line| output::tell(format_args!("{name}: {line}"));
-    print(format!("{}, which take up to two minutes each", show::text::counted(all.len(), "application")));
-    let broker = LiveBroker::connect(side.target.clone(), definitions::bundled(), settings())?;
-    let cluster = Cluster::of(&broker, side.target.run_id.as_deref());
-    cluster.clean_up_after_killed_runs().into_iter().for_each(print);
+) -> Vec<Pair> {
+    tell(&format!("{name}: {}, which take up to two minutes each", show::text::counted(all.len(), "application")));
     let run = scratch_prefix(side.target.run_id.as_deref(), [0; 6]);
     let host = applications::Host { name, peer, target: &side.target, out };
     let mut pairs: Vec<Pair> = all.iter().map(|_| Pair::default()).collect();
@@ -207,16 +232,14 @@ fn with_applications(
         *pair = host.run(application, &format!("{run}-{number}"));
         bar.inc(1);
     });
-    cluster.clean_up().into_iter().for_each(print);
-    side.started.map(peer::Broker::stop);
-    Ok(pairs)
+    pairs
 }
 
 /// Runs the scenarios against one broker, with the suite and with each client.
 fn column(
     name: &str,
     peer: Option<&PeerVersion>,
-    side: Side,
+    side: &mut Side,
     clients: &[PeerVersion],
     scenarios: &[&'static Scenario],
     out: &Path,
@@ -225,16 +248,12 @@ fn column(
     let settings = settings();
     let connect = || LiveBroker::connect(side.target.clone(), definitions::bundled(), settings.clone());
     let (broker, suite) = (connect()?, by_suite(&side.target, &settings));
-    let started = Mutex::new(side.started);
+    let started = Mutex::new(&mut side.started);
     let restart = || match locked(&started).as_mut().map(peer::Broker::kill_and_start) {
         None => ScenarioResult::Lacks("the suite can only restart a broker that it started".to_owned()),
         Some(Ok(())) => ScenarioResult::Works,
         Some(Err(error)) => ScenarioResult::NotRun(format!("{error:#}")),
     };
-    let print = |line| output::tell(format_args!("{name}: {line}"));
-    // Connect now, because an interrupt would prevent that later.
-    let cluster = Cluster::of(&broker, side.target.run_id.as_deref());
-    cluster.clean_up_after_killed_runs().into_iter().for_each(print);
     let run = scratch_prefix(side.target.run_id.as_deref(), [0; 6]);
     let try_own = |(scenario, tried): &mut (&Scenario, &mut Tried)| {
         let came = connect().map(|broker| {
@@ -304,10 +323,6 @@ fn column(
     }
     if own.scenarios.iter().all(|tried| tried.came != ScenarioResult::Works) {
         own.not_run = Some("no scenario works, even with the suite as the client".to_owned());
-    }
-    cluster.clean_up().into_iter().for_each(print);
-    if let Some(broker) = started.into_inner().unwrap_or_else(PoisonError::into_inner) {
-        broker.stop();
     }
     for pair in &mut pairs {
         pair.not_run = pair.not_run.take().map(|why| broker.secrets().blanked_text(&why));

@@ -1,7 +1,8 @@
 //! `proxy`: inspects the traffic between clients and a broker, and reports deviations.
 
 use super::access::{AccessArgs, resolved};
-use super::{CommandResult, Exit, Failure};
+use super::ending::Ending;
+use super::{CommandResult, Failure};
 use crate::brokers::live::Access;
 use crate::interrupt::{self, interrupted};
 use crate::proxy::{Event, Proxy, Remark, What};
@@ -109,14 +110,10 @@ pub fn run(args: Args) -> CommandResult {
     drop(events);
     drop(proxy);
     output::result(&log.summary(), || json!({ "type": "summary", "checked": log.checked, "requests": log.requests }))?;
-    match (log.remarks.keys().any(|(deviates, ..)| *deviates), log.checked) {
-        (true, _) => Ok(Exit::Failed),
-        (false, 0) => {
-            Err(anyhow::anyhow!("nothing was judged: the proxy checked no message; connect a client without TLS")
-                .into())
-        }
-        (false, _) => Ok(Exit::Expected),
-    }
+    let mut ending = Ending::default();
+    ending.has_findings = log.remarks.keys().any(|(deviates, ..)| *deviates);
+    ending.require(log.checked > 0, "nothing was judged: the proxy checked no message; connect a client without TLS");
+    ending.exit_after_ctrl_c()
 }
 
 /// Logs the traffic and counts it for the summary.

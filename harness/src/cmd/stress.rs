@@ -10,16 +10,18 @@ use clap::builder::ArgPredicate;
 use indicatif::MultiProgress;
 
 use super::access::AccessArgs;
-use super::diff_brokers::{Side, built, side};
+use super::ending::Ending;
 use super::matrix::{Select, finish};
 use super::selection::cases_like;
-use super::{Adapters, CommandResult, Failure};
+use super::side::{Side, built, side};
+use super::{Adapters, CommandResult, Exit, Failure};
 use crate::all_cases::Cases;
-use crate::brokers::live::{LiveBroker, Target, new_run_id, scratch_prefix};
+use crate::brokers::lease::Lease;
+use crate::brokers::live::{Target, new_run_id, scratch_prefix};
 use crate::history::event::Part;
 use crate::history::workload::{Client, Settings};
 use crate::history::{self, FILE};
-use crate::interop::{self, Cluster};
+use crate::interop;
 use crate::peer::control::ByCommand;
 use crate::peer::session::Feature;
 use crate::peer::{Adapter, Broker, Launch, check_name, longest_line};
@@ -336,28 +338,44 @@ pub fn run(args: Args) -> CommandResult {
     };
     side.target.control = control.map(|control| Arc::new(control) as _).or(side.target.control);
     let run_id = side.target.run_id.clone();
-    let broker = LiveBroker::connect(side.target.clone(), definitions::bundled(), interop::settings())?;
+    let tell = |line: &str| bar.suspend(|| super::ending::tell(line));
+    let lease = Lease::open(side.target.clone(), interop::settings(), &tell)?;
     let entry = Entry::of(&side.target)?;
     let (faults, peer) = (bar.suspend(|| args.faults(&side, &entry))?, of_client.map_or_else(|| args.peer(&side), Ok)?);
-    // Connect now, because an interrupt would prevent that later.
-    let cluster = run_id.as_deref().map(|run_id| Cluster::of(&broker, Some(run_id)));
-    bar.suspend(|| cluster.iter().flat_map(Cluster::clean_up_after_killed_runs).for_each(output::tell));
     let plan = Plan {
         target: &side.target,
         entry: &entry,
-        settings: Settings { client, ..args.settings(&run_id.unwrap_or_else(new_run_id)) },
+        settings: Settings {
+            client,
+            is_external: args.is_external(),
+            ..args.settings(&run_id.unwrap_or_else(new_run_id))
+        },
         time: Duration::from_secs(args.seconds),
         faults,
         folder: &folder,
         own: own.as_ref(),
         has_exited: &|| side.started.as_ref().is_some_and(Broker::has_exited),
     };
+    let topics = plan.settings.topics();
     let ran = plan.run(select.plan(1, false).row(&cases, true), peer, args.repeated(), &bar);
     bar.finish_and_clear();
-    cluster.iter().flat_map(Cluster::clean_up).for_each(output::tell);
+    if args.is_external() && !lease.broker().is_out_of_reach("the workload") {
+        // These are large, so they go even if the broker has too many topics to list.
+        lease.broker().delete_topics(&topics);
+    }
+    let mut ending = Ending::default();
+    // The history has the responses to the workload. Faults of the suite may also cut others.
+    let has_history = ran.is_ok();
+    ending.leave_excusing(lease, &|_| has_history)?;
     side.started.map(Broker::stop);
-    ran.map_err(|why| anyhow!("{}: {why:#}", args.broker()))?;
-    report(&folder.join(FILE), &folder, &args.adapters, Failure::from)
+    match ran {
+        Ok(()) => match report(&folder.join(FILE), &folder, &args.adapters, Failure::from)? {
+            Exit::Environment => return Ok(Exit::Environment),
+            exit => ending.has_findings = exit == Exit::Failed,
+        },
+        Err(why) => ending.stop(format!("{}: {why:#}", args.broker())),
+    }
+    ending.exit()
 }
 
 fn cases() -> Result<Cases, Failure> {

@@ -4,11 +4,12 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use codec::{ApiKey, ApiVersion, EncodeErrorKind, ErrorCode};
-use messages::owned::{Message as _, Request};
+use messages::owned::{ApiVersionsRequest, Message as _, Request};
 
 use crate::interrupt::{interrupted, pause};
 use crate::output::verbose;
 use crate::wire::connection::Received;
+use crate::wire::response::Breach;
 
 /// The delay before a retry.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -111,11 +112,10 @@ pub enum NotSent {
 pub enum Unknown {
     #[error("{}", .0.describe())]
     NoFrame(Received),
-    #[error("the response has the wrong correlation id")]
-    OtherId,
-    #[error("cannot decode the response: {0}")]
-    Malformed(String),
-    #[error("the response has {0} values; the limit is {1}")]
+    /// The response breaks the protocol. Holds its frame, if it is one.
+    #[error("{0}")]
+    Breach(Breach, Vec<u8>),
+    #[error("the response has {0} values; the suite's limit is {1}")]
     TooLarge(usize, usize),
 }
 
@@ -162,6 +162,23 @@ impl Error {
         match self {
             Error::Call(CallError::NotSent(NotSent::Before(error))) => error.is_transient(),
             _ => self.code().is_some_and(|code| NOT_READY.contains(&code)),
+        }
+    }
+
+    /// The error itself, or that of the request which had to come first.
+    pub fn origin(&self) -> &Error {
+        match self {
+            Error::Call(CallError::NotSent(NotSent::Before(error))) => error.origin(),
+            error => error,
+        }
+    }
+
+    /// Whether the suite could not even open a conversation. The network or its login may be the cause.
+    pub fn is_unreachable(&self) -> bool {
+        match self.origin() {
+            Error::Call(CallError::NotSent(NotSent::NoConnection(_) | NotSent::Unreachable(..))) => true,
+            Error::Call(CallError::Unknown(api, _, Unknown::NoFrame(_))) => api == ApiVersionsRequest::API,
+            _ => false,
         }
     }
 
@@ -215,7 +232,8 @@ impl dyn Caller + '_ {
     ) -> Result<R::Response, CallError> {
         let request = Outgoing { key: R::KEY, api: R::API, versions: R::VERSIONS, preferred, encode };
         let Answered { version, body } = self.send(&to, &request)?;
-        let malformed = |error: codec::DecodeErrorKind| Unknown::Malformed(error.to_string());
+        let malformed =
+            |error: codec::DecodeErrorKind| Unknown::Breach(Breach::Malformed(error.to_string()), Vec::new());
         R::Response::decode(version, &body)
             .map_err(|error| CallError::Unknown(R::API.into(), version, malformed(error)))
     }

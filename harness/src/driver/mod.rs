@@ -15,7 +15,8 @@ pub mod producer;
 mod router;
 #[cfg(test)]
 mod tests;
+pub mod transactions;
 
 pub use call::{Answered, CallError, Caller, Error, NotSent, Outgoing, Partition, Route, Unknown, retrying};
 pub use node::{Node, timeout_for};
-pub use router::{Driver, VALUES};
+pub use router::Driver;

@@ -6,6 +6,7 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::time::Duration;
 
 use codec::ApiVersion;
+use messages::owned::{MetadataRequest, Request as _};
 
 use super::call::{CallError, NotSent, Unknown};
 use super::consent::{self, Consent};
@@ -13,8 +14,19 @@ use crate::api;
 use crate::interrupt::Urgency;
 use crate::output::verbose;
 use crate::wire::ANSWER;
-use crate::wire::connection::{Connection, Received};
+use crate::wire::connection::{ANSWER_LIMIT, Connection, Received};
+use crate::wire::response::count_values;
 use crate::wire::security::Security;
+
+/// The largest response that the driver reads. A value may need a hundred bytes as a struct.
+struct Limits {
+    bytes: usize,
+    values: usize,
+}
+
+const USUAL: Limits = Limits { bytes: ANSWER_LIMIT, values: 300_000 };
+/// Cleanup has to list all topics. This is enough for 750,000 partitions.
+const OF_METADATA: Limits = Limits { bytes: 64 << 20, values: 8_000_000 };
 
 /// How long a broker may take to answer a request of this API.
 pub fn timeout_for(api: &str) -> Duration {
@@ -52,7 +64,7 @@ impl Node {
         self.connection = None;
     }
 
-    /// Sends the frame of a request once, and returns the next frame that arrives. Without one, it hangs up.
+    /// Sends the frame of a request once, and returns the frame of its response. Without a well-formed one, it hangs up.
     pub fn exchange(
         &mut self,
         (api, version): (&str, ApiVersion),
@@ -63,16 +75,32 @@ impl Node {
         consent::permit(definitions::bundled(), &self.consents, frame)?;
         let mut connection = self.connection.take().map_or_else(|| self.connect(urgency), Ok)?;
         connection.send_as(frame, &[]);
-        match connection.receive(timeout) {
-            Received::Frame(frame) => {
+        let limits = if api == MetadataRequest::API { OF_METADATA } else { USUAL };
+        let received = connection.receive_up_to(limits.bytes, timeout);
+        match self.checked(frame, received, limits.values) {
+            Ok(response) => {
                 self.connection = Some(connection);
-                Ok(frame)
+                Ok(response)
             }
-            other => {
-                let error = CallError::Unknown(api.to_owned(), version, Unknown::NoFrame(other));
+            Err(unknown) => {
+                let error = CallError::Unknown(api.to_owned(), version, unknown);
                 verbose(format_args!("outcome unknown: {error}"));
                 Err(error)
             }
+        }
+    }
+
+    fn checked(&self, request: &[u8], received: Received, most_values: usize) -> Result<Vec<u8>, Unknown> {
+        if let Received::Frame(frame) = &received
+            && let Some(values) = count_values(request, frame).filter(|values| *values > most_values)
+        {
+            return Err(Unknown::TooLarge(values, most_values));
+        }
+        match (self.security.watch.check(request, &received), received) {
+            (None, Received::Frame(frame)) => Ok(frame),
+            (None, other) => Err(Unknown::NoFrame(other)),
+            (Some(breach), Received::Frame(frame)) => Err(Unknown::Breach(breach, frame)),
+            (Some(breach), _) => Err(Unknown::Breach(breach, Vec::new())),
         }
     }
 

@@ -4,18 +4,16 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use codec::{ApiVersion, ErrorCode, MessageKind, decode_frame};
+use messages::owned::metadata_response::MetadataResponseBroker;
 use messages::owned::{ApiVersionsRequest, ApiVersionsResponse, MetadataRequest, MetadataResponse};
 use messages::owned::{Message as _, Request as _};
 
 use super::admin;
-use super::call::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route, Unknown};
+use super::call::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route};
 use super::node::{Node, timeout_for};
 use crate::interrupt::{Urgency, pause};
 use crate::output::verbose;
 use crate::wire::header::Header;
-
-/// The maximum number of values in a response. Each may need a hundred bytes as a struct.
-pub const VALUES: usize = 300_000;
 
 /// A client of a cluster, for one thread.
 ///
@@ -72,6 +70,17 @@ impl Driver {
         verbose(format_args!("{to:?} is at node {node}"));
         self.places.insert(to.clone(), node);
         Ok(Some(node))
+    }
+
+    /// Returns a client for each node of the cluster, by id. Each sends its unrouted requests only to that node.
+    pub fn at_each_node(&mut self) -> Result<BTreeMap<i32, Result<Driver, NotSent>>, Error> {
+        let nodes = admin::metadata(self, Some(&[]))?.brokers;
+        let at = |node: MetadataResponseBroker| {
+            let sibling = self.bootstrap[0].node.sibling(&node.host, node.port);
+            let sibling = sibling.map_err(|why| NotSent::Unreachable(node.node_id, format!("{}: {why}", node.host)));
+            (node.node_id, sibling.map(|sibling| Driver::new(vec![sibling])))
+        };
+        Ok(nodes.into_iter().map(at).collect())
     }
 
     /// Looks its nodes up again, at the next bootstrap node. One that is cut off keeps naming itself.
@@ -209,17 +218,10 @@ impl Link {
             Header { key: spec.api_key.expect("it is a response"), version, correlation_id: self.correlation_id };
         let timeout = deadline.map_or_else(|| timeout_for(api), |deadline| Urgency::Case.left(deadline));
         let frame = self.node.exchange((api, version), &header.request(body), timeout, Urgency::Case)?;
-        let unknown = match decode_frame(&layout, &frame) {
-            Err(error) => Unknown::Malformed(error.to_string()),
-            Ok(_) if frame[4..8] != header.correlation_id.to_be_bytes() => Unknown::OtherId,
-            Ok(decoded) if decoded.body.nodes().len() > VALUES => Unknown::TooLarge(decoded.body.nodes().len(), VALUES),
-            Ok(decoded) => {
-                let throttle = decoded.body().get("ThrottleTimeMs").and_then(|time| time.integer()?.try_into().ok());
-                self.quiet_until = Instant::now() + Duration::from_millis(throttle.unwrap_or(0));
-                return Ok(frame[decoded.body_start..].to_vec());
-            }
-        };
-        self.node.hang_up();
-        Err(CallError::Unknown(api.to_owned(), version, unknown))
+        // A refusal of ApiVersions is sound although it has another version.
+        let decoded = decode_frame(&layout, &frame).map_err(|_| NotSent::Unsupported(ApiVersionsRequest::API))?;
+        let throttle = decoded.body().get("ThrottleTimeMs").and_then(|time| time.integer()?.try_into().ok());
+        self.quiet_until = Instant::now() + Duration::from_millis(throttle.unwrap_or(0));
+        Ok(frame[decoded.body_start..].to_vec())
     }
 }

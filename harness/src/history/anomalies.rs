@@ -3,7 +3,7 @@
 //!
 //! They follow Jepsen's Kafka workload, with additions from Antithesis, Redpanda's kgo-verifier and Apache Kafka's system tests.
 
-use super::checks::{Checker, Found, copies, offsets, order, polls, progress, transactions, visibility};
+use super::checks::{Checker, Found, copies, offsets, order, polls, progress, responses, transactions, visibility};
 use super::event::Part;
 use crate::rows::{Basis, CaseInfo, Class, Level, Role};
 
@@ -35,7 +35,9 @@ impl Anomaly {
 
     /// Whether a peer in this role can cause it, in the work that it does.
     pub fn is_of(&self, role: Role) -> bool {
-        role == Role::Broker || !["falling-epoch", "read-cycle", "wrong-copy", "changed-offset"].contains(&self.slug)
+        role == Role::Broker
+            || !["falling-epoch", "read-cycle", "wrong-copy", "changed-offset", "malformed-response"]
+                .contains(&self.slug)
     }
 
     /// Whether only idempotence rules it out.
@@ -54,7 +56,7 @@ impl Anomaly {
 
     /// Whether it is wrong with any setting.
     pub(super) fn is_never_legal(&self) -> bool {
-        ["phantom", "corruption"].contains(&self.slug)
+        ["phantom", "corruption", "malformed-response"].contains(&self.slug)
     }
 
     /// Whether a quota can cause it.
@@ -103,6 +105,9 @@ pub const ANOMALIES: &[Anomaly] = anomalies! {
     "corruption", WrongValue, Produce, visibility::corruption, ["guide:record-batch"],
         "Each batch is well-formed, and each record has the key, value and headers that were sent.",
         "An application acts on wrong data, or its consumer stops at the batch.";
+    "malformed-response", WrongBytes, Produce, responses::malformed_response, ["ResponseHeader.CorrelationId"],
+        "Each response is whole, decodes, and has the correlation id of its request.",
+        "A client drops the connection or crashes, and cannot tell whether its writes took effect.";
     "falling-epoch", WrongValue, Produce, order::falling_epoch, ["guide:record-batch"],
         "No batch has a lower leader epoch than an earlier batch of its partition.",
         "Consumers and followers cannot tell where a log was truncated.";

@@ -97,6 +97,18 @@ pub enum Defect {
     Unreadable,
 }
 
+/// What an error says about the broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TroubleKind {
+    /// Its response does not decode, or has the wrong correlation id.
+    Breach,
+    /// The connection ended in the middle of its response.
+    Cut,
+    /// Nothing: the suite could not reach an external broker, or not log in.
+    Unreachable,
+}
+
 /// An operation. Those that change something are written before they are sent, and end with `Done`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -182,10 +194,12 @@ pub enum Op {
     Healed {
         of: Time,
     },
-    /// An error that is no anomaly by itself.
+    /// An error. Without a `kind`, no checker looks at it.
     Trouble {
         part: Part,
         what: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        kind: Option<TroubleKind>,
     },
     /// The broker no longer knows an idempotent producer, or its last batches.
     Forgotten {

@@ -11,7 +11,7 @@ use show::text::counted;
 
 use super::anomalies::{ANOMALIES, API, Anomaly, LATE_END};
 use super::checks::Tally;
-use super::event::{Head, Part, Phase};
+use super::event::{Head, Part, Phase, Place, TroubleKind};
 use super::load::History;
 use super::view::{Fate, View};
 use super::{story, timeline};
@@ -72,7 +72,9 @@ pub fn judge(path: &Path) -> anyhow::Result<Judged> {
     let drawn = ANOMALIES.iter().zip(&tallies).filter(|(anomaly, _)| !(head.may_repeat && anomaly.needs_idempotence()));
     let timeline = Some(timeline::of(&history, drawn.map(|(anomaly, tally)| (anomaly.slug, tally))));
     let partial = history.finished.is_none() && history.stopped.is_none();
-    let peer = Peer { why: history.stopped.clone(), timeline, role, ..head.peer };
+    let undone = if partial { Vec::new() } else { undone_work(&head, &view, &tallies) };
+    let why = history.stopped.clone().or_else(|| (!undone.is_empty()).then(|| undone.join("; ")));
+    let peer = Peer { why, timeline, role, ..head.peer };
     let mut results = Results { run: Run { partial, ..head.run }, peers: vec![peer], outcomes };
     results.sort();
     let acknowledged =
@@ -100,8 +102,8 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
     if head.may_repeat && anomaly.needs_idempotence() {
         return Judgement::of(Verdict::Unsupported, "the client's producers are not idempotent");
     } else if let Some(proof) = &tally.proof {
-        if view.is_throttled && anomaly.is_about_time() {
-            return Judgement::of(Verdict::NotRun, "a quota throttled the suite: raise it, or lower --rate");
+        if let Some(why) = own_delay(view).filter(|_| anomaly.is_about_time()) {
+            return Judgement::of(Verdict::NotRun, why);
         }
         let records = if tally.records > 1 { format!(", {}", counted(tally.records, "record")) } else { String::new() };
         let weakness = head.weakened_by.as_ref().filter(|_| !anomaly.is_never_legal());
@@ -122,23 +124,64 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
     }
     match (head.left_out.get(&anomaly.needs), successes(head, view, anomaly.needs)) {
         (Some(why), 0) => Judgement::of(Verdict::Unsupported, why.clone()),
-        (_, 0) => {
-            let what = match anomaly.needs {
-                Part::Produce => "no write succeeded",
-                Part::Transactions => "no transaction committed",
-                Part::Copy => "no copy committed",
-                Part::Groups => "no committed offset was read back",
-            };
-            let why = view.troubles.get(&anomaly.needs).map_or("the run may be too short", String::as_str);
-            Judgement::of(Verdict::NotRun, format!("{what}: {why}"))
-        }
+        (_, 0) => Judgement::of(Verdict::NotRun, never_succeeded(view, anomaly.needs)),
         _ if view.finished.is_none() => Judgement::of(Verdict::NotRun, "the run ended before the final read"),
+        _ if let Some(why) = unread(view) => Judgement::of(Verdict::NotRun, why),
         _ if anomaly.slug == LATE_END && !is_replayed => {
             let why = "no request was sent again: that needs --faults replay, and some seconds";
             Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::NotRun, why) }
         }
         _ => Judgement::pass(),
     }
+}
+
+/// Says what the run had to do, and did not. Without that work, the lack of an anomaly proves nothing.
+fn undone_work(head: &Head, view: &View, tallies: &[Tally]) -> Vec<String> {
+    /// So many batches must fail before their codec counts as refused.
+    const REFUSALS: u64 = 3;
+    let has_delay = ANOMALIES.iter().zip(tallies).any(|(anomaly, tally)| anomaly.is_about_time() && tally.count > 0);
+    let mut undone = Vec::from_iter(own_delay(view).filter(|_| has_delay));
+    undone.extend(unread(view));
+    for part in [Part::Produce, Part::Transactions, Part::Copy, Part::Groups] {
+        let is_judged = ANOMALIES.iter().any(|anomaly| anomaly.needs == part && anomaly.is_of(head.peer.role));
+        if is_judged && !head.left_out.contains_key(&part) && successes(head, view, part) == 0 {
+            undone.push(never_succeeded(view, part));
+        }
+    }
+    if successes(head, view, Part::Produce) > 0 {
+        let refused =
+            view.batches.iter().filter(|(_, batches)| batches.acknowledged == 0 && batches.failed >= REFUSALS);
+        undone
+            .extend(refused.map(|(codec, batches)| {
+                format!("no write with compression {codec} succeeded: {}", batches.last_error)
+            }));
+    }
+    undone
+}
+
+/// Names trouble on the suite's side that can hold up writes and reads.
+fn own_delay(view: &View) -> Option<String> {
+    match view.unprovoked(TroubleKind::Unreachable).last() {
+        Some(trouble) => Some(format!("the suite could not reach the broker: {}", trouble.what)),
+        None => view.is_throttled.then(|| "a quota throttled the suite: raise it, or lower --rate".to_owned()),
+    }
+}
+
+/// Names the first partition that the final read did not finish.
+fn unread(view: &View) -> Option<String> {
+    let place = (0..view.partitions.len() as Place).find(|place| !view.is_whole(*place))?;
+    Some(format!("the final read did not reach the end of {}", view.name(place)))
+}
+
+fn never_succeeded(view: &View, part: Part) -> String {
+    let what = match part {
+        Part::Produce => "no write succeeded",
+        Part::Transactions => "no transaction committed",
+        Part::Copy => "no copy committed",
+        Part::Groups => "no committed offset was read back",
+    };
+    let why = view.troubles.get(&part).map_or("the run may be too short", String::as_str);
+    format!("{what}: {why}")
 }
 
 /// Whether a process has read that is not the last, which is the suite's own final reader.

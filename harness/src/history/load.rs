@@ -5,12 +5,14 @@ use std::io::{BufRead, Read as _};
 use std::ops::Range;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
+use records::Codec;
 
-use super::event::{Defect, Event, Head, Op, Part, Phase, Place, Process, Span, Time, Value};
+use super::event::{Defect, Event, Head, Op, Part, Phase, Place, Process, Span, Time, TroubleKind, Value};
 
 /// The limits of a history.
 pub const MOST_RECORDS: Value = 500_000_000;
 const MOST_IN_A_BATCH: u32 = 100_000;
+const LONGEST_ERROR: usize = 300;
 const LINE_LIMIT: u64 = 16 << 20;
 /// Offsets are cut to this size, so that no sum overflows. A broker may return any number.
 const LAST_OFFSET: i64 = 1 << 60;
@@ -127,6 +129,28 @@ pub struct Fault {
     pub healed: Option<Time>,
 }
 
+#[derive(Debug)]
+pub struct Trouble {
+    pub at: Time,
+    pub kind: TroubleKind,
+    pub what: String,
+}
+
+/// How the batches with one compression codec fared.
+#[derive(Debug, Default)]
+pub struct Batches {
+    pub acknowledged: u64,
+    pub failed: u64,
+    pub last_error: String,
+}
+
+/// Reads the codec from the header of a batch, in hex.
+fn codec_in(header: &str) -> Option<&'static str> {
+    const LAST_DIGIT_OF_ATTRIBUTES: usize = 45;
+    let number = header.chars().nth(LAST_DIGIT_OF_ATTRIBUTES)?.to_digit(16)? & 7;
+    [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd].get(number as usize).map(|codec| codec.name())
+}
+
 /// An operation that has not ended.
 #[derive(Debug)]
 enum Open {
@@ -152,6 +176,10 @@ pub struct History {
     pub faults: Vec<Fault>,
     /// The last trouble of each part.
     pub troubles: BTreeMap<Part, String>,
+    /// The troubles that have a kind.
+    pub notable: Vec<Trouble>,
+    /// By the name of the codec.
+    pub batches: BTreeMap<&'static str, Batches>,
     pub forgotten: Option<String>,
     pub is_throttled: bool,
     /// When the final read ended, and the partitions that it read to their end.
@@ -270,10 +298,11 @@ impl History {
                 self.open.insert(at, Open::Replay(self.replays.len()));
                 self.replays.push(Replay { at, process, done: None, phase: Phase::Unknown });
             }
-            Op::Done { of, phase, offset, .. } => {
+            Op::Done { of, phase, offset, error, bytes } => {
                 let end = (Some(at), phase);
                 match self.open.remove(&of).with_context(|| format!("no open operation began at {of}"))? {
                     Open::Send(number) => {
+                        self.count_batch(&bytes, phase, error);
                         let send = &mut self.sends[number];
                         ((send.done, send.phase), send.offset) = (end, offset.map(sane).filter(|_| phase == Phase::Ok));
                     }
@@ -303,13 +332,39 @@ impl History {
                 let number = self.faults.binary_search_by_key(&of, |fault| fault.at);
                 self.faults[number.map_err(|_| anyhow!("no fault began at {of}"))?].healed = Some(at);
             }
-            Op::Trouble { part, what } => drop(self.troubles.insert(part, what)),
+            Op::Trouble { part, what, kind } => {
+                if let Some(kind) = kind {
+                    self.notable.push(Trouble { at, kind, what: what.chars().take(LONGEST_ERROR).collect() });
+                }
+                self.troubles.insert(part, what);
+            }
             Op::Forgotten { what } => drop(self.forgotten.get_or_insert(what)),
             Op::Throttled => self.is_throttled = true,
             Op::Finished { whole } => self.finished = Some((at, whole)),
             Op::Stopped { why } => drop(self.stopped.get_or_insert(why)),
         }
         Ok(())
+    }
+
+    fn count_batch(&mut self, header: &str, phase: Phase, error: String) {
+        let Some(codec) = codec_in(header) else { return };
+        let batches = self.batches.entry(codec).or_default();
+        if phase == Phase::Ok {
+            batches.acknowledged += 1;
+        } else {
+            batches.failed += 1;
+            batches.last_error = error;
+        }
+    }
+
+    /// The troubles of one kind that no fault of the suite explains.
+    pub fn unprovoked(&self, kind: TroubleKind) -> impl Iterator<Item = &Trouble> {
+        // A request that a fault struck ends at its timeout.
+        const AFTERMATH: Time = 10 * super::event::SECOND;
+        let explains = |fault: &Fault, at| fault.at <= at && fault.healed.is_none_or(|healed| at <= healed + AFTERMATH);
+        self.notable
+            .iter()
+            .filter(move |one| one.kind == kind && !self.faults.iter().any(|fault| explains(fault, one.at)))
     }
 
     /// Splits what a read returned by send. Values that nobody has sent to this partition are foreign.

@@ -120,6 +120,7 @@ pub fn told(head: &Head, events: &[&Event], about: &str) -> Vec<Operation> {
                 (format!("gets offset {offset} of {} for {}", name(partition), group(of)), "")
             }
             Op::Finished { .. } => ("ends the final read".to_owned(), ""),
+            Op::Trouble { what, .. } => (format!("gets an error: {what}"), ""),
             _ => ("takes part".to_owned(), ""),
         };
         let bytes = bytes.chars().filter(char::is_ascii_hexdigit).take(TEXT).collect();

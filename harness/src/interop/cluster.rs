@@ -18,16 +18,12 @@ pub struct Cluster<'b> {
     /// Each node by id, or why the suite cannot reach it. Empty for a single broker, which gets all requests at the
     /// address that the user gave.
     nodes: BTreeMap<i32, anyhow::Result<LiveBroker<'static>>>,
-    /// Why the nodes are unknown, if they are and the run must clean up.
-    unlisted: Option<String>,
 }
 
 impl<'b> Cluster<'b> {
-    /// Connects to the nodes that `bootstrap` lists. With a `run_id`, they can clean up after that run.
+    /// Connects to the nodes that `bootstrap` lists. A `run_id` marks them as external.
     pub fn of(bootstrap: &'b LiveBroker<'b>, run_id: Option<&str>) -> Cluster<'b> {
-        let listed = admin::metadata(&mut bootstrap.driver(), Some(&[]));
-        let unlisted = listed.as_ref().err().filter(|_| run_id.is_some()).map(ToString::to_string);
-        let listed = listed.unwrap_or_default().brokers;
+        let listed = admin::metadata(&mut bootstrap.driver(), Some(&[])).unwrap_or_default().brokers;
         let connect = |node: Listed| {
             let name = format!("node {} at {}:{}", node.node_id, node.host, node.port);
             let connect = || {
@@ -41,7 +37,7 @@ impl<'b> Cluster<'b> {
             (node.node_id, connect().map_err(|why| anyhow!("cannot reach {why}")))
         };
         let nodes = if listed.len() > 1 { listed.into_iter().map(connect).collect() } else { BTreeMap::new() };
-        Cluster { bootstrap, nodes, unlisted }
+        Cluster { bootstrap, nodes }
     }
 
     /// Returns the nodes that can answer a request: the leader or the coordinator if it needs one, and otherwise all.
@@ -61,28 +57,11 @@ impl<'b> Cluster<'b> {
 
     /// Cleans up after killed runs, and starts this run's journal. Returns a message for each action.
     pub fn clean_up_after_killed_runs(&self) -> Vec<String> {
-        let mut told = self.bootstrap.clean_up_after_killed_runs();
-        if !told.is_empty() && !self.nodes.is_empty() {
-            told.push("groups named conform-* of earlier runs may remain on the other nodes".to_owned());
-        }
-        told
+        self.bootstrap.clean_up_after_killed_runs()
     }
 
-    /// Removes what the run created, and returns a message for anything that may remain. Each node lists only the
-    /// groups that it coordinates.
+    /// Removes what the run created on all nodes, and returns a message for anything that may remain.
     pub fn clean_up(&self) -> Vec<String> {
-        let of_node =
-            |node: Result<&LiveBroker, &anyhow::Error>| match node.map(|node| (node.clean_up(), node.given_up())) {
-                Ok((left, None)) => left,
-                Ok((_, Some(why))) => vec![format!("topics and groups named conform-* may remain: {why}")],
-                Err(why) => vec![format!("groups named conform-* may remain: {why}")],
-            };
-        let mut left = Vec::new();
-        for (id, node) in &self.nodes {
-            left.extend(of_node(node.as_ref()).into_iter().map(|what| format!("node {id}: {what}")));
-        }
-        left.extend(of_node(Ok(self.bootstrap)));
-        left.extend(self.unlisted.iter().map(|why| format!("groups named conform-* may remain on other nodes: {why}")));
-        left
+        self.bootstrap.clean_up()
     }
 }

@@ -1,6 +1,7 @@
 //! Decides whether a run succeeded: the suite judged what the user asked for, to the end, and found no new failure.
 //!
-//! Every report and the exit code take their answer from [`of`], and from [`of_peer`] for a single peer.
+//! Every report and the exit code take their answer from [`of`], and from [`of_peer`] for a single peer. Commands that write no
+//! results end by the same rule, `decide`.
 
 use std::collections::BTreeSet;
 
@@ -71,9 +72,13 @@ fn messages<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> usize {
     names.into_iter().filter(|name| definitions::payloads().message(name).is_none()).count()
 }
 
-/// A failure outranks an incomplete run, unless the owner of a broker has to repair it.
 fn state<'o>(mut outcomes: impl Iterator<Item = &'o Outcome>, is_incomplete: bool, is_unrestored: bool) -> State {
-    if !is_unrestored && outcomes.any(Outcome::is_new_failure) {
+    decide(outcomes.any(Outcome::is_new_failure), is_incomplete, is_unrestored)
+}
+
+/// A failure outranks an incomplete run, unless the owner of a broker has to repair it.
+pub(crate) fn decide(has_failure: bool, is_incomplete: bool, is_unrestored: bool) -> State {
+    if has_failure && !is_unrestored {
         State::Failed
     } else if is_incomplete {
         State::Incomplete

@@ -4,6 +4,7 @@
 //! alone, because another case may have disturbed it. Both attempts count. All other cases run alone.
 
 use super::{Session, others_go_on, show_case};
+use crate::brokers::lease::Lease;
 use crate::brokers::live::{LiveBroker, Settings, Target};
 use crate::brokers::{Case, Consent};
 use crate::parallel::{in_parts, locked};
@@ -151,35 +152,41 @@ impl<'s> Schedule<'s> {
 
     /// Judges a broker that somebody else runs, with up to `jobs` cases at once. Returns its row.
     pub fn judge_external(&self, target: &Target, jobs: usize) -> anyhow::Result<Peer> {
-        let broker = self.connect(target, self.session.plan.seed)?;
-        let print = |line| self.session.warn(&format!("{}: {line}", self.peer));
-        broker.clean_up_after_killed_runs().into_iter().for_each(print);
+        let tell = |line: &str| self.session.warn(line);
+        let lease = Lease::open_node(target.clone(), self.settings(self.session.plan.seed), &tell)?;
+        let broker = lease.broker();
+        broker.limit(self.session.time_limit(Role::Broker));
         let mut crashed = None;
         if jobs > 1 {
-            let (suspects, unasked) = self.run_parallel(target, self.take_parallel(), jobs);
+            let (suspects, unasked) = self.run_parallel(lease.target(), self.take_parallel(), jobs);
             locked(&self.serial).extend(unasked);
             if !suspects.is_empty() {
                 // Any of the running cases may be the cause, so none of them gets the blame.
                 let why = "it stopped serving while cases ran in parallel";
                 broker.abandon(why);
                 let cases = Vec::from_iter(suspects).join(",");
-                crashed = Some(format!(
-                    "{why}. To find the case, restart it and run again with --jobs 1 --case '{{{cases}}}'"
-                ));
+                if broker.watch().failed_login().is_none() {
+                    crashed = Some(format!(
+                        "{why}. Check the network. If the broker is down, restart it and run again with --jobs 1 --case '{{{cases}}}'"
+                    ));
+                }
             }
         }
         let turn = Turn { cases: 0, most: usize::MAX, may_start: &|| false, at_work: &AtomicUsize::new(1) };
-        let given_up = self.run_serial(&broker, &mut None, turn);
-        broker.clean_up().into_iter().for_each(print);
+        let given_up = self.run_serial(broker, &mut None, turn);
+        let left = lease.close();
         self.redact_earlier_rows(&locked(&self.secrets));
-        let gone = broker.why_gone().map(|why| format!("it is gone: {why}"));
-        let (unrestored, why) = (broker.unrestored().is_some(), broker.unrestored().or(crashed).or(given_up).or(gone));
+        let unrestored = left.unrestored.is_some();
+        let why = left.unrestored.or(crashed).or(given_up).or(left.lost);
         Ok(Peer { why, unrestored, ..Peer::that_ran(self.peer.clone(), Role::Broker) })
     }
 
+    fn settings(&self, seed: u64) -> Settings {
+        Settings { seed, consents: self.consents.clone(), level: self.session.plan.level }
+    }
+
     fn connect(&self, target: &Target, seed: u64) -> anyhow::Result<LiveBroker<'static>> {
-        let settings = Settings { seed, consents: self.consents.clone(), level: self.session.plan.level };
-        let broker = LiveBroker::connect(target.clone(), self.session.protocol, settings)?;
+        let broker = LiveBroker::connect(target.clone(), self.session.protocol, self.settings(seed))?;
         broker.limit(self.session.time_limit(Role::Broker));
         Ok(broker)
     }

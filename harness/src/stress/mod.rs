@@ -16,7 +16,7 @@ use self::nodes::Nodes;
 use crate::brokers::Consent;
 use crate::brokers::live::Target;
 use crate::driver::{Driver, Node, cluster};
-use crate::history::event::Op;
+use crate::history::event::{Op, Part, TroubleKind};
 use crate::history::workload::{SUITE, Settings, Stage, Workload};
 use crate::history::{FILE, Log};
 use crate::interrupt::pause;
@@ -162,6 +162,14 @@ impl Plan<'_> {
         let (path, nodes) = (folder.join(FILE), Nodes::new(target, entry, folder)?);
         crate::report::remove_pages(folder)?;
         let log = Log::create(&path, &workload.head(run, peer, repeat)).map_err(|error| explain(&path, error))?;
+        // The setup has sent requests before there was a history.
+        for breach in target.access.security.watch.breaches() {
+            log.note(
+                SUITE,
+                None,
+                Op::Trouble { part: Part::Produce, what: breach.to_string(), kind: Some(TroubleKind::Breach) },
+            );
+        }
         let through = || proxied.as_ref().unwrap_or(entry).driver();
         workload.run(&log, &through, &|| entry.driver(), |stage| {
             std::thread::scope(|scope| {

@@ -1,6 +1,7 @@
 //! A blocking connection with timeouts. Ctrl-C ends every wait early.
 
 use std::io::{self, Read, Write as _};
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,11 @@ use super::stream::{Stream, is_pause};
 use crate::interrupt::{HEARD, Urgency};
 
 /// The maximum response size, 16 MiB. A thousand configs with documentation need far less.
-const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
+pub(crate) const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
+/// A larger size is believed once this many bytes have followed it.
+const PROOF_OF_SIZE: u64 = 1 << 20;
+/// No size from this one on is believed. It is what a text starts with.
+const ABSURD_SIZE: i32 = 1 << 29;
 
 /// The result of waiting for a response.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -33,6 +38,8 @@ pub enum Received {
     Broken(String),
     /// A frame that cannot be decoded: the error and the bytes. Strings are redacted, because they may be secrets.
     Unreadable(String, #[serde(with = "crate::as_hex")] Vec<u8>),
+    /// A frame of this size, which exceeds a limit of the suite. That is no fault of the broker.
+    TooLarge(i32),
 }
 
 impl Received {
@@ -46,6 +53,7 @@ impl Received {
             Received::Cut => "the broker closed the connection in the middle of a response".to_owned(),
             Received::Alert => "the listener uses TLS: add --tls".to_owned(),
             Received::Broken(what) => what.clone(),
+            Received::TooLarge(size) => format!("the response has {size} bytes, which is more than the suite reads"),
         }
     }
 }
@@ -56,7 +64,16 @@ pub struct Connection {
     /// The bytes sent, with one entry per request or group of requests. Consecutive duplicates are stored once.
     sent: Vec<Vec<u8>>,
     urgency: Urgency,
+    /// When the login is due again, and how to renew it.
+    renewal: Option<(Instant, LogIn)>,
+    /// The number of requests without a response. A login must not come between the two.
+    in_flight: usize,
+    /// Whether a renewal failed. The connection then counts as closed.
+    is_locked_out: bool,
 }
+
+/// Logs in, and returns how long that lasts.
+type LogIn = Box<dyn Fn(&mut Connection) -> io::Result<Option<Duration>> + Send + Sync + UnwindSafe + RefUnwindSafe>;
 
 impl std::fmt::Debug for Connection {
     /// Omits the bytes, which may contain secrets.
@@ -68,7 +85,19 @@ impl std::fmt::Debug for Connection {
 impl Connection {
     /// Wraps an established stream.
     pub(super) fn over(stream: Stream, urgency: Urgency) -> Connection {
-        Connection { stream, sent: Vec::new(), urgency }
+        Connection { stream, sent: Vec::new(), urgency, renewal: None, in_flight: 0, is_locked_out: false }
+    }
+
+    /// Logs in again before the first request that follows half of `lifetime`.
+    pub(super) fn renew_login(&mut self, lifetime: Duration, log_in: LogIn) {
+        // Apache Kafka closes a connection that logs in again twice within a second.
+        let due = Instant::now().checked_add((lifetime / 2).max(Duration::from_secs(1)));
+        self.renewal = due.map(|due| (due, log_in));
+    }
+
+    /// Says that the last request has no response.
+    pub(crate) fn expect_nothing(&mut self) {
+        self.in_flight = self.in_flight.saturating_sub(1);
     }
 
     /// Discards the log of sent bytes.
@@ -91,6 +120,17 @@ impl Connection {
         if !shown.is_empty() && self.sent.last().is_none_or(|last| last != shown) {
             self.sent.push(shown.to_vec());
         }
+        if let Some((_, log_in)) = self.renewal.take_if(|(due, _)| self.in_flight == 0 && *due <= Instant::now()) {
+            match log_in(self) {
+                Ok(Some(lifetime)) => self.renew_login(lifetime, log_in),
+                Ok(None) => {}
+                Err(_) => self.is_locked_out = true,
+            }
+        }
+        if self.is_locked_out {
+            return;
+        }
+        self.in_flight += count_frames(bytes);
         let deadline = Instant::now() + ANSWER;
         let mut rest = bytes;
         while !rest.is_empty() {
@@ -103,8 +143,20 @@ impl Connection {
 
     /// Waits at most `timeout` for a complete frame.
     pub fn receive(&mut self, timeout: Duration) -> Received {
-        match frame::read(&mut Until(self, Instant::now() + timeout), ANSWER_LIMIT) {
-            Ok(frame) => Received::Frame(frame),
+        self.receive_up_to(ANSWER_LIMIT, timeout)
+    }
+
+    /// Like [`Connection::receive`], with another limit on the size.
+    pub(crate) fn receive_up_to(&mut self, limit: usize, timeout: Duration) -> Received {
+        if self.is_locked_out {
+            return Received::Closed;
+        }
+        let mut stream = Until(self, Instant::now() + timeout);
+        match frame::read(&mut stream, limit) {
+            Ok(frame) => {
+                self.in_flight = self.in_flight.saturating_sub(1);
+                Received::Frame(frame)
+            }
             Err(NoFrame::Closed) => Received::Closed,
             Err(NoFrame::Silent) => Received::Silent,
             Err(NoFrame::Cut) => Received::Cut,
@@ -113,6 +165,7 @@ impl Connection {
                 // A TLS alert record of any TLS version.
                 [0x15, 3, ..] => Received::Alert,
                 b"HTTP" => Received::Broken("the response is from an HTTP server, not a Kafka broker".to_owned()),
+                _ if (0..ABSURD_SIZE).contains(&size) && stream.delivers(PROOF_OF_SIZE) => Received::TooLarge(size),
                 _ => Received::Broken(format!("the response claims a size of {size}")),
             },
         }
@@ -142,8 +195,25 @@ impl Connection {
     }
 }
 
+/// Counts the frames that start in these bytes.
+fn count_frames(mut bytes: &[u8]) -> usize {
+    let mut count = 0;
+    while let Ok(Some((_, rest))) = codec::split_frame(bytes, codec::FRAME_SIZE_LIMIT) {
+        bytes = rest;
+        count += 1;
+    }
+    count + usize::from(!bytes.is_empty())
+}
+
 /// Reads from a connection until a deadline.
 struct Until<'c>(&'c mut Connection, Instant);
+
+impl Until<'_> {
+    /// Whether so many more bytes arrive. It drops them.
+    fn delivers(&mut self, count: u64) -> bool {
+        io::copy(&mut self.take(count), &mut io::sink()).is_ok_and(|read| read == count)
+    }
+}
 
 impl Read for Until<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {

@@ -4,10 +4,12 @@ pub mod connection;
 pub mod frame;
 pub mod header;
 pub mod port;
+pub mod response;
 pub mod sasl;
 pub mod security;
 mod stream;
 pub mod tls;
+pub mod watch;
 
 use std::time::Duration;
 

@@ -126,12 +126,8 @@ impl Tokens {
 }
 
 /// Logs in on a new connection: SaslHandshake version 1, and a SaslAuthenticate for each token (KIP-152).
-/// With `asks_lifetime`, returns how long the session lasts if the broker limits it (KIP-368).
-pub(super) fn log_in(
-    login: &Login,
-    connection: &mut Connection,
-    asks_lifetime: bool,
-) -> Result<Option<Duration>, LoginError> {
+/// Returns how long the session lasts if the broker limits it (KIP-368).
+pub(super) fn log_in(login: &Login, connection: &mut Connection) -> Result<Option<Duration>, LoginError> {
     // Clients start with ApiVersions, and some proxies rely on that. Cases judge the response.
     let versions = match ask(connection, 0, &ApiVersionsRequest::default()) {
         Err(LoginError::Malformed(_)) => ApiVersionsResponse::default(),
@@ -139,6 +135,15 @@ pub(super) fn log_in(
     };
     let has_lifetime =
         versions.api_keys.iter().any(|api| api.api_key == SaslAuthenticateRequest::KEY.0 && api.max_version >= 1);
+    authenticate(login, connection, has_lifetime)
+}
+
+/// Logs in, also on a connection that has a login. `has_lifetime` says that the broker has SaslAuthenticate version 1.
+pub(super) fn authenticate(
+    login: &Login,
+    connection: &mut Connection,
+    has_lifetime: bool,
+) -> Result<Option<Duration>, LoginError> {
     let handshake = ask(connection, 1, &SaslHandshakeRequest { mechanism: login.mechanism.clone() })?;
     match handshake.error_code {
         ErrorCode::NONE => {}
@@ -148,7 +153,7 @@ pub(super) fn log_in(
     }
     let (mut tokens, mut lifetime) = (Tokens::of(login)?, None);
     while let Some(auth_bytes) = tokens.next() {
-        let answer = ask(connection, (asks_lifetime && has_lifetime).into(), &SaslAuthenticateRequest { auth_bytes })?;
+        let answer = ask(connection, has_lifetime.into(), &SaslAuthenticateRequest { auth_bytes })?;
         answer.error_code.ok().map_err(|code| LoginError::Refused(code, answer.error_message))?;
         lifetime = u64::try_from(answer.session_lifetime_ms).ok().filter(|time| *time > 0).map(Duration::from_millis);
         if tokens.is_over() {

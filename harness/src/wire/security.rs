@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use super::ANSWER;
 use super::connection::Connection;
-use super::sasl::{self, Login};
+use super::sasl::{self, Login, LoginError};
 use super::stream::Stream;
 use super::tls::Tls;
-use crate::interrupt::Urgency;
+use super::watch::Watch;
+use crate::interrupt::{Urgency, interrupted};
 use crate::output::verbose;
 use crate::secrets::Secrets;
 
@@ -21,6 +22,8 @@ const ATTEMPT: Duration = Duration::from_secs(2);
 pub struct Security {
     pub tls: Option<Tls>,
     pub login: Option<Login>,
+    /// What the connections with these settings have seen.
+    pub watch: Watch,
 }
 
 impl std::fmt::Debug for Security {
@@ -34,17 +37,33 @@ impl std::fmt::Debug for Security {
 impl Security {
     /// The same settings for another node of the cluster.
     pub fn of_host(&self, host: &str) -> anyhow::Result<Security> {
-        Ok(Security { tls: self.tls.as_ref().map(|tls| tls.of_host(host)).transpose()?, login: self.login.clone() })
+        Ok(Security { tls: self.tls.as_ref().map(|tls| tls.of_host(host)).transpose()?, ..self.clone() })
     }
 
-    /// Connects. A failed handshake or login has the kind `PermissionDenied`, and says what to do.
+    /// Connects. A failed handshake or login has the kind `PermissionDenied`, and says what to do. The connection
+    /// logs in again before its login expires (KIP-368).
     pub fn connect(&self, address: SocketAddr, urgency: Urgency) -> io::Result<Connection> {
-        self.session(address, urgency, false).map(|(connection, _)| connection)
+        let (mut connection, lifetime) = self.session(address, urgency)?;
+        if let (Some(lifetime), Some(login)) = (lifetime, self.login.clone()) {
+            let watch = self.watch.clone();
+            connection.renew_login(
+                lifetime,
+                Box::new(move |connection| {
+                    let renewed = sasl::authenticate(&login, connection, true).map_err(|error| denied(&login, &error));
+                    watch.note_connection(renewed.as_ref().err());
+                    renewed
+                }),
+            );
+        }
+        Ok(connection)
     }
 
-    /// Like [`Security::connect`]. With `asks_lifetime`, it also returns how long the login lasts if the broker limits it.
-    pub fn session(&self, address: SocketAddr, urgency: Urgency, asks_lifetime: bool) -> io::Result<Session> {
-        let session = self.open(address, urgency, asks_lifetime);
+    /// Like [`Security::connect`], but logs in only once. Also returns how long the login lasts if the broker limits it.
+    pub fn session(&self, address: SocketAddr, urgency: Urgency) -> io::Result<Session> {
+        let session = self.open(address, urgency);
+        if !interrupted() {
+            self.watch.note_connection(session.as_ref().err());
+        }
         let tls = if self.tls.is_some() { " with TLS" } else { "" };
         match (&session, &self.login) {
             (Ok(_), Some(login)) => {
@@ -56,7 +75,7 @@ impl Security {
         session
     }
 
-    fn open(&self, address: SocketAddr, urgency: Urgency, asks_lifetime: bool) -> io::Result<Session> {
+    fn open(&self, address: SocketAddr, urgency: Urgency) -> io::Result<Session> {
         let deadline = Instant::now() + ANSWER;
         let socket = loop {
             let left = urgency.left(deadline).max(Duration::from_millis(1));
@@ -72,14 +91,18 @@ impl Security {
         };
         let mut connection = Connection::over(stream, urgency);
         let Some(login) = &self.login else { return Ok((connection, None)) };
-        let lifetime = sasl::log_in(login, &mut connection, asks_lifetime).map_err(|error| {
-            let who = if login.user.is_empty() { String::new() } else { format!(" as {}", login.user) };
-            // The broker may quote the password.
-            let what = Secrets::with(std::iter::once(&*login.secret)).blanked_text(&error.to_string());
-            io::Error::new(ErrorKind::PermissionDenied, format!("{} login{who} failed: {what}", login.mechanism))
-        })?;
+        let lifetime = sasl::log_in(login, &mut connection).map_err(|error| denied(login, &error))?;
         Ok((connection, lifetime))
     }
+}
+
+fn denied(login: &Login, error: &LoginError) -> io::Error {
+    let who = if login.user.is_empty() { String::new() } else { format!(" as {}", login.user) };
+    // The broker may quote the password.
+    let mut secrets = Secrets::of_environment().clone();
+    secrets.add(login.secret.as_bytes());
+    let what = secrets.blanked_text(&error.to_string());
+    io::Error::new(ErrorKind::PermissionDenied, format!("{} login{who} failed: {what}", login.mechanism))
 }
 
 /// A connection, and how long its login lasts.

@@ -41,6 +41,7 @@ mod stored_files;
 mod stranger;
 mod stress;
 mod success;
+mod trouble;
 
 /// The binary that tests start.
 fn binary() -> String {

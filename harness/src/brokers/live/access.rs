@@ -33,7 +33,11 @@ impl Access {
     /// Parses certificates and keys. The broker's certificate must be valid for `host`.
     pub fn new(options: Options, host: &str) -> Result<Access, String> {
         let tls = options.tls.then(|| Tls::new(&options, host)).transpose().map_err(|error| error.to_string())?;
-        Ok(Access { security: Security { tls, login: options.login }, guest: options.guest, ..Access::default() })
+        Ok(Access {
+            security: Security { tls, login: options.login, ..Security::default() },
+            guest: options.guest,
+            ..Access::default()
+        })
     }
 
     /// The same settings for another node of the cluster.
@@ -60,7 +64,7 @@ impl Access {
 
     /// The same settings with another login, or with none.
     pub(super) fn with_login(&self, login: Option<Login>) -> Access {
-        Access { security: Security { login, tls: self.security.tls.clone() }, ..self.clone() }
+        Access { security: Security { login, tls: self.security.tls.clone(), ..Security::default() }, ..self.clone() }
     }
 
     /// All known credentials except the guest's.

@@ -433,6 +433,10 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 self.transcript.steps.push(round_trip);
                 judged.err()
             });
+            if let Some(last) = self.transcript.steps.pop_if(|last| matches!(last.received, Received::TooLarge(_))) {
+                self.stop(Verdict::NotRun, last.received.describe());
+                return false;
+            }
             if self.was_throttled(&requests, throttles, unexpected.as_deref()) {
                 self.stop(Verdict::NotRun, THROTTLED);
                 return false;
@@ -588,6 +592,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     fn round_trip(&mut self, connection: &mut Connection, step: &Step, request: &Request) -> RoundTrip {
         let sent = request.frame.clone();
         let Some(expect) = step.expect.as_ref().filter(|expect| **expect != Expect::Nothing) else {
+            if step.expect.is_some() {
+                connection.expect_nothing();
+            }
             return RoundTrip { sent, received: Received::Silent, shows_secret: false };
         };
         let timeout = match (expect, step.deadline_ms) {
@@ -600,6 +607,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let mut received = connection.receive(timeout);
         if is_due(expect) {
             self.broker.waited(timeout, &received);
+            if !request.is_bare && self.case.consent != Consent::Hostile {
+                self.broker.watch().check(&request.frame, &received);
+            }
         }
         let mut shows = false;
         if let (Send::Token(token), Received::Frame(frame)) = (&step.send, &mut received)

@@ -81,10 +81,16 @@ pub(super) fn play(
     });
     let played =
         players.iter_mut().try_for_each(Player::set_up).and_then(|()| steps(&mut players, &sequence.moves, pace_ms));
+    if played.is_err() {
+        // Later sequences then fail at once, and do not wait for timeouts.
+        for broker in brokers {
+            broker.is_out_of_reach("a sequence");
+        }
+    }
     for Player { run, .. } in &players {
-        run.broker.urgency.set(Urgency::CleaningUp);
-        run.broker.on_one_connection(|| run.clean_up());
-        run.broker.urgency.set(Urgency::Case);
+        if !run.broker.is_gone() {
+            run.broker.cleaning_up(|| run.broker.on_one_connection(|| run.clean_up()));
+        }
     }
     played
 }
@@ -132,6 +138,11 @@ fn compare(
     played: &mut Played,
 ) -> bool {
     if asked.timing == Timing::Unanswered {
+        for player in players {
+            if let Some(connection) = &mut player.connections[player.run.case.steps[index].connection] {
+                connection.expect_nothing();
+            }
+        }
         played.views.push(Default::default());
         return true;
     }
@@ -150,13 +161,14 @@ fn compare(
     level(asked, &mut views);
     let broker = players[0].run.broker;
     let is_routed = (0..2).any(|side| players[side].run.broker.sends_on(&requests[side], &received[side]));
-    let mut differences = if is_routed { Vec::new() } else { in_views(&views[0], &views[1]) };
-    if differences.is_empty() && !is_routed && times[0] != times[1] {
+    let is_comparable = !is_routed && !received.iter().any(|one| matches!(one, Received::TooLarge(_)));
+    let mut differences = if is_comparable { in_views(&views[0], &views[1]) } else { Vec::new() };
+    if differences.is_empty() && is_comparable && times[0] != times[1] {
         differences.push(Difference { path: WHEN.to_owned(), values: times });
     }
     let codes = views.each_ref().map(|view| codes(asked.api, view));
     let is_alike = codes[0] == codes[1] || broker.only_reads(&requests[0].frame);
-    let goes_on = !is_routed && is_alike && views.iter().all(Json::is_object);
+    let goes_on = is_comparable && is_alike && views.iter().all(Json::is_object);
     let found = |difference| (index, Found::new(broker.protocol, requests[0].clone(), difference, received.each_ref()));
     played.found.extend(differences.into_iter().map(found));
     played.reached.push((asked.api, codes[0].iter().copied().collect(), asked.state));
@@ -174,6 +186,9 @@ fn codes(api: &str, view: &Json) -> Vec<i64> {
 impl Player<'_, '_> {
     fn set_up(&mut self) -> anyhow::Result<()> {
         let broker = self.run.broker;
+        if let Some(why) = broker.why_lost() {
+            bail!("{}: {why}", broker.target.peer);
+        }
         self.run.fits_limits = false;
         match broker.on_one_connection(|| self.run.set_up()) {
             Ok(()) => self.run.conversed = true,
@@ -246,9 +261,11 @@ impl Player<'_, '_> {
 
     /// Keeps the variables of a response, and returns its view. Anything but a message becomes a text.
     fn view(&mut self, index: usize, asked: &Move, request: &Request, received: &Received) -> Json {
+        if let Some(breach) = self.run.broker.watch().check(&request.frame, received) {
+            return breach.to_string().into();
+        }
         let Received::Frame(frame) = received else { return received.describe().into() };
         let answer = match Answer::read(self.run.broker.protocol, request, frame) {
-            Ok(answer) if answer.correlation_id != request.correlation_id => return "another correlation id".into(),
             Ok(answer) if answer.left.is_some() => return "bytes after the response".into(),
             Ok(answer) => answer,
             Err(error) => return error.to_string().into(),

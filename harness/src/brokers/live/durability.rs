@@ -1,6 +1,7 @@
 //! Checks that a killed broker keeps every acknowledged record, exactly once and in order: the workload and the checkers of
 //! `stress`, with producers and kills only.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
@@ -38,24 +39,33 @@ pub fn durability(
     seed: u64,
     kill: &mut dyn FnMut() -> anyhow::Result<()>,
 ) -> anyhow::Result<Kept> {
+    durability_with_history(target, topic, kills, seed, kill, &tempfile::tempdir()?.path().join(history::FILE))
+}
+
+/// Like [`durability`], and leaves the history at `path`.
+pub(crate) fn durability_with_history(
+    target: &Target,
+    topic: &str,
+    kills: u32,
+    seed: u64,
+    kill: &mut dyn FnMut() -> anyhow::Result<()>,
+    path: &Path,
+) -> anyhow::Result<Kept> {
     let consents = [Consent::Describe, Consent::Writes];
     let connect =
         || Driver::new(vec![Node::new(target.addresses.clone(), target.access.security.clone(), consents.into())]);
     let settings = Settings { parts: [Part::Produce].into(), ..Settings::new(topic, seed, RATE, RECOVERY) };
     let workload =
         Workload::prepare(settings, &mut connect()).map_err(|error| anyhow!("{}: {error:#}", target.peer))?;
-    let (folder, mut killed) = (tempfile::tempdir()?, Ok(()));
-    let (path, peer) = (folder.path().join(history::FILE), Peer::that_ran(target.peer.clone(), Role::Broker));
-    let log = Log::create(&path, &workload.head(Run::default(), peer, Vec::new()))?;
+    let mut killed = Ok(());
+    let peer = Peer::that_ran(target.peer.clone(), Role::Broker);
+    let log = Log::create(path, &workload.head(Run::default(), peer, Vec::new()))?;
     workload.run(&log, &connect, &connect, |stage| {
         killed = kill_repeatedly(stage, kills, kill).inspect_err(|why| stage.stop(why.to_string()));
     });
     killed.and(log.close().map_err(Into::into))?;
     anyhow::ensure!(!interrupted(), "the run was interrupted");
-    let judged = history::judge(&path)?;
-    if let Some(why) = judged.results.peers.iter().find_map(|peer| peer.why.as_ref()) {
-        return Err(anyhow!("{}: {why}", target.peer));
-    }
+    let judged = history::judge(path)?;
     let found = judged
         .results
         .outcomes
@@ -67,7 +77,11 @@ pub fn durability(
     let forgotten = judged.forgotten.map(|what| format!("a producer cannot continue: {what}"));
     let plain =
         (!workload.is_idempotent).then(|| "a producer cannot continue: the broker assigned no producer id".to_owned());
-    Ok(Kept { acknowledged: judged.acknowledged, faults: found.chain(forgotten).chain(plain).collect() })
+    let faults: Vec<String> = found.chain(forgotten).chain(plain).collect();
+    match judged.results.peers.iter().find_map(|peer| peer.why.as_ref()) {
+        Some(why) if faults.is_empty() => Err(anyhow!("{}: {why}", target.peer)),
+        _ => Ok(Kept { acknowledged: judged.acknowledged, faults }),
+    }
 }
 
 fn kill_repeatedly(stage: &Stage, kills: u32, kill: &mut dyn FnMut() -> anyhow::Result<()>) -> anyhow::Result<()> {

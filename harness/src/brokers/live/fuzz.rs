@@ -20,6 +20,7 @@ use crate::peer::time_limit::{Urgency, pause};
 use crate::wire::connection::Connection;
 use crate::wire::frame::set_size;
 use crate::wire::header::start_of_header;
+use crate::wire::response::breach;
 
 /// How long to wait for the response to a mutated request before checking that the broker is still up.
 const TIMEOUT: Duration = Duration::from_millis(50);
@@ -52,6 +53,9 @@ enum Reaction {
     /// Apache Kafka closes the connection on an unknown enum value.
     Closed,
     Silent,
+    /// The response ends halfway, which a bad network can cause.
+    Cut(String),
+    /// The response breaks the protocol, which no retry forgives.
     Wrong(String),
 }
 
@@ -93,7 +97,7 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
     }
 
     /// Sends the request generated from `number`: well-formed if the number is even, mutated if it is odd. Returns a
-    /// fault if it is new and reproducible. A well-formed request is minimized first.
+    /// fault if it is new, and reproducible or a breach of the protocol. A well-formed request is minimized first.
     pub fn send(&mut self, number: u64) -> Option<Fault> {
         let request = self.generator.request(number / 2)?;
         self.sent += 1;
@@ -112,9 +116,14 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
             pause(wait);
             let reaction = answered(self.broker, &mut self.connection, &request, timeout);
             is_silent = matches!(reaction, Reaction::Silent);
+            let is_certain = matches!(reaction, Reaction::Wrong(_));
             what = match reaction {
-                Reaction::Wrong(what) if self.known.contains(&(request.api.clone(), what.clone())) => return None,
-                Reaction::Wrong(what) => what,
+                Reaction::Wrong(what) | Reaction::Cut(what)
+                    if self.known.contains(&(request.api.clone(), what.clone())) =>
+                {
+                    return None;
+                }
+                Reaction::Wrong(what) | Reaction::Cut(what) => what,
                 Reaction::Silent => format!("does not answer within {} s", timeout.as_secs()),
                 Reaction::InForm => return None,
                 Reaction::Closed => match self.away() {
@@ -127,6 +136,10 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
             };
             if let Some(fault) = self.away() {
                 return Some(fault);
+            } else if is_certain {
+                break;
+            } else if self.broker.is_gone() {
+                return None;
             }
         }
         let timeout = if is_silent { SILENT } else { timeout };
@@ -135,7 +148,7 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
             self.generator.smallest(
                 request,
                 &mut |smaller| match answered(broker, &mut connection, smaller, timeout) {
-                    Reaction::Wrong(other) => other == what,
+                    Reaction::Wrong(other) | Reaction::Cut(other) => other == what,
                     Reaction::Silent => is_silent,
                     Reaction::InForm | Reaction::Closed => false,
                 },
@@ -185,7 +198,8 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
     fn away(&self) -> Option<Fault> {
         let presence = Some(self.broker.presence()).filter(|presence| !matches!(presence, Presence::There))?;
         let after = self.broker.after(presence, "a generated request");
-        let (_, what) = after.fault()?;
+        // Without a class, the network or the login is the cause.
+        let (_, what) = after.fault().filter(|(class, _)| class.is_some())?;
         let request = after.sent;
         // A request that is too short for a header has no API key.
         let (key, version, _) = start_of_header(&request).unwrap_or((ApiKey(-1), ApiVersion(0), 0));
@@ -212,26 +226,27 @@ fn answered(broker: &LiveBroker, kept: &mut Option<Connection>, request: &Reques
     }
     // A group may wait for more members, which would slow down fuzzing.
     let may_wait = api::named(&request.api).is_some_and(|facts| facts.answer_ms.is_some());
-    let frame = match connection.receive(if may_wait { TIMEOUT } else { timeout }) {
+    let received = connection.receive(if may_wait { TIMEOUT } else { timeout });
+    if let Some(breach) = breach(&request.frame, &received) {
+        return Reaction::Wrong(breach.to_string());
+    }
+    // The watch counts the responses that end halfway.
+    broker.watch().check(&request.frame, &received);
+    let frame = match received {
+        Received::TooLarge(_) => return Reaction::InForm,
         Received::Frame(frame) => frame,
         Received::Silent if may_wait => return Reaction::InForm,
         // An earlier request on this connection may be the cause.
         Received::Closed if was_open => return answered(broker, kept, request, timeout),
         Received::Closed => return Reaction::Closed,
         Received::Silent => return Reaction::Silent,
-        other => return Reaction::Wrong(other.describe()),
+        other => return Reaction::Cut(other.describe()),
     };
-    match Answer::read(broker.protocol, request, &frame) {
-        Err(error) => Reaction::Wrong(error.into()),
-        Ok(answer) if answer.correlation_id != request.correlation_id => {
-            Reaction::Wrong("the response has the wrong correlation id".to_owned())
-        }
-        Ok(answer) if answer.left.is_some() => Reaction::Wrong("the response has trailing bytes".to_owned()),
-        Ok(_) => {
-            *kept = Some(connection);
-            Reaction::InForm
-        }
+    if Answer::read(broker.protocol, request, &frame).is_ok_and(|answer| answer.left.is_some()) {
+        return Reaction::Wrong("the response has trailing bytes".to_owned());
     }
+    *kept = Some(connection);
+    Reaction::InForm
 }
 
 /// Whether the protocol calls for a response to this request.

@@ -153,6 +153,9 @@ impl Hunt<'_> {
                 let last =
                     BTreeSet::from_iter(suspects.iter().filter_map(|suspect| Some(suspect.moves.last()?.label())));
                 let (peer, last) = (&self.targets[side].peer, Vec::from_iter(last).join(", "));
+                if let Some(why) = self.targets[side].access.security.watch.failed_login() {
+                    return Err(anyhow!("{peer}: the suite can no longer log in: {why}"));
+                }
                 return Err(anyhow!("{peer} stopped serving. The last requests without a response: {last}"));
             };
             let mut memory = locked(&shared.memory);

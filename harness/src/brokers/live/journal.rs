@@ -136,7 +136,11 @@ pub(super) struct Journal {
 impl Journal {
     pub fn begin(folder: &Path, run: &str, broker: String) -> io::Result<Journal> {
         fs::create_dir_all(folder)?;
-        let path = folder.join(run);
+        let mut path = folder.join(run);
+        // A run that compares two brokers has a journal for each.
+        if path.exists() {
+            path.set_extension("second");
+        }
         let file = File::create_new(&path)?;
         file.lock()?;
         let (last, unconfirmed, is_stuck) = Default::default();
@@ -180,7 +184,8 @@ const NOTE_LIMIT: u64 = 1 << 20;
 /// world-writable directory, and their contents are sent to the broker.
 pub(super) fn runs(folder: &Path, user: u32) -> Vec<Run> {
     let run = |entry: fs::DirEntry| {
-        let (path, id) = (entry.path(), entry.file_name().into_string().ok()?);
+        let path = entry.path();
+        let id = path.file_stem()?.to_str()?.to_owned();
         if !entry.metadata().is_ok_and(|found| found.is_file() && found.uid() == user) {
             return None;
         }

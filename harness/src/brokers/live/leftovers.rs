@@ -4,17 +4,19 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use rustix::process::geteuid;
 use serde_json::json;
+use show::text::counted;
 
 use super::LiveBroker;
 use super::journal::{Change, Journal, Note, Run, folder, runs};
-use super::scratch::{Kind, Scratch, summary};
+use super::scratch::{Kind, Listing, Scratch, run_of, summary};
 use crate::brokers::Consent;
 use crate::driver::admin;
-use crate::peer::time_limit::Urgency;
+use crate::driver::transactions::{self, MARKERS, OFFSETS_TOPIC};
+use crate::interrupt::pause;
 use crate::rows::NOT_RESTORED;
 
 /// A run without a local journal belongs to another machine. It is assumed to have ended after this time.
@@ -62,7 +64,7 @@ impl LiveBroker<'_> {
         told
     }
 
-    fn may(&self, consent: Consent) -> bool {
+    pub(crate) fn may(&self, consent: Consent) -> bool {
         self.settings.consents.contains(&consent)
     }
 
@@ -70,9 +72,9 @@ impl LiveBroker<'_> {
     fn remove_scratch_of_killed_runs(&self, broker: &str, runs: &[Run], told: &mut Vec<String>) -> bool {
         let local = |resource: &Scratch| runs.iter().find(|run| run.id == resource.run);
         // Do not list a broker's groups, ACLs and quotas without a reason.
-        let (mut found, mut complete) = self.list_scratch(&[Kind::Topic]);
+        let Listing { mut found, mut gap } = self.list_scratch(&[Kind::Topic]);
         if !found.is_empty() || runs.iter().any(|run| !run.lives && run.note.broker == broker) {
-            (found, complete) = self.list_scratch(&Kind::ALL);
+            Listing { found, gap } = self.list_scratch(&Kind::ALL);
         }
         found.retain(|resource| local(resource).is_none_or(|run| !run.lives));
         let (elsewhere, dead): (Vec<_>, Vec<_>) =
@@ -89,7 +91,7 @@ impl LiveBroker<'_> {
         if !elsewhere.is_empty() {
             told.push(format!("a run on another machine created {} and may still be active", summary(&elsewhere)));
         }
-        complete && left.is_empty()
+        gap.is_none() && left.is_empty()
     }
 
     /// Restores the broker configs that a killed run changed, if the owner consented. Returns false if changes remain.
@@ -123,7 +125,7 @@ impl LiveBroker<'_> {
         format!("{what}. The next run with --allow-broker-writes tries again. To restore them yourself:\n  {commands}")
     }
 
-    /// Says which configs of the broker still have a value of the suite. Call it after [`Self::clean_up`].
+    /// Says what the owner has to repair: configs with a value of the suite, or hanging transactions. Call it after [`Self::clean_up`].
     pub fn unrestored(&self) -> Option<String> {
         self.unrestored.get().cloned()
     }
@@ -132,14 +134,17 @@ impl LiveBroker<'_> {
     /// The journal stays if the next run has to finish the job.
     pub fn clean_up(&self) -> Vec<String> {
         let Some(run) = &self.target.run_id else { return Vec::new() };
-        self.urgency.set(Urgency::CleaningUp);
+        self.cleaning_up(|| self.remove_traces_of(run))
+    }
+
+    fn remove_traces_of(&self, run: &str) -> Vec<String> {
         let mut left = self.journal.get().map(|journal| journal.unconfirmed.take()).unwrap_or_default();
         if !self.is_gone() {
             left.retain(|change| self.remains(change));
             left = self.set_back(&left);
         }
         let mut told = Vec::from_iter((!left.is_empty()).then(|| self.not_restored(&left)));
-        if self.is_gone() || self.given_up().is_some() {
+        if self.is_gone() {
             let what = format!(
                 "topics and groups named conform-{run}-* may be left: the next run with --allow-writes removes them"
             );
@@ -147,19 +152,57 @@ impl LiveBroker<'_> {
             return told;
         }
         self.leave_group();
-        let (mut own, complete) = self.list_scratch(if self.may(Consent::Writes) { &Kind::ALL } else { &[] });
+        let Listing { found: mut own, gap } =
+            self.list_scratch(if self.may(Consent::Writes) { &Kind::ALL } else { &[] });
         own.retain(|resource| resource.run == *run);
         let (_, left) = self.delete_scratch(own);
         if !left.is_empty() {
             told.push(format!("could not remove {} named conform-{run}-*", summary(&left)));
         }
-        if !complete {
-            told.push(format!("could not list the broker's resources: some named conform-{run}-* may be left"));
+        if let Some(why) = gap {
+            told.push(format!("could not list the broker's resources: some named conform-{run}-* may be left ({why})"));
+        }
+        if self.may(Consent::Writes) && !self.is_gone() {
+            told.extend(self.report_hanging_transactions(run));
         }
         if let Some(journal) = self.journal.get().filter(|_| told.is_empty()) {
             let _ = fs::remove_file(&journal.path);
         }
         told
+    }
+
+    /// Looks for transactions of this run that stay open in the shared topic of offsets. Returns a message with the commands
+    /// that abort them. The run then counts as incomplete.
+    fn report_hanging_transactions(&self, run: &str) -> Option<String> {
+        let mut listed = self.own(transactions::list).ok()?;
+        listed.extend(self.on_other_nodes(|node| transactions::list(node)).into_iter().flatten().flatten());
+        listed.retain(|one| run_of(&one.transactional_id) == Some(run));
+        let producers: BTreeSet<i64> = listed.iter().map(|one| one.producer_id).collect();
+        if producers.is_empty() {
+            return None;
+        }
+        let deadline = Instant::now() + MARKERS;
+        let hanging = loop {
+            let mut open = self.own(|broker| transactions::open_in_offsets(broker, &producers)).ok()?;
+            open.extend(
+                self.on_other_nodes(|node| transactions::open_in_offsets(node, &producers))
+                    .into_iter()
+                    .flatten()
+                    .flatten(),
+            );
+            if open.is_empty() {
+                return None;
+            } else if Instant::now() >= deadline {
+                break open;
+            }
+            pause(Duration::from_millis(200));
+        };
+        let what = format!("the run left {} in {OFFSETS_TOPIC}", counted(hanging.len(), "hanging transaction"));
+        let _ = self.unrestored.set(what.clone());
+        let abort = format!("kafka-transactions.sh --bootstrap-server {} abort --topic {OFFSETS_TOPIC}", self.address);
+        let command = |(partition, offset)| format!("\n  {abort} --partition {partition} --start-offset {offset}");
+        let commands: String = hanging.into_iter().map(command).collect();
+        Some(format!("{what}, which stops its compaction. To repair that, run:{commands}"))
     }
 }
 

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use messages::owned::metadata_response::MetadataResponseBroker as Listed;
 
-use super::LiveBroker;
 use super::own_request::METADATA;
 use super::settings::BROKER;
+use super::{LiveBroker, Target};
 use crate::brokers::transcript::FailedRequest;
 use crate::driver::{Error, admin};
 use crate::parallel::locked;
@@ -76,6 +76,27 @@ impl LiveBroker<'_> {
         near.dedup_by_key(|node| node.id);
         near.truncate(if own.is_some() { 3 } else { 0 });
         Ok(self.nodes.get_or_init(|| Nodes { own, other, count, near }))
+    }
+
+    /// Connects to a node that the cluster advertises, if this address is none of them. A load balancer may give each
+    /// connection another node, which leads and coordinates other things.
+    pub(crate) fn advertised_node(&self) -> Option<Self> {
+        self.nodes().ok().filter(|nodes| nodes.own.is_none() && self.is_external() && self.target.pid.is_none())?;
+        let cluster = |broker: &LiveBroker| broker.own(|broker| admin::metadata(broker, Some(&[]))).ok();
+        let listed = cluster(self).filter(|listed| listed.cluster_id.is_some())?;
+        let first = listed.brokers.iter().min_by_key(|node| node.node_id)?;
+        let port = u16::try_from(first.port).ok()?;
+        let host = first.host.trim_matches(['[', ']']).to_owned();
+        let found = resolved([host.clone()].into(), move |name| addresses(name, port), LOOK_UP).remove(&host)?;
+        let target = Target {
+            addresses: found.into_iter().map(|address| (address, port).into()).collect(),
+            access: self.target.access.of_node(&host).ok()?,
+            host: Some(host),
+            ..self.target.clone()
+        };
+        let node = LiveBroker::connect(target, self.protocol, self.settings.clone()).ok()?;
+        // Behind a tunnel, the advertised address may belong to another cluster.
+        (cluster(&node)?.cluster_id == listed.cluster_id).then_some(node)
     }
 
     /// Says why the broker's own id is not among these.

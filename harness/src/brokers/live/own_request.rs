@@ -13,11 +13,12 @@ use super::retry::throttle_of;
 use crate::brokers::evidence::{evidence, masked, unreadable};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::{FailedRequest, Received, Seen, Why};
-use crate::driver::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route, Unknown, VALUES, timeout_for};
+use crate::driver::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route, Unknown, timeout_for};
 use crate::interrupt::{Urgency, interrupted};
 use crate::output::verbose;
 use crate::rows::Class;
 use crate::wire::header::Header;
+use crate::wire::response::Breach;
 
 /// The APIs that the suite itself needs. Each case names the APIs that it tests.
 pub(super) const API_VERSIONS: &str = owned::ApiVersionsRequest::API;
@@ -212,7 +213,7 @@ impl LiveBroker<'_> {
         let came = node.exchange((&request.api, request.version), &request.frame, timeout, self.urgency.get());
         let throttles = self.throttles.get();
         let asked = match came {
-            Ok(frame) => self.checked(request, frame),
+            Ok(frame) => self.learn_from(request, frame),
             Err(error) => Err(self.lost(&request, &error, timeout)),
         };
         // A broker does not read from a connection while it throttles it.
@@ -222,28 +223,35 @@ impl LiveBroker<'_> {
         asked
     }
 
-    fn checked(&self, request: Request, frame: Vec<u8>) -> Result<Asked, FailedRequest> {
-        let (why, what) = match Answer::read(self.protocol, &request, &frame) {
-            Ok(answer) if answer.correlation_id != request.correlation_id => {
-                (Why::OtherId, Unknown::OtherId.to_string())
-            }
-            Ok(answer) if answer.values() > VALUES => {
-                (Why::Lacking, Unknown::TooLarge(answer.values(), VALUES).to_string())
-            }
-            Ok(answer) => {
-                self.secrets.borrow_mut().shown_in(&answer);
-                self.throttles.update(|count| count + u64::from(throttle_of(&answer).is_some()));
-                let has_trailing_bytes = answer.left.is_some();
-                return Ok(Asked { request, frame, has_trailing_bytes });
-            }
-            Err(what) if frame.get(4..8) == Some(&request.correlation_id.to_be_bytes()) => (Why::Misread, what.into()),
-            Err(what) => (Why::Unreadable(Class::WrongBytes), what.into()),
+    fn learn_from(&self, request: Request, frame: Vec<u8>) -> Result<Asked, FailedRequest> {
+        let answer = Answer::read(self.protocol, &request, &frame).map_err(unsent)?;
+        self.secrets.borrow_mut().shown_in(&answer);
+        self.throttles.update(|count| count + u64::from(throttle_of(&answer).is_some()));
+        let has_trailing_bytes = answer.left.is_some();
+        Ok(Asked { request, frame, has_trailing_bytes })
+    }
+
+    fn breached(&self, request: &Request, breach: &Breach, frame: &[u8], what: String) -> FailedRequest {
+        let why = match breach {
+            Breach::OtherId => Why::OtherId,
+            _ if frame.get(4..8) == Some(&request.correlation_id.to_be_bytes()) => Why::Misread,
+            _ => Why::Unreadable(Class::WrongBytes),
         };
-        Err(answered(self, &request, &frame, why, format!("{} version {}: {what}", request.api, request.version)))
+        match breach {
+            Breach::NoFrame(got) => without_answer(self, request, why, what, json!(got)),
+            _ => answered(self, request, frame, why, what),
+        }
     }
 
     fn lost(&self, request: &Request, error: &CallError, timeout: Duration) -> FailedRequest {
         let received = match error {
+            CallError::Unknown(.., Unknown::Breach(breach, frame)) => {
+                return self.breached(request, breach, frame, error.to_string());
+            }
+            // The suite's own limits are no fault of the broker.
+            CallError::Unknown(.., Unknown::TooLarge(..) | Unknown::NoFrame(Received::TooLarge(_))) => {
+                return FailedRequest { what: error.to_string(), why: Why::Unsent, seen: None };
+            }
             CallError::Unknown(.., Unknown::NoFrame(received)) => received,
             CallError::NotSent(NotSent::NoConnection(cause)) => {
                 return FailedRequest { what: error.to_string(), why: Why::NoConnection(cause.kind()), seen: None };

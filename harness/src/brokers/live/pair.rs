@@ -110,6 +110,17 @@ impl<'b, 'p> Pair<'b, 'p> {
             connection.take_if(|_| !matches!(received, Received::Frame(_)));
             received
         });
+        for (broker, one) in self.brokers.iter().zip(&received) {
+            broker.watch().check(&request.frame, one);
+        }
+        let proves_nothing = |(broker, one): (&&LiveBroker, &Received)| match one {
+            Received::Frame(_) => false,
+            Received::TooLarge(_) => true,
+            _ => broker.is_out_of_reach(&format!("{} version {}", request.api, request.version)),
+        };
+        if self.brokers.iter().zip(&received).any(proves_nothing) {
+            return (Vec::new(), received);
+        }
         let is_routed = self.brokers.iter().zip(&received).any(|(broker, received)| broker.sends_on(request, received));
         self.unrouted.update(|count| count + u64::from(is_routed));
         let mut differences =

@@ -68,6 +68,15 @@ impl LiveBroker<'_> {
         unreachable!("the loop ends only by returning")
     }
 
+    /// Whether an external broker no longer answers at all. The network or the login may be the cause, so a missing response
+    /// then proves nothing. The broker counts as gone after `last`.
+    pub(crate) fn is_out_of_reach(&self, last: &str) -> bool {
+        if self.is_external() && !self.is_gone() {
+            self.after(self.presence(), last);
+        }
+        self.is_external() && self.is_gone()
+    }
+
     /// Whether the broker now closes every connection at a Metadata request that it answered before. A panic that poisons
     /// a lock has this effect, and ApiVersions does not show it.
     pub(super) fn has_stopped_serving(&self) -> bool {

@@ -1,30 +1,34 @@
-//! Lists and deletes the topics, groups, ACLs, quotas and users that runs create on an external broker.
+//! Lists and deletes the topics, groups, ACLs, quotas, users and open transactions that runs create on an external broker.
 //!
-//! The name of each contains the id of its run. Transactional ids are not covered: the protocol cannot delete them, and
+//! The name of each contains the id of its run. Transactional ids stay: the protocol cannot delete them, and
 //! the broker expires them.
 
 use std::time::{Duration, Instant};
 
 use codec::ErrorCode;
+use indicatif::ProgressBar;
 use messages::owned::describe_client_quotas_response::EntryData as Quota;
 use messages::owned::{
     DescribeAclsRequest, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest, ListGroupsRequest,
-    Request as _,
+    ListTransactionsRequest, Request as _,
 };
 use show::text::counted;
 
 use super::LiveBroker;
 use super::own_request::METADATA;
 use crate::brokers::transcript::Why;
-use crate::driver::{Caller, Error, Route, admin};
+use crate::driver::{Caller, Driver, Error, Route, admin, transactions};
 use crate::interrupt::interrupted;
 
 /// Written cases rebalance for at most 15 s. Generated sequences may take longer, and the next run deletes their groups.
 const REBALANCE_WAIT: Duration = Duration::from_secs(20);
+/// The most topics that one request deletes.
+const TOPICS_AT_ONCE: usize = 20;
 
 /// The kinds of resource that cases create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
+    Transaction,
     Topic,
     Group,
     Acl,
@@ -33,10 +37,12 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub const ALL: [Kind; 5] = [Kind::Topic, Kind::Group, Kind::Acl, Kind::Quota, Kind::User];
+    /// An open transaction can hold offsets of a group, so it goes first.
+    pub const ALL: [Kind; 6] = [Kind::Transaction, Kind::Topic, Kind::Group, Kind::Acl, Kind::Quota, Kind::User];
 
     fn noun(self) -> &'static str {
         match self {
+            Kind::Transaction => "open transaction",
             Kind::Topic => "topic",
             Kind::Group => "group",
             Kind::Acl => "ACL",
@@ -48,6 +54,7 @@ impl Kind {
     /// The API that lists them.
     fn api(self) -> &'static str {
         match self {
+            Kind::Transaction => ListTransactionsRequest::API,
             Kind::Topic => METADATA,
             Kind::Group => ListGroupsRequest::API,
             Kind::Acl => DescribeAclsRequest::API,
@@ -59,6 +66,10 @@ impl Kind {
     /// Returns the name of each resource, and for a quota its entry.
     fn list(self, broker: &mut dyn Caller) -> Result<Vec<(String, Quota)>, Error> {
         let names: Vec<String> = match self {
+            Kind::Transaction => {
+                let open = transactions::list(broker)?.into_iter().filter(|one| one.transaction_state == "Ongoing");
+                open.map(|one| one.transactional_id).collect()
+            }
             Kind::Topic => admin::metadata(broker, None)?.topics.into_iter().filter_map(|topic| topic.name).collect(),
             // The error of one loading partition comes with the groups of the others.
             Kind::Group => broker
@@ -82,6 +93,7 @@ impl Kind {
 }
 
 /// A resource that a run created.
+#[derive(Clone)]
 pub(super) struct Scratch {
     kind: Kind,
     name: String,
@@ -89,6 +101,27 @@ pub(super) struct Scratch {
     pub run: String,
     /// For a quota: its entry in the broker's list.
     quota: Quota,
+    /// Whether its coordinator is another node than the one under test.
+    is_elsewhere: bool,
+}
+
+/// The scratch resources of all runs on a cluster.
+#[derive(Default)]
+pub(super) struct Listing {
+    pub found: Vec<Scratch>,
+    /// Why there may be more: the first request without an answer.
+    pub gap: Option<String>,
+}
+
+impl Listing {
+    fn add(&mut self, kind: Kind, listed: Vec<(String, Quota)>, is_elsewhere: bool) {
+        for (name, quota) in listed {
+            let is_new = !is_elsewhere || !self.found.iter().any(|one| one.kind == kind && one.name == name);
+            if let Some(run) = run_of(&name).filter(|_| is_new).map(str::to_owned) {
+                self.found.push(Scratch { kind, name, run, quota, is_elsewhere });
+            }
+        }
+    }
 }
 
 /// Returns an id for a run that starts now: the time in milliseconds, in hex.
@@ -102,7 +135,7 @@ pub fn scratch_prefix(run: Option<&str>, case: [u8; 6]) -> String {
 }
 
 /// Returns the run id in a name that starts with a [`scratch_prefix`].
-fn run_of(name: &str) -> Option<&str> {
+pub(super) fn run_of(name: &str) -> Option<&str> {
     let (run, rest) = name.strip_prefix("conform-")?.split_once('-')?;
     let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit());
     (run.len() == 11 && is_hex(run) && is_hex(rest.get(..12)?)).then_some(run)
@@ -132,38 +165,88 @@ fn delete_group_after_rebalance(broker: &mut dyn Caller, group: &str, deadline: 
 }
 
 impl LiveBroker<'_> {
-    /// Lists the scratch resources of all runs. Also returns whether the broker answered every request.
-    pub(super) fn list_scratch(&self, kinds: &[Kind]) -> (Vec<Scratch>, bool) {
-        let (mut found, mut complete) = (Vec::new(), true);
+    /// Lists the scratch resources of all runs. It stops if the broker no longer answers.
+    pub(super) fn list_scratch(&self, kinds: &[Kind]) -> Listing {
+        let mut listing = Listing::default();
         for &kind in kinds.iter().filter(|kind| self.highest(kind.api()).is_some()) {
-            // A broker that refuses, for example because it has no authorizer, has none of ours.
-            let listed = self.own(|broker| kind.list(broker));
-            complete &= !listed.as_ref().is_err_and(|failed| !matches!(failed.why, Why::Error(_)));
-            let scratch =
-                |(name, quota): (String, Quota)| Some(Scratch { kind, run: run_of(&name)?.to_owned(), name, quota });
-            found.extend(listed.into_iter().flatten().filter_map(scratch));
+            match self.own(|broker| kind.list(broker)) {
+                Ok(listed) => listing.add(kind, listed, false),
+                // A broker that refuses, for example because it has no authorizer, has none of ours.
+                Err(failed) if matches!(failed.why, Why::Error(_)) => {}
+                Err(failed) => {
+                    listing.gap.get_or_insert(failed.what);
+                    if self.is_out_of_reach("the cleanup") {
+                        break;
+                    }
+                }
+            }
+            // Each node lists only what it coordinates.
+            if matches!(kind, Kind::Transaction | Kind::Group) {
+                for listed in self.on_other_nodes(|node| kind.list(node)) {
+                    match listed {
+                        Ok(listed) => listing.add(kind, listed, true),
+                        Err(why) => listing.gap = listing.gap.or(Some(why.to_string())),
+                    }
+                }
+            }
         }
-        (found, complete)
+        listing
+    }
+
+    /// Does `work` on each other node of the cluster. A node that refuses is left out.
+    pub(super) fn on_other_nodes<T>(&self, work: impl Fn(&mut Driver) -> Result<T, Error>) -> Vec<anyhow::Result<T>> {
+        let Some(nodes) = self.nodes().ok().filter(|nodes| nodes.count > 1) else { return Vec::new() };
+        let drivers = match self.driver().at_each_node() {
+            Ok(drivers) => drivers,
+            Err(error) => return vec![Err(error.into())],
+        };
+        let mut results = Vec::new();
+        for (id, driver) in drivers.into_iter().filter(|(id, _)| Some(i64::from(*id)) != nodes.own) {
+            match driver.map_err(Error::from).and_then(|mut driver| work(&mut driver)) {
+                Err(Error::Refused(..)) => {}
+                result => results.push(result.map_err(|error| anyhow::anyhow!("node {id}: {error}"))),
+            }
+        }
+        results
     }
 
     /// Deletes resources. Returns the deleted ones, and those that may still exist.
     pub(super) fn delete_scratch(&self, resources: Vec<Scratch>) -> (Vec<Scratch>, Vec<Scratch>) {
-        let (waits, deadline) = (self.waits(), Instant::now() + REBALANCE_WAIT);
-        // Stop at the first timeout, because there may be hundreds of resources.
-        resources.into_iter().partition(|resource| self.waits() == waits && self.delete(resource, deadline))
+        let bar = crate::progress::counting(ProgressBar::new(resources.len() as u64), "resources removed");
+        let deadline = Instant::now() + REBALANCE_WAIT;
+        let mut deleted = Vec::new();
+        let mut left = Vec::new();
+        for of_kind in resources.chunk_by(|one, next| one.kind == next.kind) {
+            // An API that times out would do so for each of hundreds of resources.
+            let mut has_timed_out = false;
+            for batch in of_kind.chunks(if of_kind[0].kind == Kind::Topic { TOPICS_AT_ONCE } else { 1 }) {
+                let waits = self.waits();
+                if !has_timed_out && !self.is_gone() && self.delete(batch, deadline) {
+                    deleted.extend_from_slice(batch);
+                    bar.inc(batch.len() as u64);
+                } else {
+                    left.extend_from_slice(batch);
+                    has_timed_out = has_timed_out || self.is_out_of_reach("the cleanup") || self.waits() > waits;
+                }
+            }
+        }
+        bar.finish_and_clear();
+        (deleted, left)
     }
 
-    fn delete(&self, Scratch { kind, name, quota, .. }: &Scratch, deadline: Instant) -> bool {
-        let deleted = self.own(|broker| match kind {
-            Kind::Topic => {
-                self.at_controller(broker, |broker| admin::delete_topics(broker, std::slice::from_ref(name)))
-            }
+    /// Deletes some topics, or one other resource.
+    fn delete(&self, batch: &[Scratch], deadline: Instant) -> bool {
+        let Scratch { kind, name, quota, is_elsewhere, .. } = &batch[0];
+        let names: Vec<String> = batch.iter().map(|one| one.name.clone()).collect();
+        let delete = |broker: &mut dyn Caller| match kind {
+            Kind::Transaction => transactions::abort(broker, name),
+            Kind::Topic => self.at_controller(broker, |broker| admin::delete_topics(broker, &names)),
             Kind::Group => delete_group_after_rebalance(broker, name, deadline),
             Kind::Acl => admin::delete_acls(broker, name),
             Kind::Quota => admin::delete_quota(broker, quota),
             Kind::User => admin::delete_scram_user(broker, name),
-        });
-        deleted.is_ok()
+        };
+        if *is_elsewhere { delete(&mut self.driver()).is_ok() } else { self.own(delete).is_ok() }
     }
 
     /// Deletes the scratch topics of the cases in `work` in batches. For Apache Kafka, each deletion is an update of
@@ -190,8 +273,10 @@ impl LiveBroker<'_> {
     }
 
     /// Deletes topics. The cleanup at the end of the run reports those that stay.
-    pub(super) fn delete_topics(&self, names: &[String]) {
-        let _ = self.own(|broker| self.at_controller(broker, |broker| admin::delete_topics(broker, names)));
+    pub(crate) fn delete_topics(&self, names: &[String]) {
+        let _ = self.cleaning_up(|| {
+            self.own(|broker| self.at_controller(broker, |broker| admin::delete_topics(broker, names)))
+        });
     }
 }
 

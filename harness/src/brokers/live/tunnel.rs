@@ -49,7 +49,7 @@ struct Session {
 impl Session {
     fn open(access: &Access, address: SocketAddr) -> io::Result<Session> {
         let began = Instant::now();
-        let (connection, lifetime) = access.security.session(address, Urgency::Case, true)?;
+        let (connection, lifetime) = access.security.session(address, Urgency::Case)?;
         Ok(Session { connection, address, stale_at: lifetime.and_then(|lifetime| began.checked_add(lifetime / 2)) })
     }
 }

@@ -1,5 +1,6 @@
 //! The messages between a client and a broker, as a proxy between them saw them.
 
+use std::collections::HashMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -9,6 +10,8 @@ use crate::brokers::live::Target;
 use crate::cmd::proxy::about;
 use crate::parallel::locked;
 use crate::proxy::{Event, Proxy, What};
+use crate::wire::connection::Received;
+use crate::wire::watch::Watch;
 use crate::{capture, files};
 
 /// How long to wait for the last events of a scenario.
@@ -27,7 +30,9 @@ impl Traffic {
     pub fn start(target: &Target, most: usize) -> anyhow::Result<Traffic> {
         let noted: Arc<Mutex<(Vec<Event>, usize)>> = Arc::default();
         let shared = noted.clone();
+        let requests = Requests { watch: target.access.security.watch.clone(), open: Mutex::default() };
         let listener = Box::new(move |mut event: Event| {
+            requests.follow(&event);
             let (noted, size) = &mut *locked(&shared);
             if noted.len() == most {
                 return;
@@ -59,6 +64,39 @@ impl Traffic {
         std::thread::sleep(SETTLE);
         self.proxy.settle();
         std::mem::take(&mut *locked(&self.noted)).0
+    }
+}
+
+/// Shows the broker's responses to its watch, so that a client's retry hides no breach of the protocol.
+struct Requests {
+    watch: Watch,
+    /// The requests without a response, by connection, the oldest first. Only their headers are kept.
+    open: Mutex<HashMap<usize, Vec<Vec<u8>>>>,
+}
+
+impl Requests {
+    /// The size, the API key, the version and the correlation id.
+    const HEADER: usize = 12;
+
+    fn follow(&self, event: &Event) {
+        let mut open = locked(&self.open);
+        let deviates = event.remarks.iter().any(|remark| remark.deviates);
+        match (&event.what, open.get_mut(&event.connection)) {
+            (What::Opened, _) => drop(open.insert(event.connection, Vec::new())),
+            (What::Frame { by_client: true, api: Some(_), bytes }, Some(requests)) if !deviates => {
+                requests.extend(bytes.get(..Requests::HEADER).map(<[u8]>::to_vec));
+            }
+            (What::Frame { by_client: false, bytes, .. }, Some(requests)) if !requests.is_empty() => {
+                // Some requests have no response.
+                let own = requests.iter().position(|request| request.get(8..) == bytes.get(4..8)).unwrap_or(0);
+                if deviates {
+                    self.watch.check(&requests[own], &Received::Frame(bytes.clone()));
+                }
+                requests.remove(own);
+            }
+            // After a faulty request, the broker may answer in any way.
+            _ => drop(open.remove(&event.connection)),
+        }
     }
 }
 

@@ -5,6 +5,7 @@ pub mod offsets;
 pub mod order;
 pub mod polls;
 pub mod progress;
+pub mod responses;
 pub mod transactions;
 pub mod visibility;
 

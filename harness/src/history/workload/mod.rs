@@ -52,6 +52,8 @@ pub struct Settings {
     pub has_replays: bool,
     /// The real client that does the work in place of the suite's own.
     pub client: Option<Client>,
+    /// Whether a network and a login that the suite does not control lie between it and the broker.
+    pub is_external: bool,
 }
 
 impl Settings {
@@ -69,7 +71,13 @@ impl Settings {
             topic_configs: BTreeMap::new(),
             has_replays: false,
             client: None,
+            is_external: false,
         }
+    }
+
+    /// The name of the first topic, and that of its copy.
+    pub fn topics(&self) -> [String; 2] {
+        [self.name.clone(), format!("{}-copies", self.name)]
     }
 }
 

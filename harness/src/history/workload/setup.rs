@@ -119,8 +119,8 @@ impl Workload {
             let own = own.iter().map(|(name, value)| (name.to_string(), value.to_string()));
             BTreeMap::from_iter(own.chain(self.settings.topic_configs.clone()))
         };
-        let copy = (!self.left_out.contains_key(&Part::Copy)).then(|| self.named("copies"));
-        for name in [self.settings.name.clone()].into_iter().chain(copy) {
+        let count = if self.left_out.contains_key(&Part::Copy) { 1 } else { 2 };
+        for name in self.settings.topics().into_iter().take(count) {
             let created = loop {
                 match self.create_topic(caller, &name, &with(&own)) {
                     Err(Error::Refused(_, ErrorCode::INVALID_CONFIG | ErrorCode::POLICY_VIOLATION))

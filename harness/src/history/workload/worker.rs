@@ -10,9 +10,10 @@ use records::{BatchHeader, BatchWriter};
 use super::Stage;
 use super::payload::Payloads;
 use crate::driver::producer::{Producer, Transactions};
-use crate::driver::{CallError, Caller, Driver, Error, NotSent, Partition};
-use crate::history::event::{Op, Part, Phase, Place, Process, Time, Value};
+use crate::driver::{CallError, Caller, Driver, Error, NotSent, Partition, Unknown};
+use crate::history::event::{Op, Part, Phase, Place, Process, Time, TroubleKind, Value};
 use crate::interrupt::pause;
+use crate::wire::connection::Received;
 
 /// The timeout of one request. It exceeds the time that the broker is given for a write.
 pub const REQUEST: Duration = Duration::from_secs(8);
@@ -84,6 +85,8 @@ pub struct Worker<'w> {
     part: Part,
     choices: Box<dyn FnMut(u64) -> u64>,
     last_trouble: String,
+    /// Since when no request has reached an external broker.
+    unreachable_since: Option<Instant>,
 }
 
 impl<'w> Worker<'w> {
@@ -101,6 +104,7 @@ impl<'w> Worker<'w> {
             part,
             choices,
             last_trouble: String::new(),
+            unreachable_since: None,
         }
     }
 
@@ -139,7 +143,7 @@ impl<'w> Worker<'w> {
         work: impl FnOnce(&mut dyn Caller) -> Result<T, Error>,
     ) -> Result<T, Error> {
         self.driver.deadline = Some(Instant::now() + timeout);
-        work(&mut self.driver).inspect_err(|error| self.after(error))
+        work(&mut self.driver).inspect(|_| self.unreachable_since = None).inspect_err(|error| self.after(error))
     }
 
     fn after(&mut self, error: &Error) {
@@ -154,13 +158,31 @@ impl<'w> Worker<'w> {
             Error::Refused(_, ErrorCode::CONCURRENT_TRANSACTIONS | ErrorCode::UNSTABLE_OFFSET_COMMIT) => {}
             _ => self.driver.ask_another(),
         }
-        self.trouble(error.to_string());
+        let kind = match error.origin() {
+            Error::Call(CallError::Unknown(.., Unknown::Breach(..))) => Some(TroubleKind::Breach),
+            Error::Call(CallError::Unknown(.., Unknown::NoFrame(Received::Cut))) => Some(TroubleKind::Cut),
+            _ if self.stage.workload.settings.is_external && error.is_unreachable() => Some(TroubleKind::Unreachable),
+            _ => None,
+        };
+        self.note_trouble(error.to_string(), kind);
+        if kind != Some(TroubleKind::Unreachable) {
+            self.unreachable_since = None;
+        } else if self.is_last
+            && self.unreachable_since.get_or_insert_with(Instant::now).elapsed()
+                > self.stage.workload.settings.patience / 2
+        {
+            self.stage.stop(format!("the suite cannot reach the broker: {error}"));
+        }
     }
 
     /// Notes an error, unless it is the same as the last.
     pub fn trouble(&mut self, what: String) {
-        if what != self.last_trouble && !crate::interrupt::interrupted() {
-            self.note(Op::Trouble { part: self.part, what: what.clone() });
+        self.note_trouble(what, None);
+    }
+
+    fn note_trouble(&mut self, what: String, kind: Option<TroubleKind>) {
+        if (kind.is_some() || what != self.last_trouble) && !crate::interrupt::interrupted() {
+            self.note(Op::Trouble { part: self.part, what: what.clone(), kind });
             self.last_trouble = what;
         }
     }

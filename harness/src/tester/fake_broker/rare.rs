@@ -64,6 +64,8 @@ pub(crate) const RARE: &[Fault] = faults! {
                 each!(answer.responses.partition_responses, |one| one.base_offset += i64::from(now_and_then(call, 300)));
                 std::mem::take(answer)
             });
+        "rare-wrong-correlation": "one acknowledgement in 50 has another correlation id", []
+            => "stress/malformed-response", Bytes(|frame| frame[4] ^= u8::from(is_picked(crc32fast::hash(frame).into(), 50)));
         "rare-duplicate": "one batch in 300 is stored twice", []
             => "stress/duplicate", Instead(|model, call, asked| {
                 let again = rarely_written(asked, call, |batch| batch.producer_id = if batch.is_transactional { batch.producer_id } else { -1 });

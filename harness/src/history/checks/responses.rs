@@ -1,0 +1,19 @@
+//! Checks that the broker's responses follow the protocol.
+
+use super::Found;
+use crate::history::event::TroubleKind;
+use crate::history::view::View;
+use crate::wire::response::CUTS;
+
+pub fn malformed_response(view: &View) -> Found {
+    let mut cuts = Vec::from_iter(view.unprovoked(TroubleKind::Cut));
+    // A network that fails cuts the responses of all connections at once.
+    if cuts.len() < CUTS || view.stopped.is_some() || view.unprovoked(TroubleKind::Unreachable).next().is_some() {
+        cuts.clear();
+    }
+    let mut found = Found::default();
+    for trouble in view.notable.iter().filter(|one| one.kind == TroubleKind::Breach).chain(cuts) {
+        found.add(trouble.at, 0_u32, || (trouble.what.clone(), vec![trouble.at]));
+    }
+    found
+}

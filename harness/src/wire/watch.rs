@@ -1,0 +1,76 @@
+//! What all connections to one broker have seen. Code that retries cannot hide anything from it.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::sync::{Arc, Mutex};
+
+use codec::{ApiKey, ApiVersion, MessageKind};
+use messages::owned::{ApiVersionsRequest, Request as _};
+
+use super::connection::Received;
+use super::header::start_of_header;
+use super::response::{Breach, CUTS, breach};
+use crate::parallel::locked;
+
+/// Clones share what they see.
+#[derive(Clone, Debug, Default)]
+pub struct Watch(Arc<Mutex<Seen>>);
+
+#[derive(Debug, Default)]
+struct Seen {
+    /// The first breach of each API.
+    breaches: BTreeMap<ApiKey, Witnessed>,
+    cuts: usize,
+    has_answered: bool,
+    failed_login: Option<String>,
+}
+
+/// A response that breaks the protocol.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{api} version {version}: {what}")]
+pub struct Witnessed {
+    pub api: &'static str,
+    pub version: ApiVersion,
+    pub what: String,
+    /// The frame of its request.
+    pub sent: Vec<u8>,
+}
+
+impl Watch {
+    /// Checks what came for the frame of a well-formed request, and remembers a breach.
+    pub fn check(&self, request: &[u8], received: &Received) -> Option<Breach> {
+        let (key, version, _) = start_of_header(request)?;
+        let found = breach(request, received);
+        let mut seen = locked(&self.0);
+        seen.cuts += usize::from(*received == Received::Cut);
+        seen.has_answered |= matches!(received, Received::Frame(_)) && key != ApiVersionsRequest::KEY;
+        let what = match &found {
+            Some(breach) => breach.to_string(),
+            None if *received == Received::Cut && seen.cuts >= CUTS => received.describe(),
+            None => return None,
+        };
+        let api = definitions::bundled().api_by_key(key, MessageKind::Request)?.api_name();
+        seen.breaches.entry(key).or_insert_with(|| Witnessed { api, version, what, sent: request.to_vec() });
+        found
+    }
+
+    pub fn breaches(&self) -> Vec<Witnessed> {
+        locked(&self.0).breaches.values().cloned().collect()
+    }
+
+    /// Whether the broker has answered anything but ApiVersions.
+    pub fn has_answered(&self) -> bool {
+        locked(&self.0).has_answered
+    }
+
+    /// Notes how an attempt to connect or log in ended.
+    pub(super) fn note_connection(&self, error: Option<&io::Error>) {
+        let is_denied = |error: &&io::Error| error.kind() == ErrorKind::PermissionDenied;
+        locked(&self.0).failed_login = error.filter(is_denied).map(io::Error::to_string);
+    }
+
+    /// Why the last login or TLS handshake failed, if it did. An expired token is no fault of the broker.
+    pub fn failed_login(&self) -> Option<String> {
+        locked(&self.0).failed_login.clone()
+    }
+}

@@ -1,0 +1,154 @@
+//! Forwards the frames between the suite and a broker, and causes trouble on the way.
+
+use std::collections::HashSet;
+use std::io::{Read as _, Write as _};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+/// That of the in-memory broker.
+pub const PASSWORD: &str = "a-password";
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Trouble {
+    None,
+    Malformed,
+    WrongId,
+    Closed,
+    /// All sessions end, and the broker refuses the password from then on.
+    ExpiredLogin,
+    /// Every connection ends from then on.
+    LostNetwork,
+    /// Each response is delayed from then on, so that cleaning up takes seconds.
+    CtrlC,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Often {
+    Once,
+    EverySecondTime,
+    Always,
+}
+
+impl Often {
+    pub const ALL: [Often; 3] = [Often::Once, Often::EverySecondTime, Often::Always];
+}
+
+pub struct Relay {
+    pub address: SocketAddr,
+    /// The address that the broker advertises, which the relay replaces with its own.
+    advertised: SocketAddr,
+    key: i16,
+    trouble: Trouble,
+    often: Often,
+    /// The number of responses of that API so far.
+    seen: AtomicUsize,
+}
+
+fn read_frame(mut from: &TcpStream) -> Option<Vec<u8>> {
+    let mut size = [0; 4];
+    from.read_exact(&mut size).ok()?;
+    let mut frame = vec![0; 4 + u32::from_be_bytes(size) as usize];
+    from.read_exact(&mut frame[4..]).ok()?;
+    Some(frame)
+}
+
+fn write_frame(mut to: &TcpStream, mut frame: Vec<u8>) -> Option<()> {
+    let size = u32::try_from(frame.len() - 4).ok()?;
+    frame[..4].copy_from_slice(&size.to_be_bytes());
+    to.write_all(&frame).ok()
+}
+
+fn replace(frame: &mut [u8], old: &[u8], new: &[u8]) {
+    while let Some(at) = frame.windows(old.len()).position(|bytes| bytes == old) {
+        frame[at..at + new.len()].copy_from_slice(new);
+    }
+}
+
+impl Relay {
+    pub fn start(broker: SocketAddr, advertised: SocketAddr, api: &str, trouble: Trouble, often: Often) -> Arc<Relay> {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let key = kafka_conform::api::named(api).unwrap().key;
+        let relay = Arc::new(Relay {
+            address: listener.local_addr().unwrap(),
+            advertised,
+            key,
+            trouble,
+            often,
+            seen: 0.into(),
+        });
+        let shared = relay.clone();
+        std::thread::spawn(move || {
+            for client in listener.incoming().flatten() {
+                let relay = shared.clone();
+                std::thread::spawn(move || relay.carry(&client, &TcpStream::connect(broker).unwrap()));
+            }
+        });
+        relay
+    }
+
+    pub fn has_struck(&self) -> bool {
+        self.seen.load(Ordering::Relaxed) > 0
+    }
+
+    fn carry(&self, client: &TcpStream, broker: &TcpStream) {
+        let of_api = Mutex::default();
+        for socket in [client, broker] {
+            let _ = socket.set_nodelay(true);
+        }
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                self.carry_requests(client, broker, &of_api);
+                let _ = broker.shutdown(Shutdown::Both);
+            });
+            self.carry_responses(broker, client, &of_api);
+            let _ = client.shutdown(Shutdown::Both);
+        });
+    }
+
+    /// Notes the correlation ids of the troubled API in `of_api`.
+    fn carry_requests(&self, client: &TcpStream, broker: &TcpStream, of_api: &Mutex<HashSet<Vec<u8>>>) -> Option<()> {
+        let is_older = !self.has_struck();
+        loop {
+            let mut frame = read_frame(client)?;
+            match self.trouble {
+                _ if !self.has_struck() => {}
+                Trouble::LostNetwork => return None,
+                Trouble::ExpiredLogin if is_older => return None,
+                Trouble::ExpiredLogin => replace(&mut frame, PASSWORD.as_bytes(), b"x"),
+                _ => {}
+            }
+            if frame.get(4..6)? == self.key.to_be_bytes() {
+                of_api.lock().unwrap().insert(frame.get(8..12)?.to_vec());
+            }
+            write_frame(broker, frame)?;
+        }
+    }
+
+    fn carry_responses(&self, broker: &TcpStream, client: &TcpStream, of_api: &Mutex<HashSet<Vec<u8>>>) -> Option<()> {
+        let encoded = |address: SocketAddr| [&b"127.0.0.1\0\0"[..], &address.port().to_be_bytes()].concat();
+        loop {
+            let mut frame = read_frame(broker)?;
+            replace(&mut frame, &encoded(self.advertised), &encoded(self.address));
+            let strikes = of_api.lock().unwrap().remove(&frame[4..8]) && self.is_due();
+            match self.trouble {
+                Trouble::Malformed if strikes => frame.truncate(10),
+                Trouble::WrongId if strikes => frame[4] ^= 0x40,
+                Trouble::Closed if strikes => return None,
+                Trouble::CtrlC if self.has_struck() => std::thread::sleep(Duration::from_millis(100)),
+                _ => {}
+            }
+            write_frame(client, frame)?;
+        }
+    }
+
+    fn is_due(&self) -> bool {
+        let number = self.seen.fetch_add(1, Ordering::Relaxed);
+        match self.often {
+            Often::Once => number == 0,
+            Often::EverySecondTime => number.is_multiple_of(2),
+            Often::Always => true,
+        }
+    }
+}

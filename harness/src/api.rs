@@ -437,6 +437,12 @@ pub fn areas() -> &'static [Area] {
     &FACTS.area
 }
 
+/// The area that claims a case, or else the area of its API.
+pub(crate) fn area_of(case: &str, api: &str) -> Option<&'static Area> {
+    let claims = |area: &&Area| area.cases.iter().any(|glob| crate::pattern::matches(glob, case));
+    areas().iter().find(claims).or_else(|| areas().iter().find(|area| area.apis.iter().any(|own| own == api)))
+}
+
 /// Looks up an API by name.
 pub fn named(name: &str) -> Option<&'static ApiFacts> {
     all().iter().find(|api| api.name == name)

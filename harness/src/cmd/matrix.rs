@@ -311,8 +311,11 @@ fn mark_required(results: &mut Results, required: &[String]) -> Result<(), Failu
 pub(super) fn compare_with(baseline: &Results, results: &mut Results) {
     report::diff::mark_baseline(baseline, results);
     let new = results.outcomes.iter().filter(|outcome| outcome.is_new_failure()).count();
-    let fixed = report::diff(baseline, results).fixed.len();
-    output::tell(format_args!("since the baseline: {new} new failures, {fixed} fixed"));
+    let diff = report::diff(baseline, results);
+    output::tell(format_args!("since the baseline: {new} new failures, {} fixed", diff.fixed.len()));
+    for change in diff.weakened() {
+        output::tell(format_args!("  no longer passes: {change}"));
+    }
 }
 
 /// Runs a session that handles Ctrl-C and appends to `results.jsonl`. Returns the report folder and the results.

@@ -81,7 +81,8 @@ pub fn run(args: Args) -> CommandResult {
     match (peer, args.run) {
         (Some(peer), Some(wanted)) => Ok(run_again(before, &peer, wanted, &args)?.unwrap_or(exit)),
         (Some(peer), None) => {
-            output::print(&format!("judged by: {}\n", visible_line(&words::certify(PROGRAM, &peer, ""))))?;
+            let command = words::certify(PROGRAM, &peer, &report::selection::options(&before.run));
+            output::print(&format!("judged by: {}\n", visible_line(&command)))?;
             Ok(exit)
         }
         (None, Some(_)) => Err(anyhow!("nothing was judged: the bundle names no peer").into()),

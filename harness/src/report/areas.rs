@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use super::advice::advice;
 use super::findings::{self, Finding};
 use super::matrix::{Counts, Row};
+use super::selection;
 use super::state::{Success, is_judged};
 use super::words::sign;
-use crate::api::{Area, areas};
+use crate::api::{self, Area, areas};
 use crate::pattern::matches;
 use crate::rows::{Outcome, Reason, Verdict};
 use show::text::visible_line;
@@ -18,7 +19,7 @@ pub struct Judged<'a> {
     pub area: &'static Area,
     /// The verdict of the worst finding. Without findings, it is `pass` only if the essential cases pass.
     pub worst: Verdict,
-    /// Whether each essential case was judged, whatever its verdict.
+    /// Whether each essential case was judged, whatever its verdict, and `--skip` left out no check.
     pub has_essentials: bool,
     /// The number of checks that pass.
     pub right: usize,
@@ -92,10 +93,8 @@ impl<'a> Judged<'a> {
     }
 }
 
-/// The area that claims the case, or else the area of its API.
 pub(super) fn area_of(outcome: &Outcome) -> Option<&'static Area> {
-    let claims = |area: &&Area| area.cases.iter().any(|glob| matches(glob, &outcome.case));
-    areas().iter().find(claims).or_else(|| areas().iter().find(|area| area.apis.contains(&outcome.api)))
+    api::area_of(&outcome.case, &outcome.api)
 }
 
 /// The areas in which the broker has at least one outcome.
@@ -111,7 +110,15 @@ pub fn of<'a>(row: &Row<'a>) -> Vec<Judged<'a>> {
     };
     let mut all: Vec<Judged> = areas().iter().filter_map(of_area).collect();
     let broken: Vec<&'static str> = all.iter().filter(|one| one.is_broken()).map(|one| &*one.area.name).collect();
+    let skipped = selection::skipped(row.run);
     for one in &mut all {
+        if let Some(why) = skipped.get(&*one.area.name).filter(|_| one.has_essentials) {
+            one.not_run = why;
+            one.has_essentials = false;
+            if one.worst == Verdict::Pass {
+                one.worst = Verdict::NotRun;
+            }
+        }
         one.broken_needs =
             broken.iter().copied().filter(|name| one.area.needs.iter().any(|need| need == name)).collect();
     }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::words::{rank, word};
 use crate::case::history::{self, Release};
-use crate::rows::{Class, Op, Outcome, Results, Role, Status, Verdict};
+use crate::rows::{Class, Op, Outcome, Reason, Results, Role, Status, Verdict};
 use show::text::visible_line;
 
 /// Identifies an outcome across runs.
@@ -135,16 +135,38 @@ fn changed_cases(a: &Results, b: &Results) -> BTreeSet<String> {
     ids.into_iter().filter_map(changed).collect()
 }
 
-/// Marks the failures of `results` that `baseline` has too. A check that fails in another way is a new failure.
+/// Marks the failures of `results` that `baseline` has too. A check that fails in another way is a new failure, and
+/// so is one that passed there and that the peer no longer supports.
 pub fn mark_baseline(baseline: &Results, results: &mut Results) {
     let before = judgements(baseline, &upgraded(baseline, results));
     // The machine decides whether an exhausted peer crashes, hangs or runs out of memory.
     let kind = |class: Option<Class>| class.map(|class| if class.severity() == 1 { Class::Crash } else { class });
-    for outcome in results.outcomes.iter_mut().filter(|outcome| outcome.is_new_failure()) {
-        let then = before.get(&Key::of(outcome, &outcome.peer));
-        outcome.in_baseline =
-            then.is_some_and(|then| (then.verdict, kind(then.class)) == (outcome.verdict, kind(outcome.class)));
+    for outcome in &mut results.outcomes {
+        let Some(then) = before.get(&Key::of(outcome, &outcome.peer)) else { continue };
+        if outcome.is_new_failure() {
+            // The same deviation only differs in a run at a lower level.
+            let is_by_level = then.verdict == Verdict::Differs && outcome.level > baseline.run.level;
+            let verdict = if is_by_level { Verdict::Fail } else { then.verdict };
+            outcome.in_baseline = (verdict, kind(then.class)) == (outcome.verdict, kind(outcome.class));
+        } else if is_good(then.verdict) && lacks_feature(outcome) {
+            let why = outcome.detail.take().unwrap_or_default();
+            outcome.detail = Some(format!("the check passed in the baseline, but now {why}"));
+            outcome.verdict = Verdict::Fail;
+            outcome.class = Some(Class::TooStrict);
+            outcome.severity = outcome.class.map(Class::severity);
+        }
     }
+}
+
+/// Whether the peer itself lacks what a check is about. The options of a run, or its timing, can also make one `unsupported`.
+fn lacks_feature(outcome: &Outcome) -> bool {
+    let detail = outcome.detail.as_deref().unwrap_or_default();
+    // These details are about the client's handshake.
+    let is_undeclared = || detail.starts_with("the client does not support ") || detail.starts_with("the client's ");
+    outcome.verdict == Verdict::Unsupported
+        && (outcome.role == Role::Codec
+            || matches!(outcome.reason(), Some(Reason::LacksApi | Reason::LacksVersion))
+            || is_undeclared())
 }
 
 fn is_fail(verdict: Verdict) -> bool {
@@ -222,6 +244,12 @@ impl Diff {
     pub fn is_new(&self, outcome: &Outcome) -> bool {
         let key = Key::of(outcome, &outcome.peer);
         self.new_fails.binary_search_by(|change| change.key.cmp(&key)).is_ok()
+    }
+
+    /// The checks that passed, and now neither pass nor fail.
+    pub(crate) fn weakened(&self) -> impl Iterator<Item = &Change> {
+        let passes = |judgement: Option<Judgement>| judgement.is_some_and(|judgement| is_good(judgement.verdict));
+        self.other.iter().filter(move |change| passes(change.before) && !passes(change.after))
     }
 
     /// Whether both runs have the same checks with the same judgements.

@@ -23,6 +23,7 @@ pub mod markdown;
 pub mod matrix;
 pub mod merge;
 mod partitioners;
+pub(crate) mod selection;
 mod state;
 pub mod success;
 pub mod terminal;

@@ -15,6 +15,7 @@ mod commands;
 mod corpus;
 mod definitions;
 mod driver;
+mod evidence;
 mod fake;
 mod groups;
 mod inputs;

@@ -1,5 +1,7 @@
 //! Reads the rows of a bundle in bounded memory. A small bundle can unpack to rows that need gigabytes once parsed.
 
+use crate::rows::PROGRAM;
+use crate::report::selection;
 use crate::report::words::deviates;
 use crate::rows::{Outcome, Results, Role, Row};
 use anyhow::{Context as _, anyhow, bail};
@@ -32,8 +34,11 @@ pub fn read(rows: impl BufRead) -> anyhow::Result<Results> {
             if (*first_role, &**first) == (role, name) { Ok(()) } else { Err(anyhow!("a bundle has only one peer")) }
         };
         match row {
-            // It may list thousands of cases, and nothing that a bundle names is ever started.
-            Row::Run(run) => run.command = None,
+            // Nothing that a bundle names is ever started, so only the selection of cases stays.
+            Row::Run(run) => {
+                let options = Some(selection::options(run)).filter(|options| !options.is_empty());
+                run.command = options.map(|options| format!("{PROGRAM} {options}"));
+            }
             Row::Peer(peer) => is_only(peer.role, &peer.peer)?,
             Row::Outcome(outcome) => {
                 is_only(outcome.role, &outcome.peer)?;

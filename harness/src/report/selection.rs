@@ -1,0 +1,62 @@
+//! The cases that a run left out, as its command line says.
+
+use std::collections::HashMap;
+use std::sync::{LazyLock, Mutex};
+
+use show::text::counted;
+
+use crate::all_cases::Cases;
+use crate::api;
+use crate::parallel::locked;
+use crate::pattern::Globs;
+use crate::rows::Run;
+
+/// For each area that `--skip` touches, a sentence with the number of checks.
+type Skipped = HashMap<&'static str, String>;
+
+/// The values of an option in the run's command line.
+fn values(run: &Run, option: &str) -> Vec<String> {
+    let words = shell_words::split(run.command.as_deref().unwrap_or_default()).unwrap_or_default();
+    let mut words = words.into_iter().take_while(|word| word != "--");
+    let mut values = Vec::new();
+    while let Some(word) = words.next() {
+        match word.strip_prefix(option) {
+            Some("") => values.extend(words.next()),
+            Some(rest) => values.extend(rest.strip_prefix('=').map(str::to_owned)),
+            None => {}
+        }
+    }
+    values
+}
+
+/// The run's `--case` and `--skip`, quoted for a shell.
+pub(crate) fn options(run: &Run) -> String {
+    let quoted =
+        |option| values(run, option).into_iter().map(move |glob| format!("{option} {}", shell_words::quote(&glob)));
+    quoted("--case").chain(quoted("--skip")).collect::<Vec<_>>().join(" ")
+}
+
+/// Says how many bundled broker checks `--skip` names.
+pub(super) fn skipped(run: &Run) -> &'static Skipped {
+    // Each part of a report asks, and loading the cases takes a while.
+    static FOUND: LazyLock<Mutex<HashMap<Vec<String>, &Skipped>>> = LazyLock::new(Mutex::default);
+    let find = |globs: &Vec<String>| &*Box::leak(Box::new(count_by_area(globs).unwrap_or_default()));
+    locked(&FOUND).entry(values(run, "--skip")).or_insert_with_key(find)
+}
+
+fn count_by_area(globs: &[String]) -> Option<Skipped> {
+    let globs = Globs::new(globs).ok().filter(|_| !globs.is_empty())?;
+    let mut counts: HashMap<&str, usize> = HashMap::new();
+    for case in Cases::like(definitions::bundled(), &["broker/**".to_owned()], &[]).ok()?.brokers {
+        let ids = case.head.versions.iter().map(|version| case.head.id(version)).filter(|id| globs.matches(id));
+        for area in ids.filter_map(|id| api::area_of(&id, &case.head.api)) {
+            *counts.entry(&area.name).or_default() += 1;
+        }
+    }
+    Some(
+        counts
+            .into_iter()
+            .map(|(area, count)| (area, format!("--skip left out {}", counted(count, "check"))))
+            .collect(),
+    )
+}

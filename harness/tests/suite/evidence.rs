@@ -1,0 +1,91 @@
+//! Success needs evidence that the work was done, and the suite's own limits are no fault of a broker.
+
+use kafka_conform::tester::fake_broker;
+use serde_json::{Value as Json, json};
+use tempfile::TempDir;
+
+use crate::promises::suite;
+
+fn scripted(script: Json) -> String {
+    fake_broker::play(0, None, serde_json::from_value(script).unwrap()).unwrap().0.to_string()
+}
+
+/// Requires an exit code and a text. Returns the whole output, on one line.
+fn expect(folder: &TempDir, line: &str, code: i32, text: &str) -> String {
+    let (found, printed, said) = suite(folder.path(), &line.split(' ').collect::<Vec<_>>());
+    let output = format!("{printed} {said}").split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(found == Some(code) && output.contains(text), "{line}: exit {found:?}\n{printed:.3000}{said:.1000}");
+    output
+}
+
+#[test]
+fn faults_of_the_parallel_phase_are_shown_and_recorded() {
+    let folder = &tempfile::tempdir().unwrap();
+    let broker = scripted(json!({ "replies": [{ "api": "ListOffsets", "times": 10, "close": true }] }));
+    let certify = format!("certify broker {broker} --allow-writes --case broker/list-offsets/** --record kept");
+    for line in [&certify, "rejudge kept"] {
+        expect(folder, line, 0, "flaky");
+    }
+}
+
+#[test]
+fn a_lost_api_fails_against_the_baseline() {
+    let folder = &tempfile::tempdir().unwrap();
+    let certify = |script| {
+        format!("certify broker {} --allow-writes --case broker/{{produce,list-offsets}}/v5/*", scripted(script))
+    };
+    expect(folder, &format!("{} --out before", certify(json!({}))), 0, "passed");
+    for versions in ["none", "7-9"] {
+        let line = format!("{} --baseline before", certify(json!({ "caps": { "Produce": versions } })));
+        expect(folder, &line, 1, "passed in the baseline");
+    }
+}
+
+#[test]
+fn a_baseline_excuses_its_differences_at_a_stricter_level() {
+    let folder = &tempfile::tempdir().unwrap();
+    let certify = |broker| format!("certify broker {broker} --case broker/list-groups/v0/*");
+    let odd = certify(scripted(json!({ "replies": [{ "api": "ListGroups", "value": { "ErrorCode": 999 } }] })));
+    expect(folder, &format!("{} --out right", certify(scripted(json!({})))), 0, "passed");
+    expect(folder, &format!("{odd} --out odd --baseline right"), 0, "no longer passes");
+    expect(folder, &format!("{odd} --level should --baseline odd"), 0, "0 new failures");
+    expect(folder, &format!("{odd} --level should --baseline right"), 1, "failed");
+}
+
+#[test]
+fn an_area_with_skipped_checks_is_judged_in_part() {
+    let folder = &tempfile::tempdir().unwrap();
+    let select = "--case broker/{api-versions,metadata}/** --skip broker/metadata/v[45]/brokers-are-listed";
+    let part = "judged in part: --skip left out 2 checks";
+    expect(folder, &format!("certify broker {} --bundle b.zip {select}", scripted(json!({}))), 0, part);
+    assert!(expect(folder, "verify b.zip", 0, part).contains("--skip 'broker/metadata/"));
+}
+
+#[test]
+fn stress_is_incomplete_if_chosen_work_never_succeeds() {
+    let folder = &tempfile::tempdir().unwrap();
+    for (api, value, cause) in [
+        ("Fetch", json!({ "ThrottleTimeMs": 1 }), "a quota throttled the suite"),
+        ("EndTxn", json!({ "ErrorCode": -1 }), "no transaction committed: EndTxn: error -1"),
+        ("JoinGroup", json!({ "ErrorCode": 42 }), "no committed offset was read back"),
+    ] {
+        let broker = scripted(json!({ "replies": [{ "api": api, "value": value, "unasked": true }] }));
+        expect(folder, &format!("stress {broker} --allow-writes --seconds 3 --rate 300 --patience 5"), 3, cause);
+    }
+}
+
+#[test]
+fn stress_fails_a_broker_that_keeps_cutting_responses() {
+    let broker = scripted(json!({ "replies": [{ "api": "Produce", "times": 10, "cut": 9 }] }));
+    let line = format!("stress {broker} --allow-writes --seconds 2 --rate 300 --work produce");
+    expect(&tempfile::tempdir().unwrap(), &line, 1, "in the middle of a response");
+}
+
+#[test]
+fn a_response_above_the_suites_limit_is_not_judged() {
+    let groups = vec![json!({ "GroupId": "g".repeat(30_000) }); 700];
+    let broker =
+        scripted(json!({ "replies": [{ "api": "ListGroups", "value": { "Groups": groups }, "unasked": true }] }));
+    let line = format!("certify broker {broker} --case broker/list-groups/v0/harmless-request");
+    expect(&tempfile::tempdir().unwrap(), &line, 3, "more than the suite reads");
+}

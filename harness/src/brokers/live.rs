@@ -11,6 +11,7 @@ mod durability;
 mod fuzz;
 mod generated;
 mod given;
+mod health;
 mod hunt;
 mod journal;
 mod leftovers;
@@ -20,9 +21,11 @@ mod on_demand;
 mod own_request;
 mod owner_configs;
 mod pair;
+mod patience;
 mod placement;
 mod presence;
 mod propagation;
+mod quirks;
 mod read_on;
 mod retry;
 mod scratch;
@@ -48,24 +51,23 @@ use self::conversation::CaseRun;
 pub use self::durability::durability;
 pub(crate) use self::durability::durability_with_history;
 pub use self::fuzz::{Fault, Fuzzer};
+use self::health::Health;
 pub(crate) use self::hunt::{Cause, Hunt, News};
-use self::journal::Journal;
+use self::leftovers::Traces;
 use self::node::Nodes;
 use self::own_request::METADATA;
 pub use self::pair::{Pair, persistent};
-use self::presence::LastSent;
-use self::propagation::Propagation;
+use self::quirks::Quirks;
 pub use self::scratch::{new_run_id, scratch_prefix};
 use crate::api;
 use crate::brokers::judge::Judge;
 use crate::brokers::transcript::{Facts, FailedRequest, Presence, Received, Transcript, Why};
 use crate::brokers::{Case, Consent, Listener, StepVersion, Token};
-use crate::driver::group::Member;
 use crate::driver::{self, Driver, Node, Route, timeout_for};
 use crate::interrupt::{Cleanup, interrupted};
 use crate::judge::{Judgement, outcome_of};
 use crate::peer::control::Control;
-use crate::peer::time_limit::{Urgency, WaitsLeft};
+use crate::peer::time_limit::Urgency;
 use crate::peer::{Broker, Login, PeerVersion};
 use crate::rows::{BROKER_GONE, Class, Done, Level, Op, Outcome, Reason, Verdict, with_retries};
 use crate::secrets::Secrets;
@@ -158,60 +160,21 @@ pub struct LiveBroker<'p> {
     api_versions_fault: Option<String>,
     /// The cluster's node ids, cached from the first successful Metadata response.
     nodes: OnceCell<Nodes>,
-    /// The last request sent, which is reported if the broker goes down.
-    last_sent: RefCell<LastSent>,
-    /// The reason why the broker can no longer be used.
-    gone: OnceCell<String>,
-    /// The timeout budget. Only waits for an expected response count against it.
-    waits_left: RefCell<WaitsLeft>,
+    health: Health,
+    quirks: Quirks,
+    traces: Traces,
     /// Secrets to redact from outcomes.
     secrets: RefCell<Secrets>,
     /// The last case that ran, and its number of consecutive reruns.
     last_case: RefCell<(String, u32)>,
     /// Whether the current requests belong to a case or to cleanup.
     urgency: Cell<Urgency>,
-    /// The group member that cases share.
-    member: RefCell<Option<Member>>,
-    /// The cached failure to create that member.
-    no_member: OnceCell<FailedRequest>,
-    /// Why the first attempt to move a leader failed, if it did.
-    immovable: OnceCell<Option<String>>,
-    /// How many partitions a topic gets that the broker creates on demand: 0 if it creates none.
-    partitions_on_demand: Cell<Option<usize>>,
-    /// The coordinators that stayed unavailable: true for that of groups, false for that of transactions. Later cases do not wait for it again.
-    no_coordinator: RefCell<BTreeSet<bool>>,
-    /// Topic configs that make this broker store records unchanged, where it does not by default.
-    plain_log: OnceCell<BTreeMap<String, String>>,
-    /// The fallback version of CreateTopics, if responses at the highest version cannot be decoded.
-    creates_at: Cell<Option<ApiVersion>>,
-    /// Whether a response still contradicted itself after all retries.
-    contradicts: Cell<bool>,
-    /// How long its changes take to become visible.
-    propagation: RefCell<Propagation>,
-    /// The retriable errors that did not pass, each with its API. They get no more retries.
-    never_ready: RefCell<BTreeSet<(String, i64)>>,
-    /// The number of responses with a throttle time, apart from those that a case provoked.
-    throttles: Cell<u64>,
-    /// The broker's configs by name, as far as it describes them.
-    configs: OnceCell<BTreeMap<String, String>>,
-    /// For APIs whose highest versions have malformed responses: the highest version that has not.
-    sound_versions: RefCell<BTreeMap<String, i16>>,
-    /// What the suite changed in the broker's configs and could not restore.
-    unrestored: OnceCell<String>,
-    /// The memory of the broker's process at the start of the case, in bytes.
-    memory: Cell<Option<u64>>,
-    /// The baseline memory growth under well-formed requests, in bytes.
-    grows_anyway: Cell<u64>,
-    /// The journal that lets the next run clean up if this one is killed. Only for an external broker.
-    journal: OnceCell<Journal>,
     /// Carries the suite's own requests.
     node: RefCell<Node>,
     /// Whether those requests keep their connection.
     shares_connection: Cell<bool>,
     /// Whether the last request that was lost got a TLS alert.
     wants_tls: Cell<bool>,
-    /// Scratch topics that wait to be deleted together. `None` if each is deleted after its case.
-    used_topics: RefCell<Option<Vec<String>>>,
 }
 
 /// Runs every case at all its versions, in the order given, against one broker.
@@ -244,35 +207,17 @@ impl<'p> LiveBroker<'p> {
                 },
                 api_versions_fault: None,
                 nodes: OnceCell::new(),
-                last_sent: RefCell::default(),
-                gone: OnceCell::new(),
-                waits_left: RefCell::default(),
+                health: Health::new(target.pid),
+                quirks: Quirks::default(),
+                traces: Traces::default(),
                 secrets: RefCell::new(Secrets::with(
                     target.access.logins().chain(target.access.guest()).map(|login| &*login.secret),
                 )),
                 last_case: RefCell::default(),
                 urgency: Cell::new(Urgency::Case),
-                member: RefCell::default(),
-                no_member: OnceCell::new(),
-                immovable: OnceCell::new(),
-                partitions_on_demand: Cell::default(),
-                no_coordinator: RefCell::default(),
-                plain_log: OnceCell::new(),
-                creates_at: Cell::new(None),
-                contradicts: Cell::new(false),
-                propagation: RefCell::default(),
-                never_ready: RefCell::default(),
-                throttles: Cell::new(0),
-                configs: OnceCell::new(),
-                sound_versions: RefCell::default(),
-                unrestored: OnceCell::new(),
-                memory: Cell::new(None),
-                grows_anyway: Cell::new(0),
-                journal: OnceCell::new(),
                 node: Node::new(vec![address], target.access.security.clone(), settings.consents.clone()).into(),
                 shares_connection: Cell::new(false),
                 wants_tls: Cell::new(false),
-                used_topics: RefCell::default(),
             };
             match broker.read_api_versions() {
                 Ok(()) => return Ok(broker),
@@ -291,7 +236,8 @@ impl<'p> LiveBroker<'p> {
     fn read_api_versions(&mut self) -> anyhow::Result<()> {
         let answer = match self.own(|broker| Ok(broker.ask(Route::Any, &ApiVersionsRequest::default())?)) {
             Ok(answer) => answer,
-            Err(FailedRequest { what, why, .. }) if why.is_of_a_broker() => {
+            // This request needs no advertised version, so `Unsent` is a response above the suite's limits.
+            Err(FailedRequest { what, why, .. }) if why.is_of_a_broker() || why == Why::Unsent => {
                 // This is a Kafka broker, so let the cases report the fault.
                 self.api_versions_fault = Some(what);
                 return Ok(());
@@ -402,12 +348,12 @@ impl<'p> LiveBroker<'p> {
 
     /// The number of expected responses that timed out.
     pub fn waits(&self) -> u32 {
-        self.waits_left.borrow().count()
+        self.health.waits_left.borrow().count()
     }
 
     /// Limits the total time of all remaining cases.
     pub fn limit(&self, limit: Duration) {
-        self.waits_left.borrow_mut().limit(limit);
+        self.health.waits_left.borrow_mut().limit(limit);
     }
 
     /// The secrets to redact from reports.
@@ -417,22 +363,22 @@ impl<'p> LiveBroker<'p> {
 
     /// Returns why the suite gave up on a broker that is still up, or `None` if it has not.
     pub fn given_up(&self) -> Option<String> {
-        self.waits_left.borrow().at_end()
+        self.health.waits_left.borrow().at_end()
     }
 
     /// Whether a case has left the broker unusable.
     pub fn is_gone(&self) -> bool {
-        self.gone.get().is_some()
+        self.health.gone.get().is_some()
     }
 
     /// Why the broker can no longer be used, if a case has left it so.
     pub fn why_gone(&self) -> Option<String> {
-        self.gone.get().cloned()
+        self.health.gone.get().cloned()
     }
 
     /// Like [`Self::why_gone`], as a whole sentence. If the suite can no longer log in, it does not blame the broker.
     pub(crate) fn why_lost(&self) -> Option<String> {
-        let why = self.gone.get()?;
+        let why = self.health.gone.get()?;
         Some(match self.watch().failed_login() {
             Some(login) => format!("the suite can no longer log in: {login}"),
             None => format!("{BROKER_GONE}: {why}"),
@@ -441,14 +387,14 @@ impl<'p> LiveBroker<'p> {
 
     /// Marks the broker as gone. The remaining cases are `not-run` for this reason.
     pub fn abandon(&self, why: &str) {
-        let _ = self.gone.set(why.to_owned());
+        let _ = self.health.gone.set(why.to_owned());
     }
 
     /// Whether the broker's memory grew too much in the last case and keeps growing without requests.
     pub fn runs_away(&self) -> bool {
-        self.has_grown().is_some() && {
-            self.watch_memory();
-            self.grows_alone()
+        self.health.memory.has_grown().is_some() && {
+            self.health.memory.watch();
+            self.health.memory.grows_alone()
         }
     }
 
@@ -475,20 +421,20 @@ impl<'p> LiveBroker<'p> {
             (transcript, judgement) = self.converse(case, version);
         }
         if judgement.class == Some(Class::Memory) {
-            self.watch_memory();
+            self.health.memory.watch();
             // A heap may grow on its own or with the number of connections, so only reproducible growth counts.
-            if !self.grows_alone() {
+            if !self.health.memory.grows_alone() {
                 self.grow_anyway();
                 (transcript, judgement) = self.converse(case, version);
-                self.grows_anyway.set(0);
+                self.health.memory.grows_anyway.set(0);
             }
             if judgement.class == Some(Class::Memory) && !self.is_external() {
                 // The growth could continue until the machine runs out of memory.
-                let _ = self.gone.set(format!("it used too much memory after {}", case.head.id(version)));
+                let _ = self.health.gone.set(format!("it used too much memory after {}", case.head.id(version)));
             }
         }
         let elapsed = started.elapsed();
-        let lost = self.gone.get().is_some() || self.given_up().is_some();
+        let lost = self.health.gone.get().is_some() || self.given_up().is_some();
         if let Some(keep) = keep {
             let secrets = self.secrets.borrow();
             let (protocol, facts, variables) = (self.protocol, &self.facts, &transcript.variables);
@@ -526,7 +472,7 @@ impl<'p> LiveBroker<'p> {
             let judgement = run.judged();
             return (run.transcript, judgement);
         }
-        self.watch_memory();
+        self.health.memory.watch();
         let (mut attempted, mut presence) = (run.attempt(), None);
         if !attempted {
             // The broker may be slow to accept a connection, or it may be restarting.
@@ -551,7 +497,7 @@ impl<'p> LiveBroker<'p> {
             }
             if judgement.class == Some(Class::NoAnswer) {
                 // An unanswered request may start to consume memory only after the connection is closed.
-                self.grows_alone();
+                self.health.memory.grows_alone();
             }
             run.transcript.after = Some(self.after(presence, &case.head.id(version)));
             judgement = run.judged();
@@ -562,9 +508,9 @@ impl<'p> LiveBroker<'p> {
             run.stop(Verdict::NotRun, why);
             judgement = run.judged();
         }
-        if self.gone.get().is_none() {
+        if self.health.gone.get().is_none() {
             self.cleaning_up(|| run.clean_up());
-        } else if let Some(journal) = self.journal.get() {
+        } else if let Some(journal) = self.traces.journal.get() {
             journal.unconfirmed.borrow_mut().append(&mut run.changes);
         }
         if interrupted() && !judgement.verdict.is_expected() {
@@ -583,7 +529,7 @@ impl<'p> LiveBroker<'p> {
 
     /// The highest version of an API that both sides support, and that is not known to have malformed responses.
     fn highest(&self, api: &str) -> Option<ApiVersion> {
-        let sound = self.sound_versions.borrow().get(api).copied().map(ApiVersion);
+        let sound = self.quirks.sound_versions.borrow().get(api).copied().map(ApiVersion);
         sound.or_else(|| self.facts.highest(self.protocol, api))
     }
 }
@@ -599,6 +545,7 @@ mod tests {
     use crate::brokers::message::{Answer, Request, encode_json};
     use crate::brokers::mismatch::has_error;
     use crate::case::expect::{Found, Path};
+    use crate::peer::time_limit::WaitsLeft;
     use crate::wire::frame::{self, set_size};
     use codec::{MessageKind, header_version};
     use std::io::Write as _;
@@ -757,7 +704,7 @@ mod tests {
         };
         assert_eq!(run("ApiVersions", "each-api-once", 0).verdict, Verdict::Differs);
         let not_run = run("DescribeConfigs", "broker-all-keys", 1);
-        let why = "values; the limit is 300000";
+        let why = "values; the suite's limit is 300000";
         assert!(not_run.verdict == Verdict::NotRun && not_run.detail.as_ref().unwrap().contains(why), "{not_run:?}");
     }
 
@@ -1262,7 +1209,7 @@ mod tests {
         let settings = Settings { seed: 1, consents, level: Level::Must };
         let broker = LiveBroker::connect(target, definitions::bundled(), settings).unwrap();
         for _ in 1..WaitsLeft::WAITS {
-            broker.waits_left.borrow_mut().passed(WaitsLeft::WAIT);
+            broker.health.waits_left.borrow_mut().passed(WaitsLeft::WAIT);
         }
         let run = |slug: &str| {
             let case =

@@ -228,7 +228,8 @@ impl FailedRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Why {
-    /// The request was not sent, because of an error in the suite or because the API is not advertised.
+    /// The request was not sent, because of an error in the suite or because the API is not advertised. A response
+    /// above the suite's own limits counts as this too.
     Unsent,
     /// Connecting failed.
     NoConnection(#[serde(with = "error_kind")] ErrorKind),

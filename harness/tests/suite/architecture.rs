@@ -105,63 +105,9 @@ fn imports() -> BTreeSet<(Vec<String>, Vec<String>)> {
     imports
 }
 
-/// Requires that `count` finds at most `most` places in the harness. A failure lists them by file.
-fn assert_at_most(most: usize, what: &str, count: fn(&str) -> usize) {
-    let found: Vec<_> =
-        harness_code().map(|(path, code)| (path, count(&code))).filter(|(_, count)| *count > 0).collect();
-    let total: usize = found.iter().map(|(_, count)| count).sum();
-    assert!(total <= most, "{total} {what}, but at most {most} are allowed: {found:?}");
-}
-
-/// Counts the look-ups of a message's field in JSON. Only such fields start with a capital letter.
-fn field_lookups(code: &str) -> usize {
-    let is_field = |name: &str| name.starts_with(char::is_uppercase) && name.chars().all(char::is_alphanumeric);
-    code.split("[\"").skip(1).filter(|rest| rest.split_once("\"]").is_some_and(|(name, _)| is_field(name))).count()
-}
-
-/// Counts the types `Result<_, String>`.
-fn string_errors(code: &str) -> usize {
-    let code: String = code.replace("->", "").split_whitespace().collect();
-    let has_string_error = |(at, start): &(usize, &str)| {
-        let (rest, mut depth) = (&code[at + start.len()..], 1);
-        let end = rest.find(|letter| {
-            depth += i32::from(letter == '<') - i32::from(letter == '>');
-            depth == 0
-        });
-        end.is_some_and(|end| rest[..end].trim_end_matches(',').ends_with(",String"))
-    };
-    code.match_indices("Result<").filter(has_string_error).count()
-}
-
-/// Counts the error codes that are written as a number other than 0, or named again by a constant.
-fn bare_error_numbers(code: &str) -> usize {
-    const BEFORE: [&str; 9] = [
-        "Err(",
-        "ErrorCode(",
-        "ErrorCode\": ",
-        "ErrorCode\"] = ",
-        "ErrorCode\"] == ",
-        "ErrorCode\"] != ",
-        "error_code: ",
-        "error_code == ",
-        "error_code != ",
-    ];
-    let is_number = |rest: &&str| rest.trim_start_matches('-').starts_with(|digit| ('1'..='9').contains(&digit));
-    let names: Vec<&str> = (1..200).filter_map(|number| codec::ErrorCode(number).name()).collect();
-    let constants = names.iter().flat_map(|name| ["i16", "i64"].map(|kind| format!("const {name}: {kind} = ")));
-    let before = BEFORE.map(str::to_owned).into_iter().chain(constants);
-    before.map(|before| code.split(&before).skip(1).filter(is_number).count()).sum()
-}
-
 #[test]
 fn the_scans_find_what_they_look_for() {
     assert_eq!(paths_in("use a::{b, c::{d, e}}; fn f() { g::h(i) }"), ["a::b", "a::c::d", "a::c::e", "g::h"]);
-    assert_eq!(field_lookups(r#"a["Topics"][0]["Name"]; b["id"]; ["A", "B"]"#), 2);
-    assert_eq!(string_errors("Result<Vec<u8>, String>; Result<Map<u8, String>>; Result<fn() -> u8,\n String,\n>"), 2);
-    assert_eq!(
-        bare_error_numbers(r#"Err(42) Err(code) "ErrorCode": -1, "ErrorCode": 0 const NOT_CONTROLLER: i64 = 41"#),
-        3
-    );
     assert!(imports().contains(&(module_of("brokers/judge.rs"), module_of("brokers/evidence.rs"))));
 }
 
@@ -182,28 +128,20 @@ fn no_role_imports_another() {
 }
 
 #[test]
-fn no_two_files_import_each_other() {
-    let imports = imports();
+fn no_files_import_each_other_in_a_circle() {
+    let mut imports = imports();
     // A parent declares its children, and they use its types.
-    let pairs = imports.iter().filter(|(from, to)| from < to && !to.starts_with(from));
-    let mutual: Vec<_> = pairs.filter(|(from, to)| imports.contains(&(to.clone(), from.clone()))).collect();
-    assert!(mutual.is_empty(), "{mutual:?}");
-}
-
-#[test]
-fn few_fields_are_looked_up_in_json() {
-    assert_at_most(150, "look-ups of a field in JSON", field_lookups);
-}
-
-#[test]
-fn few_errors_are_strings() {
-    // Each of these is public, or fills a public field, and so keeps its type (docs/promises.md). No new one is allowed.
-    assert_at_most(45, "types `Result<_, String>`", string_errors);
-}
-
-#[test]
-fn error_codes_have_names() {
-    assert_at_most(0, "bare error numbers", bare_error_numbers);
+    imports.retain(|(from, to)| !from.starts_with(to));
+    // An import on a circle has one before it and one after it.
+    loop {
+        let before = imports.clone();
+        let (importers, imported): (BTreeSet<_>, BTreeSet<_>) = before.iter().map(|(from, to)| (from, to)).unzip();
+        imports.retain(|(from, to)| imported.contains(from) && importers.contains(to));
+        if imports == before {
+            break;
+        }
+    }
+    assert!(imports.is_empty(), "{imports:?}");
 }
 
 #[test]

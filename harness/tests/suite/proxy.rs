@@ -585,6 +585,7 @@ fn interop_cleans_up_on_every_node_or_says_what_is_left() {
             { "api": "ListGroups", "value": {} },
             { "api": "DescribeAcls", "value": {} },
             { "api": "DescribeClientQuotas", "value": {} },
+            { "api": "ListTransactions", "value": {} },
             { "api": "DeleteGroups", "value": { "Results": [{ "GroupId": group, "ErrorCode": code }] } },
         ]));
         let target = Target { run_id: Some(run.clone()), ..Target::new(vec![broker.addresses()[&1]], "cluster") };

@@ -13,6 +13,7 @@ use super::own_request::{
     API_VERSIONS, CREATE_TOPICS, DELETE_TOPICS, FETCH, FIND_COORDINATOR, JOIN_GROUP, LEAVE_GROUP, METADATA, PRODUCE,
 };
 use super::owner_configs::altered;
+use super::patience::{Patience, Pending, Wait};
 use super::propagation::VISIBLE;
 use super::retry::{LONGEST_THROTTLE, THROTTLED, Transient, is_retriable, throttle_of};
 use super::{ANSWER, LiveBroker, scratch_prefix, timeout_for};
@@ -38,8 +39,6 @@ use crate::wire::sasl::Tokens;
 
 /// How long the broker must stay silent if a step expects silence.
 const SILENCE: Duration = Duration::from_millis(300);
-/// How long a response may contradict itself while a change of configs propagates inside the broker.
-const SETTLED: Duration = Duration::from_millis(500);
 /// How long to wait for unsolicited bytes after the last step.
 const LAST_LOOK: Duration = Duration::from_millis(3);
 
@@ -314,7 +313,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
         let lack = "no coordinator could be used";
         self.coordinate().map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
-        self.transcript.variables.sound_versions = self.broker.sound_versions.borrow().clone();
+        self.transcript.variables.sound_versions = self.broker.quirks.sound_versions.borrow().clone();
         self.prepare().map_err(|error| unasked(error.to_string()))
     }
 
@@ -406,14 +405,14 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             _ => None,
         };
         let within = Duration::from_millis(group.iter().map(|step| step.within_ms).max().unwrap_or(0));
-        let (began, head, propagation) = (Instant::now(), &self.case.head, &self.broker.propagation);
+        let (began, head, propagation) = (Instant::now(), &self.case.head, &self.broker.quirks.propagation);
         // The change that was missing in the last response, and since when.
         let mut awaited: Option<(String, Duration)> = None;
-        let mut between = Duration::from_millis(2);
+        let mut patience = Patience::new();
         // The first retriable error after which a part of a write was sent again.
         let mut spoiled: Option<Transient> = None;
         loop {
-            let throttles = self.broker.throttles.get();
+            let throttles = self.broker.quirks.throttles.get();
             for (connection, after, bytes) in &mut pieces {
                 let muted = self.muted.remove(connection).map(|until| until.saturating_duration_since(Instant::now()));
                 if muted > Some(LONGEST_THROTTLE) {
@@ -450,48 +449,53 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                     }
                 }
                 spoiled = spoiled.or(Some(transient).filter(|transient| transient.is_partial));
-                pause(between);
-                between = (between * 2).min(Duration::from_millis(50));
+                pause(patience.back_off());
                 continue;
             }
             if let Some(transient) = spoiled.as_ref().filter(|transient| !transient.has_lasted(self.broker)) {
                 self.stop(Verdict::NotRun, transient.spoiled());
                 return false;
             }
-            match unexpected {
-                None => {
-                    if let Some((change, delay)) = awaited.filter(|_| within <= VISIBLE) {
-                        propagation.borrow_mut().see(&change, delay);
-                    }
-                    return true;
+            let Some(found) = unexpected else {
+                if let Some((change, delay)) = awaited.filter(|_| within <= VISIBLE) {
+                    propagation.borrow_mut().see(&change, delay);
                 }
-                Some(found) if !found.again || interrupted() => return false,
-                // An earlier contradiction outlasted its retries, so retrying is pointless.
-                Some(found) if found.is_contradiction() && self.broker.contradicts.get() => return false,
-                Some(found) if within.is_zero() => {
-                    let may_settle =
-                        found.is_contradiction() && matches!(&*requests, [one] if self.broker.only_reads(&one.frame));
-                    if !may_settle || began.elapsed() >= SETTLED {
-                        self.broker.contradicts.set(self.broker.contradicts.get() || may_settle);
-                        return false;
-                    }
-                    pause(between);
+                return true;
+            };
+            let change = format!("{} {}", head.api, found.expectation()).replace(&self.transcript.variables.prefix, "");
+            let Some(pending) = self.pending(&found, &change, &requests, within) else { return false };
+            match patience.after(pending, began.elapsed()) {
+                Wait::For(time) => {
+                    awaited = (pending != Pending::Agreement).then(|| (change, began.elapsed()));
+                    pause(time);
                 }
-                Some(found) => {
-                    let change =
-                        format!("{} {}", head.api, found.expectation()).replace(&self.transcript.variables.prefix, "");
-                    if began.elapsed() + between
-                        >= propagation.borrow().timeout(&change, &head.slug, self.version, within)
-                    {
+                Wait::Over => {
+                    if pending != Pending::Agreement {
                         propagation.borrow_mut().miss(&change, &head.slug, self.version);
-                        self.broker.contradicts.set(self.broker.contradicts.get() || found.is_contradiction());
-                        return false;
                     }
-                    awaited = Some((change, began.elapsed()));
-                    pause(between);
+                    self.broker.quirks.contradicts.update(|before| before || found.is_contradiction());
+                    return false;
                 }
             }
-            between = (between * 2).min(Duration::from_millis(50));
+        }
+    }
+
+    /// Returns what an unexpected response may be waiting for, or `None` if it is final.
+    fn pending(&self, found: &Deviation, change: &str, requests: &[Request], within: Duration) -> Option<Pending> {
+        let quirks = &self.broker.quirks;
+        // If an earlier contradiction outlasted its retries, retrying is pointless.
+        if !found.again || interrupted() || found.is_contradiction() && quirks.contradicts.get() {
+            None
+        } else if within.is_zero() {
+            let only_reads = matches!(requests, [one] if self.broker.only_reads(&one.frame));
+            (found.is_contradiction() && only_reads).then_some(Pending::Agreement)
+        } else {
+            Some(Pending::Change(quirks.propagation.borrow().timeout(
+                change,
+                &self.case.head.slug,
+                self.version,
+                within,
+            )))
         }
     }
 
@@ -518,7 +522,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     /// Whether a quota explains what a group of requests got. A broker empties the Fetch response that it throttles, and
     /// mutes a connection without notice after a request that has no response. `before` is the earlier number of throttles.
     fn was_throttled(&self, requests: &[Request], before: u64, unexpected: Option<&Deviation>) -> bool {
-        let throttles = self.broker.throttles.get();
+        let throttles = self.broker.quirks.throttles.get();
         let is_emptied = throttles > before && requests.iter().any(|request| request.api == FETCH);
         let timed_out =
             unexpected.is_some() && self.transcript.steps.last().is_some_and(|last| last.received == Received::Silent);
@@ -632,7 +636,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 Ok(answer) => {
                     self.broker.secrets.borrow_mut().shown_in(&answer);
                     if let Some(throttle) = throttle_of(&answer).filter(|_| !self.case.tests_throttling()) {
-                        self.broker.throttles.update(|count| count + 1);
+                        self.broker.quirks.throttles.update(|count| count + 1);
                         self.muted.insert(step.connection, Instant::now() + throttle);
                     }
                 }

@@ -8,7 +8,7 @@ use codec::properties::choices;
 use codec::{ApiKey, ApiVersion, MessageKind, decode_frame};
 
 use super::generated::Generator;
-use super::presence::LastSent;
+use super::health::LastSent;
 use super::{LiveBroker, timeout_for};
 use crate::api;
 use crate::brokers::Consent;
@@ -78,7 +78,7 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
     /// Creates a fuzzer. Its generated requests stay within the owner's consents and never change the broker itself.
     pub fn new(broker: &'b LiveBroker<'p>) -> Fuzzer<'b, 'p> {
         let consents = &broker.settings.consents - &BTreeSet::from([Consent::BrokerWrites]);
-        broker.watch_memory();
+        broker.health.memory.watch();
         let generator = Generator::new(&[broker], consents);
         Fuzzer {
             broker,
@@ -167,10 +167,10 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
         set_size(&mut frame);
         broker.permit(&frame).ok()?;
         let sent = LastSent { by: request.api.clone(), bytes: frame.clone(), wrong: Some(mutation.clone()) };
-        let before = broker.growth();
+        let before = broker.health.memory.growth();
         let deliver = || {
             let mut connection = broker.open(Urgency::Case).ok()?;
-            broker.last_sent.replace(sent.clone());
+            broker.health.last_sent.replace(sent.clone());
             connection.send(&frame);
             Some(connection.receive(TIMEOUT))
         };
@@ -180,16 +180,16 @@ impl<'b, 'p> Fuzzer<'b, 'p> {
         {
             return Some(fault);
         }
-        broker.has_grown()?;
+        broker.health.memory.has_grown()?;
         // A heap sometimes grows on its own, so measure again while sending only this request.
-        let grown = broker.growth().saturating_sub(before);
-        broker.watch_memory();
+        let grown = broker.health.memory.growth().saturating_sub(before);
+        broker.health.memory.watch();
         let grows_again = grown > 0 && {
             (0..REPEATED).for_each(|_| drop(deliver()));
-            broker.has_grown().is_some()
+            broker.health.memory.has_grown().is_some()
         };
-        let what = format!("allocates {} MiB for {} bytes", broker.growth() >> 20, frame.len());
-        broker.watch_memory();
+        let what = format!("allocates {} MiB for {} bytes", broker.health.memory.growth() >> 20, frame.len());
+        broker.health.memory.watch();
         let asked = (request.api, request.version);
         grows_again.then_some(Fault { asked, sent: frame, mutation: Some(mutation), what, is_gone: false })
     }

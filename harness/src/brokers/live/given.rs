@@ -30,21 +30,21 @@ impl LiveBroker<'_> {
     /// Returns the member that cases share, or creates one in a group whose name starts with `prefix`. They share it
     /// because a group takes three seconds to form with a broker's default settings.
     fn member(&self, prefix: &str) -> Result<Member, FailedRequest> {
-        let known = self.member.borrow().clone();
+        let known = self.traces.member.borrow().clone();
         if let Some(member) = known {
             match self.own(|broker| member.heartbeat(broker)) {
                 Err(FailedRequest { why: Why::Error(_), .. }) => {}
                 heard => return heard.map(|()| member),
             }
         }
-        if let Some(failed) = self.no_member.get() {
+        if let Some(failed) = self.quirks.no_member.get() {
             return Err(failed.clone());
         }
         let joined = self.join(prefix);
         match &joined {
-            Ok(member) => drop(self.member.replace(Some(member.clone()))),
+            Ok(member) => drop(self.traces.member.replace(Some(member.clone()))),
             // Cache the failure: joining can take seconds, and the next case would get the same undecodable response.
-            Err(failed) if failed.why == Why::Misread => drop(self.no_member.set(failed.clone())),
+            Err(failed) if failed.why == Why::Misread => drop(self.quirks.no_member.set(failed.clone())),
             Err(_) => {}
         }
         joined
@@ -54,15 +54,16 @@ impl LiveBroker<'_> {
     fn coordinated(&self, prefix: &str, route: fn(String) -> Route) -> Result<String, FailedRequest> {
         const TRIES: usize = 32;
         let (own, is_group) = (self.nodes()?.own, matches!(route(String::new()), Route::Group(_)));
-        let has_waited = self.no_coordinator.borrow().contains(&is_group);
+        let has_waited = self.quirks.no_coordinator.borrow().contains(&is_group);
         let deadline = Instant::now() + if has_waited { Duration::ZERO } else { COORDINATOR };
         // The broker may still be creating the coordinator's internal topic.
         let is_missing = |error: &Error| error.code() == Some(ErrorCode::COORDINATOR_NOT_AVAILABLE);
         for name in (0..TRIES).map(|number| format!("{prefix}-{number}")) {
             let coordinator = self.own(|broker| {
                 let found = retrying(deadline, is_missing, || admin::coordinator(broker, &route(name.clone())));
-                found
-                    .inspect_err(|error| self.no_coordinator.borrow_mut().extend(is_missing(error).then_some(is_group)))
+                found.inspect_err(|error| {
+                    self.quirks.no_coordinator.borrow_mut().extend(is_missing(error).then_some(is_group))
+                })
             })?;
             if own.is_none_or(|own| own == i64::from(coordinator)) {
                 return Ok(name);
@@ -89,7 +90,7 @@ impl LiveBroker<'_> {
     /// Removes the shared member from its group and deletes the group.
     pub fn leave_group(&self) {
         if let Some(Member { group, id, .. }) =
-            self.member.take().filter(|_| !self.is_gone() && self.given_up().is_none())
+            self.traces.member.take().filter(|_| !self.is_gone() && self.given_up().is_none())
         {
             let _ = self.own(|broker| admin::remove_member(broker, &group, &id));
             let _ = self.own(|broker| admin::delete_group(broker, &group));
@@ -152,7 +153,7 @@ impl CaseRun<'_, '_> {
         if self.needs_log() {
             // The timestamps of our records are fixed, and years old.
             configs.entry("retention.ms".to_owned()).or_insert_with(|| "-1".to_owned());
-            for (name, value) in self.broker.plain_log.get().into_iter().flatten() {
+            for (name, value) in self.broker.quirks.plain_log.get().into_iter().flatten() {
                 configs.entry(name.clone()).or_insert_with(|| value.clone());
             }
         }
@@ -190,11 +191,13 @@ impl CaseRun<'_, '_> {
         }
         let mut code = None;
         let created = self.broker.own(|broker| {
-            let version = self.broker.creates_at.get();
+            let version = self.broker.quirks.creates_at.get();
             let mut create = || self.broker.at_controller(broker, |broker| admin::create_topic(broker, &topic));
             match create() {
                 // The response to a higher version was malformed, but the broker had created the topic.
-                Err(Error::Refused(_, ErrorCode::TOPIC_ALREADY_EXISTS)) if version != self.broker.creates_at.get() => {
+                Err(Error::Refused(_, ErrorCode::TOPIC_ALREADY_EXISTS))
+                    if version != self.broker.quirks.creates_at.get() =>
+                {
                     Ok([0; 16])
                 }
                 // An earlier run with the same seed was killed before it cleaned up.
@@ -211,8 +214,8 @@ impl CaseRun<'_, '_> {
             .map_err(|failed| if is_of_config { FailedRequest { why: Why::Config, ..failed } } else { failed })?;
         self.transcript.variables.topic_id = (id != [0; 16]).then(|| codec::uuid_text(&id));
         self.wait_for_topic()?;
-        if needs_log && self.broker.plain_log.get().is_none() {
-            let missing = self.broker.plain_log.get_or_init(|| self.broker.lacks_of_plain_log(&name));
+        if needs_log && self.broker.quirks.plain_log.get().is_none() {
+            let missing = self.broker.quirks.plain_log.get_or_init(|| self.broker.lacks_of_plain_log(&name));
             if missing.keys().any(|config| !own.contains_key(config)) {
                 self.broker.delete_topics(&[name]);
                 return self.create_topic(own);
@@ -251,7 +254,7 @@ impl CaseRun<'_, '_> {
         api: &str,
         ask: &dyn Fn(&mut dyn Caller) -> Result<(), Error>,
     ) -> Result<(), FailedRequest> {
-        let (mut propagation, slug) = (self.broker.propagation.borrow_mut(), &self.case.head.slug);
+        let (mut propagation, slug) = (self.broker.quirks.propagation.borrow_mut(), &self.case.head.slug);
         let (began, timeout) = (Instant::now(), propagation.timeout(api, slug, self.version, VISIBLE));
         let mut waited = Duration::ZERO;
         let is_ready = || {

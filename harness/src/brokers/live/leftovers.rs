@@ -2,6 +2,7 @@
 //!
 //! A scratch name contains the id of its run, and the run's journal says whether it is still alive.
 
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::fs;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -15,12 +16,26 @@ use super::journal::{Change, Journal, Note, Run, folder, runs};
 use super::scratch::{Kind, Listing, Scratch, run_of, summary};
 use crate::brokers::Consent;
 use crate::driver::admin;
+use crate::driver::group::Member;
 use crate::driver::transactions::{self, MARKERS, OFFSETS_TOPIC};
 use crate::interrupt::pause;
 use crate::rows::NOT_RESTORED;
 
 /// A run without a local journal belongs to another machine. It is assumed to have ended after this time.
 const LONGEST_RUN: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// What a run has on a broker until its cleanup.
+#[derive(Debug, Default)]
+pub(super) struct Traces {
+    /// The group member that cases share.
+    pub member: RefCell<Option<Member>>,
+    /// What the suite could not undo, and the owner has to repair.
+    pub unrestored: OnceCell<String>,
+    /// The journal that lets the next run clean up if this one is killed. Only for an external broker.
+    pub journal: OnceCell<Journal>,
+    /// Scratch topics that wait to be deleted together. `None` if each is deleted after its case.
+    pub used_topics: RefCell<Option<Vec<String>>>,
+}
 
 /// How long ago a run began.
 fn age(run: &str) -> Duration {
@@ -57,7 +72,7 @@ impl LiveBroker<'_> {
         }
         if self.may(Consent::Writes) || self.may(Consent::BrokerWrites) {
             match Journal::begin(&folder, run, broker) {
-                Ok(journal) => drop(self.journal.set(journal)),
+                Ok(journal) => drop(self.traces.journal.set(journal)),
                 Err(error) => told.push(format!("cannot write the cleanup journal in {}: {error}", folder.display())),
             }
         }
@@ -118,7 +133,7 @@ impl LiveBroker<'_> {
     /// Returns the message for changes that remain, with the commands that undo them. The run then counts as incomplete.
     fn not_restored(&self, changes: &[Change]) -> String {
         let what = format!("could not restore the broker's configs ({})", names(changes));
-        let _ = self.unrestored.set(format!("configs of the broker were {NOT_RESTORED}: {}", names(changes)));
+        let _ = self.traces.unrestored.set(format!("configs of the broker were {NOT_RESTORED}: {}", names(changes)));
         let commands: BTreeSet<String> =
             changes.iter().map(|change| change.command(&self.address.to_string())).collect();
         let commands = Vec::from_iter(commands).join("\n  ");
@@ -127,7 +142,7 @@ impl LiveBroker<'_> {
 
     /// Says what the owner has to repair: configs with a value of the suite, or hanging transactions. Call it after [`Self::clean_up`].
     pub fn unrestored(&self) -> Option<String> {
-        self.unrestored.get().cloned()
+        self.traces.unrestored.get().cloned()
     }
 
     /// Removes everything that this run created on an external broker, and returns a message for anything that remains.
@@ -138,7 +153,7 @@ impl LiveBroker<'_> {
     }
 
     fn remove_traces_of(&self, run: &str) -> Vec<String> {
-        let mut left = self.journal.get().map(|journal| journal.unconfirmed.take()).unwrap_or_default();
+        let mut left = self.traces.journal.get().map(|journal| journal.unconfirmed.take()).unwrap_or_default();
         if !self.is_gone() {
             left.retain(|change| self.remains(change));
             left = self.set_back(&left);
@@ -165,7 +180,7 @@ impl LiveBroker<'_> {
         if self.may(Consent::Writes) && !self.is_gone() {
             told.extend(self.report_hanging_transactions(run));
         }
-        if let Some(journal) = self.journal.get().filter(|_| told.is_empty()) {
+        if let Some(journal) = self.traces.journal.get().filter(|_| told.is_empty()) {
             let _ = fs::remove_file(&journal.path);
         }
         told
@@ -198,7 +213,7 @@ impl LiveBroker<'_> {
             pause(Duration::from_millis(200));
         };
         let what = format!("the run left {} in {OFFSETS_TOPIC}", counted(hanging.len(), "hanging transaction"));
-        let _ = self.unrestored.set(what.clone());
+        let _ = self.traces.unrestored.set(what.clone());
         let abort = format!("kafka-transactions.sh --bootstrap-server {} abort --topic {OFFSETS_TOPIC}", self.address);
         let command = |(partition, offset)| format!("\n  {abort} --partition {partition} --start-offset {offset}");
         let commands: String = hanging.into_iter().map(command).collect();

@@ -9,8 +9,8 @@ use cases::changes;
 use codec::{AbsentFields, ApiVersion, MessageKind, MessageSpec, Protocol, StructValue, Value, header_version};
 
 use super::LiveBroker;
+use super::health::LastSent;
 use super::own_request::CORRELATION_OF_OUR_OWN;
-use super::presence::LastSent;
 use crate::api::{self, Access};
 use crate::brokers::message::Request;
 use crate::brokers::transcript::{Presence, Received};
@@ -118,29 +118,31 @@ impl LiveBroker<'_> {
             if interrupted() {
                 break;
             }
-            let before = self.growth();
+            let before = self.health.memory.growth();
             let received = self.open(Urgency::Case).ok().map(|mut connection| {
                 let Malformed { frame, wrong } = &request;
                 let sent = LastSent { by: case.to_owned(), bytes: frame.clone(), wrong: Some(wrong.clone()) };
-                self.last_sent.replace(sent);
+                self.health.last_sent.replace(sent);
                 connection.send(frame);
                 connection.receive(TIMEOUT)
             });
-            let taken = self.growth().saturating_sub(before);
+            let taken = self.health.memory.growth().saturating_sub(before);
             if taken > worst.0 {
-                worst = (taken, self.last_sent.borrow().clone());
+                worst = (taken, self.health.last_sent.borrow().clone());
             }
             if matches!(received, None | Some(Received::Silent | Received::Unfinished)) {
                 match self.presence() {
                     // More requests would only slow the broker down further.
-                    Presence::There if self.has_grown().is_some() && self.is_growing() => break,
+                    Presence::There if self.health.memory.has_grown().is_some() && self.health.memory.is_growing() => {
+                        break;
+                    }
                     Presence::There => {}
                     away => return Ok(Some(away)),
                 }
             }
         }
-        if self.has_grown().is_some() {
-            self.last_sent.replace(worst.1);
+        if self.health.memory.has_grown().is_some() {
+            self.health.last_sent.replace(worst.1);
         }
         Ok(None)
     }

@@ -32,11 +32,11 @@ impl CaseRun<'_, '_> {
                 ));
             }
             // Each failure can take seconds. If no leader has moved before, the next would be the same.
-            let failed = broker.immovable.get().cloned().flatten().or_else(|| {
+            let failed = broker.quirks.immovable.get().cloned().flatten().or_else(|| {
                 let (tries, deadline) = (listed.brokers.len(), Instant::now() + MOVE);
                 let moved = cluster::place(&mut broker.driver(), &partition, &replicas, tries, deadline);
                 let why = moved.err().map(|why| why.to_string());
-                broker.immovable.get_or_init(|| why.clone());
+                broker.quirks.immovable.get_or_init(|| why.clone());
                 why
             });
             if let Some(why) = failed {

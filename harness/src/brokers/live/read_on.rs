@@ -62,7 +62,7 @@ impl LiveBroker<'_> {
             connection.send(&header.request(&asked.encode(version).ok()?));
             let Received::Frame(frame) = connection.receive(super::ANSWER) else { return None };
             let mut more = read(&frame)?;
-            self.throttles.update(|count| count + u64::from(more.throttle_time_ms > 0));
+            self.quirks.throttles.update(|count| count + u64::from(more.throttle_time_ms > 0));
             all.append(records(&mut more).filter(|more| !more.is_empty())?);
             if behind(all) >= Some(end) {
                 break;

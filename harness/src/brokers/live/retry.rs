@@ -31,7 +31,7 @@ pub(super) struct Transient {
 impl Transient {
     /// Whether the error outlasted all retries, so that it is the broker's answer.
     pub fn has_lasted(&self, broker: &LiveBroker) -> bool {
-        broker.never_ready.borrow().contains(&(self.api.clone(), self.code))
+        broker.quirks.never_ready.borrow().contains(&(self.api.clone(), self.code))
     }
 
     /// The reason for skipping a case that had to repeat a write.
@@ -79,9 +79,9 @@ impl LiveBroker<'_> {
     pub(super) fn waits_out(&self, api: &str, code: i64, began: Instant) -> bool {
         let error = (api.to_owned(), code);
         if began.elapsed() >= if is_not_ready(code) { READY } else { VISIBLE } {
-            self.never_ready.borrow_mut().insert(error.clone());
+            self.quirks.never_ready.borrow_mut().insert(error.clone());
         }
-        let waits = !self.never_ready.borrow().contains(&error);
+        let waits = !self.quirks.never_ready.borrow().contains(&error);
         crate::output::verbose(format_args!(
             "{} after: {api}: error {code}",
             if waits { "retrying" } else { "giving up" }

@@ -252,9 +252,9 @@ impl LiveBroker<'_> {
     /// Deletes the scratch topics of the cases in `work` in batches. For Apache Kafka, each deletion is an update of
     /// every group coordinator, however many topics it names.
     pub fn deleting_in_batches(&self, work: impl FnOnce()) {
-        self.used_topics.replace(Some(Vec::new()));
+        self.traces.used_topics.replace(Some(Vec::new()));
         work();
-        let rest = self.used_topics.take().unwrap_or_default();
+        let rest = self.traces.used_topics.take().unwrap_or_default();
         if !rest.is_empty() && !self.is_gone() && self.given_up().is_none() {
             self.delete_topics(&rest);
         }
@@ -263,7 +263,7 @@ impl LiveBroker<'_> {
     /// Deletes the scratch topic of a case, now or with the next batch.
     pub(super) fn discard_topic(&self, name: String) {
         const BATCH: usize = 10;
-        let Some(used) = &mut *self.used_topics.borrow_mut() else {
+        let Some(used) = &mut *self.traces.used_topics.borrow_mut() else {
             return self.delete_topics(&[name]);
         };
         used.push(name);

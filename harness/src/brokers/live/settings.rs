@@ -44,7 +44,7 @@ impl LiveBroker<'_> {
     /// The broker's value of a config, if it describes it.
     pub(super) fn config(&self, name: &str) -> Option<&String> {
         let read = || self.configs_of(BROKER, &self.nodes().ok()?.own?.to_string());
-        self.configs.get_or_init(|| read().unwrap_or_default()).get(name)
+        self.quirks.configs.get_or_init(|| read().unwrap_or_default()).get(name)
     }
 
     /// The broker's limits for requests of these APIs, by config name.

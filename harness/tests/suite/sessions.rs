@@ -89,13 +89,13 @@ fn attempts(other: &str, again: &str) -> (Verdict, Vec<usize>) {
 
 #[test]
 fn a_session_is_retried_in_its_process_only_if_that_still_works() {
-    assert_eq!(attempts("unsupported", "true"), (Verdict::Differs, vec![4]));
-    assert_eq!(attempts("error", "true"), (Verdict::Differs, vec![1; 4]));
+    assert_eq!(attempts("unsupported", "true"), (Verdict::Fail, vec![4]));
+    assert_eq!(attempts("error", "true"), (Verdict::Fail, vec![1; 4]));
 }
 
 #[test]
 fn a_crash_that_an_earlier_attempt_causes_does_not_count() {
-    assert_eq!(attempts("unsupported", "exit 1"), (Verdict::Differs, vec![2, 2, 2, 1]));
+    assert_eq!(attempts("unsupported", "exit 1"), (Verdict::Fail, vec![2, 2, 2, 1]));
 }
 
 #[test]

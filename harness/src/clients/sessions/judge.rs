@@ -1,5 +1,5 @@
 //! Judges the record of a session. Harm to data comes first, and has the level of the case. A client that gives up or
-//! stalls breaks at most a `should`, because no source says how long it has to try, or how soon.
+//! stalls in trouble breaks at most a `should`, because no source says how long it has to try, or how soon.
 
 mod consumed;
 mod produced;
@@ -51,6 +51,8 @@ pub fn judge(case: &SessionCase, version: ApiVersion, record: &Record) -> Judgem
             let why = format!("the client does not support version {version} of {api}");
             Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) }
         }
+        // These cases have no trouble, and only the plain work that the client declares.
+        (Err(wrong), _) if plan.is_about_version => against(wrong),
         (Err(mut wrong), _) => {
             if plan.trap.is_some() && strike.is_none_or(|strike| strike > wrong.at) {
                 wrong.what += ", before the fault of this case";

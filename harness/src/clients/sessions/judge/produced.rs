@@ -36,6 +36,8 @@ struct Transaction {
     offset: Option<(i32, i64)>,
     /// Whether the commit succeeded, if the application asked for one.
     commit: Option<bool>,
+    /// Whether an abort succeeded.
+    is_aborted: bool,
     at: usize,
 }
 
@@ -66,6 +68,7 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             (Event::Call { op, failure, .. }, Some(open)) if op == "commit_transaction" => {
                 (open.commit, open.at) = (Some(failure.is_none()), at);
             }
+            (Event::Call { op, failure: None, .. }, Some(open)) if op == "abort_transaction" => open.is_aborted = true,
             (Event::Offset(partition, offset), Some(open)) => open.offset = Some((*partition, *offset)),
             (Event::Committed(all), _) => offsets.push(all),
             _ => {}
@@ -130,6 +133,10 @@ fn check_transaction(
         // After a commit that fails, both outcomes are possible.
         Some(false) if has_visible && has_hidden => {
             Err((Class::WrongValue, "only a part of a transaction is committed"))
+        }
+        // The application will write everything again.
+        Some(false) if has_visible && transaction.is_aborted => {
+            Err((Class::ErrorHidden, "the producer reports an abort, but the transaction is committed"))
         }
         _ => Ok(()),
     }

@@ -12,7 +12,7 @@ use codec::{ApiVersion, MessageKind, Protocol, VersionRange, hex};
 use serde_json::{Value as Json, json};
 
 use super::compare::{Deviation, deviation, differs, in_fixed_order};
-use super::run::{Driven, Record};
+use super::record::{Driven, Record};
 use super::{ClientCase, Due, bootstrap, has_any_version};
 use crate::case::expect::{Path, map_text};
 use crate::clients::scripted_broker::ServedRequest;

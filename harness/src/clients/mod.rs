@@ -9,6 +9,7 @@ mod fillers;
 pub mod fuzz;
 mod judge;
 mod lint;
+mod record;
 mod records;
 mod run;
 pub mod scripted_broker;
@@ -25,7 +26,8 @@ use serde_json::{Map, Value as Json};
 
 pub use judge::judge;
 pub(crate) use run::check_operations;
-pub use run::{Client, Drive, Record, run};
+pub use record::Record;
+pub use run::{Client, Drive, run};
 
 use crate::api::{self, ApiFacts};
 use crate::case::Lint;

@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 
 use super::ClientCase;
 use super::compare::{Deviation, deviation, differs};
-use super::run::Driven;
+use super::record::Driven;
 use crate::rows::Class;
 use crate::server::ServedRequest;
 use crate::wire::header::Header;

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use codec::{ApiVersion, MessageKind, MessageSpec, Protocol};
 
 use super::derived::{self, Baseline};
-use super::run::{Client, Drive, Record, run};
+use super::record::Record;
+use super::run::{Client, Drive, run};
 use super::{ClientCase, bootstrap};
 
 /// A case at one version.

@@ -15,6 +15,7 @@ mod shapes;
 mod tests;
 mod trap;
 mod warm_up;
+mod watch;
 mod works;
 
 use std::collections::BTreeMap;

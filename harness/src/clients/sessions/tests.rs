@@ -9,7 +9,8 @@ use serde_json::json;
 
 use super::plan::{Due, Who};
 use super::record::{Event, Ran, Record};
-use super::trap::{Effect, Trap, Watch};
+use super::trap::{Effect, Trap};
+use super::watch::Watch;
 use super::*;
 use crate::case::cite;
 use crate::driver::consent::Consent;

@@ -135,6 +135,9 @@ impl Kept {
     /// Removes the transcripts that contain any of `secrets` from a broker's record.
     fn withhold(&mut self, broker: &str, secrets: &Secrets) -> io::Result<()> {
         let path = self.path(Role::Broker, broker);
+        if !self.files.contains_key(&path) {
+            return Ok(());
+        }
         let without = |text: &str| match serde_json::from_str(text) {
             Ok(Line::Case(done)) if Transcript::deserialize(&done.record).is_ok_and(|said| said.shows(secrets)) => {
                 let record = serde_json::to_value(Transcript::withheld()).expect("it is plain data");

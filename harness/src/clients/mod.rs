@@ -25,8 +25,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 pub use judge::judge;
-pub(crate) use run::check_operations;
 pub use record::Record;
+pub(crate) use run::check_operations;
 pub use run::{Client, Drive, run};
 
 use crate::api::{self, ApiFacts};

@@ -271,8 +271,12 @@ impl Player<'_> {
 
     /// Whether a consumer that has waited since then has had its time.
     fn is_overdue(&self, since: Instant) -> bool {
-        let has_ended = self.plan.due.may_end() && self.watch.seen().is_reported;
-        since.elapsed() > if has_ended { SHORT_PATIENCE } else { self.patience() }
+        since.elapsed() > if self.may_have_ended() { SHORT_PATIENCE } else { self.patience() }
+    }
+
+    /// Whether the client has reported an error after which it need not go on.
+    fn may_have_ended(&self) -> bool {
+        self.plan.due.may_end() && self.watch.seen().is_reported
     }
 
     /// Makes a call, and again while the library asks for that. `None` if the library reports an error.

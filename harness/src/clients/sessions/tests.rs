@@ -8,16 +8,18 @@ use messages::owned::{FetchRequest, Request as _};
 use serde_json::json;
 
 use super::plan::{Due, Who};
-use super::record::{Event, Ran, Record};
+use super::record::{Event, Ran, Record, Sent};
 use super::trap::{Effect, Trap};
 use super::watch::Watch;
 use super::*;
 use crate::case::cite;
 use crate::driver::consent::Consent;
 use crate::driver::group::Member;
-use crate::driver::{Driver, Node, admin};
+use crate::driver::{Driver, Node, admin, consumer};
+use crate::judge::outcome_of;
 use crate::peer::Answer;
 use crate::peer::session::{Feature, value_of};
+use crate::rows::{Class, Level, Op, Verdict};
 use crate::server::Hook as _;
 use crate::server::model::{Call, Model, Standing, Stored};
 
@@ -120,12 +122,16 @@ fn a_client_gets_less_time_only_below_the_version_that_is_judged() {
     assert_eq!(ids.map(|id| time_for_a_poll(&format!("client/fetch/{id}"))), [15, 2, 15]);
 }
 
+/// Returns our own client for the cluster that an `open` names.
+fn driver_of(message: &serde_json::Value) -> Driver {
+    let address = message["bootstrap"].as_str().unwrap().split(',').next().unwrap().parse().unwrap();
+    Driver::new(vec![Node::new(vec![address], Default::default(), Consent::ALL.into())])
+}
+
 /// Returns our own client as the member that an `open` asks for.
 fn opened(message: &serde_json::Value) -> (Driver, Member) {
-    let address = message["bootstrap"].as_str().unwrap().split(',').next().unwrap().parse().unwrap();
-    let node = Node::new(vec![address], Default::default(), Consent::ALL.into());
     let name = message["group"].as_str().unwrap();
-    (Driver::new(vec![node]), Member::new(name, vec![name.to_owned()]))
+    (driver_of(message), Member::new(name, vec![name.to_owned()]))
 }
 
 #[test]
@@ -217,6 +223,75 @@ fn a_client_that_asks_for_a_retry_has_not_given_up() {
         detail_of(vec![strike(), Event::Call { who: Who::Consumer, op: "subscribe".to_owned(), failure }])
     });
     assert_eq!(details, ["subscribe still asks for a retry after 15 s", "the client gives up in subscribe: closed"]);
+}
+
+/// Runs a check with a client that `reply` plays, and returns its verdict and detail at the default level.
+fn judged_with(id: &str, reply: &mut dyn FnMut(&serde_json::Value) -> serde_json::Value) -> (Verdict, String) {
+    let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
+    let abilities = Abilities { features: case.plan.needs.clone(), ..Abilities::default() };
+    let record = run(case, version, &abilities, &mut |message, _| Answer::Line(reply(&message)));
+    let subject = case.head.subject(definitions::bundled(), version, Op::Drive);
+    let outcome = outcome_of(subject, "p@1", judge(case, version, &record), Level::Must, Duration::ZERO);
+    (outcome.verdict, outcome.detail.unwrap_or_default())
+}
+
+#[test]
+fn a_client_that_does_nothing_fails_each_kind_of_work() {
+    let plain = Vec::from_iter(works::cases().into_iter().filter(|case| case.plan.is_about_version));
+    assert_eq!(plain.len(), 8);
+    for case in plain {
+        let id = case.head.id(case.head.versions.highest().unwrap());
+        assert_eq!(judged_with(&id, &mut |_| json!({ "error": "no" })).0, Verdict::Fail, "{id}");
+    }
+}
+
+#[test]
+fn a_consumer_that_jumps_to_the_end_has_skipped_and_not_stalled() {
+    let mut driver = None;
+    let mut position = None;
+    let judged = judged_with("client/fetch/v18/session-consumer-closed", &mut |message| {
+        let driver = driver.get_or_insert_with(|| driver_of(message));
+        let mut records = Vec::new();
+        if let Some(topic) = message["partitions"][0]["Topic"].as_str() {
+            let partition = admin::partitions(driver, &[topic]).unwrap().remove(0);
+            position = Some((admin::end_offset(driver, &partition).unwrap(), partition));
+        } else if let Some((offset, partition)) = &mut position {
+            let fetched = consumer::fetch(driver, partition, *offset, false).unwrap();
+            *offset = fetched.next;
+            let text = |bytes: Option<Vec<u8>>| bytes.map(|bytes| String::from_utf8(bytes).unwrap());
+            for one in fetched.records {
+                records.push(
+                    json!({ "Partition": 0, "Offset": one.offset, "Key": text(one.key), "Value": text(one.value) }),
+                );
+            }
+        }
+        json!({ "value": { "Records": records } })
+    });
+    assert_eq!(judged, (Verdict::Fail, "the consumer skips records".to_owned()));
+}
+
+#[test]
+fn a_failed_commit_may_take_effect_unless_an_abort_succeeds() {
+    let case = all().iter().find(|case| case.head.slug == "session-commit").unwrap();
+    let call = |op: &str, reply| Event::Call {
+        who: Who::Producer,
+        op: op.to_owned(),
+        failure: value_of::<serde_json::Value>(Answer::Line(reply)).err(),
+    };
+    let classes = [json!({ "value": {} }), json!({ "error": "no" })].map(|abort| {
+        let key = Some("key1".to_owned());
+        let events = vec![
+            call("begin", json!({ "value": {} })),
+            Event::Sent(vec![Sent { partition: Some(0), key: key.clone(), value: None }]),
+            Event::Flushed(serde_json::from_value(json!([{ "Partition": 0, "Offset": 0 }])).unwrap()),
+            call("commit_transaction", json!({ "error": "no" })),
+            call("abort_transaction", abort),
+            Event::Committed([].into()),
+        ];
+        let stored = Stored { offset: 0, key, value: None, is_idempotent: true, standing: Standing::Committed };
+        judge(case, ApiVersion(4), &Record::Ran(Ran { events, logs: vec![vec![vec![stored]]], ..Ran::default() })).class
+    });
+    assert_eq!(classes, [Some(Class::ErrorHidden), Some(Class::TooStrict)]);
 }
 
 #[test]

@@ -68,4 +68,3 @@ impl Trap {
         format!("{} {}{effect}", self.api, if self.is_applied { "is applied, and " } else { "" })
     }
 }
-

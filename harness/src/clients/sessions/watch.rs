@@ -6,9 +6,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use codec::ErrorCode;
-use messages::owned::{
-    FetchRequest, JoinGroupRequest, OffsetFetchRequest, ProduceRequest, Request as _,
-};
+use messages::owned::{FetchRequest, JoinGroupRequest, OffsetFetchRequest, ProduceRequest, Request as _};
 
 use super::record::Event;
 use super::trap::{Effect, LATE_MS, Lasts, Trap};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use messages::owned::{LeaveGroupRequest, Request as _};
 use serde_json::{Value as Json, json};
 
-use super::{BACKOFF, Over, Player};
+use super::{BACKOFF, Over, Player, SHORT_PATIENCE};
 use crate::clients::sessions::plan::{Due, Who};
 use crate::clients::sessions::record::Event;
 use crate::interrupt::pause;
@@ -88,11 +88,22 @@ impl Player<'_> {
         let (started, last) = (Instant::now(), self.last_offsets());
         while last.iter().any(|(partition, last)| self.reached.get(partition) < Some(last)) {
             if self.is_overdue(started) {
-                return Err(self.stalled("the consumer does not return the last records in time"));
+                let over = self.stalled("the consumer does not return the last records in time");
+                self.reveal_skip()?;
+                return Err(over);
             }
             self.poll()?;
         }
         Ok(())
+    }
+
+    /// A consumer that has skipped to the end of the log looks stalled, until it returns a newer record.
+    fn reveal_skip(&mut self) -> Result<(), Over> {
+        if self.may_have_ended() {
+            return Ok(());
+        }
+        self.append();
+        self.linger(SHORT_PATIENCE)
     }
 
     pub(super) fn settle(&mut self) -> Result<(), Over> {

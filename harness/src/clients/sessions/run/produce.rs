@@ -1,20 +1,14 @@
 //! The steps of a producer.
 
 use std::ops::Range;
-use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
 use super::{Over, Player};
 use crate::clients::sessions::partitioner;
-use crate::clients::sessions::plan::{Due, Transaction, Who::Producer};
+use crate::clients::sessions::plan::{Transaction, Who::Producer};
 use crate::clients::sessions::record::{Event, Sent};
-use crate::interrupt::pause;
 use crate::peer::session::{Flushed, NoValue, Produced};
-
-/// How long a case waits before it aborts, if a send fails although it was written. The Java client can lose records if
-/// the abort comes at once. We know no public issue for that race, so the cases avoid it.
-const BEFORE_ABORT: Duration = Duration::from_millis(500);
 
 impl Player<'_> {
     /// Returns the key and the value of a new record. One of the two tells it from all others.
@@ -78,9 +72,6 @@ impl Player<'_> {
             self.send(0..self.partitions())?;
         }
         let mut is_fine = self.flush()?;
-        if !is_fine && self.plan.due == Due::Either && self.plan.trap.as_ref().is_some_and(|trap| trap.is_applied) {
-            pause(BEFORE_ABORT);
-        }
         if is_fine && transaction.has_offsets {
             // The next transaction does not overwrite it, so it shows if it commits with that one.
             let (partition, offset) = (self.transactions % 2, i64::from(self.transactions));

@@ -1,5 +1,6 @@
 //! `apis.toml`: facts about each API that its definitions do not state.
 
+mod blocker;
 mod nesting;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::case::expect::{Datum, Expect, Matcher, Path};
 
+pub use blocker::Blocker;
 pub use nesting::{List, Nesting};
 
 /// The all-zero UUID, which means "no id".
@@ -205,16 +207,6 @@ impl OperationFacts {
     fn named(&self, name: &Json) -> Json {
         self.same_by.iter().map(|field| (field.clone(), name.clone())).collect()
     }
-}
-
-/// An error code caused by a broker's environment: an authoriser, a policy, a quota or another controller.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Blocker {
-    /// The code.
-    pub code: i16,
-    /// The cause and the remedy.
-    pub why: String,
 }
 
 /// A request field that a broker config bounds: a number by its value, a string by its length.

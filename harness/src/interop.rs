@@ -3,6 +3,11 @@
 
 pub(crate) mod application;
 mod cluster;
+mod host;
+pub(crate) mod pair;
+pub(crate) mod schedule;
+mod traffic;
+mod trial;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;

@@ -4,6 +4,7 @@ mod addresses;
 mod batches;
 mod conversation;
 mod faults;
+pub(crate) mod text;
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read as _, Write as _};

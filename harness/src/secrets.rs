@@ -15,6 +15,17 @@ pub fn names_secret(config: &str) -> bool {
     show::names_secret(config)
 }
 
+/// The configuration of the suite's own broker, which contains its passwords.
+const SERVER_PROPERTIES: &str = include_str!("../bundled/adapters/apache-kafka/server.properties");
+
+/// The values in `SERVER_PROPERTIES` whose names satisfy `named`.
+pub(crate) fn own_secrets(named: fn(&str) -> bool) -> Vec<String> {
+    let lines = SERVER_PROPERTIES.lines().filter_map(|line| line.split_once('='));
+    let mut secrets: Vec<String> = lines.filter(|(name, _)| named(name)).map(|(_, value)| value.to_owned()).collect();
+    secrets.dedup();
+    secrets
+}
+
 /// Strings that no report may show. They come from our environment, a broker's startup settings, the values that cases
 /// set, and returned configs that are sensitive, are passwords or are named like one.
 #[derive(Clone, Debug, Default)]
@@ -61,6 +72,20 @@ impl Secrets {
             secrets
         });
         &FOUND
+    }
+
+    /// The secrets that are known before the first request.
+    pub fn of_broker() -> Secrets {
+        let mut secrets = Secrets::of_environment().clone();
+        own_secrets(names_secret).iter().for_each(|text| secrets.add(text.as_bytes()));
+        secrets
+    }
+
+    /// The secrets that are known before the first request, plus the login secrets in `own`.
+    pub fn with<'s>(own: impl Iterator<Item = &'s str>) -> Secrets {
+        let mut secrets = Secrets::of_broker();
+        own.for_each(|own| secrets.add(own.as_bytes()));
+        secrets
     }
 
     /// The number of secrets, plus one if they exceeded the limits.

@@ -2,8 +2,8 @@
 
 mod adapters;
 mod brokers;
+mod clients;
 mod crew;
-mod sessions;
 
 use self::brokers::Schedule;
 use crate::all_cases::Cases;

@@ -2,50 +2,12 @@
 //! nothing about conformance, so a case that gets one is not judged.
 
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
 
-use codec::ErrorCode;
 use serde_json::Value as Json;
 
 use crate::api::{self, Blocker};
 use crate::case::expect::{Datum, Expect, Matcher, Path};
 use crate::rows::Outcome;
-use show::error_name;
-
-const DENIED: &str = "the broker denied access: grant ACLs to the suite's user (without SASL it is User:ANONYMOUS)";
-
-/// The codes that any API may return.
-static OF_ANY_API: LazyLock<[Blocker; 6]> = LazyLock::new(|| {
-    let forbidden = "a broker policy forbids the request: test a broker without that policy";
-    let used_up = "a broker quota is exceeded: test a broker without that quota";
-    [
-        (ErrorCode::TOPIC_AUTHORIZATION_FAILED, DENIED),
-        (ErrorCode::GROUP_AUTHORIZATION_FAILED, DENIED),
-        (ErrorCode::CLUSTER_AUTHORIZATION_FAILED, DENIED),
-        (ErrorCode::POLICY_VIOLATION, forbidden),
-        (ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED, DENIED),
-        (ErrorCode::THROTTLING_QUOTA_EXCEEDED, used_up),
-    ]
-    .map(|(code, why)| Blocker { code: code.0, why: why.to_owned() })
-});
-
-impl Blocker {
-    /// Looks up an API's error code. Returns `None` if the code is not caused by the environment.
-    pub fn of(api: &str, code: i64) -> Option<&'static Blocker> {
-        let own = api::named(api).into_iter().flat_map(|facts| &facts.blockers);
-        own.chain(&*OF_ANY_API).find(|blocker| i64::from(blocker.code) == code)
-    }
-
-    /// Whether it depends on who asks. The others come from the state or the settings of a cluster.
-    pub(super) fn is_of_user(&self) -> bool {
-        OF_ANY_API.iter().any(|blocker| blocker.code == self.code)
-    }
-
-    /// The text for reports: `error 29 TOPIC_AUTHORIZATION_FAILED: ` followed by the remedy.
-    pub fn text(&self) -> String {
-        format!("error {} {}: {}", self.code, error_name(self.code.into()).unwrap_or_default(), self.why)
-    }
-}
 
 /// Returns the first error in a response that the environment caused and that `expected` does not name.
 pub(super) fn blocker(api: &str, body: Datum<'_>, expected: &[&Expect]) -> Option<&'static Blocker> {
@@ -83,8 +45,7 @@ pub fn blocked(outcomes: &[Outcome]) -> BTreeMap<&'static str, usize> {
     let mut blocked = BTreeMap::new();
     for code in outcomes.iter().filter_map(|outcome| outcome.blocked_by) {
         // The blocked request may use a different API than the one that the case tests.
-        let all = api::all().iter().flat_map(|facts| &facts.blockers).chain(&*OF_ANY_API);
-        if let Some(blocker) = all.into_iter().find(|blocker| blocker.code == code) {
+        if let Some(blocker) = Blocker::with_code(code) {
             *blocked.entry(&*blocker.why).or_default() += 1;
         }
     }

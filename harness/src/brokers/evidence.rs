@@ -9,7 +9,7 @@ use super::{Case, Send, Step};
 use crate::case::expect::Datum;
 use crate::interrupt::interrupted;
 use crate::rows::cut_short;
-use crate::secrets::{Secrets, names_secret};
+use crate::secrets::{Secrets, names_secret, own_secrets};
 
 /// The maximum number of bytes of a frame that an outcome shows.
 const FRAME_SHOWN: usize = 4096;
@@ -20,9 +20,6 @@ const TOKEN_KEY: &str = "Hmac";
 /// Fields that depend on the machine or the time.
 const MACHINE_FIELDS: &[&str] = &["Host", "Port", "ClusterId", "TopicId", "FinalizedFeaturesEpoch", "ThrottleTimeMs"];
 
-/// The configuration of the suite's own broker, which contains its passwords.
-const SERVER_PROPERTIES: &str = include_str!("../../bundled/adapters/apache-kafka/server.properties");
-
 /// The values that no response may contain: the passwords of the suite's own broker, and those that a case sets.
 pub fn known_secrets(steps: &[Step]) -> Vec<String> {
     let mut secrets = own_secrets(is_password);
@@ -31,14 +28,6 @@ pub fn known_secrets(steps: &[Step]) -> Vec<String> {
             set_values(body, is_password, &mut secrets);
         }
     }
-    secrets
-}
-
-/// The values in `SERVER_PROPERTIES` whose names satisfy `named`.
-fn own_secrets(named: fn(&str) -> bool) -> Vec<String> {
-    let lines = SERVER_PROPERTIES.lines().filter_map(|line| line.split_once('='));
-    let mut secrets: Vec<String> = lines.filter(|(name, _)| named(name)).map(|(_, value)| value.to_owned()).collect();
-    secrets.dedup();
     secrets
 }
 
@@ -65,20 +54,6 @@ pub fn shows_secret(bytes: &[u8], secrets: &[String]) -> bool {
 }
 
 impl Secrets {
-    /// The secrets that are known before the first request.
-    pub fn of_broker() -> Secrets {
-        let mut secrets = Secrets::of_environment().clone();
-        own_secrets(names_secret).iter().for_each(|text| secrets.add(text.as_bytes()));
-        secrets
-    }
-
-    /// The secrets that are known before the first request, plus the login secrets in `own`.
-    pub fn with<'s>(own: impl Iterator<Item = &'s str>) -> Secrets {
-        let mut secrets = Secrets::of_broker();
-        own.for_each(|own| secrets.add(own.as_bytes()));
-        secrets
-    }
-
     /// Adds the secrets that a case sets.
     pub fn set_by(&mut self, case: &Case) {
         let mut found = Vec::new();

@@ -5,14 +5,10 @@
 
 mod access;
 mod cluster;
-mod conversation;
-mod duel;
+pub(super) mod conversation;
 mod durability;
-mod fuzz;
-mod generated;
 mod given;
-mod health;
-mod hunt;
+pub(super) mod health;
 mod journal;
 mod leftovers;
 mod malformed;
@@ -20,7 +16,6 @@ mod node;
 mod on_demand;
 mod own_request;
 mod owner_configs;
-mod pair;
 mod patience;
 mod placement;
 mod presence;
@@ -50,15 +45,14 @@ pub use self::access::Access;
 use self::conversation::CaseRun;
 pub use self::durability::durability;
 pub(crate) use self::durability::durability_with_history;
-pub use self::fuzz::{Fault, Fuzzer};
 use self::health::Health;
-pub(crate) use self::hunt::{Cause, Hunt, News};
 use self::leftovers::Traces;
 use self::node::Nodes;
 use self::own_request::METADATA;
-pub use self::pair::{Pair, persistent};
 use self::quirks::Quirks;
 pub use self::scratch::{new_run_id, scratch_prefix};
+pub use super::search::fuzz::{Fault, Fuzzer};
+pub use super::search::pair::{Pair, persistent};
 use crate::api;
 use crate::brokers::judge::Judge;
 use crate::brokers::transcript::{Facts, FailedRequest, Presence, Received, Transcript, Why};
@@ -150,21 +144,21 @@ impl std::error::Error for Unreachable {}
 /// A broker that answered ApiVersions, with the versions that it advertised.
 #[derive(Debug)]
 pub struct LiveBroker<'p> {
-    protocol: &'p Protocol,
+    pub(super) protocol: &'p Protocol,
     pub(super) target: Target,
     /// The target address that answered.
     pub(super) address: SocketAddr,
-    settings: Settings,
-    facts: Facts,
+    pub(super) settings: Settings,
+    pub(super) facts: Facts,
     /// The fault in the first ApiVersions response. If set, only cases for ApiVersions version 0 can run.
     api_versions_fault: Option<String>,
     /// The cluster's node ids, cached from the first successful Metadata response.
     nodes: OnceCell<Nodes>,
-    health: Health,
+    pub(super) health: Health,
     quirks: Quirks,
     traces: Traces,
     /// Secrets to redact from outcomes.
-    secrets: RefCell<Secrets>,
+    pub(super) secrets: RefCell<Secrets>,
     /// The last case that ran, and its number of consecutive reruns.
     last_case: RefCell<(String, u32)>,
     /// Whether the current requests belong to a case or to cleanup.
@@ -292,7 +286,7 @@ impl<'p> LiveBroker<'p> {
     }
 
     /// Does `work` as cleanup. On an external broker, Ctrl-C does not cut it short.
-    fn cleaning_up<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub(super) fn cleaning_up<T>(&self, work: impl FnOnce() -> T) -> T {
         let _cleanup = self.is_external().then(Cleanup::begin);
         let before = self.urgency.replace(Urgency::CleaningUp);
         let result = work();
@@ -301,7 +295,7 @@ impl<'p> LiveBroker<'p> {
     }
 
     /// Opens a connection to the main address that is ready for requests.
-    fn open(&self, urgency: Urgency) -> std::io::Result<Connection> {
+    pub(super) fn open(&self, urgency: Urgency) -> std::io::Result<Connection> {
         self.target.access.connect(self.protocol, self.address, urgency)
     }
 
@@ -458,7 +452,7 @@ impl<'p> LiveBroker<'p> {
     }
 
     /// Runs a case's conversation. After a hostile or failed case, checks that the broker is still up.
-    fn converse(&self, case: &Case, version: ApiVersion) -> (Transcript, Judgement) {
+    pub(super) fn converse(&self, case: &Case, version: ApiVersion) -> (Transcript, Judgement) {
         let mut run = CaseRun::new(self, case, version);
         let gone = || Some((Verdict::NotRun, self.why_lost()?));
         let given_up = || Some((Verdict::NotRun, self.given_up()?));
@@ -523,7 +517,7 @@ impl<'p> LiveBroker<'p> {
     }
 
     /// Checks that the owner's consents cover these bytes. The error names the missing option.
-    fn permit(&self, bytes: &[u8]) -> Result<(), driver::NotSent> {
+    pub(super) fn permit(&self, bytes: &[u8]) -> Result<(), driver::NotSent> {
         driver::consent::permit(self.protocol, &self.settings.consents, bytes)
     }
 

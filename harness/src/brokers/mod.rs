@@ -4,7 +4,6 @@
 mod checks;
 mod cluster;
 pub(crate) mod consent;
-pub mod difference;
 mod environment;
 mod evidence;
 pub mod generated_cases;
@@ -18,7 +17,7 @@ mod negotiation;
 pub(crate) mod reach;
 pub mod releases;
 mod results;
-pub(crate) mod sequences;
+pub(crate) mod search;
 pub mod settings;
 mod template;
 pub mod transcript;
@@ -42,6 +41,7 @@ pub(crate) use cluster::route_of;
 pub use cluster::{Cluster, Recipient, Upset};
 pub use environment::blocked;
 pub(crate) use evidence::each_leaf;
+pub use search::difference;
 use template::{Part, Template, is_of_name, texts_in};
 pub use template::{VARIABLES, substitute, with_kept};
 

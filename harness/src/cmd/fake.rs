@@ -2,7 +2,7 @@
 
 use super::selection::{bundled_cases, cases_like};
 use super::{CommandResult, Exit, Failure};
-use crate::brokers::live::Cause;
+use crate::brokers::search::hunt::Cause;
 use crate::output;
 use crate::peer::Answer;
 use crate::tester::fake_broker;

@@ -98,8 +98,5 @@ fn build(names: &[String], all: Vec<Candidate>) -> CommandResult {
 
 /// Builds a peer if it is out of date. If a required tool is missing, the error names it.
 pub fn build_one(peer: &PeerVersion) -> Result<(), Failure> {
-    match peer.missing_tool() {
-        Some(missing) => Err(anyhow::Error::msg(missing).into()),
-        None => Ok(peer.build_if_changed()?),
-    }
+    Ok(peer.prepare()?)
 }

@@ -5,13 +5,11 @@ use super::ending::Ending;
 use super::{CommandResult, Failure};
 use crate::brokers::live::Access;
 use crate::interrupt::{self, interrupted};
+use crate::proxy::text::{about, lines, name};
 use crate::proxy::{Event, Proxy, Remark, What};
-use crate::rows::kept;
 use crate::{capture, files, output};
-use codec::{ApiKey, ApiVersion, MessageKind, hex};
 use serde_json::json;
 use show::text::visible_line;
-use show::{Message, Parts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::net::SocketAddr;
@@ -63,8 +61,6 @@ pub struct Args {
     access: AccessArgs,
 }
 
-/// The maximum length of a printed message, in bytes.
-const SHOWN: usize = 4000;
 /// The maximum number of events waiting to be printed. Each may hold a frame of several megabytes.
 const QUEUE: usize = 8;
 
@@ -172,53 +168,4 @@ impl Log {
         }
         text
     }
-}
-
-/// Names the subject of an event's remarks.
-pub(super) fn about(what: &What) -> String {
-    match what {
-        What::Frame { by_client, api, .. } => {
-            let kind = if *by_client { "request" } else { "response" };
-            api.and_then(name).map_or_else(|| kind.to_owned(), |name| format!("{name} {kind}"))
-        }
-        What::Unread { by_client: true, .. } => "client".to_owned(),
-        What::Unread { by_client: false, .. } => "broker".to_owned(),
-        What::Opened | What::Closed => "connection".to_owned(),
-    }
-}
-
-/// Formats one line for each remark. If `shows` is set, the decoded message comes first.
-pub(super) fn lines(event: &Event, shows: bool) -> String {
-    let (connection, about, mut text) = (event.connection, about(&event.what), String::new());
-    if let What::Frame { by_client, api, bytes } = &event.what
-        && shows
-    {
-        let body = api.map_or_else(|| hex(bytes), |api| body(api, *by_client, bytes));
-        text += &format!("#{connection} {about} {}\n", visible_line(&kept(body, SHOWN)));
-    }
-    for Remark { what, detail, deviates } in &event.remarks {
-        let mark = if *deviates { "DEVIATES" } else { "not read" };
-        let detail = if detail.is_empty() { String::new() } else { format!(": {detail}") };
-        text += &format!("#{connection} {mark} {about}: {}\n", visible_line(&format!("{what}{detail}")));
-    }
-    text
-}
-
-/// Names an API and version. Returns `None` if they have no definition, since the numbers may then be arbitrary.
-fn name((key, version): (ApiKey, ApiVersion)) -> Option<String> {
-    let spec = definitions::bundled().api_by_key(key, MessageKind::Request)?;
-    spec.valid_versions.contains(version).then(|| format!("{} v{version}", spec.api_name()))
-}
-
-/// Formats a message body as JSON, or the whole frame as hex if it does not decode.
-fn body((key, version): (ApiKey, ApiVersion), by_client: bool, bytes: &[u8]) -> String {
-    let protocol = definitions::bundled();
-    let kind = if by_client { MessageKind::Request } else { MessageKind::Response };
-    let read = || {
-        let spec = protocol.api_by_key(key, kind)?;
-        let message = Message::read(protocol, spec, version, Parts { size: true, header: true }, bytes).ok()?;
-        let json = message.body().filter(|_| message.errors().is_empty())?.value().to_json();
-        Some(records::unpacked(spec, json.clone()).unwrap_or(json).to_string())
-    };
-    read().unwrap_or_else(|| hex(bytes))
 }

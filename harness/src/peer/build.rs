@@ -101,6 +101,14 @@ impl PeerVersion {
         format!("{}@{}.stamp", self.manifest.built_as(), self.version)
     }
 
+    /// Like `build_if_changed`, but first says which tool is missing.
+    pub(crate) fn prepare(&self) -> anyhow::Result<()> {
+        match self.missing_tool() {
+            Some(missing) => Err(anyhow::Error::msg(missing)),
+            None => self.build_if_changed(),
+        }
+    }
+
     /// Builds the peer and the broker behind it, unless their sources are unchanged since the last build.
     pub fn build_if_changed(&self) -> anyhow::Result<()> {
         if let Some(behind) = self.behind() {

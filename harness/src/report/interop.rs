@@ -7,19 +7,18 @@ use std::path::{Path, PathBuf};
 
 use askama::Template;
 use comfy_table::{Table, presets};
-use serde::{Deserialize, Serialize};
 use show::text::visible;
 
 use super::{NON_AFFILIATION, explain};
 use crate::files;
-use crate::interop::{Scenario, ScenarioResult, application, bundled};
+pub use crate::interop::pair::{Pair, SUITE, Tried};
+use crate::interop::{ScenarioResult, application, bundled};
+pub use crate::proxy::text::is_marked;
 use crate::rows::kept;
 
 /// The input of the page: one pair per line.
 const ROWS: &str = "interop.jsonl";
 const PAGE: &str = "index.html";
-/// The first row, with the suite as the client. A scenario that does not work here is skipped for all clients.
-pub const SUITE: &str = "the suite itself";
 /// The maximum displayed length of a reason, in bytes.
 const SHOWN: usize = 300;
 /// How many scenarios are named per fault.
@@ -27,75 +26,7 @@ const FIRST: usize = 2;
 /// How many requests and responses are shown per failure.
 const LINES: usize = 12;
 
-/// The results of one client with one broker.
-#[derive(Debug, Default, Deserialize, Serialize)]
-pub struct Pair {
-    /// The format of the file.
-    #[serde(default)]
-    pub format: crate::format::Format,
-    /// `name@version`, or [`SUITE`].
-    pub client: String,
-    /// `name@version` or an address.
-    pub broker: String,
-    /// Set if the client is an application: its name for readers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub title: Option<String>,
-    /// The reason why no scenario ran.
-    pub not_run: Option<String>,
-    /// The results by scenario.
-    pub scenarios: Vec<Tried>,
-    /// The proxy's remarks on requests and responses.
-    pub remarks: BTreeSet<String>,
-}
-
-/// The result of one scenario.
-#[derive(Debug, Default, Deserialize, Serialize)]
-pub struct Tried {
-    /// The scenario's id.
-    pub id: String,
-    /// The outcome.
-    #[serde(flatten)]
-    pub came: ScenarioResult,
-    /// For a failure: the matching known deviation, which has a proof that runs without this suite.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub known: Option<String>,
-    /// For a failure: the relevant requests and responses, one per line.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub said: String,
-    /// For a failure: the capture file with all messages.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub capture: Option<String>,
-}
-
 impl Pair {
-    /// The failed scenarios, each with its reason.
-    pub fn failures(&self) -> impl Iterator<Item = (&Tried, &str)> {
-        self.scenarios.iter().filter_map(|tried| match &tried.came {
-            ScenarioResult::Fails(what) => Some((tried, what.as_str())),
-            _ => None,
-        })
-    }
-
-    /// Whether any of `scenarios` has not run, or went wrong without being a known deviation.
-    pub fn lacks_result_of(&self, scenarios: &[&Scenario]) -> bool {
-        let is_settled = |tried: &Tried| !tried.came.may_be_chance() || tried.known.is_some();
-        let has = |scenario: &&&Scenario| self.scenarios.iter().any(|one| one.id == scenario.id && is_settled(one));
-        self.not_run.is_none() && scenarios.iter().filter(has).count() < scenarios.len()
-    }
-
-    /// The scenarios that the suite could not judge, each with the reason.
-    fn unjudged(&self) -> impl Iterator<Item = (&Tried, &str)> {
-        self.scenarios.iter().filter_map(|tried| match &tried.came {
-            ScenarioResult::NotRun(why) => Some((tried, why.as_str())),
-            _ => None,
-        })
-    }
-
-    /// Whether the pair, or one of its scenarios, did not run.
-    pub fn is_incomplete(&self) -> bool {
-        self.not_run.is_some() || self.unjudged().next().is_some()
-    }
-
     fn shown(&self) -> (&'static str, String) {
         let works = self.scenarios.iter().filter(|tried| tried.came == ScenarioResult::Works).count();
         match (works, self.failures().count()) {
@@ -305,11 +236,6 @@ fn requires(id: &str) -> &'static str {
 fn place(client: &str, broker: &str, scenario: &str) -> String {
     let plain = |text: char| if text.is_ascii_alphanumeric() { text } else { '-' };
     format!("{client}--{broker}--{scenario}").chars().map(plain).collect()
-}
-
-/// Whether a message line shows an error code or a deviation.
-pub fn is_marked(line: &str) -> bool {
-    line.contains(" DEVIATES ") || line.split("ErrorCode\":").skip(1).any(|code| !code.starts_with('0'))
 }
 
 /// The skipped scenarios of a pair, grouped by reason, such as a feature that the client or the broker lacks.

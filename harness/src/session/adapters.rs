@@ -1,20 +1,14 @@
-//! Runs the cases of codecs and clients, which the suite reaches through an adapter.
+//! Starts and asks adapters, and runs the cases of codecs through them.
 
-use super::crew::Crew;
 use super::{Candidate, Session, one_line, show_case};
 use crate::case::ids;
-use crate::clients::sessions::Abilities;
-use crate::clients::{self, Client, ClientCase};
 use crate::codecs::judge::{self, Observation};
 use crate::codecs::{Vector, reference};
-use crate::judge::outcome_of;
-use crate::parallel::{beside, in_parts, locked};
+use crate::parallel::in_parts;
 use crate::peer::{self, Adapter, Answer, Handshake, Launch};
-use crate::rows::{Done, Op, Role, with_retries};
-use anyhow::Context as _;
+use crate::rows::{Done, Role};
 use indicatif::ProgressBar;
 use serde_json::Value as Json;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// The timeout of one codec case.
@@ -69,7 +63,7 @@ impl Session<'_> {
         Ok(adapter)
     }
 
-    fn ask(&self, peer: &str, adapter: &mut Adapter, request: Json, deadline: Duration) -> Answer {
+    pub(super) fn ask(&self, peer: &str, adapter: &mut Adapter, request: Json, deadline: Duration) -> Answer {
         let before = adapter.waits();
         let answer = adapter.ask(request, deadline);
         self.warn_of_waits(peer, before, adapter.waits());
@@ -111,81 +105,5 @@ impl Session<'_> {
                 decoded = decoded.or(Some(seen));
             }
         }
-    }
-
-    pub(super) fn client_cases(&self) -> impl Iterator<Item = (&ClientCase, codec::ApiVersion)> {
-        let cases =
-            self.cases.clients.iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
-        cases.filter(|(case, version)| self.selected.contains(&case.head.id(*version)))
-    }
-
-    /// Runs the cases of single calls beside those of sessions. Returns the reason if the suite gave up.
-    pub(super) fn judge_client(
-        &self,
-        candidate: &Candidate,
-        launch: Launch,
-        bar: &ProgressBar,
-    ) -> anyhow::Result<Option<String>> {
-        let (name, first) = (&candidate.name(), self.start(&launch, Role::Client)?);
-        let consume = first.handshake().operations.get("consume").cloned().unwrap_or_default();
-        let abilities = Abilities { features: first.features().clone(), consume };
-        clients::check_operations(self.protocol, &first.handshake().operations).context("meeting the client")?;
-        let (calls, sessions) = beside(
-            || self.judge_calls(name, &launch, first, bar),
-            || self.judge_sessions(name, &launch, &abilities, bar),
-        );
-        Ok(calls?.or(sessions?))
-    }
-
-    /// Detects a client's versions, and runs the cases in several adapter processes, since most of the time is spent waiting.
-    fn judge_calls(
-        &self,
-        name: &str,
-        launch: &Launch,
-        mut first: Adapter,
-        bar: &ProgressBar,
-    ) -> anyhow::Result<Option<String>> {
-        let cases: Vec<(&ClientCase, codec::ApiVersion)> = self.client_cases().collect();
-        if cases.is_empty() {
-            first.stop();
-            return Ok(None);
-        }
-        bar.set_message(format!("meeting {name}"));
-        let operations = first.handshake().operations.clone();
-        let mut drive = |message, limit| self.ask(name, &mut first, message, limit);
-        let client = Client::meet(self.protocol, name, &operations, &mut drive).context("meeting the client")?;
-        let mut cases = client.checks(self.protocol, cases, &mut drive);
-        // A hang holds up all other calls for a while, so hangs cost least if they come together.
-        cases.sort_by_key(|(case, _)| !case.may_lack_a_result());
-        bar.set_length((cases.len() + self.session_cases().count()) as u64);
-        let first = Mutex::new(Some(first));
-        let start = || {
-            let met = locked(&first).take();
-            met.map_or_else(|| self.start(launch, Role::Client), Ok)
-        };
-        Crew { cases: &cases, steady: 4, worth_a_process: 30 }.work(self, start, |adapter, (case, version)| {
-            show_case(bar, name, &case.head.id(*version));
-            self.judge_client_case(&client, adapter, case, *version);
-        })
-    }
-
-    fn judge_client_case(&self, client: &Client, adapter: &mut Adapter, case: &ClientCase, version: codec::ApiVersion) {
-        let name = &client.name;
-        let mut kept = Vec::new();
-        let outcome = with_retries(&mut || {
-            let started = Instant::now();
-            let mut drive = |message, limit| self.ask(name, adapter, message, limit);
-            let record = clients::run(self.protocol, case, version, client, &mut drive);
-            let (elapsed, lost) = (started.elapsed(), adapter.given_up().is_some());
-            if self.recorder.keeps() {
-                let (id, sends) = (case.head.id(version), case.head.sends.clone());
-                kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));
-            }
-            let judgement = clients::judge(self.protocol, case, version, &record);
-            let subject = case.head.subject(self.protocol, version, Op::Drive);
-            (outcome_of(subject, name, judgement, self.plan.level, elapsed), lost)
-        });
-        self.recorder.repeated(Role::Client, name, kept);
-        self.recorder.outcome(outcome);
     }
 }

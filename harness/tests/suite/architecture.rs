@@ -88,7 +88,9 @@ fn imports() -> BTreeSet<(Vec<String>, Vec<String>)> {
     let modules: BTreeSet<&Vec<String>> = sources.iter().map(|(module, _)| module).collect();
     let mut imports = BTreeSet::new();
     for (own, code) in &sources {
-        for path in paths_in(code) {
+        // These keep the public path of an item that has moved.
+        let lines = code.lines().filter(|line| !line.starts_with("pub use super::"));
+        for path in paths_in(&lines.collect::<Vec<_>>().join("\n")) {
             let mut target = own.clone();
             for name in path.split("::") {
                 match name {

@@ -65,8 +65,8 @@ fn variables(broker: &LiveBroker, case: &Case, version: ApiVersion) -> (Variable
 
 /// One case at one version on one broker.
 pub struct CaseRun<'r, 'p> {
-    pub(super) broker: &'r LiveBroker<'p>,
-    pub(super) case: &'r Case,
+    pub broker: &'r LiveBroker<'p>,
+    pub case: &'r Case,
     pub(super) version: ApiVersion,
     /// The number of consecutive earlier attempts at this case.
     times: u32,
@@ -76,14 +76,14 @@ pub struct CaseRun<'r, 'p> {
     pub presence: Option<Presence>,
     /// Cleanup depends on whether a topic was requested and whether the conversation started.
     topic_asked: bool,
-    pub(super) conversed: bool,
+    pub conversed: bool,
     /// Whether requests are changed to stay within the limits of the broker.
-    pub(super) fits_limits: bool,
+    pub fits_limits: bool,
     /// The configs of an external broker that the case may change.
     pub(super) changes: Vec<Change>,
     /// For each connection that the broker throttles: when it reads from it again.
     muted: BTreeMap<usize, Instant>,
-    pub(super) added_groups: AddedGroups,
+    pub added_groups: AddedGroups,
     /// The login in progress.
     login: Option<Tokens>,
     /// The node that the case killed, and the state of the cluster before.
@@ -115,7 +115,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     }
 
     /// The judge of this case.
-    pub(super) fn judge<'j>(&'j self, secrets: &'j Secrets) -> Judge<'j> {
+    pub(crate) fn judge<'j>(&'j self, secrets: &'j Secrets) -> Judge<'j> {
         let LiveBroker { protocol, facts, .. } = self.broker;
         Judge {
             protocol,
@@ -282,7 +282,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     }
 
     /// Looks up node ids and creates the topic, records and group that the case needs.
-    pub(super) fn set_up(&mut self) -> Result<(), Stopped> {
+    pub(crate) fn set_up(&mut self) -> Result<(), Stopped> {
         let unasked = |why: String| Stopped::Unasked(Verdict::NotRun, why);
         let (own, other) = (self.case.uses("$node"), self.case.uses("$other_node"));
         if (own || other) && self.transcript.variables.other_node.is_none() {

@@ -7,7 +7,7 @@ use crate::brokers::transcript::MEMORY_BOUND;
 use crate::peer::time_limit::{WaitsLeft, pause};
 
 #[derive(Debug, Default)]
-pub(super) struct Health {
+pub(crate) struct Health {
     /// The last request sent, which is reported if the broker goes down.
     pub last_sent: RefCell<LastSent>,
     /// The reason why the broker can no longer be used.
@@ -26,7 +26,7 @@ impl Health {
 
 /// The last bytes sent to a broker, and the case or request that sent them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LastSent {
+pub(crate) struct LastSent {
     pub by: String,
     pub bytes: Vec<u8>,
     /// The defect in the request, if it is one of a series of malformed requests.
@@ -35,7 +35,7 @@ pub(super) struct LastSent {
 
 /// Measures the memory of a broker's process.
 #[derive(Debug, Default)]
-pub(super) struct Memory {
+pub(crate) struct Memory {
     pid: Option<u32>,
     /// The memory at the start of the case, in bytes.
     at_start: Cell<Option<u64>>,

@@ -23,7 +23,7 @@ const LOOK_UPS: usize = 32;
 
 /// Node ids of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Nodes {
+pub(crate) struct Nodes {
     /// The id of the broker under test, if it is known.
     pub own: Option<i64>,
     /// The number of listed brokers.
@@ -47,7 +47,7 @@ enum Own {
 
 impl LiveBroker<'_> {
     /// Returns the node ids from Metadata. Failures are not cached, so each affected case gets its own evidence.
-    pub(super) fn nodes(&self) -> Result<&Nodes, FailedRequest> {
+    pub(crate) fn nodes(&self) -> Result<&Nodes, FailedRequest> {
         if let Some(nodes) = self.nodes.get() {
             return Ok(nodes);
         }

@@ -116,7 +116,7 @@ impl LiveBroker<'_> {
     }
 
     /// Lets the driver work on this broker. A failure comes with its evidence.
-    pub(super) fn own<T>(&self, work: impl FnOnce(&mut dyn Caller) -> Result<T, Error>) -> Result<T, FailedRequest> {
+    pub(crate) fn own<T>(&self, work: impl FnOnce(&mut dyn Caller) -> Result<T, Error>) -> Result<T, FailedRequest> {
         let mut own = Own { broker: self, last: Err(FailedRequest::unsent(String::new())) };
         work(&mut own).map_err(|error| own.explain(error))
     }
@@ -142,7 +142,7 @@ impl LiveBroker<'_> {
 
     /// Sends the requests of `work` on one connection, as a client does. Otherwise each request opens its own, which may
     /// cost a TLS handshake and a login.
-    pub(super) fn on_one_connection<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub(crate) fn on_one_connection<T>(&self, work: impl FnOnce() -> T) -> T {
         self.shares_connection.set(true);
         let result = work();
         self.shares_connection.set(false);

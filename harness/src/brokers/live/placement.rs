@@ -49,7 +49,7 @@ impl CaseRun<'_, '_> {
     }
 
     /// Gathers the partitions that the helping step before this one has created.
-    pub(super) fn gather_before(&self, index: usize) -> anyhow::Result<()> {
+    pub(crate) fn gather_before(&self, index: usize) -> anyhow::Result<()> {
         let creates = |api: &str| [CreateTopicsRequest::API, CreatePartitionsRequest::API].contains(&api);
         let step = self.case.steps[..index].last().filter(|step| creates(&step.api) && step.api != self.case.head.api);
         let Some(Send::Value(body)) = step.map(|step| &step.send) else { return Ok(()) };

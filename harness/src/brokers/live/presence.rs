@@ -23,7 +23,7 @@ const WELL_FORMED: usize = 500;
 
 impl LiveBroker<'_> {
     /// Records the bytes sent, and the case or request that sent them.
-    pub(super) fn remember(&self, by: impl FnOnce() -> String, frames: &[impl AsRef<[u8]>]) {
+    pub(crate) fn remember(&self, by: impl FnOnce() -> String, frames: &[impl AsRef<[u8]>]) {
         if !frames.is_empty() {
             let bytes = frames.iter().flat_map(|frame| frame.as_ref().iter().copied()).collect();
             *self.health.last_sent.borrow_mut() = LastSent { by: by(), bytes, wrong: None };
@@ -31,7 +31,7 @@ impl LiveBroker<'_> {
     }
 
     /// Sends ApiVersions on new connections until the broker answers or the retry period ends.
-    pub(super) fn presence(&self) -> Presence {
+    pub(crate) fn presence(&self) -> Presence {
         let request =
             || self.encoded(API_VERSIONS, ApiVersion(0), &json!({})).expect("ApiVersions version 0 is defined");
         let deadline = Instant::now() + TIMEOUT;
@@ -96,7 +96,7 @@ impl LiveBroker<'_> {
     }
 
     /// Returns the broker's state after a case, for the judge. A broker that is gone gets no more requests.
-    pub(super) fn after(&self, presence: Presence, case: &str) -> After {
+    pub(crate) fn after(&self, presence: Presence, case: &str) -> After {
         let LastSent { by, bytes, wrong } = &*self.health.last_sent.borrow();
         let is_local = self.address.ip().is_loopback();
         let (last, sent, wrong) = (by.clone(), bytes.clone(), wrong.clone());

@@ -71,7 +71,7 @@ impl Case {
 
 impl LiveBroker<'_> {
     /// Whether these bytes change nothing on the broker.
-    pub(super) fn only_reads(&self, frame: &[u8]) -> bool {
+    pub(crate) fn only_reads(&self, frame: &[u8]) -> bool {
         consent::of_bytes(self.protocol, frame).iter().all(|consent| *consent == Consent::Describe)
     }
 

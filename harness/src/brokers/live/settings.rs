@@ -42,7 +42,7 @@ impl LiveBroker<'_> {
     }
 
     /// The broker's value of a config, if it describes it.
-    pub(super) fn config(&self, name: &str) -> Option<&String> {
+    pub(crate) fn config(&self, name: &str) -> Option<&String> {
         let read = || self.configs_of(BROKER, &self.nodes().ok()?.own?.to_string());
         self.quirks.configs.get_or_init(|| read().unwrap_or_default()).get(name)
     }

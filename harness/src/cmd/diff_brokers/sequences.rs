@@ -12,7 +12,8 @@ use serde_json::json;
 use show::text::{counted, visible};
 
 use super::{Known, Side, asked, described};
-use crate::brokers::live::{Cause, Hunt, News, Settings};
+use crate::brokers::live::Settings;
+use crate::brokers::search::hunt::{Cause, Hunt, News};
 use crate::parallel::locked;
 use crate::peer::broker::data::IN_MEMORY;
 use crate::rows::PROGRAM;

@@ -1,8 +1,8 @@
 //! Reads the rows of a bundle in bounded memory. A small bundle can unpack to rows that need gigabytes once parsed.
 
-use crate::rows::PROGRAM;
 use crate::report::selection;
 use crate::report::words::deviates;
+use crate::rows::PROGRAM;
 use crate::rows::{Outcome, Results, Role, Row};
 use anyhow::{Context as _, anyhow, bail};
 use std::collections::HashSet;

@@ -4,8 +4,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::{Fault, start};
 use crate::brokers::Consent;
-use crate::brokers::live::{Cause, Hunt, News, Settings, Target};
-use crate::brokers::sequences::apis;
+use crate::brokers::live::{Settings, Target};
+use crate::brokers::search::hunt::{Cause, Hunt, News};
+use crate::brokers::search::sequences::apis;
 use crate::parallel::in_parts;
 use crate::rows::Level;
 

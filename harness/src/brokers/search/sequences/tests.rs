@@ -3,7 +3,7 @@ use messages::owned::{CreateAclsRequest, DeleteAclsRequest, FetchRequest, Metada
 use super::view::Names;
 use super::*;
 use crate::brokers::Consent;
-use crate::brokers::difference::in_views;
+use crate::brokers::search::difference::in_views;
 
 /// Each value of a body that is no struct and no array, after its field.
 fn leaves<'j>(field: &'j str, json: &'j Json) -> Vec<(&'j str, &'j Json)> {

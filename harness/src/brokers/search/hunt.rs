@@ -12,11 +12,11 @@ use codec::ApiVersion;
 use codec::properties::choices;
 use serde_json::Value as Json;
 
+use super::difference::Found;
 use super::duel::{Played, Reach, play};
-use super::{LiveBroker, Settings, Target};
-use crate::brokers::difference::Found;
-use crate::brokers::sequences::saved::{Witness, without_selectors};
-use crate::brokers::sequences::{Common, Sequence};
+use super::sequences::saved::{Witness, without_selectors};
+use super::sequences::{Common, Sequence};
+use crate::brokers::live::{LiveBroker, Settings, Target};
 use crate::interrupt::{interrupted, pause};
 use crate::parallel::locked;
 use crate::rows::{Level, Verdict};

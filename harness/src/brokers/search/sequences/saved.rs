@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use super::view::STAND_INS;
 use super::{AT_ONCE_MS, CLEANER, Common, Sequence, Timing};
 use crate::api;
-use crate::brokers::difference::Difference;
+use crate::brokers::search::difference::Difference;
 use crate::brokers::template::texts_in;
 use crate::brokers::{Case, Consent};
 use crate::case::expect::Datum;

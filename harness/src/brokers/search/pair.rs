@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use codec::{ApiVersion, Protocol};
 
-use super::conversation::CaseRun;
+use super::difference::{Difference, Found, in_answers, in_case, is_for_another_node};
 use super::generated::Generator;
-use super::{LiveBroker, timeout_for};
-use crate::brokers::difference::{Difference, Found, in_answers, in_case, is_for_another_node};
 use crate::brokers::judge::Judge;
+use crate::brokers::live::LiveBroker;
+use crate::brokers::live::conversation::CaseRun;
 use crate::brokers::message::Request;
 use crate::brokers::transcript::Received;
 use crate::brokers::{Case, Consent, Coordinated};
+use crate::driver::timeout_for;
 use crate::peer::time_limit::{Urgency, pause};
 use crate::wire::connection::Connection;
 

@@ -6,17 +6,16 @@ use std::path::Path;
 use codec::{ErrorCode, MessageKind};
 use show::{Message, Parts};
 
+use super::application::{SCENARIO, Trial, Trouble};
+use super::pair::{Pair, Tried};
 use super::traffic::{self, Traffic};
+use super::{ScenarioResult, settings};
 use crate::api::{self, Blocker};
 use crate::brokers::live::{LiveBroker, Target};
-use crate::cmd::peers::build_one;
-use crate::cmd::proxy::{about, lines};
-use crate::interop::application::{SCENARIO, Trial, Trouble};
-use crate::interop::{ScenarioResult, settings};
 use crate::interrupt::interrupted;
 use crate::peer::{Application, PeerVersion, known_failure};
+use crate::proxy::text::{about, lines};
 use crate::proxy::{Event, What};
-use crate::report::interop::{Pair, Tried};
 
 /// The maximum number of events kept for an application.
 const EVENTS: usize = 100_000;
@@ -62,7 +61,7 @@ impl Host<'_> {
         if let Some(api) = application.needs.iter().find(|api| broker.advertised(api).is_none()) {
             return Ok(tried(ScenarioResult::Lacks(format!("the broker does not advertise {api}"))));
         }
-        build_one(peer).map_err(|failure| failure.error)?;
+        peer.prepare()?;
         let (traffic, folder) = (Traffic::start(self.target, EVENTS)?, tempfile::tempdir()?);
         let (launch, may_repeat, bootstrap) = (peer.launch()?, application.may_repeat, traffic.bootstrap());
         let ran = Trial { launch, may_repeat, bootstrap, name: prefix, folder: folder.path() }.run(broker.driver());

@@ -8,13 +8,14 @@ use codec::properties::choices;
 use codec::{ApiKey, ApiVersion, MessageKind, decode_frame};
 
 use super::generated::Generator;
-use super::health::LastSent;
-use super::{LiveBroker, timeout_for};
 use crate::api;
 use crate::brokers::Consent;
+use crate::brokers::live::LiveBroker;
+use crate::brokers::live::health::LastSent;
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::{Presence, Received};
 use crate::case::expect::Datum;
+use crate::driver::timeout_for;
 use crate::mutation::mutate;
 use crate::peer::time_limit::{Urgency, pause};
 use crate::wire::connection::Connection;

@@ -21,8 +21,8 @@ use messages::owned::{ApiVersionsRequest, Request as _};
 use serde_json::{Map, Value as Json, json};
 
 use self::scene::{Act, Scene};
-use super::Case;
-use super::template::texts_in;
+use crate::brokers::Case;
+use crate::brokers::template::texts_in;
 
 /// A sequence ends with the act that reaches this number of steps.
 const STEPS: usize = 30;
@@ -198,7 +198,7 @@ impl Sequence {
         let head = json!({ "id": format!("sequence-{number}"), "versions": "0", "level": "observed", "cite": [], "requires": "" });
         let steps = self.moves.iter().map(|one| one.to_json().into()).collect();
         let file = self.file(protocol, common, ApiVersionsRequest::API, head, steps).to_string();
-        only(super::load_linted(&[("sequence", &file)], protocol))
+        only(crate::brokers::load_linted(&[("sequence", &file)], protocol))
     }
 }
 

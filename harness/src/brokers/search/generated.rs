@@ -7,9 +7,9 @@ use codec::properties::{choices, seeded_value};
 use codec::{ApiVersion, MessageKind, Protocol, VersionRange};
 use serde_json::Value as Json;
 
-use super::LiveBroker;
 use crate::api::{self, ApiFacts};
 use crate::brokers::Consent;
+use crate::brokers::live::LiveBroker;
 use crate::brokers::message::Request;
 use crate::driver::consent;
 use crate::mutation::{one_of, smaller, smallest};

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::brokers::live::Target;
-use crate::cmd::proxy::about;
 use crate::parallel::locked;
+use crate::proxy::text::about;
 use crate::proxy::{Event, Proxy, What};
 use crate::wire::connection::Received;
 use crate::wire::watch::Watch;

@@ -1,0 +1,9 @@
+//! Looks for faults without written cases: it fuzzes a broker, or compares two on generated requests and sequences.
+
+pub mod difference;
+mod duel;
+pub(super) mod fuzz;
+mod generated;
+pub(crate) mod hunt;
+pub(super) mod pair;
+pub(crate) mod sequences;

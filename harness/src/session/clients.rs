@@ -1,0 +1,181 @@
+//! Runs the cases of a client: single calls and sessions. They wait most of the time, so many run side by side.
+
+use std::sync::Mutex;
+use std::time::Instant;
+
+use anyhow::Context as _;
+use codec::ApiVersion;
+use indicatif::ProgressBar;
+
+use super::crew::Crew;
+use super::{Candidate, Session, show_case};
+use crate::clients::sessions::{self, Abilities, SessionCase};
+use crate::clients::{self, Client, ClientCase};
+use crate::judge::outcome_of;
+use crate::parallel::{beside, locked};
+use crate::peer::{Adapter, Answer, Launch};
+use crate::rows::attempts::{self, Attempt, Ran};
+use crate::rows::{Done, Op, Role, with_retries};
+
+fn warm_up(abilities: &Abilities, adapter: &mut Adapter) -> bool {
+    sessions::warm_up(abilities, &mut |message, limit| adapter.call(message, limit))
+}
+
+/// Returns how the retry will run. A start is slow, so a process that still works stays, unless a fresh one is `wanted`.
+fn prepare_retry(abilities: &Abilities, adapter: &mut Adapter, wanted: Ran) -> Ran {
+    if wanted != Ran::InFreshProcess && adapter.is_running() && warm_up(abilities, adapter) {
+        return wanted;
+    }
+    adapter.end_process();
+    warm_up(abilities, adapter);
+    Ran::InFreshProcess
+}
+
+impl Session<'_> {
+    pub(super) fn client_cases(&self) -> impl Iterator<Item = (&ClientCase, ApiVersion)> {
+        let cases =
+            self.cases.clients.iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
+        cases.filter(|(case, version)| self.selected.contains(&case.head.id(*version)))
+    }
+
+    /// Runs the cases of single calls beside those of sessions. Returns the reason if the suite gave up.
+    pub(super) fn judge_client(
+        &self,
+        candidate: &Candidate,
+        launch: Launch,
+        bar: &ProgressBar,
+    ) -> anyhow::Result<Option<String>> {
+        let (name, first) = (&candidate.name(), self.start(&launch, Role::Client)?);
+        let consume = first.handshake().operations.get("consume").cloned().unwrap_or_default();
+        let abilities = Abilities { features: first.features().clone(), consume };
+        clients::check_operations(self.protocol, &first.handshake().operations).context("meeting the client")?;
+        let (calls, sessions) = beside(
+            || self.judge_calls(name, &launch, first, bar),
+            || self.judge_sessions(name, &launch, &abilities, bar),
+        );
+        Ok(calls?.or(sessions?))
+    }
+
+    /// Detects a client's versions, and runs the cases in several adapter processes, since most of the time is spent waiting.
+    fn judge_calls(
+        &self,
+        name: &str,
+        launch: &Launch,
+        mut first: Adapter,
+        bar: &ProgressBar,
+    ) -> anyhow::Result<Option<String>> {
+        let cases: Vec<(&ClientCase, ApiVersion)> = self.client_cases().collect();
+        if cases.is_empty() {
+            first.stop();
+            return Ok(None);
+        }
+        bar.set_message(format!("meeting {name}"));
+        let operations = first.handshake().operations.clone();
+        let mut drive = |message, limit| self.ask(name, &mut first, message, limit);
+        let client = Client::meet(self.protocol, name, &operations, &mut drive).context("meeting the client")?;
+        let mut cases = client.checks(self.protocol, cases, &mut drive);
+        // A hang holds up all other calls for a while, so hangs cost least if they come together.
+        cases.sort_by_key(|(case, _)| !case.may_lack_a_result());
+        bar.set_length((cases.len() + self.session_cases().count()) as u64);
+        let first = Mutex::new(Some(first));
+        let start = || {
+            let met = locked(&first).take();
+            met.map_or_else(|| self.start(launch, Role::Client), Ok)
+        };
+        Crew { cases: &cases, steady: 4, worth_a_process: 30 }.work(self, start, |adapter, (case, version)| {
+            show_case(bar, name, &case.head.id(*version));
+            self.judge_client_case(&client, adapter, case, *version);
+        })
+    }
+
+    fn judge_client_case(&self, client: &Client, adapter: &mut Adapter, case: &ClientCase, version: ApiVersion) {
+        let name = &client.name;
+        let mut kept = Vec::new();
+        let outcome = with_retries(&mut || {
+            let started = Instant::now();
+            let mut drive = |message, limit| self.ask(name, adapter, message, limit);
+            let record = clients::run(self.protocol, case, version, client, &mut drive);
+            let (elapsed, lost) = (started.elapsed(), adapter.given_up().is_some());
+            if self.recorder.keeps() {
+                let (id, sends) = (case.head.id(version), case.head.sends.clone());
+                kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));
+            }
+            let judgement = clients::judge(self.protocol, case, version, &record);
+            let subject = case.head.subject(self.protocol, version, Op::Drive);
+            (outcome_of(subject, name, judgement, self.plan.level, elapsed), lost)
+        });
+        self.recorder.repeated(Role::Client, name, kept);
+        self.recorder.outcome(outcome);
+    }
+
+    pub(super) fn session_cases(&self) -> impl Iterator<Item = (&'static SessionCase, ApiVersion)> {
+        sessions::checks().filter(|(case, version)| self.selected.contains(&case.head.id(*version)))
+    }
+
+    /// Returns the reason if the suite gave up.
+    fn judge_sessions(
+        &self,
+        name: &str,
+        launch: &Launch,
+        abilities: &Abilities,
+        bar: &ProgressBar,
+    ) -> anyhow::Result<Option<String>> {
+        let (mut cases, lacking): (Vec<_>, Vec<_>) =
+            self.session_cases().partition(|(case, _)| abilities.lacks(case).is_none());
+        for (case, version) in lacking {
+            show_case(bar, name, &case.head.id(version));
+            self.judge_session(name, abilities, None, case, version);
+        }
+        // The run does not end with one long wait.
+        cases.sort_by_key(|(case, _)| case.turn());
+        let start = || {
+            let mut adapter = self.start(launch, Role::Client)?;
+            warm_up(abilities, &mut adapter);
+            Ok(adapter)
+        };
+        Crew { cases: &cases, steady: 12, worth_a_process: 3 }.work(self, start, |adapter, (case, version)| {
+            show_case(bar, name, &case.head.id(*version));
+            self.judge_session(name, abilities, Some(adapter), case, *version);
+        })
+    }
+
+    /// A case that the client lacks needs no adapter.
+    fn judge_session(
+        &self,
+        name: &str,
+        abilities: &Abilities,
+        mut adapter: Option<&mut Adapter>,
+        case: &SessionCase,
+        version: ApiVersion,
+    ) {
+        let attempt = |mut adapter: Option<&mut Adapter>| {
+            let started = Instant::now();
+            let mut ask = |message, limit| match &mut adapter {
+                Some(adapter) => adapter.call(message, limit),
+                None => Answer::Gone("the adapter was not started".to_owned()),
+            };
+            let record = sessions::run(case, version, abilities, &mut ask);
+            let elapsed = started.elapsed();
+            let subject = case.head.subject(self.protocol, version, Op::Drive);
+            let judgement = sessions::judge(case, version, &record);
+            (outcome_of(subject, name, judgement, self.plan.level, elapsed), record, elapsed)
+        };
+        let mut kept = Vec::new();
+        let mut is_retry = false;
+        let outcome = attempts::run(Vec::new(), &mut |mut ran| {
+            if is_retry && let Some(adapter) = adapter.as_deref_mut() {
+                ran = prepare_retry(abilities, adapter, ran);
+            }
+            is_retry = true;
+            let (outcome, record, elapsed) = attempt(adapter.as_deref_mut());
+            let lost = adapter.as_ref().is_some_and(|adapter| adapter.given_up().is_some());
+            if self.recorder.keeps() {
+                let (id, sends) = (case.head.id(version), case.head.sends.clone());
+                kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));
+            }
+            Attempt { outcome, ran, is_lost: lost }
+        });
+        self.recorder.repeated(Role::Client, name, kept);
+        self.recorder.outcome(outcome);
+    }
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use codec::{ErrorCode, MessageKind};
+use serde_json::Value as Json;
 use show::{Message, Parts};
 
 use super::application::{SCENARIO, Trial, Trouble};
@@ -72,6 +73,9 @@ impl Host<'_> {
             Err(Trouble::Blocked(why)) => return Ok(tried(ScenarioResult::NotRun(format!("{why:#}")))),
             Err(trouble) => trouble,
         };
+        if let Some(why) = denial(&events).filter(|_| !matches!(trouble, Trouble::Wrong(_))) {
+            return Ok(tried(ScenarioResult::NotRun(why)));
+        }
         let (what, end) = match (&trouble, stop(&events, &trouble.to_string())) {
             (Trouble::Wrong(_), _) => (format!("ends with a wrong result: {trouble}"), events.len()),
             (_, None) => return Ok(tried(ScenarioResult::NotRun(format!("it sent no request: {trouble}")))),
@@ -159,13 +163,37 @@ fn stop(events: &[Event], last_words: &str) -> Option<Stop> {
     news.iter().rev().take_while(|(_, code)| code.is_some()).last().or(news.last()).copied().map(at)
 }
 
+/// Names the ACL that the application lacks. It may go on with other requests for long, so the denial need not be its last error.
+fn denial(events: &[Event]) -> Option<String> {
+    events.iter().enumerate().find_map(|(index, response)| {
+        let code = error_in(response)?;
+        let kind = match code {
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED => "topic",
+            ErrorCode::GROUP_AUTHORIZATION_FAILED => "group",
+            ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => "transactional id",
+            _ => return None,
+        };
+        let mut earlier = events[..index].iter().rev().filter(|event| event.connection == response.connection);
+        let (_, request) = earlier.find_map(|event| body_of(event, MessageKind::Request))?;
+        let request = request.to_string();
+        // The application may put its own words before the name that it was given.
+        let own_words = request.split('"').find_map(|text| Some(text.split_once("conform-")?.0))?;
+        Some(format!("error {code}: allow the suite's user each {kind} that starts with {own_words}conform-"))
+    })
+}
+
+/// The API and the body of a message of this kind.
+fn body_of(event: &Event, kind: MessageKind) -> Option<(&'static str, Json)> {
+    let What::Frame { by_client, api: Some((key, version)), bytes } = &event.what else { return None };
+    let protocol = definitions::bundled();
+    let spec = protocol.api_by_key(*key, kind).filter(|_| *by_client == (kind == MessageKind::Request))?;
+    let message = Message::read(protocol, spec, *version, Parts { size: true, header: true }, bytes).ok()?;
+    Some((spec.api_name(), message.body()?.value().to_json()))
+}
+
 /// The first error code of a response.
 fn error_in(event: &Event) -> Option<ErrorCode> {
-    let What::Frame { api: Some((key, version)), bytes, .. } = &event.what else { return None };
-    let protocol = definitions::bundled();
-    let spec = protocol.api_by_key(*key, MessageKind::Response)?;
-    let message = Message::read(protocol, spec, *version, Parts { size: true, header: true }, bytes).ok()?;
-    let body = message.body()?.value().to_json();
-    let mut codes = api::codes(spec.api_name(), (&body).into());
+    let (api, body) = body_of(event, MessageKind::Response)?;
+    let mut codes = api::codes(api, (&body).into());
     codes.find(|code| *code != 0).and_then(|code| i16::try_from(code).ok()).map(ErrorCode)
 }

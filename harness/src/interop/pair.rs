@@ -47,6 +47,9 @@ pub struct Tried {
     /// For a failure: the capture file with all messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capture: Option<String>,
+    /// For a scenario that worked only in its retry: why the first attempt failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flaky: Option<String>,
 }
 
 impl Pair {

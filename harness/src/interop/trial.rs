@@ -110,6 +110,9 @@ impl ClientTrial<'_> {
                     if let (Some(capture), None) = (&earlier.capture, &tried.capture) {
                         fs::remove_file(self.out.join(capture))?;
                     }
+                    if let (ScenarioResult::Fails(what), ScenarioResult::Works) = (&earlier.came, &tried.came) {
+                        tried.flaky = Some(what.clone());
+                    }
                     *earlier = tried;
                 }
                 None => pair.scenarios.push(tried),

@@ -164,6 +164,9 @@ pub fn terminal(pairs: &[Pair], out: &Path) -> String {
     for pair in pairs.iter().filter(|pair| pair.title.is_none()) {
         let _ =
             pair.not_run.as_ref().map(|why| writeln!(page, "{} with {} did not run: {why}", pair.client, pair.broker));
+        for (client, what) in flaky(pair) {
+            let _ = writeln!(page, "{client} with {} is flaky: {what}", pair.broker);
+        }
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         pair.unjudged().for_each(|(tried, why)| by_reason.entry(why).or_default().push(&tried.id));
         for (why, ids) in by_reason {
@@ -188,8 +191,8 @@ struct Page<'a> {
     applications: BTreeMap<&'a str, Vec<Cell>>,
     faults: Vec<Fault<'a>>,
     parted: Vec<Parted<'a>>,
-    /// The proxy's remarks and the skipped scenarios.
-    lists: [(&'static str, Vec<Line<'a>>); 2],
+    /// The flaky scenarios, the proxy's remarks and the skipped scenarios.
+    lists: [(&'static str, Vec<Line<'a>>); 3],
 }
 
 /// The table cell of one pair.
@@ -236,6 +239,12 @@ fn requires(id: &str) -> &'static str {
 fn place(client: &str, broker: &str, scenario: &str) -> String {
     let plain = |text: char| if text.is_ascii_alphanumeric() { text } else { '-' };
     format!("{client}--{broker}--{scenario}").chars().map(plain).collect()
+}
+
+/// The scenarios of a pair that worked only in their retry.
+fn flaky(pair: &Pair) -> Vec<(&str, String)> {
+    let line = |tried: &Tried| Some(format!("{} failed at first: {}", tried.id, kept(tried.flaky.clone()?, SHOWN)));
+    pair.scenarios.iter().filter_map(line).map(|what| (&*pair.client, what)).collect()
 }
 
 /// The skipped scenarios of a pair, grouped by reason, such as a feature that the client or the broker lacks.
@@ -302,6 +311,7 @@ fn render<'p>(pairs: &'p [Pair]) -> String {
         faults: faults(pairs).into_iter().map(fault).collect(),
         parted: parted.collect(),
         lists: [
+            ("Flaky scenarios", lines(flaky)),
             (
                 "Remarks from the proxy",
                 lines(|pair| pair.remarks.iter().map(|one| (&*pair.client, one.clone())).collect()),

@@ -165,6 +165,21 @@ fn an_api_that_always_closes_gives_no_success() {
     });
 }
 
+/// A refusal is a legal response, and `fuzz` and `proxy` judge only the form of responses.
+#[test]
+fn a_lasting_refusal_gives_no_success_where_the_work_counts() {
+    cross(&ALL, Trouble::Refusal, Often::Always, |row, ended| {
+        (ended.code == 0) == [FUZZ, PROXY].contains(&row) && ended.left == 0
+    });
+}
+
+#[test]
+fn throttling_is_no_fault_of_the_broker() {
+    for often in Often::ALL {
+        cross(&ALL, Trouble::Throttling, often, |_, ended| [0, 3].contains(&ended.code) && ended.left == 0);
+    }
+}
+
 #[test]
 fn an_expired_login_is_no_fault_of_the_broker() {
     cross(&[CERTIFY, DIFF, SEQUENCES, FUZZ, STRESS, INTEROP], Trouble::ExpiredLogin, Often::Once, |_, ended| {

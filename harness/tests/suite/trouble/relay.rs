@@ -1,11 +1,17 @@
 //! Forwards the frames between the suite and a broker, and causes trouble on the way.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+
+use codec::{ApiKey, ApiVersion, MessageKind};
+use show::{Message, Parts};
+
+/// The version of each request, by its correlation id.
+type Versions = HashMap<Vec<u8>, ApiVersion>;
 
 /// That of the in-memory broker.
 pub const PASSWORD: &str = "a-password";
@@ -16,6 +22,9 @@ pub enum Trouble {
     Malformed,
     WrongId,
     Closed,
+    /// Each error code is UNKNOWN_SERVER_ERROR.
+    Refusal,
+    Throttling,
     /// All sessions end, and the broker refuses the password from then on.
     ExpiredLogin,
     /// Every connection ends from then on.
@@ -108,7 +117,7 @@ impl Relay {
     }
 
     /// Notes the correlation ids of the troubled API in `of_api`.
-    fn carry_requests(&self, client: &TcpStream, broker: &TcpStream, of_api: &Mutex<HashSet<Vec<u8>>>) -> Option<()> {
+    fn carry_requests(&self, client: &TcpStream, broker: &TcpStream, of_api: &Mutex<Versions>) -> Option<()> {
         let is_older = !self.has_struck();
         loop {
             let mut frame = read_frame(client)?;
@@ -120,27 +129,46 @@ impl Relay {
                 _ => {}
             }
             if frame.get(4..6)? == self.key.to_be_bytes() {
-                of_api.lock().unwrap().insert(frame.get(8..12)?.to_vec());
+                let version = ApiVersion(i16::from_be_bytes(*frame[6..].first_chunk()?));
+                of_api.lock().unwrap().insert(frame.get(8..12)?.to_vec(), version);
             }
             write_frame(broker, frame)?;
         }
     }
 
-    fn carry_responses(&self, broker: &TcpStream, client: &TcpStream, of_api: &Mutex<HashSet<Vec<u8>>>) -> Option<()> {
+    fn carry_responses(&self, broker: &TcpStream, client: &TcpStream, of_api: &Mutex<Versions>) -> Option<()> {
         let encoded = |address: SocketAddr| [&b"127.0.0.1\0\0"[..], &address.port().to_be_bytes()].concat();
         loop {
             let mut frame = read_frame(broker)?;
             replace(&mut frame, &encoded(self.advertised), &encoded(self.address));
-            let strikes = of_api.lock().unwrap().remove(&frame[4..8]) && self.is_due();
+            let version = of_api.lock().unwrap().remove(&frame[4..8]);
+            let strikes = version.is_some() && self.is_due();
             match self.trouble {
                 Trouble::Malformed if strikes => frame.truncate(10),
                 Trouble::WrongId if strikes => frame[4] ^= 0x40,
                 Trouble::Closed if strikes => return None,
+                Trouble::Refusal if strikes => self.set(&mut frame, version?, "ErrorCode", &(-1_i16).to_be_bytes()),
+                Trouble::Throttling if strikes => {
+                    self.set(&mut frame, version?, "ThrottleTimeMs", &5_i32.to_be_bytes())
+                }
                 Trouble::CtrlC if self.has_struck() => std::thread::sleep(Duration::from_millis(100)),
                 _ => {}
             }
             write_frame(client, frame)?;
         }
+    }
+
+    /// Overwrites each field of this name in a response.
+    fn set(&self, frame: &mut [u8], version: ApiVersion, field: &str, value: &[u8]) {
+        let protocol = definitions::bundled();
+        let spec = protocol.api_by_key(ApiKey(self.key), MessageKind::Response).unwrap();
+        let bytes = frame[4..].to_vec();
+        let message = Message::read(protocol, spec, version, Parts { size: false, header: true }, &bytes).unwrap();
+        message.body().unwrap().walk(&mut |path, _, node| {
+            if path.ends_with(field) {
+                frame[4 + node.node().start as usize..][..value.len()].copy_from_slice(value);
+            }
+        });
     }
 
     fn is_due(&self) -> bool {

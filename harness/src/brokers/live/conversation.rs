@@ -673,6 +673,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         if !self.changes.is_empty() {
             self.broker.set_back(&self.changes);
         }
+        if self.case.coordinated.transaction {
+            self.broker.traces.last_transaction.set(Some(Instant::now()));
+        }
         if self.topic_asked {
             self.broker.discard_topic(self.transcript.variables.topic());
         }

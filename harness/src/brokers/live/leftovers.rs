@@ -2,7 +2,7 @@
 //!
 //! A scratch name contains the id of its run, and the run's journal says whether it is still alive.
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::fs;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -35,6 +35,8 @@ pub(super) struct Traces {
     pub journal: OnceCell<Journal>,
     /// Scratch topics that wait to be deleted together. `None` if each is deleted after its case.
     pub used_topics: RefCell<Option<Vec<String>>>,
+    /// When the last case with a transaction ended.
+    pub last_transaction: Cell<Option<Instant>>,
 }
 
 /// How long ago a run began.

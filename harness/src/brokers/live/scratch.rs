@@ -18,10 +18,12 @@ use super::LiveBroker;
 use super::own_request::METADATA;
 use crate::brokers::transcript::Why;
 use crate::driver::{Caller, Driver, Error, Route, admin, transactions};
-use crate::interrupt::interrupted;
+use crate::interrupt::{interrupted, pause};
 
 /// Written cases rebalance for at most 15 s. Generated sequences may take longer, and the next run deletes their groups.
 const REBALANCE_WAIT: Duration = Duration::from_secs(20);
+/// The time that a busy broker gets to write the markers of a transaction.
+const MARKERS_WAIT: Duration = Duration::from_secs(1);
 /// The most topics that one request deletes.
 const TOPICS_AT_ONCE: usize = 20;
 
@@ -256,7 +258,7 @@ impl LiveBroker<'_> {
         work();
         let rest = self.traces.used_topics.take().unwrap_or_default();
         if !rest.is_empty() && !self.is_gone() && self.given_up().is_none() {
-            self.delete_topics(&rest);
+            self.delete_batch(&rest);
         }
     }
 
@@ -268,8 +270,16 @@ impl LiveBroker<'_> {
         };
         used.push(name);
         if used.len() == BATCH {
-            self.delete_topics(&std::mem::take(used));
+            self.delete_batch(&std::mem::take(used));
         }
+    }
+
+    /// A transaction's markers are written after its end. Deleting its topic before that can delay other cases' transactions.
+    fn delete_batch(&self, names: &[String]) {
+        if let Some(ended) = self.traces.last_transaction.take() {
+            pause(MARKERS_WAIT.saturating_sub(ended.elapsed()));
+        }
+        self.delete_topics(names);
     }
 
     /// Deletes topics. The cleanup at the end of the run reports those that stay.

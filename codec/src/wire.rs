@@ -283,13 +283,20 @@ impl Writer {
     /// Writes an unsigned varint in its shortest form.
     #[inline(always)]
     pub fn uvarint(&mut self, at: usize, value: u32) -> usize {
-        if let Some(&(spread, size)) = SHORT.get(value as usize >> 7) {
-            // Writing two bytes for either size needs no branch that mixed sizes would mispredict.
-            if let Some([.., first, second]) = self.bytes.get_mut(..at + 2) {
-                [*first, *second, _, _] = (value + spread).to_le_bytes();
-                return at + size as usize;
+        // Nearly all lengths, counts and tags take one byte.
+        if value < 0x80 {
+            if let Some(room) = self.bytes.get_mut(at) {
+                [*room, ..] = value.to_le_bytes();
+                return at + 1;
             }
-        } else if let Some(room) = self.bytes.get_mut(at..at + 8).and_then(<[u8]>::first_chunk_mut) {
+        } else if value < 0x4000 {
+            std::hint::cold_path();
+            if let Some([.., first, second]) = self.bytes.get_mut(..at + 2) {
+                [*first, *second, ..] = uvarint_bytes(value).0;
+                return at + 2;
+            }
+        } else if let Some(room) = self.bytes.get_mut(..at + 8).and_then(<[u8]>::last_chunk_mut) {
+            std::hint::cold_path();
             // Write eight bytes and advance by the real size. A loop would cause branch mispredictions.
             let size;
             (*room, size) = uvarint_bytes(value);
@@ -381,17 +388,6 @@ pub fn write_uvarint(out: &mut Vec<u8>, value: u32) {
     let (bytes, size) = uvarint_bytes(value);
     out.extend(bytes.iter().take(size));
 }
-
-/// For a uvarint of one or two bytes, by its high group: what to add to the value to get its bytes, and their number.
-#[allow(clippy::indexing_slicing, reason = "it is evaluated at compile time")]
-static SHORT: [(u32, u32); 0x80] = {
-    let (mut short, mut high) = ([(0, 1); 0x80], 1_u32);
-    while high < 0x80 {
-        short[high as usize] = ((high << 7) + 0x80, 2);
-        high += 1;
-    }
-    short
-};
 
 /// Encodes a uvarint. Returns a buffer and the number of bytes used.
 #[inline(always)]

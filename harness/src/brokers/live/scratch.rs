@@ -20,8 +20,8 @@ use crate::brokers::transcript::Why;
 use crate::driver::{Caller, Driver, Error, Route, admin, transactions};
 use crate::interrupt::{interrupted, pause};
 
-/// Written cases rebalance for at most 15 s. Generated sequences may take longer, and the next run deletes their groups.
-const REBALANCE_WAIT: Duration = Duration::from_secs(20);
+/// Written cases rebalance for at most 15 s, and generated sequences for 45 s.
+const REBALANCE_WAIT: Duration = Duration::from_secs(50);
 /// The time that a busy broker gets to write the markers of a transaction.
 const MARKERS_WAIT: Duration = Duration::from_secs(1);
 /// The most topics that one request deletes.

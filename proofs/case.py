@@ -24,6 +24,8 @@ class Case:
     work: str
     trouble: str
     is_applied: bool
+    # Whether this is the longer try, which tells a client that is stuck from a slow one.
+    is_long: bool = False
 
     @staticmethod
     def parse(text: str) -> "Case":
@@ -56,6 +58,8 @@ class Case:
 
     def settings(self) -> dict[str, str]:
         settings = {"WORK": self.work.replace("new-member", "new-group"), "RECORDS": "0" if self.trouble == "empty" else "6"}
+        if self.is_long:
+            settings["METADATA_MS"] = "25000"
         if self.mechanism or self.work == "login":
             settings["MECHANISM"] = self.mechanism or "PLAIN"
         if self.trouble == "expiry-in-one-partition":

@@ -82,15 +82,17 @@ def prove(claims: list[Claim], is_verbose: bool) -> dict[Claim, tuple[str, str]]
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/prove-sessions", description=__doc__)
-    parser.add_argument("report", type=Path, help="the folder that `matrix` wrote")
+    source = parser.add_mutually_exclusive_group(required=True)
+    source.add_argument("report", nargs="?", type=Path, help="the folder that `matrix` wrote")
+    source.add_argument("--stuck", nargs=2, metavar=("PEER@VERSION", "CASE"), help="prove that a client stays stuck in one case")
     parser.add_argument("--peer", action="append", metavar="GLOB", help="only these clients; repeatable")
     parser.add_argument("--case", action="append", metavar="GLOB", help="only these cases; repeatable")
     parser.add_argument("--verbose", action="store_true", help="show the first lines and requests of each application")
     given = parser.parse_args()
     try:
-        claims = report.claims(given.report, given.peer or ["*"], given.case or ["*"])
+        claims = [report.stuck(*given.stuck)] if given.stuck else report.claims(given.report, given.peer or ["*"], given.case or ["*"])
     except (OSError, ValueError) as error:
-        parser.error(f"{given.report} is not a report of `matrix`: {error}")
+        parser.error(str(error) if given.stuck else f"{given.report} is not a report of `matrix`: {error}")
     if not claims:
         parser.error(f"no selected session check differs in {given.report}")
     results = prove(claims, given.verbose)

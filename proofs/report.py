@@ -2,7 +2,7 @@
 
 import json
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fnmatch import fnmatch
 from pathlib import Path
 
@@ -24,7 +24,7 @@ VERDICTS = (
 class Claim:
     peer: str
     case: Case
-    # The class of the finding.
+    # The class of the finding, or `stuck`.
     kind: str
     # A case that always causes the race which the finding met.
     stand_in: Case | None = None
@@ -39,7 +39,18 @@ def stand_in(events: object) -> Case | None:
     return SLOW_REBALANCE if requests[-1:] == ["SyncGroup"] else None
 
 
+def stuck(peer: str, case: str, events: object = None) -> Claim:
+    other = stand_in(events)
+    return Claim(peer, replace(Case.parse(case), is_long=True), "stuck", replace(other, is_long=True) if other else None)
+
+
+def is_stuck(row: dict) -> bool:
+    return str(row.get("detail")).startswith("stuck for ")
+
+
 def claim(row: dict) -> Claim:
+    if is_stuck(row):
+        return stuck(row["peer"], row["case"], row.get("got"))
     case = Case.parse(row["case"])
     is_stall = case.work == "group" and row["class"] == "no-answer"
     return Claim(row["peer"], case, row["class"], stand_in(row.get("got")) if is_stall else None)
@@ -52,7 +63,7 @@ def word(row: dict, key: str, known: tuple[str, ...]) -> str:
 
 
 def claims(report: Path, peers: list[str], cases: list[str]) -> list[Claim]:
-    """Returns the selected session checks that differ. Raises ValueError with the number of a malformed line."""
+    """Returns the selected session checks that differ or are stuck. Raises ValueError with the number of a malformed line."""
     found = []
     for number, line in enumerate((report / "results.jsonl").read_text(encoding="utf-8-sig").split("\n"), 1):
         try:
@@ -60,7 +71,7 @@ def claims(report: Path, peers: list[str], cases: list[str]) -> list[Claim]:
                 continue
             row = json.loads(line)
             differs = word(row, "type", TYPES) == "outcome" and word(row, "verdict", VERDICTS) == "differs"
-            if differs and fnmatch(row["case"], "client/*/session-*"):
+            if (differs or is_stuck(row)) and fnmatch(row["case"], "client/*/session-*"):
                 found.append(claim(row))
         except (ValueError, KeyError, TypeError) as error:
             why = f"it lacks {error}" if isinstance(error, KeyError) else error

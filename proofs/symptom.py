@@ -20,6 +20,8 @@ class Symptom(NamedTuple):
     is_late: bool = False
 
     def shows(self, claimed: str) -> bool:
+        if claimed == "stuck":
+            return self.detail.startswith("no progress")
         return claimed == self.kind or claimed == "no-answer" and self.is_late
 
 

@@ -16,6 +16,7 @@ from symptom import Seen, Symptom
 
 # How long a trial waits for progress. It is above the usual timeout of 30 s, so a client that is only slow shows as such.
 LIMIT = 35
+LONG_LIMIT = 65
 
 
 class Over(Exception):
@@ -91,10 +92,11 @@ class Trial:
 
     async def until(self, is_reached: Callable[[], bool], meanwhile: Callable[[], Awaitable[None]] | None = None) -> None:
         started = time.monotonic()
+        limit = LONG_LIMIT if self.case.is_long else LIMIT
         while not is_reached():
             waited = time.monotonic() - started
             self.seen.longest_wait = max(self.seen.longest_wait, waited)
-            if waited > LIMIT or self.seen.status is not None or self.seen.is_decided(self.case):
+            if waited > limit or self.seen.status is not None or self.seen.is_decided(self.case):
                 self.seen.is_stuck = True
                 raise Over
             await asyncio.sleep(0.2)

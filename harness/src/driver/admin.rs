@@ -212,7 +212,9 @@ pub fn scram_users(
     only: Option<&str>,
 ) -> Result<Vec<describe_user_scram_credentials_response::DescribeUserScramCredentialsResult>, Error> {
     // An empty list means all users.
-    let users = Some(Vec::from_iter(only.map(|name| describe_user_scram_credentials_request::UserName { name: name.to_owned() })));
+    let users = Some(Vec::from_iter(
+        only.map(|name| describe_user_scram_credentials_request::UserName { name: name.to_owned() }),
+    ));
     let described = caller.ask(Route::Any, &DescribeUserScramCredentialsRequest { users })?;
     caller.check::<DescribeUserScramCredentialsRequest>(described.error_code).map(|()| described.results)
 }

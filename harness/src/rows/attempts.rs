@@ -15,6 +15,8 @@ pub(crate) enum Ran {
     Alone,
     /// No earlier case has used the client's process.
     InFreshProcess,
+    /// A client that has stalled gets enough time to show whether it is only slow.
+    Patiently,
 }
 
 /// One run of a check.
@@ -46,7 +48,7 @@ pub(crate) fn next(so_far: &[Attempt]) -> Option<Ran> {
         1 => !parallel.iter().any(|attempt| attempt.outcome.is_like(&last.outcome)),
         count => count < RUNS && last.outcome.is_quick_to_retry(),
     };
-    is_in_doubt.then_some(Ran::Alone)
+    is_in_doubt.then_some(if last.outcome.stalls() { Ran::Patiently } else { Ran::Alone })
 }
 
 /// Returns the outcome of a check from its attempts, of which there must be one. A fault that a pass follows is `flaky`.
@@ -79,6 +81,10 @@ fn settle_retries(all: &[Attempt]) -> Outcome {
     let (last, earlier) = all.split_last().expect("every check has an attempt");
     let outcome = last.outcome.clone();
     let faults = || earlier.iter().map(|attempt| &attempt.outcome).filter(|outcome| outcome.blames());
+    // The longer try decides whether a stall that recurs is tolerable.
+    if outcome.stalls() && faults().all(Outcome::stalls) {
+        return outcome;
+    }
     // A lost peer has already been confirmed, and other faults do not count as transient on a retry.
     let is_certain = outcome.blames() && (last.is_lost || !outcome.is_cut_off());
     let first = faults().next().filter(|_| !is_certain && outcome.verdict != Verdict::HarnessError);
@@ -130,6 +136,10 @@ impl Outcome {
         let by_stranger = self.role == Role::Client && self.class == Some(Class::WrongBytes);
         let is_uncertain = self.role == Role::Broker || by_stranger || self.ends_client() || self.is_cut_off();
         self.blames() && !self.breaks_protocol() && is_uncertain
+    }
+
+    fn stalls(&self) -> bool {
+        self.role == Role::Client && self.class == Some(Class::NoAnswer)
     }
 
     fn ends_client(&self) -> bool {
@@ -278,6 +288,21 @@ mod tests {
             let settled = with_retries(&mut || (attempts.next().unwrap(), false));
             assert_eq!((settled.verdict, settled.class), due);
             assert!(attempts.next().is_none());
+        }
+    }
+
+    #[test]
+    fn the_longer_try_decides_about_a_stall() {
+        let pass = Outcome { role: Role::Client, verdict: Verdict::Pass, ..outcome(json!(0), String::new()) };
+        let slow = Outcome { verdict: Verdict::Differs, class: Some(Class::NoAnswer), ..pass.clone() };
+        let stuck = Outcome { verdict: Verdict::Fail, ..slow.clone() };
+        for (second, due) in [(&pass, Verdict::Flaky), (&slow, Verdict::Differs), (&stuck, Verdict::Fail)] {
+            let first = Attempt { outcome: slow.clone(), ran: Ran::Alone, is_lost: false };
+            let settled = run(vec![first], &mut |ran| {
+                assert_eq!(ran, Ran::Patiently);
+                Attempt { outcome: second.clone(), ran, is_lost: false }
+            });
+            assert_eq!(settled.verdict, due);
         }
     }
 

@@ -148,13 +148,14 @@ impl Session<'_> {
         case: &SessionCase,
         version: ApiVersion,
     ) {
-        let attempt = |mut adapter: Option<&mut Adapter>| {
+        let attempt = |mut adapter: Option<&mut Adapter>, wanted: Ran| {
             let started = Instant::now();
             let mut ask = |message, limit| match &mut adapter {
                 Some(adapter) => adapter.call(message, limit),
                 None => Answer::Gone("the adapter was not started".to_owned()),
             };
-            let record = sessions::run(case, version, abilities, &mut ask);
+            let run = if wanted == Ran::Patiently { sessions::run_patiently } else { sessions::run };
+            let record = run(case, version, abilities, &mut ask);
             let elapsed = started.elapsed();
             let subject = case.head.subject(self.protocol, version, Op::Drive);
             let judgement = sessions::judge(case, version, &record);
@@ -162,12 +163,13 @@ impl Session<'_> {
         };
         let mut kept = Vec::new();
         let mut is_retry = false;
-        let outcome = attempts::run(Vec::new(), &mut |mut ran| {
+        let outcome = attempts::run(Vec::new(), &mut |wanted| {
+            let mut ran = wanted;
             if is_retry && let Some(adapter) = adapter.as_deref_mut() {
-                ran = prepare_retry(abilities, adapter, ran);
+                ran = prepare_retry(abilities, adapter, wanted);
             }
             is_retry = true;
-            let (outcome, record, elapsed) = attempt(adapter.as_deref_mut());
+            let (outcome, record, elapsed) = attempt(adapter.as_deref_mut(), wanted);
             let lost = adapter.as_ref().is_some_and(|adapter| adapter.given_up().is_some());
             if self.recorder.keeps() {
                 let (id, sends) = (case.head.id(version), case.head.sends.clone());

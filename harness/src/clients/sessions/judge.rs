@@ -1,5 +1,6 @@
-//! Judges the record of a session. Harm to data comes first, and has the level of the case. A client that gives up or
-//! stalls in trouble breaks at most a `should`, because no source says how long it has to try, or how soon.
+//! Judges the record of a session. Harm to data comes first, and has the level of the case. So has a client that cannot do
+//! its plain work, or stays stuck. One that gives up in trouble or is slow breaks at most a `should`, because no source says
+//! how long it has to try, or how soon.
 
 mod consumed;
 mod produced;
@@ -10,7 +11,7 @@ use serde_json::Value as Json;
 
 use super::plan::{Due, Plan, Step};
 use super::record::{Event, Ran, Record};
-use super::run::PATIENCE;
+use super::run::{LONG_PATIENCE, PATIENCE};
 use super::{SessionCase, partitioner};
 use crate::judge::Judgement;
 use crate::peer::session::NoValue;
@@ -51,8 +52,11 @@ pub fn judge(case: &SessionCase, version: ApiVersion, record: &Record) -> Judgem
             let why = format!("the client does not support version {version} of {api}");
             Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) }
         }
-        // These cases have no trouble, and only the plain work that the client declares.
-        (Err(wrong), _) if plan.is_about_version => against(wrong),
+        (Err(Wrong { class: Class::NoAnswer, at, .. }), _) if let Some(what) = &ran.stuck => {
+            let what = format!("stuck for {} s on a healthy cluster: {what}", LONG_PATIENCE.as_secs());
+            against(Wrong { class: Class::NoAnswer, what, at })
+        }
+        (Err(wrong), _) if plan.is_calm() && wrong.class != Class::NoAnswer => against(wrong),
         (Err(mut wrong), _) => {
             if plan.trap.is_some() && strike.is_none_or(|strike| strike > wrong.at) {
                 wrong.what += ", before the fault of this case";

@@ -27,7 +27,7 @@ use codec::{ApiVersion, VersionRange};
 pub use self::faults::FILE;
 pub use self::judge::judge;
 use self::plan::{Plan, Step};
-pub use self::run::{Abilities, run};
+pub use self::run::{Abilities, run, run_patiently};
 use self::trap::{Effect, Lasts, Trap};
 pub use self::warm_up::warm_up;
 use crate::case::file::Head;

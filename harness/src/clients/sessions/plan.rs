@@ -149,6 +149,18 @@ impl Plan {
         Plan { login: Some(Login { mechanism, lifetime_ms }), ..self.needing(mechanism) }
     }
 
+    /// Whether the cluster causes no trouble at all.
+    pub fn is_calm(&self) -> bool {
+        let changes = self.steps.iter().any(|step| matches!(step, Step::Change(_) | Step::Overtake(_)));
+        let expires = self.login.is_some_and(|login| login.lifetime_ms.is_some());
+        self.trap.is_none() && !changes && !expires && !self.has_old_format()
+    }
+
+    /// Whether the log has messages of the formats 0 or 1, which a client may refuse (KIP-724).
+    pub fn has_old_format(&self) -> bool {
+        self.log.iter().any(|batch| batch["Magic"].as_i64().is_some_and(|magic| magic < 2))
+    }
+
     pub fn is_set(&self, setting: &str) -> bool {
         self.settings.get(setting) == Some(&Json::Bool(true))
     }

@@ -28,6 +28,9 @@ pub struct Ran {
     pub logs: Vec<Vec<Vec<Stored>>>,
     /// The highest version of each API that the client sent.
     pub versions: BTreeMap<String, i16>,
+    /// What the client did not get done on a healthy cluster, even in the longer try.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stuck: Option<String>,
 }
 
 /// A record that the application gave to the producer.
@@ -71,7 +74,7 @@ pub enum Event {
     /// The consumer goes to this offset, in one partition or in all.
     Moved(Option<i32>, i64),
     Polled(Who, Polled),
-    /// The suite stopped waiting for this.
+    /// The client did not get this done in the usual time.
     Stalled(String),
 }
 
@@ -130,7 +133,7 @@ impl Event {
                 let mut all = rebalances.chain(errors.iter().map(|one| one.error.clone())).chain(records);
                 format!("{}: poll returns {}", who.name(), listed(&mut all))
             }
-            Event::Stalled(what) => format!("the suite stops waiting: {what}"),
+            Event::Stalled(what) => format!("the time is up: {what}"),
         }
     }
 }

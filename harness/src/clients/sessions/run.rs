@@ -2,6 +2,7 @@
 
 mod append;
 mod consume;
+mod patience;
 mod produce;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,8 @@ use messages::owned::{FetchRequest, ListOffsetsRequest, MetadataRequest, Produce
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value as Json, json};
 
+use self::patience::METADATA_AGE_MS;
+pub use self::patience::{LONG_PATIENCE, PATIENCE};
 use super::SessionCase;
 use super::plan::{Plan, Step, Who};
 use super::record::{Event, Ran, Record};
@@ -24,15 +27,11 @@ use crate::clients::judge::masked;
 use crate::interrupt::pause;
 use crate::peer::session::{Ask, Feature, NoValue, value_of};
 use crate::peer::{Answer, CLOSE, OperationSupport};
-use crate::rows::Verdict;
+use crate::rows::{Level, Verdict};
 use crate::server::model::login::{PASSWORD, Sasl, USER};
 use crate::server::model::{self, Change, Stored};
 use crate::server::{Script, Server};
 
-/// How long the suite waits for a call, or for a consumer to make progress. A lost JoinGroup costs Java 11 s.
-pub const PATIENCE: Duration = Duration::from_secs(15);
-/// The same, once a stall no longer changes the verdict.
-const SHORT_PATIENCE: Duration = Duration::from_secs(2);
 /// The pause before a call is repeated.
 const BACKOFF: Duration = Duration::from_millis(50);
 const HEARTBEAT_MS: i32 = 300;
@@ -92,9 +91,22 @@ struct Player<'p> {
     /// Whether a consumer has lost a partition in a rebalance. `settle` clears it when it appends new records.
     has_given_up: bool,
     returned: usize,
+    /// Whether this is the second try after a stall.
+    is_patient: bool,
+    has_stalled: bool,
+    stuck: Option<String>,
 }
 
 pub fn run(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask) -> Record {
+    play(case, version, abilities, ask, false)
+}
+
+/// Runs the second try after a stall. It is longer if the case can fail.
+pub fn run_patiently(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask) -> Record {
+    play(case, version, abilities, ask, case.head.level == Level::Must && !case.plan.has_old_format())
+}
+
+fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask, is_patient: bool) -> Record {
     static NUMBER: AtomicU64 = AtomicU64::new(0);
     if let Some(why) = abilities.lacks(case) {
         return Record::Unasked(Verdict::Unsupported, why);
@@ -135,6 +147,9 @@ pub fn run(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: 
         has_second_read: false,
         has_given_up: false,
         returned: 0,
+        is_patient,
+        has_stalled: false,
+        stuck: None,
     };
     let (Ok(()) | Err(Over)) = plan.steps.iter().try_for_each(|step| player.take(*step));
     while let Some(who) = player.open.last() {
@@ -142,7 +157,12 @@ pub fn run(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: 
     }
     player.keep_logs();
     let mut seen = player.watch.seen();
-    Record::Ran(Ran { events: std::mem::take(&mut seen.events), logs: player.logs, versions: seen.versions.clone() })
+    Record::Ran(Ran {
+        events: std::mem::take(&mut seen.events),
+        logs: player.logs,
+        versions: seen.versions.clone(),
+        stuck: player.stuck,
+    })
 }
 
 fn script(case: &SessionCase, version: ApiVersion, name: &str) -> Script {
@@ -203,6 +223,9 @@ impl Player<'_> {
         for setting in ["group", "transactional_id"].into_iter().filter(|setting| self.plan.is_set(setting)) {
             message[setting] = self.name.clone().into();
         }
+        if self.is_patient && message["metadata_age_ms"].is_null() {
+            message["metadata_age_ms"] = METADATA_AGE_MS.into();
+        }
         message["kind"] = if who == Who::Producer { "producer" } else { "consumer" }.into();
         message["bootstrap"] = bootstrap.into();
         if let Some(login) = self.plan.login {
@@ -261,32 +284,13 @@ impl Player<'_> {
         self.note(Event::Committed(self.server.with_model(|model| model.committed(&self.name))));
     }
 
-    /// How long a call may take. A client that has chosen a lower version than that of the case is not judged.
-    fn patience(&self) -> Duration {
-        let seen = self.watch.seen();
-        let is_lower =
-            |(api, version): (&str, ApiVersion)| seen.versions.get(api).is_some_and(|sent| *sent < version.0);
-        if self.about.is_some_and(is_lower) { SHORT_PATIENCE } else { PATIENCE }
-    }
-
-    /// Whether a consumer that has waited since then has had its time.
-    fn is_overdue(&self, since: Instant) -> bool {
-        since.elapsed() > if self.may_have_ended() { SHORT_PATIENCE } else { self.patience() }
-    }
-
-    /// Whether the client has reported an error after which it need not go on.
-    fn may_have_ended(&self) -> bool {
-        self.plan.due.may_end() && self.watch.seen().is_reported
-    }
-
     /// Makes a call, and again while the library asks for that. `None` if the library reports an error.
     fn call<T: DeserializeOwned>(&mut self, who: Who, op: &str, mut message: Json) -> Result<Option<T>, Over> {
         (message["op"], message["client"]) = (op.into(), who.name().into());
         let (started, ports) =
             (Instant::now(), self.server.addresses().values().map(|address| address.port()).collect());
         loop {
-            let patience = self.patience();
-            let answer = match (self.ask)(message.clone(), patience) {
+            let answer = match self.ask_in_time(op, message.clone()) {
                 Answer::Line(line) => {
                     Answer::Line(map_text(&line, &|text| masked(&text.replace(&self.name, "t"), &ports)))
                 }

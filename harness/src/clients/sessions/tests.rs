@@ -237,11 +237,25 @@ fn judged_with(id: &str, reply: &mut dyn FnMut(&serde_json::Value) -> serde_json
 
 #[test]
 fn a_client_that_does_nothing_fails_each_kind_of_work() {
-    let plain = Vec::from_iter(works::cases().into_iter().filter(|case| case.plan.is_about_version));
-    assert_eq!(plain.len(), 8);
-    for case in plain {
+    for case in works::cases() {
         let id = case.head.id(case.head.versions.highest().unwrap());
         assert_eq!(judged_with(&id, &mut |_| json!({ "error": "no" })).0, Verdict::Fail, "{id}");
+    }
+}
+
+#[test]
+fn a_call_that_never_returns_fails_only_in_the_longer_try_on_a_healthy_cluster() {
+    for (slug, seconds, level) in [("closed", 60, None), ("unanswered", 15, Some(Level::Should))] {
+        let id = format!("client/produce/v13/session-producer-{slug}");
+        let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
+        let abilities = Abilities { features: case.plan.needs.clone(), ..Abilities::default() };
+        let first = run(case, version, &abilities, &mut |_, limit| Answer::Hung(limit));
+        assert_eq!(judge(case, version, &first).level, Some(Level::Should));
+        let second = run_patiently(case, version, &abilities, &mut |message, limit| {
+            assert_eq!((&message["metadata_age_ms"], limit.as_secs()), (&json!(25_000), seconds));
+            Answer::Hung(limit)
+        });
+        assert_eq!(judge(case, version, &second).level, level, "{id}");
     }
 }
 

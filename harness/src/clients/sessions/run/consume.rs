@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use messages::owned::{LeaveGroupRequest, Request as _};
 use serde_json::{Value as Json, json};
 
-use super::{BACKOFF, Over, Player, SHORT_PATIENCE};
+use super::patience::SHORT_PATIENCE;
+use super::{BACKOFF, Over, Player};
 use crate::clients::sessions::plan::{Due, Who};
 use crate::clients::sessions::record::Event;
 use crate::interrupt::pause;
@@ -87,8 +88,7 @@ impl Player<'_> {
     pub(super) fn drain(&mut self) -> Result<(), Over> {
         let (started, last) = (Instant::now(), self.last_offsets());
         while last.iter().any(|(partition, last)| self.reached.get(partition) < Some(last)) {
-            if self.is_overdue(started) {
-                let over = self.stalled("the consumer does not return the last records in time");
+            if let Err(over) = self.check_time(started, "the consumer does not return the last records in time") {
                 self.reveal_skip()?;
                 return Err(over);
             }
@@ -115,9 +115,9 @@ impl Player<'_> {
             let committed = self.server.with_model(|model| model.committed(&self.name));
             if last.iter().all(|(partition, last)| committed.get(partition) > Some(last)) {
                 return Ok(());
-            } else if self.is_overdue(started) {
-                return Err(self.stalled("the consumer does not get its offsets committed in time"));
-            } else if started.elapsed() > REPLAY && std::mem::take(&mut self.has_given_up) {
+            }
+            self.check_time(started, "the consumer does not get its offsets committed in time")?;
+            if started.elapsed() > REPLAY && std::mem::take(&mut self.has_given_up) {
                 // An application forgets its offset with the partition, but the library may keep its position.
                 self.append();
             }
@@ -128,9 +128,7 @@ impl Player<'_> {
     pub(super) fn share(&mut self) -> Result<(), Over> {
         let started = Instant::now();
         while !self.has_second_read {
-            if self.is_overdue(started) {
-                return Err(self.stalled("the second member gets no records in time"));
-            }
+            self.check_time(started, "the second member gets no records in time")?;
             self.append();
             self.linger(Duration::from_millis(POLL_MS))?;
         }
@@ -148,9 +146,8 @@ impl Player<'_> {
         loop {
             if let Some(generation) = self.generation() {
                 return Ok(generation);
-            } else if self.is_overdue(started) {
-                return Err(self.stalled("a member does not join in time"));
             }
+            self.check_time(started, "a member does not join in time")?;
             self.poll()?;
         }
     }
@@ -186,9 +183,7 @@ impl Player<'_> {
             self.poll()?;
         }
         while self.plan.due == Due::Report && has_struck(self) && !self.watch.seen().is_reported {
-            if self.is_overdue(started) {
-                return Err(self.stalled("the consumer reports no error in time"));
-            }
+            self.check_time(started, "the consumer reports no error in time")?;
             self.poll()?;
         }
         Ok(())

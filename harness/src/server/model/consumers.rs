@@ -1,6 +1,7 @@
 //! Consumer groups with broker-side assignment (KIP-848). The model assigns partitions round-robin.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use codec::ErrorCode;
 use messages::owned::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
@@ -14,6 +15,8 @@ use super::{Call, Done, Model, TopicId, cluster, default, message, require};
 const JOINS: i32 = 0;
 const LEAVES: i32 = -1;
 const PAUSES: i32 = -2;
+/// The default of `group.consumer.session.timeout.ms`.
+const SESSION: Duration = Duration::from_secs(45);
 
 /// A member of such a group.
 #[derive(Debug, Default)]
@@ -25,6 +28,8 @@ pub(super) struct Consumer {
     topics: Vec<String>,
     /// The partitions that the member was assigned and has not released.
     held: BTreeSet<(TopicId, i32)>,
+    /// Its last heartbeat, in real time: the model's clock jumps for the waits of other clients.
+    heard: Option<Instant>,
 }
 
 impl Model {
@@ -57,6 +62,7 @@ impl Model {
             .map(|text| Regex::new(&format!("^(?:{text})$")));
         let pattern = pattern.transpose().or(Err(ErrorCode::INVALID_REGULAR_EXPRESSION))?;
         let id = if asked.member_id.is_empty() { call.member_id() } else { asked.member_id.clone() };
+        self.consumers.retain(|one| one.heard.is_some_and(|heard| heard.elapsed() < SESSION));
         let own = self.consumers.iter().position(|one| one.group == *group && one.id == id);
         let at = own.unwrap_or(self.consumers.len());
         if own.is_none() {
@@ -68,6 +74,7 @@ impl Model {
             self.consumers.push(Consumer { group: group.clone(), id: id.clone(), instance, ..default() });
         }
         let member = &mut self.consumers[at];
+        member.heard = Some(Instant::now());
         match epoch {
             LEAVES | PAUSES => {
                 self.consumers.remove(at);
@@ -106,5 +113,23 @@ impl Model {
         }
         let (assignment, heartbeat_interval_ms) = (Some(Assignment { topic_partitions }), self.heartbeat_ms);
         Ok(Answer { member_id: Some(id), member_epoch, heartbeat_interval_ms, assignment, ..default() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use messages::owned::Request as _;
+
+    #[test]
+    fn a_silent_member_expires_after_45_seconds() {
+        for (seconds, due) in [(30, ErrorCode::NONE), (46, ErrorCode::UNKNOWN_MEMBER_ID)] {
+            let mut model = Model::new([].into(), vec![1]);
+            let call = Call::new(Asked::API, Asked::KEY, codec::ApiVersion(1), 1);
+            let mut asked = Asked { group_id: "g".to_owned(), member_id: "m".to_owned(), ..default() };
+            asked.member_epoch = model.consumer_heartbeat(&call, &asked).member_epoch;
+            model.consumers[0].heard = Instant::now().checked_sub(Duration::from_secs(seconds));
+            assert_eq!(model.consumer_heartbeat(&call, &asked).error_code, due);
+        }
     }
 }

@@ -14,6 +14,7 @@ from pathlib import Path
 import clients
 import report
 from broker import TIMEOUT, Broker, reserved_ports
+from case import Case
 from judge import Check, cases_of, result, with_controls
 from report import Claim
 from symptom import Symptom
@@ -80,19 +81,29 @@ def prove(claims: list[Claim], is_verbose: bool) -> dict[Claim, tuple[str, str]]
     return results
 
 
+def claims_of(given: argparse.Namespace) -> list[Claim]:
+    if given.stuck:
+        return [report.stuck(*given.stuck)]
+    if given.gives_up:
+        peer, case = given.gives_up
+        return [Claim(peer, Case.parse(case), "too-strict")]
+    return report.claims(given.report, given.peer or ["*"], given.case or ["*"])
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/prove-sessions", description=__doc__)
     source = parser.add_mutually_exclusive_group(required=True)
     source.add_argument("report", nargs="?", type=Path, help="the folder that `matrix` wrote")
     source.add_argument("--stuck", nargs=2, metavar=("PEER@VERSION", "CASE"), help="prove that a client stays stuck in one case")
+    source.add_argument("--gives-up", nargs=2, metavar=("PEER@VERSION", "CASE"), help="prove that a client gives up in one case")
     parser.add_argument("--peer", action="append", metavar="GLOB", help="only these clients; repeatable")
     parser.add_argument("--case", action="append", metavar="GLOB", help="only these cases; repeatable")
     parser.add_argument("--verbose", action="store_true", help="show the first lines and requests of each application")
     given = parser.parse_args()
     try:
-        claims = [report.stuck(*given.stuck)] if given.stuck else report.claims(given.report, given.peer or ["*"], given.case or ["*"])
+        claims = claims_of(given)
     except (OSError, ValueError) as error:
-        parser.error(str(error) if given.stuck else f"{given.report} is not a report of `matrix`: {error}")
+        parser.error(f"{given.report} is not a report of `matrix`: {error}" if given.report else str(error))
     if not claims:
         parser.error(f"no selected session check differs in {given.report}")
     results = prove(claims, given.verbose)

@@ -45,7 +45,7 @@ def stuck(peer: str, case: str, events: object = None) -> Claim:
 
 
 def is_stuck(row: dict) -> bool:
-    return str(row.get("detail")).startswith("stuck for ")
+    return "stuck for " in str(row.get("detail"))
 
 
 def claim(row: dict) -> Claim:

@@ -221,7 +221,7 @@ pub fn named_message<'i>(protocol: &Protocol, input: &'i [u8]) -> Option<(Arc<La
     Some((protocol.layout(&layout.spec().name, layout.version()).ok()?, rest))
 }
 
-/// The fuzz target `decode`: checks the cheap laws on the selected message. Reuses `tree`.
+/// Checks [`decode_is_bounded`] on the selected message. Reuses `tree`.
 pub fn decode_any_is_bounded(messages: &Messages, input: &[u8], tree: &mut Tree) {
     if let Some((layout, bytes)) = messages.named(input) {
         let _ = decode_is_bounded(layout, bytes, tree);

@@ -5,6 +5,7 @@ pub mod batches;
 #[cfg(feature = "harness")]
 pub mod files;
 pub mod memory;
+pub mod mutator;
 
 use codec::properties::Messages;
 use std::sync::LazyLock;

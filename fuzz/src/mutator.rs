@@ -1,0 +1,135 @@
+//! The mutator of `decode`.
+//!
+//! One loop decodes every message, so coverage does not lead libFuzzer to new messages or to their deeper fields. This mutator
+//! generates valid messages of every version, and damages them where a field starts or ends.
+
+use crate::MESSAGES;
+use codec::properties::{arbitrary_value, choices};
+use codec::{Node, Tree, Value};
+
+/// The size of the bytes that select a message: kind, API key and version.
+const SELECTOR: usize = 4;
+
+/// Mutates the first `size` bytes of `data`, and returns their new number. libFuzzer makes half of all mutations itself.
+pub fn mutate(data: &mut [u8], size: usize, max_size: usize, seed: u32) -> usize {
+    let mut mutator = Mutator { input: data[..size].to_vec(), choose: &mut choices(seed.into()) };
+    match mutator.below(4) {
+        0 => mutator.generate(),
+        1 => mutator.damage(),
+        _ => return libfuzzer_sys::fuzzer_mutate(data, size, max_size),
+    }
+    if mutator.below(2) == 0 {
+        mutator.damage();
+    }
+    let size = mutator.input.len().min(max_size);
+    data[..size].copy_from_slice(&mutator.input[..size]);
+    size
+}
+
+/// The decoder's fast path lasts only while all bytes are ASCII, also those between strings.
+fn make_ascii(value: &mut Value) {
+    match value {
+        Value::Integer(number) => *number &= 0x7f,
+        Value::String(text) => text.retain(|letter| letter.is_ascii()),
+        Value::Bytes(bytes) => bytes.retain(u8::is_ascii),
+        Value::Uuid(bytes) => *bytes = bytes.map(|byte| byte & 0x7f),
+        Value::Array(elements) => elements.iter_mut().for_each(make_ascii),
+        Value::Struct(value) => {
+            value.tags.clear();
+            value.fields.iter_mut().for_each(|(_, field)| make_ascii(field));
+        }
+        Value::Null | Value::Bool(_) | Value::Float(_) => {}
+    }
+}
+
+struct Mutator<'c> {
+    input: Vec<u8>,
+    choose: &'c mut dyn FnMut(u64) -> u64,
+}
+
+impl Mutator<'_> {
+    fn below(&mut self, limit: usize) -> usize {
+        (self.choose)(limit as u64) as usize
+    }
+
+    fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
+        all[self.below(all.len())]
+    }
+
+    /// Replaces the input with a valid message: the same one, or any other.
+    fn generate(&mut self) {
+        if self.input.len() < SELECTOR || self.below(2) == 0 {
+            // No API has a key this high, so the low byte selects among all definitions.
+            self.input = vec![0, 0x7f, self.below(256) as u8, self.below(256) as u8];
+        }
+        self.input.truncate(SELECTOR);
+        let (layout, _) = MESSAGES.named(&self.input).expect("any four bytes select a message");
+        let mut value = arbitrary_value(layout, self.choose);
+        if self.below(2) == 0 {
+            make_ascii(&mut value);
+        }
+        self.input.extend(codec::encode(layout, &value).expect("every generated value can be encoded"));
+    }
+
+    /// Makes one change at a field that the decoder reaches.
+    fn damage(&mut self) {
+        let Some((layout, _)) = MESSAGES.named(&self.input) else { return };
+        let mut tree = Tree::new();
+        let _ = codec::decode_into(layout, &self.input, SELECTOR, &mut tree);
+        let index = self.below(tree.nodes().len());
+        let node = tree.nodes()[index];
+        let start = node.start as usize;
+        let end = node.end as usize;
+        // A tagged field's size is just before or just after its start, and an empty tag section ends a struct.
+        let at = self.one_of(&[start, start, start - 1, start + 1, end - 1]).min(self.input.len() - 1);
+        match self.below(8) {
+            0 => self.input.truncate(end - 1),
+            1 => self.input[at] = self.input[at].wrapping_add_signed(self.one_of(&[-1, 1])),
+            2 => self.input[at] = self.one_of(&[0, 2, 0x7f, 0x80, 0xff]),
+            3 => self.write_plain_length(start),
+            4 => self.write_compact_length(at),
+            5 => self.pad_varint(at),
+            6 => self.input[at] = self.below(self.input.len().min(0x80)) as u8,
+            _ => self.repeat(tree.nodes(), index),
+        }
+    }
+
+    /// Returns a number near 0, near a power of two, or near the number of bytes after `at`.
+    fn boundary(&mut self, at: usize) -> u32 {
+        let power = 1 << self.below(32);
+        let left = self.input.len().saturating_sub(at) as u32;
+        self.one_of(&[0, power, left]).wrapping_add_signed(self.one_of(&[-2, -1, 0, 1, 2]))
+    }
+
+    fn write_plain_length(&mut self, at: usize) {
+        let width = self.one_of(&[2, 4]);
+        let length = self.boundary(at + width).to_be_bytes();
+        for (byte, new) in self.input[at..].iter_mut().zip(&length[4 - width..]) {
+            *byte = *new;
+        }
+    }
+
+    fn write_compact_length(&mut self, at: usize) {
+        let mut length = Vec::new();
+        codec::wire::write_uvarint(&mut length, self.boundary(at + 1));
+        self.input.splice(at..=at, length);
+    }
+
+    /// Writes a varint of one byte in two to six bytes. Some get a bit beyond the 32nd.
+    fn pad_varint(&mut self, at: usize) {
+        let mut padding = vec![0x80; self.below(5)];
+        padding.push(self.one_of(&[0, 0, 0, 0x10, 0x20, 0x40]));
+        self.input[at] |= 0x80;
+        self.input.splice(at + 1..at + 1, padding);
+    }
+
+    /// Repeats an element or an unknown tag at the end of its parent, and raises the parent's compact count.
+    fn repeat(&mut self, nodes: &[Node], index: usize) {
+        let Some(parent) = nodes[..index].iter().rfind(|parent| parent.next as usize > index) else { return };
+        let copy = self.input[nodes[index].start as usize..nodes[index].end as usize].to_vec();
+        self.input.splice(parent.end as usize..parent.end as usize, copy);
+        if let Some(count) = self.input.get_mut(parent.start as usize) {
+            *count = count.wrapping_add(1);
+        }
+    }
+}

@@ -40,11 +40,10 @@ pub(crate) fn next(so_far: &[Attempt]) -> Option<Ran> {
         return None;
     }
     if last.outcome.ends_client() {
-        let had_fresh_process = so_far.iter().any(|attempt| attempt.ran == Ran::InFreshProcess);
-        return (!had_fresh_process).then_some(Ran::InFreshProcess);
+        return (last.ran != Ran::InFreshProcess).then_some(Ran::InFreshProcess);
     }
     let (parallel, alone) = split(so_far);
-    let is_in_doubt = match alone.len() {
+    let is_in_doubt = match alone.iter().filter(|attempt| !attempt.outcome.ends_client()).count() {
         1 => !parallel.iter().any(|attempt| attempt.outcome.is_like(&last.outcome)),
         count => count < RUNS && last.outcome.is_quick_to_retry(),
     };

@@ -586,6 +586,8 @@ fn interop_cleans_up_on_every_node_or_says_what_is_left() {
             { "api": "DescribeAcls", "value": {} },
             { "api": "DescribeClientQuotas", "value": {} },
             { "api": "ListTransactions", "value": {} },
+            { "api": "DescribeUserScramCredentials", "value": {} },
+            { "api": "FindCoordinator", "value": { "NodeId": 2, "Coordinators": [{ "Key": group, "NodeId": 2 }] } },
             { "api": "DeleteGroups", "value": { "Results": [{ "GroupId": group, "ErrorCode": code }] } },
         ]));
         let target = Target { run_id: Some(run.clone()), ..Target::new(vec![broker.addresses()[&1]], "cluster") };

@@ -263,7 +263,7 @@ fn a_call_that_never_returns_fails_only_in_the_longer_try_on_a_healthy_cluster()
 fn a_consumer_that_jumps_to_the_end_has_skipped_and_not_stalled() {
     let mut driver = None;
     let mut position = None;
-    let judged = judged_with("client/fetch/v18/session-consumer-closed", &mut |message| {
+    let judged = judged_with("client/fetch/v18/session-consumer", &mut |message| {
         let driver = driver.get_or_insert_with(|| driver_of(message));
         let mut records = Vec::new();
         if let Some(topic) = message["partitions"][0]["Topic"].as_str() {

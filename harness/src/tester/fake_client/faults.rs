@@ -199,7 +199,7 @@ faults! {
         => "client/fetch/v12/session-log-empty", Some(Class::NoAnswer);
     "polls-aborted": "returns records of aborted transactions in a session", []
         => "client/fetch/v12/session-log-aborted", Some(Class::WrongValue);
-    "ignores-seeks": "stays where it is after a seek", [] => "client/fetch/v*/session-consumer-seeks", Some(Class::NoAnswer);
+    "ignores-seeks": "stays where it is after a seek", [] => "client/fetch/v*/session-consumer-seeks", Some(Class::WrongValue);
     "ignores-commits": "starts at the first record, whatever its group has committed", []
         => "client/join-group/v5/session-group", Some(Class::WrongValue);
     "commits-ahead": "commits a record that it has not returned", []

@@ -29,6 +29,8 @@ pub struct Session {
     driver: Driver,
     producer: Producer,
     unsent: Vec<Produced>,
+    /// Whether the transaction has neither records nor offsets, so that the broker knows nothing of it.
+    is_empty: bool,
     member: Option<Member>,
     topic: String,
     positions: BTreeMap<i32, i64>,
@@ -66,7 +68,17 @@ impl Session {
             false => Producer::default(),
         };
         let (settings, topic, positions) = (settings.clone(), String::new(), BTreeMap::new());
-        Ok(Session { fault, settings, driver, producer, unsent: Vec::new(), member: None, topic, positions })
+        Ok(Session {
+            fault,
+            settings,
+            driver,
+            producer,
+            unsent: Vec::new(),
+            is_empty: true,
+            member: None,
+            topic,
+            positions,
+        })
     }
 
     fn is(&self, fault: &str) -> bool {
@@ -79,10 +91,13 @@ impl Session {
     }
 
     pub fn perform(&mut self, message: &Json) -> anyhow::Result<Json> {
-        match message["op"].as_str().unwrap_or_default() {
+        let op = message["op"].as_str().unwrap_or_default();
+        self.is_empty &= !matches!(op, "send" | "send_offsets");
+        match op {
             "send" => self.unsent.extend(Vec::<Produced>::deserialize(&message["records"])?),
             "flush" => return self.flush(),
-            "begin" => {}
+            "begin" => self.is_empty = true,
+            "commit_transaction" | "abort_transaction" if self.is_empty => {}
             "send_offsets" => self.send_offset(&message["group"], Position::deserialize(&message["offsets"][0])?)?,
             "commit_transaction" => self.end(true)?,
             "abort_transaction" => self.end(false)?,

@@ -174,6 +174,10 @@ impl Model {
                     };
                     found.map(|(offset, time)| (offset, time, log.epoch_at(offset)))
                 });
+                let same_topic = asked.topics.iter().filter(|other| other.name == topic.name);
+                let listed = same_topic.flat_map(|other| &other.partitions);
+                let is_repeated = listed.filter(|other| other.partition_index == partition_index).count() > 1;
+                let found = if is_repeated { Err(ErrorCode::INVALID_REQUEST) } else { found };
                 let (error_code, (offset, timestamp, leader_epoch)) =
                     (ErrorCode::of(&found), found.ok().flatten().unwrap_or((-1, -1, -1)));
                 ListOffsetsPartitionResponse {

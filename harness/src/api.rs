@@ -2,6 +2,7 @@
 
 mod blocker;
 mod nesting;
+mod not_ready;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -15,6 +16,7 @@ use crate::case::expect::{Datum, Expect, Matcher, Path};
 
 pub use blocker::Blocker;
 pub use nesting::{List, Nesting};
+pub(crate) use not_ready::Waiter;
 
 /// The all-zero UUID, which means "no id".
 pub const NO_ID: &str = "00000000-0000-0000-0000-000000000000";

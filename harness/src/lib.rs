@@ -34,6 +34,7 @@ mod server;
 pub mod session;
 mod stress;
 pub mod tester;
+mod timeouts;
 mod wire;
 
 pub use compat::{application, model};

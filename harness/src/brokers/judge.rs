@@ -20,7 +20,7 @@ use super::results::answers_its_request;
 use super::settings::limits_of;
 use super::transcript::{Facts, FailedRequest, Received, RoundTrip, Seen, Stopped, Transcript, Variables, Why};
 use super::{Case, Consent, Listener, Send, Step};
-use crate::api;
+use crate::api::{self, Waiter};
 use crate::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
 use crate::judge::Judgement;
 use crate::rows::{At, Class, EVIDENCE_KEPT, Frame, Level, Verdict};
@@ -576,20 +576,11 @@ fn frames(judge: &Judge, transcript: &Transcript) -> Vec<Frame> {
 /// Whether an unmet precondition may only be late: the broker is not ready, or a change that the step waited for has not
 /// shown. A value that is there and different means that the broker lacks a feature.
 fn is_late(step: &Step, request: &Request, answer: Option<&Answer>, mismatch: &Mismatch) -> bool {
-    const NOT_YET: [ErrorCode; 7] = [
-        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
-        ErrorCode::LEADER_NOT_AVAILABLE,
-        ErrorCode::NOT_LEADER_OR_FOLLOWER,
-        ErrorCode::REQUEST_TIMED_OUT,
-        ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
-        ErrorCode::COORDINATOR_NOT_AVAILABLE,
-        ErrorCode::NOT_COORDINATOR,
-    ];
     let is_settled = |wrong: &WrongValue| {
         let field = wrong.path.last_field();
         matches!(wrong.found, Found::One(_)) && !field.ends_with(ERROR_CODE) && !field.ends_with("Offset")
     };
-    answer.is_some_and(|answer| codes(&request.api, answer).any(|code| NOT_YET.map(i64::from).contains(&code)))
+    answer.is_some_and(|answer| codes(&request.api, answer).any(|code| Waiter::Precondition.waits_for(code)))
         || step.within_ms > 0 && !mismatch.values.iter().all(is_settled)
 }
 

@@ -65,7 +65,6 @@ use crate::peer::time_limit::Urgency;
 use crate::peer::{Broker, Login, PeerVersion};
 use crate::rows::{BROKER_GONE, Class, Done, Level, Op, Outcome, Reason, Verdict, with_retries};
 use crate::secrets::Secrets;
-use crate::wire::ANSWER;
 use crate::wire::connection::Connection;
 pub use crate::wire::sasl::MECHANISMS;
 pub use crate::wire::tls::{Options, Pem};

@@ -19,9 +19,7 @@ use crate::clients::scripted_broker::ScriptedBroker;
 use crate::peer::{self, Answer, CLOSE, OperationSupport, Said};
 use crate::rows::{Reason, Verdict};
 use crate::server::{Reply, Script};
-
-/// A client counts as hung after three times its own timeout plus this grace period.
-const HANG_GRACE: Duration = Duration::from_secs(5);
+use crate::timeouts::HANG_GRACE;
 
 /// Probing stops after this many consecutive hangs. That saves the rest of the client's timeout budget for the cases.
 const HUNG_IN_A_ROW: u32 = 3;

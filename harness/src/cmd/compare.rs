@@ -15,6 +15,7 @@ use crate::report::evidence::{brief, value_differences};
 use crate::rows::{Op, Role, kept};
 use crate::secrets::Secrets;
 use crate::session::Candidate;
+use crate::timeouts::REPLY;
 use anyhow::{anyhow, bail};
 use cases::batches::records_only;
 use codec::{AbsentFields, ApiVersion};
@@ -22,7 +23,6 @@ use serde_json::{Value as Json, json};
 use show::text::visible;
 use std::cmp::Reverse;
 use std::fmt::Write as _;
-use std::time::Duration;
 
 /// Decode the same bytes with every codec, and show which codecs disagree
 ///
@@ -54,8 +54,6 @@ pub struct Args {
     bytes: Vec<String>,
 }
 
-/// The timeout for an adapter's reply.
-const DEADLINE: Duration = Duration::from_secs(5);
 /// The maximum length of a printed result, in bytes.
 const SHOWN: usize = 200;
 
@@ -152,7 +150,7 @@ fn ask(candidate: &Candidate, case: &Vector) -> anyhow::Result<Observation> {
         return Ok(Answer::Line(reference::answer(definitions::bundled(), &request)).into());
     };
     let mut adapter = peer.launch().and_then(Adapter::start)?;
-    let answer = has(adapter.handshake()).map(|()| adapter.ask(request, DEADLINE).into());
+    let answer = has(adapter.handshake()).map(|()| adapter.ask(request, REPLY).into());
     adapter.stop();
     answer
 }

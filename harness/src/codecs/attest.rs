@@ -11,16 +11,14 @@ use crate::parallel::locked;
 use crate::peer::{self, Adapter, PeerVersion};
 use crate::progress::spinner;
 use crate::rows::{Level, Op, Outcome, Role, Verdict};
+use crate::timeouts::REPLY;
 use cases::Part;
 use codec::{ApiKey, ApiVersion, MessageKind, Protocol};
 use indicatif::{MultiProgress, ProgressBar};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
-
-/// The timeout for one request.
-const DEADLINE: Duration = Duration::from_secs(5);
+use std::time::Instant;
 
 /// An author's result for one vector.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -383,12 +381,12 @@ fn examine<'c>(
 pub(super) fn judged(protocol: &Protocol, peer: &str, adapter: &mut Adapter, case: &Vector, op: Op) -> Outcome {
     let started = Instant::now();
     let mut seen = if judge::declared(case, op, adapter.handshake()) {
-        Observation::from(adapter.ask(judge::request(case, op), DEADLINE))
+        Observation::from(adapter.ask(judge::request(case, op), REPLY))
     } else {
         Observation::Undeclared(format!("the codec does not support {} version {}", case.spec.name, case.version))
     };
     if op == Op::Encode && matches!(seen, Observation::Unsupported(_) | Observation::Undeclared(_)) {
-        let mut ask = |request: Json| Observation::from(adapter.ask(request, DEADLINE));
+        let mut ask = |request: Json| Observation::from(adapter.ask(request, REPLY));
         seen = header_in_frame(protocol, case, &mut ask).unwrap_or(seen);
     }
     judge::judge(case, op, &seen, peer, Level::Must, started.elapsed())

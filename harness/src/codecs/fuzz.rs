@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use cases::{PartLayout, batches};
 use codec::properties::{choices, seeded_value};
@@ -16,9 +16,7 @@ use crate::mutation::{self, Ask, Cause, Fault, Input, mutate, one_of, shorter, s
 use crate::peer::Handshake;
 use crate::rows::{Class, Level, Op, Verdict};
 use crate::secrets::Secrets;
-
-/// The timeout for one reply.
-const DEADLINE: Duration = Duration::from_secs(5);
+use crate::timeouts::REPLY;
 
 /// Generates inputs and judges how a codec handles them.
 pub struct Fuzzer<'h> {
@@ -78,7 +76,7 @@ impl mutation::Fuzzer for Fuzzer<'_> {
                 continue;
             }
             let started = Instant::now();
-            let seen = Observation::from(ask(judge::request(&case, op), DEADLINE));
+            let seen = Observation::from(ask(judge::request(&case, op), REPLY));
             let outcome = judge::judge(&case, op, &seen, &self.handshake.peer, Level::Must, started.elapsed());
             if matches!(outcome.verdict, Verdict::Fail | Verdict::HarnessError) {
                 // Redact first: `cause` replaces digits, after which a secret would no longer match.
@@ -148,7 +146,7 @@ mod tests {
     fn causes(fault: Option<Switch>, inputs: std::ops::Range<u64>) -> BTreeSet<Cause> {
         let handshake = Handshake::read(crate::codecs::reference::handshake(bundled())).unwrap();
         let fuzzer = Fuzzer::new(bundled(), &handshake, &|_, _| true);
-        let mut ask = |request: Json, _: Duration| answered(fault, request);
+        let mut ask = |request: Json, _: std::time::Duration| answered(fault, request);
         let inputs = inputs.filter_map(|number| fuzzer.input(number));
         inputs.filter_map(|input| fuzzer.fault(&input, &mut ask)).map(|fault| fault.cause).collect()
     }
@@ -172,7 +170,7 @@ mod tests {
     fn a_fault_is_shown_by_a_small_input() {
         let handshake = Handshake::read(crate::codecs::reference::handshake(bundled())).unwrap();
         let fuzzer = Fuzzer::new(bundled(), &handshake, &|name, _| name == "DescribeConfigsResponse");
-        let mut ask = |request: Json, _: Duration| answered(Some(Switch::NullTextEmpty), request);
+        let mut ask = |request: Json, _: std::time::Duration| answered(Some(Switch::NullTextEmpty), request);
         let found = (0..).filter_map(|number| fuzzer.fault(&fuzzer.input(number)?, &mut ask)).next().unwrap();
         let smallest = smallest_fault(&fuzzer, found, &mut ask);
         // This is enough for one resource with one config whose value is null.

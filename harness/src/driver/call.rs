@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use codec::{ApiKey, ApiVersion, EncodeErrorKind, ErrorCode};
 use messages::owned::{ApiVersionsRequest, Message as _, Request};
 
+use crate::api::Waiter;
 use crate::interrupt::{interrupted, pause};
 use crate::output::verbose;
 use crate::wire::connection::Received;
@@ -145,23 +146,11 @@ impl Error {
         if let Error::Refused(_, code) = self { Some(*code) } else { None }
     }
 
-    /// Whether the broker said that a topic, its leader or a coordinator is not ready yet. Kafka calls more codes
-    /// retriable, but those can last, and a retry would hide them.
+    /// Whether the broker said that a topic, its leader or a coordinator is not ready yet.
     pub fn is_transient(&self) -> bool {
-        const NOT_READY: [ErrorCode; 9] = [
-            ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
-            ErrorCode::UNKNOWN_TOPIC_ID,
-            ErrorCode::LEADER_NOT_AVAILABLE,
-            ErrorCode::NOT_LEADER_OR_FOLLOWER,
-            ErrorCode::REQUEST_TIMED_OUT,
-            ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
-            ErrorCode::COORDINATOR_NOT_AVAILABLE,
-            ErrorCode::NOT_COORDINATOR,
-            ErrorCode::CONCURRENT_TRANSACTIONS,
-        ];
         match self {
             Error::Call(CallError::NotSent(NotSent::Before(error))) => error.is_transient(),
-            _ => self.code().is_some_and(|code| NOT_READY.contains(&code)),
+            _ => self.code().is_some_and(|code| Waiter::Driver.waits_for(code)),
         }
     }
 

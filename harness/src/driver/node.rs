@@ -13,7 +13,7 @@ use super::consent::{self, Consent};
 use crate::api;
 use crate::interrupt::Urgency;
 use crate::output::verbose;
-use crate::wire::ANSWER;
+use crate::timeouts::ANSWER;
 use crate::wire::connection::{ANSWER_LIMIT, Connection, Received};
 use crate::wire::response::count_values;
 use crate::wire::security::Security;

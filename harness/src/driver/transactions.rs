@@ -1,7 +1,7 @@
 //! Finds transactions that are still open (KIP-664), and ends them.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use messages::owned::describe_producers_request::TopicRequest;
 use messages::owned::list_transactions_response::TransactionState;
@@ -10,11 +10,10 @@ use messages::owned::{DescribeProducersRequest, ListTransactionsRequest};
 use super::admin;
 use super::call::{Caller, Error, Route, retrying};
 use super::producer::Producer;
+use crate::timeouts::MARKERS;
 
 /// The topic of committed offsets, which all users of a cluster share.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
-/// How long a coordinator may take to write the markers of a transaction.
-pub const MARKERS: Duration = Duration::from_secs(10);
 
 /// Lists the transactional ids that a node coordinates.
 pub fn list(caller: &mut dyn Caller) -> Result<Vec<TransactionState>, Error> {

@@ -15,6 +15,7 @@ use crate::driver::{Driver, Error, Partition, admin, cluster, consumer, retrying
 use crate::interrupt::{interrupted, pause};
 use crate::peer::Launch;
 use crate::peer::process::Guarded;
+use crate::timeouts::STANDSTILL;
 
 /// The id of the only scenario of an application.
 pub(crate) const SCENARIO: &str = "survive-a-kill";
@@ -27,8 +28,6 @@ const KILLED_AT: usize = 300;
 /// How many numbers the suite writes at a time.
 const BATCH: usize = 20;
 const PARTITIONS: i32 = 2;
-/// How long the output may stand still. A streams group waits 45 s for a member that was killed.
-const PATIENCE: Duration = Duration::from_secs(90);
 /// The timeout for the suite's own requests.
 const OWN: Duration = Duration::from_secs(30);
 /// The time between two rounds of writing and reading.
@@ -40,7 +39,7 @@ pub(crate) enum Trouble {
     /// With the last line of its output that starts with a word, so not a line of a stack trace.
     #[error("{0}")]
     Exited(String),
-    #[error("its output stood still for {} s, with {}", PATIENCE.as_secs(), counted(*.0, "record"))]
+    #[error("its output stood still for {} s, with {}", STANDSTILL.as_secs(), counted(*.0, "record"))]
     Stalled(usize),
     #[error("{0}")]
     Wrong(String),
@@ -116,7 +115,7 @@ impl Trial<'_> {
             }
             if moved.0 != topics.output.numbers() {
                 moved = (topics.output.numbers(), Instant::now());
-            } else if moved.1.elapsed() > PATIENCE {
+            } else if moved.1.elapsed() > STANDSTILL {
                 return Err(Trouble::Stalled(moved.0));
             }
         }

@@ -19,9 +19,8 @@ use crate::parallel::locked;
 use crate::peer::{Adapter, CLOSE, PeerVersion, known_failure};
 use crate::proxy::text::{is_marked, lines};
 use crate::proxy::{Event, What};
+use crate::timeouts::HANG_GRACE;
 
-/// A client counts as hung if it does not reply within three times its timeout plus this margin.
-const SPARE: Duration = Duration::from_secs(5);
 /// The maximum number of events kept for each scenario.
 const EVENTS: usize = 2_000;
 
@@ -71,7 +70,7 @@ impl ClientTrial<'_> {
                 Ok(adapter) => adapter,
                 Err(error) => return Shown::Lost(format!("{error:#}")),
             };
-            let answer = adapter.ask(message.into(), Duration::from_millis(3 * limit) + SPARE);
+            let answer = adapter.ask(message.into(), Duration::from_millis(3 * limit) + HANG_GRACE);
             locked(&idle).push(adapter);
             let shown = Shown::of(&answer);
             ended.fetch_or(matches!(shown, Shown::Lost(_)), Ordering::Relaxed);

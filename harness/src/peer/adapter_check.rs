@@ -2,14 +2,11 @@
 
 use super::{Adapter, Answer, Handshake, Said, broke_protocol};
 use crate::pattern::nearest;
+use crate::timeouts::REPLY;
 use codec::{Layout, MessageKind, Protocol};
 use serde_json::{Value as Json, json};
 use show::text::visible_line;
 use std::sync::Arc;
-use std::time::Duration;
-
-/// The timeout for one reply.
-const DEADLINE: Duration = Duration::from_secs(5);
 
 /// Returns a note if the handshake names messages that have no definition, for example because of a typo.
 pub fn without_definition(handshake: &Handshake, protocol: &Protocol) -> Option<String> {
@@ -27,7 +24,7 @@ pub fn without_definition(handshake: &Handshake, protocol: &Protocol) -> Option<
 /// An adapter must answer `unsupported` to an unknown message, and must not echo requests or bytes.
 pub fn check_adapter(protocol: &Protocol, adapter: &mut Adapter) -> anyhow::Result<()> {
     let request = json!({ "op": "decode", "message": "NoSuchMessage", "version": 0, "part": "body", "bytes": "00" });
-    match adapter.ask(request, DEADLINE) {
+    match adapter.ask(request, REPLY) {
         Answer::Line(line) if line.get("op").is_some() => anyhow::bail!("the adapter echoes its requests"),
         Answer::Line(line) => match Said::of(&line) {
             Ok(Said::Unsupported(_)) => {}
@@ -43,7 +40,7 @@ pub fn check_adapter(protocol: &Protocol, adapter: &mut Adapter) -> anyhow::Resu
     let Some((layout, cut)) = cut_message(protocol, adapter.handshake()) else { return Ok(()) };
     let (message, version) = (&*layout.spec().name, layout.version().0);
     let request = json!({ "op": "recode", "message": message, "version": version, "part": "body", "bytes": cut });
-    if let Answer::Line(line) = adapter.ask(request, DEADLINE)
+    if let Answer::Line(line) = adapter.ask(request, REPLY)
         && line.get("bytes").and_then(Json::as_str).is_some_and(|bytes| bytes.eq_ignore_ascii_case(&cut))
     {
         anyhow::bail!(

@@ -7,12 +7,10 @@ use crate::codecs::{Vector, reference};
 use crate::parallel::in_parts;
 use crate::peer::{self, Adapter, Answer, Handshake, Launch};
 use crate::rows::{Done, Role};
+use crate::timeouts::REPLY;
 use indicatif::ProgressBar;
 use serde_json::Value as Json;
 use std::time::{Duration, Instant};
-
-/// The timeout of one codec case.
-const CASE_DEADLINE: Duration = Duration::from_secs(5);
 
 impl Session<'_> {
     pub(super) fn vectors(&self) -> impl Iterator<Item = &Vector> {
@@ -47,7 +45,7 @@ impl Session<'_> {
             let mut adapter = self.start(&launch, Role::Codec)?;
             let handshake = adapter.handshake().clone();
             let cases = self.vectors().skip(part).step_by(processes);
-            let mut ask = |request| self.ask(name, &mut adapter, request, CASE_DEADLINE);
+            let mut ask = |request| self.ask(name, &mut adapter, request, REPLY);
             self.judge_vectors(name, &handshake, cases, &mut ask, bar);
             let given_up = adapter.given_up().map(one_line);
             adapter.stop();

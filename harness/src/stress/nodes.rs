@@ -15,12 +15,11 @@ use crate::history::event::Op;
 use crate::history::workload::{SUITE, Stage};
 use crate::peer::control::{Control, NodeAddress, Outage};
 use crate::rows::word;
+use crate::timeouts::RECOVERY;
 use crate::{interrupt, output};
 
 /// The file that has the command which ends the current outage, in case the suite is killed.
 const UNHEALED: &str = "unhealed.txt";
-/// How long a cluster may take to be whole again.
-const RECOVERY: Duration = Duration::from_secs(300);
 
 pub struct Nodes<'n> {
     entry: &'n Entry,

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::ANSWER;
 use super::frame::{self, NoFrame};
 use super::stream::{Stream, is_pause};
 use crate::interrupt::{HEARD, Urgency};
+use crate::timeouts::ANSWER;
 
 /// The maximum response size, 16 MiB. A thousand configs with documentation need far less.
 pub(crate) const ANSWER_LIMIT: usize = 16 * 1024 * 1024;

@@ -10,8 +10,3 @@ pub mod security;
 mod stream;
 pub mod tls;
 pub mod watch;
-
-use std::time::Duration;
-
-/// How long a broker may take to accept a connection, or to answer. An API may have its own limit in `apis.toml`.
-pub const ANSWER: Duration = Duration::from_secs(5);

@@ -11,10 +11,10 @@ use messages::owned::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use serde::Deserialize;
 
 use self::scram::{Scram, ScramError};
-use super::ANSWER;
 use super::connection::{Connection, Received};
 use super::header::Header;
 use crate::output::cut;
+use crate::timeouts::ANSWER;
 
 /// The supported mechanisms.
 pub const MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];

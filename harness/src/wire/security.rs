@@ -4,7 +4,6 @@ use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use super::ANSWER;
 use super::connection::Connection;
 use super::sasl::{self, Login, LoginError};
 use super::stream::Stream;
@@ -13,6 +12,7 @@ use super::watch::Watch;
 use crate::interrupt::{Urgency, interrupted};
 use crate::output::verbose;
 use crate::secrets::Secrets;
+use crate::timeouts::ANSWER;
 
 /// The timeout of one connection attempt, which cannot be interrupted.
 const ATTEMPT: Duration = Duration::from_secs(2);

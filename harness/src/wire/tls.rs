@@ -12,11 +12,11 @@ use anyhow::anyhow;
 use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ClientConfig, ClientConnection, StreamOwned};
 
-use super::ANSWER;
 use super::sasl::Login;
 use super::stream::{Stream, Timed, is_pause};
 use crate::files;
 use crate::interrupt::{HEARD, Urgency};
+use crate::timeouts::ANSWER;
 
 /// Certificates or a key in PEM form.
 #[derive(Clone)]

@@ -17,12 +17,8 @@ use crate::driver::{Caller, Driver, Error, Node};
 use crate::interrupt::{Urgency, interrupted, pause};
 use crate::peer::control::{NodeAddress, Outage};
 use crate::rows::Verdict;
+use crate::timeouts::{FAILOVER, MOVE};
 use crate::wire::connection::Connection;
-
-/// How long a cluster may take to replace a node, or to take it back.
-const FAILOVER: Duration = Duration::from_secs(90);
-/// How long a leader may take to move.
-const MOVE: Duration = Duration::from_secs(10);
 
 impl LiveBroker<'_> {
     /// The broker under test and the next nodes.

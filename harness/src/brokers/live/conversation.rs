@@ -14,9 +14,8 @@ use super::own_request::{
 };
 use super::owner_configs::altered;
 use super::patience::{Patience, Pending, Wait};
-use super::propagation::VISIBLE;
-use super::retry::{LONGEST_THROTTLE, THROTTLED, Transient, is_retriable, throttle_of};
-use super::{ANSWER, LiveBroker, scratch_prefix, timeout_for};
+use super::retry::{THROTTLED, Transient, is_retriable, throttle_of};
+use super::{LiveBroker, scratch_prefix, timeout_for};
 use crate::api;
 use crate::brokers::environment::names;
 use crate::brokers::evidence::{known_secrets, shows_secret, unreadable};
@@ -34,11 +33,10 @@ use crate::peer::control::NodeAddress;
 use crate::peer::time_limit::{Urgency, pause};
 use crate::rows::Verdict;
 use crate::secrets::Secrets;
+use crate::timeouts::{ANSWER, LONGEST_THROTTLE, SILENCE, VISIBLE};
 use crate::wire::connection::Connection;
 use crate::wire::sasl::Tokens;
 
-/// How long the broker must stay silent if a step expects silence.
-const SILENCE: Duration = Duration::from_millis(300);
 /// How long to wait for unsolicited bytes after the last step.
 const LAST_LOOK: Duration = Duration::from_millis(3);
 

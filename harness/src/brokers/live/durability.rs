@@ -15,11 +15,10 @@ use crate::history::workload::{SUITE, Settings, Stage, Workload};
 use crate::history::{self, Log};
 use crate::interrupt::interrupted;
 use crate::rows::{Peer, Role, Run, Verdict};
+use crate::timeouts::RESTART;
 
 /// The records that all producers together send in a second.
 const RATE: u64 = 4000;
-/// How long a restarted broker may take to accept records again.
-const RECOVERY: Duration = Duration::from_secs(90);
 
 /// The result of a durability test.
 #[derive(Debug)]
@@ -54,7 +53,7 @@ pub(crate) fn durability_with_history(
     let consents = [Consent::Describe, Consent::Writes];
     let connect =
         || Driver::new(vec![Node::new(target.addresses.clone(), target.access.security.clone(), consents.into())]);
-    let settings = Settings { parts: [Part::Produce].into(), ..Settings::new(topic, seed, RATE, RECOVERY) };
+    let settings = Settings { parts: [Part::Produce].into(), ..Settings::new(topic, seed, RATE, RESTART) };
     let workload =
         Workload::prepare(settings, &mut connect()).map_err(|error| anyhow!("{}: {error:#}", target.peer))?;
     let mut killed = Ok(());
@@ -91,7 +90,7 @@ fn kill_repeatedly(stage: &Stage, kills: u32, kill: &mut dyn FnMut() -> anyhow::
         let (before, began) = (stage.acknowledged(), Instant::now());
         while stage.acknowledged().iter().zip(&before).any(|(now, before)| now == before) {
             stage.sleep(Duration::from_millis(5));
-            if stage.is_over() || began.elapsed() > RECOVERY {
+            if stage.is_over() || began.elapsed() > RESTART {
                 return Ok(());
             }
         }

@@ -10,7 +10,6 @@ use serde_json::json;
 use super::LiveBroker;
 use super::conversation::CaseRun;
 use super::own_request::{DESCRIBE_CONFIGS, JOIN_GROUP, LIST_OFFSETS, PRODUCE, unsent};
-use super::propagation::VISIBLE;
 use super::retry::is_retriable;
 use super::settings::TOPIC;
 use crate::api::Blocker;
@@ -22,9 +21,7 @@ use crate::brokers::{
 use crate::driver::group::Member;
 use crate::driver::{Caller, Error, Partition, Route, admin, producer, retrying};
 use crate::interrupt::{interrupted, pause};
-
-/// The timeout for a broker's first group, for which the broker has to create its internal topic.
-const COORDINATOR: Duration = Duration::from_secs(20);
+use crate::timeouts::{COORDINATOR, VISIBLE};
 
 impl LiveBroker<'_> {
     /// Returns the member that cases share, or creates one in a group whose name starts with `prefix`. They share it

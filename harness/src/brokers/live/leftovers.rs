@@ -17,9 +17,10 @@ use super::scratch::{Kind, Listing, Scratch, run_of, summary};
 use crate::brokers::Consent;
 use crate::driver::admin;
 use crate::driver::group::Member;
-use crate::driver::transactions::{self, MARKERS, OFFSETS_TOPIC};
+use crate::driver::transactions::{self, OFFSETS_TOPIC};
 use crate::interrupt::pause;
 use crate::rows::NOT_RESTORED;
+use crate::timeouts::MARKERS;
 
 /// A run without a local journal belongs to another machine. It is assumed to have ended after this time.
 const LONGEST_RUN: Duration = Duration::from_secs(24 * 60 * 60);

@@ -8,12 +8,12 @@ use messages::owned::*;
 use serde_json::Value as Json;
 
 use super::conversation::CaseRun;
-use super::propagation::VISIBLE;
 use super::settings::TOPIC;
 use crate::brokers::transcript::{Stopped, Why};
 use crate::brokers::{Send, Step};
 use crate::driver::{Error, admin, retrying};
 use crate::rows::Verdict;
+use crate::timeouts::VISIBLE;
 
 /// The APIs whose responses depend on how many partitions a topic has.
 const COUNT_PARTITIONS: [&str; 6] = [

@@ -14,10 +14,10 @@ use serde_json::Value as Json;
 use super::LiveBroker;
 use super::journal::{Change, SET};
 use super::own_request::INCREMENTAL_ALTER_CONFIGS;
-use super::propagation::VISIBLE;
 use crate::brokers::checks::{BROKER, BROKER_LOGGER, TOPIC};
 use crate::brokers::message::Request;
 use crate::driver::{Error, admin};
+use crate::timeouts::VISIBLE;
 
 /// The sources from which a broker inherits a config: the cluster-wide default, the file, and the built-in default.
 const INHERITED: [i8; 3] = [3, 4, DEFAULT_CONFIG];

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// How long a response may contradict itself while a change of configs propagates inside the broker.
-const SETTLED: Duration = Duration::from_millis(500);
+use crate::timeouts::SETTLED;
+
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 const LONGEST_PAUSE: Duration = Duration::from_millis(50);
 

@@ -1,6 +1,6 @@
 //! Brings a case's partitions to the node under test, in a cluster that has put them elsewhere.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::anyhow;
 use messages::owned::{CreatePartitionsRequest, CreateTopicsRequest, OffsetForLeaderEpochRequest, Request as _};
@@ -8,9 +8,7 @@ use messages::owned::{CreatePartitionsRequest, CreateTopicsRequest, OffsetForLea
 use super::conversation::CaseRun;
 use crate::brokers::Send;
 use crate::driver::{Partition, admin, cluster};
-
-/// How long the leader of one partition may take to move.
-const MOVE: Duration = Duration::from_secs(10);
+use crate::timeouts::MOVE;
 
 impl CaseRun<'_, '_> {
     /// Lets the node under test lead the partitions of a topic. A topic that Metadata does not list yet stays as it is.

@@ -14,9 +14,9 @@ use crate::brokers::transcript::{After, FailedRequest, Presence, Why};
 use crate::driver::admin;
 use crate::interrupt::interrupted;
 use crate::peer::time_limit::pause;
+use crate::timeouts::UNRESPONSIVE;
 
-/// The retry period and the minimum number of attempts for an unresponsive broker, which may only be slow.
-const TIMEOUT: Duration = Duration::from_secs(4);
+/// The minimum number of attempts for an unresponsive broker.
 const ATTEMPTS: usize = 3;
 /// The number of requests for the memory baseline: about as many as the largest case sends.
 const WELL_FORMED: usize = 500;
@@ -34,7 +34,7 @@ impl LiveBroker<'_> {
     pub(crate) fn presence(&self) -> Presence {
         let request =
             || self.encoded(API_VERSIONS, ApiVersion(0), &json!({})).expect("ApiVersions version 0 is defined");
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = Instant::now() + UNRESPONSIVE;
         let (mut between, mut refused) = (Duration::from_millis(50), 0);
         for attempt in 1.. {
             match self.round_trip(request()) {

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use codec::ApiVersion;
 
-/// The time that a change may take to become visible.
-pub(super) const VISIBLE: Duration = Duration::from_secs(5);
+use crate::timeouts::VISIBLE;
+
 /// A shortened wait lasts at least this long, and at least [`MARGIN`] times the longest delay seen.
 const SHORTEST: Duration = Duration::from_millis(400);
 const MARGIN: u32 = 4;

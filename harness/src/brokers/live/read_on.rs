@@ -8,6 +8,7 @@ use super::own_request::FETCH;
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::transcript::Received;
 use crate::interrupt::Urgency;
+use crate::timeouts::ANSWER;
 use crate::wire::frame::sized;
 use crate::wire::header::Header;
 
@@ -60,7 +61,7 @@ impl LiveBroker<'_> {
         for _ in 0..TIMES {
             asked.topics[0].partitions[0].fetch_offset = behind(all).filter(|next| *next < end)?;
             connection.send(&header.request(&asked.encode(version).ok()?));
-            let Received::Frame(frame) = connection.receive(super::ANSWER) else { return None };
+            let Received::Frame(frame) = connection.receive(ANSWER) else { return None };
             let mut more = read(&frame)?;
             self.quirks.throttles.update(|count| count + u64::from(more.throttle_time_ms > 0));
             all.append(records(&mut more).filter(|more| !more.is_empty())?);

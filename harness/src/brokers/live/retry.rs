@@ -3,17 +3,13 @@
 use std::time::{Duration, Instant};
 
 use super::LiveBroker;
-use super::propagation::VISIBLE;
-use crate::api;
+use crate::api::{self, Waiter};
 use crate::brokers::message::Answer;
 use crate::brokers::{Case, Consent};
 use crate::case::expect::{Expect, Matcher};
 use crate::driver::consent;
+use crate::timeouts::{READY, VISIBLE};
 
-/// How long a broker may take to learn its leaders and coordinators.
-const READY: Duration = Duration::from_secs(10);
-/// The longest throttle time that a case waits for.
-pub(super) const LONGEST_THROTTLE: Duration = Duration::from_secs(1);
 const THROTTLE_TIME: &str = "ThrottleTimeMs";
 
 /// The reason for skipping a case that a quota disturbed.
@@ -40,17 +36,9 @@ impl Transient {
     }
 }
 
-/// Whether an error code is that of a leader or coordinator that is unavailable, loading, or on another broker.
-fn is_not_ready(code: i64) -> bool {
-    use codec::ErrorCode as Code;
-    let leaders = [Code::LEADER_NOT_AVAILABLE, Code::NOT_LEADER_OR_FOLLOWER];
-    let coordinators = [Code::COORDINATOR_LOAD_IN_PROGRESS, Code::COORDINATOR_NOT_AVAILABLE, Code::NOT_COORDINATOR];
-    leaders.into_iter().chain(coordinators).any(|one| i64::from(one) == code)
-}
-
 /// Whether a client retries this error of an API.
 pub(super) fn is_retriable(api: &str, code: i64) -> bool {
-    is_not_ready(code) || api::named(api).is_some_and(|facts| facts.retriable.contains(&code))
+    Waiter::Step.waits_for(code) || api::named(api).is_some_and(|facts| facts.retriable.contains(&code))
 }
 
 /// How long the broker asks the client to wait (KIP-219).
@@ -78,7 +66,7 @@ impl LiveBroker<'_> {
     /// Whether to try again after a retriable error. If an error outlasts its time once, later cases do not wait for it.
     pub(super) fn waits_out(&self, api: &str, code: i64, began: Instant) -> bool {
         let error = (api.to_owned(), code);
-        if began.elapsed() >= if is_not_ready(code) { READY } else { VISIBLE } {
+        if began.elapsed() >= if Waiter::Step.waits_for(code) { READY } else { VISIBLE } {
             self.quirks.never_ready.borrow_mut().insert(error.clone());
         }
         let waits = !self.quirks.never_ready.borrow().contains(&error);

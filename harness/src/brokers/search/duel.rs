@@ -11,7 +11,7 @@ use super::difference::{Difference, Found, in_views};
 use super::sequences::saved::{TIMES, WHEN};
 use super::sequences::view::{Names, level};
 use super::sequences::{AT_ONCE_MS, CLEANER, Common, DEADLINE_MS, Move, Sequence, Timing, VERSION};
-use crate::api;
+use crate::api::{self, Waiter};
 use crate::brokers::Case;
 use crate::brokers::live::LiveBroker;
 use crate::brokers::live::conversation::CaseRun;
@@ -22,9 +22,7 @@ use crate::case::expect::Datum;
 use crate::interrupt::{Urgency, interrupted, pause};
 use crate::wire::connection::Connection;
 
-/// A client sends the request again after these, and nothing has happened.
-const NOT_YET: [ErrorCode; 3] =
-    [ErrorCode::COORDINATOR_LOAD_IN_PROGRESS, ErrorCode::COORDINATOR_NOT_AVAILABLE, ErrorCode::CONCURRENT_TRANSACTIONS];
+/// How long a request is repeated while the broker is not ready for it.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// An API, its error codes, and the state in which it returned them.
@@ -247,7 +245,7 @@ impl Player<'_, '_> {
         let (protocol, began) = (self.run.broker.protocol, Instant::now());
         let is_not_yet = |received: &Received| {
             let Received::Frame(frame) = received else { return false };
-            let is_waited = |code| NOT_YET.iter().any(|one| i64::from(*one) == code);
+            let is_waited = |code| Waiter::Sequence.waits_for(code);
             Answer::read(protocol, request, frame)
                 .is_ok_and(|answer| crate::brokers::judge::codes(asked.api, &answer).any(is_waited))
         };

@@ -11,12 +11,12 @@ use serde_json::Value as Json;
 
 use super::plan::{Due, Plan, Step};
 use super::record::{Event, Ran, Record};
-use super::run::{LONG_PATIENCE, PATIENCE};
 use super::{SessionCase, partitioner};
 use crate::judge::Judgement;
 use crate::peer::session::NoValue;
 use crate::peer::{self, Answer};
 use crate::rows::{Class, Level, Reason, Verdict};
+use crate::timeouts::{LONG_PATIENCE, PATIENCE};
 
 /// A deviation, and the index of the event at which it shows.
 struct Wrong {

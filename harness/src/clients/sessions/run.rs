@@ -16,7 +16,6 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value as Json, json};
 
 use self::patience::METADATA_AGE_MS;
-pub use self::patience::{LONG_PATIENCE, PATIENCE};
 use super::SessionCase;
 use super::plan::{Plan, Step, Who};
 use super::record::{Event, Ran, Record};
@@ -31,6 +30,7 @@ use crate::rows::{Level, Verdict};
 use crate::server::model::login::{PASSWORD, Sasl, USER};
 use crate::server::model::{self, Change, Stored};
 use crate::server::{Script, Server};
+use crate::timeouts::PATIENCE;
 
 /// The pause before a call is repeated.
 const BACKOFF: Duration = Duration::from_millis(50);

@@ -13,12 +13,9 @@ use crate::clients::sessions::record::Event;
 use crate::interrupt::pause;
 use crate::peer::session::{Polled, Rebalance};
 use crate::server::model::{Standing, Stored};
+use crate::timeouts::{BACKGROUND, REPLAY};
 
 const POLL_MS: u64 = 200;
-/// How long the suite waits for a request that a client sends in the background, if it sends it at all.
-const BACKGROUND: Duration = Duration::from_secs(4);
-/// How long the suite waits for a member to redeliver uncommitted records after a rebalance.
-const REPLAY: Duration = Duration::from_secs(2);
 /// No case has so many records, so a client that returns more repeats them.
 const MOST_RECORDS: usize = 2_000;
 

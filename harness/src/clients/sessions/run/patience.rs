@@ -9,14 +9,11 @@ use super::{Over, Player};
 use crate::clients::sessions::record::Event;
 use crate::clients::sessions::trap::{Effect, Lasts, Trap};
 use crate::peer::Answer;
+use crate::timeouts::{LONG_PATIENCE, PATIENCE};
 
-/// How long the suite waits for a call, or for a consumer to make progress. A lost JoinGroup costs Java 11 s.
-pub const PATIENCE: Duration = Duration::from_secs(15);
-/// The same, once a stall no longer changes the verdict.
+/// How long the suite waits once a stall no longer changes the verdict.
 pub const SHORT_PATIENCE: Duration = Duration::from_secs(2);
-/// The same in the second try. It outlasts the usual request timeout of 30 s, and the session timeout of 45 s.
-pub const LONG_PATIENCE: Duration = Duration::from_secs(60);
-/// The age of metadata in that try. A client that waits for this refresh is too late for `PATIENCE`, but is not stuck.
+/// The age of metadata in the second try. A client that waits for this refresh is too late for `PATIENCE`, but is not stuck.
 pub const METADATA_AGE_MS: u64 = 25_000;
 
 impl Player<'_> {

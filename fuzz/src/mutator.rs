@@ -5,7 +5,7 @@
 
 use crate::MESSAGES;
 use codec::properties::{arbitrary_value, choices};
-use codec::{Node, Tree, Value};
+use codec::{Layout, Node, Tree, Value, WireType};
 
 /// The size of the bytes that select a message: kind, API key and version.
 const SELECTOR: usize = 4;
@@ -76,7 +76,7 @@ impl Mutator<'_> {
         let Some((layout, _)) = MESSAGES.named(&self.input) else { return };
         let mut tree = Tree::new();
         let _ = codec::decode_into(layout, &self.input, SELECTOR, &mut tree);
-        let index = self.below(tree.nodes().len());
+        let index = self.choose_node(layout, tree.nodes());
         let node = tree.nodes()[index];
         let start = node.start as usize;
         let end = node.end as usize;
@@ -92,6 +92,18 @@ impl Mutator<'_> {
             6 => self.input[at] = self.below(self.input.len().min(0x80)) as u8,
             _ => self.repeat(tree.nodes(), index),
         }
+    }
+
+    /// Few messages have tagged fields or nullable structs, so those get half of their message's damage.
+    fn choose_node(&mut self, layout: &Layout, nodes: &[Node]) -> usize {
+        let is_rare = |index: &usize| {
+            let field = layout.fields().get(usize::from(nodes[*index].field));
+            field.is_some_and(|field| {
+                field.tag.is_some() || matches!(field.wire, WireType::Struct { nullable: true, .. })
+            })
+        };
+        let rare: Vec<usize> = (0..nodes.len()).filter(is_rare).collect();
+        if rare.is_empty() || self.below(2) == 0 { self.below(nodes.len()) } else { self.one_of(&rare) }
     }
 
     /// Returns a number near 0, near a power of two, or near the number of bytes after `at`.

@@ -1,10 +1,15 @@
 //! The rows of `interop.jsonl`.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
+use codec::ApiVersion;
 use serde::{Deserialize, Serialize};
 
 use super::{Scenario, ScenarioResult};
+use crate::judge::{Judgement, Subject, outcome_of};
+use crate::rows::attempts::{self, Attempt, Ran};
+use crate::rows::{Level, Op, Role, Verdict};
 
 /// The first row, with the suite as the client. A scenario that does not work here is skipped for all clients.
 pub const SUITE: &str = "the suite itself";
@@ -52,6 +57,39 @@ pub struct Tried {
     pub flaky: Option<String>,
 }
 
+impl Tried {
+    /// This result as an attempt of a check. Either side may have been late, so the rules are those for a broker.
+    fn attempt(&self, ran: Ran) -> Attempt {
+        let judgement = match &self.came {
+            ScenarioResult::Works => Judgement::pass(),
+            ScenarioResult::Lacks(why) => Judgement::of(Verdict::Unsupported, why),
+            ScenarioResult::Fails(what) => Judgement::of(Verdict::Fail, what),
+            ScenarioResult::NotRun(why) => Judgement::of(Verdict::NotRun, why),
+        };
+        let subject = Subject {
+            role: Role::Broker,
+            case: self.id.clone(),
+            api: String::new(),
+            message: String::new(),
+            version: ApiVersion(0),
+            op: Op::Drive,
+            level: Level::Must,
+        };
+        Attempt { outcome: outcome_of(subject, "", judgement, Level::Must, Duration::ZERO), ran, is_lost: false }
+    }
+
+    /// Whether this first attempt, beside other clients, calls for a second one.
+    pub(super) fn needs_retry(&self) -> bool {
+        self.known.is_none() && attempts::next(&[self.attempt(Ran::InParallel)]).is_some()
+    }
+
+    /// Adds up a first attempt and this retry.
+    pub(super) fn after(self, first: &Tried) -> Tried {
+        let settled = attempts::settle(&[first.attempt(Ran::InParallel), self.attempt(Ran::Alone)]);
+        Tried { flaky: settled.first.and_then(|first| first.detail), ..self }
+    }
+}
+
 impl Pair {
     /// The failed scenarios, each with its reason.
     pub fn failures(&self) -> impl Iterator<Item = (&Tried, &str)> {
@@ -63,8 +101,7 @@ impl Pair {
 
     /// Whether any of `scenarios` has not run, or went wrong without being a known deviation.
     pub fn lacks_result_of(&self, scenarios: &[&Scenario]) -> bool {
-        let is_settled = |tried: &Tried| !tried.came.may_be_chance() || tried.known.is_some();
-        let has = |scenario: &&&Scenario| self.scenarios.iter().any(|one| one.id == scenario.id && is_settled(one));
+        let has = |scenario: &&&Scenario| self.scenarios.iter().any(|one| one.id == scenario.id && !one.needs_retry());
         self.not_run.is_none() && scenarios.iter().filter(has).count() < scenarios.len()
     }
 
@@ -79,5 +116,29 @@ impl Pair {
     /// Whether the pair, or one of its scenarios, did not run.
     pub fn is_incomplete(&self) -> bool {
         self.not_run.is_some() || self.unjudged().next().is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ScenarioResult::{Fails, Lacks, NotRun, Works};
+
+    #[test]
+    fn a_retry_does_not_hide_the_first_failure() {
+        let tried = |came| Tried { came, ..Tried::default() };
+        let text = str::to_owned;
+        assert!(!tried(Works).needs_retry() && !tried(Lacks(text("a"))).needs_retry());
+        for (first, second, flaky) in [
+            (Fails(text("a")), Works, Some("a")),
+            (Fails(text("a")), Lacks(text("b")), Some("a")),
+            (Fails(text("a")), Fails(text("b")), None),
+            (NotRun(text("a")), Works, None),
+        ] {
+            let first = tried(first);
+            assert!(first.needs_retry());
+            let settled = tried(second.clone()).after(&first);
+            assert_eq!((settled.came, settled.flaky.as_deref()), (second, flaky));
+        }
     }
 }

@@ -58,20 +58,28 @@ pub(crate) fn column(
     };
     let run = scratch_prefix(target.run_id.as_deref(), [0; 6]);
     let try_own = |(scenario, tried): &mut (&Scenario, &mut Tried)| {
-        let came = connect().map(|broker| {
-            twice(|again| {
-                let topic = &format!("{run}-suite{again}-{}", scenario.id);
-                bundled().run_control(scenario, &Meeting { broker: &broker, topic, drive: &suite, restart: &restart })
-            })
-        });
-        tried.came = match came {
-            // This failure concerns only the broker, so it is left to the broker cases.
-            Ok(ScenarioResult::Fails(what)) => ScenarioResult::Lacks(what),
-            // The suite controls the settings of a broker that it started, so no user can remove the obstacle.
-            Ok(ScenarioResult::NotRun(what)) if peer.is_some() && !interrupted() => ScenarioResult::Lacks(what),
-            Ok(came) => came,
-            Err(unreachable) => ScenarioResult::NotRun(unreachable.to_string()),
+        let broker = match connect() {
+            Ok(broker) => broker,
+            Err(unreachable) => {
+                tried.came = ScenarioResult::NotRun(unreachable.to_string());
+                return;
+            }
         };
+        let attempt = |again: &str| {
+            let topic = &format!("{run}-suite{again}-{}", scenario.id);
+            let meeting = Meeting { broker: &broker, topic, drive: &suite, restart: &restart };
+            Tried { id: scenario.id.clone(), came: bundled().run_control(scenario, &meeting), ..Tried::default() }
+        };
+        let first = attempt("");
+        let settled = if first.needs_retry() && !interrupted() { attempt("-again").after(&first) } else { first };
+        let came = match settled.came {
+            // This failure concerns only the broker, so it is left to the broker cases.
+            ScenarioResult::Fails(what) => ScenarioResult::Lacks(what),
+            // The suite controls the settings of a broker that it started, so no user can remove the obstacle.
+            ScenarioResult::NotRun(what) if peer.is_some() && !interrupted() => ScenarioResult::Lacks(what),
+            came => came,
+        };
+        **tried = Tried { came, ..settled };
     };
     let pair = |client: &str| Pair { client: client.to_owned(), broker: name.to_owned(), ..Pair::default() };
     let mut pairs: Vec<Pair> = clients.iter().map(|client| pair(&client.name())).collect();
@@ -142,12 +150,4 @@ fn each<T: Send>(all: Vec<T>, at_once: usize, call: impl Fn(T) + Sync) {
             call(one);
         }
     });
-}
-
-/// Runs a scenario, and retries it once if machine load may have caused a failure.
-fn twice(mut run: impl FnMut(&str) -> ScenarioResult) -> ScenarioResult {
-    match run("") {
-        came if came.may_be_chance() && !interrupted() => run("-again"),
-        came => came,
-    }
 }

@@ -109,10 +109,7 @@ impl ClientTrial<'_> {
                     if let (Some(capture), None) = (&earlier.capture, &tried.capture) {
                         fs::remove_file(self.out.join(capture))?;
                     }
-                    if let (ScenarioResult::Fails(what), ScenarioResult::Works) = (&earlier.came, &tried.came) {
-                        tried.flaky = Some(what.clone());
-                    }
-                    *earlier = tried;
+                    *earlier = tried.after(earlier);
                 }
                 None => pair.scenarios.push(tried),
             }

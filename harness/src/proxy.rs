@@ -343,8 +343,8 @@ impl Shared {
             let conversation = locked(&connection.conversation);
             let (unanswered, mut excuse) = (conversation.unanswered(), conversation.reason_to_close());
             drop(conversation);
-            if (cut > 0 || unanswered.is_some()) && excuse.is_none() && !stays_up(broker_address) {
-                excuse = Some("the broker has stopped");
+            if (cut > 0 || unanswered.is_some()) && excuse.is_none() {
+                excuse = self.why_unreachable(upstream, broker_address);
             }
             let judged = |remark: Remark| excuse.into_iter().fold(remark, Remark::excused);
             if cut > 0 {
@@ -358,6 +358,15 @@ impl Shared {
             };
             event(What::Closed, unanswered.map(remark).map(judged).into_iter().collect());
         });
+    }
+
+    /// Says why a new connection would not get through either. A closed connection is then no fault of the broker.
+    fn why_unreachable(&self, (host, port): &(String, u16), address: SocketAddr) -> Option<&'static str> {
+        if !stays_up(address) {
+            return Some("the broker has stopped");
+        }
+        let is_locked_out = !self.access.is_open() && self.access.tunnel(self.protocol, host, *port).is_err();
+        is_locked_out.then_some("the proxy can no longer log in")
     }
 
     /// Returns the bytes of a frame with secrets redacted.

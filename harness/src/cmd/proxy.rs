@@ -39,7 +39,7 @@ Examples:
   kafka-conform proxy --upstream broker:9092 --listen 127.0.0.1:19092 --show --pcap trace.pcap
   kafka-conform decode @trace.pcap --format list
 
-Exit codes: 0 no deviation; 1 at least one; 2 usage error; 3 the proxy checked no message, or cannot listen or \
+Exit codes: 0 no deviation; 1 at least one; 2 usage error; 3 the proxy checked no response, lost its login, or cannot listen or \
 write its output."
 )]
 pub struct Args {
@@ -88,10 +88,18 @@ pub fn run(args: Args) -> CommandResult {
     // Sending fails during shutdown, when the receiver is gone.
     let listener = Box::new(move |event| drop(sender.send(event)));
     let keeps_frames = args.show || file.is_some();
+    let watch = access.security.watch.clone();
     let proxy = Proxy::start_with(access, definitions::bundled(), (&host, port), args.listen, keeps_frames, listener);
     let proxy = proxy.map_err(|error| anyhow::anyhow!("cannot listen on {}: {error}", args.listen))?;
     output::result(&format!("{}\n", proxy.address()), || json!({ "type": "listening", "address": proxy.address() }))?;
-    let mut log = Log { shows: args.show, file, checked: 0, requests: BTreeMap::new(), remarks: BTreeMap::new() };
+    let mut log = Log {
+        shows: args.show,
+        file,
+        checked: 0,
+        has_response: false,
+        requests: BTreeMap::new(),
+        remarks: BTreeMap::new(),
+    };
     let mut told = BTreeSet::new();
     while !interrupted() {
         for (address, (host, port)) in proxy.further_nodes().into_iter().filter(|(address, _)| told.insert(*address)) {
@@ -108,7 +116,11 @@ pub fn run(args: Args) -> CommandResult {
     output::result(&log.summary(), || json!({ "type": "summary", "checked": log.checked, "requests": log.requests }))?;
     let mut ending = Ending::default();
     ending.has_findings = log.remarks.keys().any(|(deviates, ..)| *deviates);
+    if let Some(why) = watch.failed_login() {
+        ending.stop(why);
+    }
     ending.require(log.checked > 0, "nothing was judged: the proxy checked no message; connect a client without TLS");
+    ending.require(log.has_response, "the broker answered no request");
     ending.exit_after_ctrl_c()
 }
 
@@ -118,6 +130,7 @@ struct Log {
     file: Option<capture::Writer<File>>,
     /// The number of messages that were checked.
     checked: usize,
+    has_response: bool,
     /// The number of requests for each API and version.
     requests: BTreeMap<String, usize>,
     /// The count of each remark, keyed by whether it is a deviation, its subject, and its text.
@@ -137,6 +150,7 @@ impl Log {
         }
         let is_message = matches!(event.what, What::Frame { api: Some(_), .. });
         self.checked += usize::from(is_message && event.remarks.iter().all(|remark| remark.deviates));
+        self.has_response |= matches!(event.what, What::Frame { by_client: false, .. });
         output::print(&lines(&event, self.shows))?;
         for Remark { what, deviates, detail } in event.remarks {
             if output::is_json() {

@@ -6,7 +6,7 @@ mod request;
 
 use std::collections::BTreeMap;
 
-use codec::{ApiVersion, ErrorCode, Protocol};
+use codec::{ApiVersion, Protocol};
 use serde_json::{Map, Value as Json, json};
 
 pub(super) use super::checks::unlisted;
@@ -25,6 +25,7 @@ use crate::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_t
 use crate::judge::Judgement;
 use crate::rows::{At, Class, EVIDENCE_KEPT, Frame, Level, Verdict};
 use crate::secrets::Secrets;
+use crate::wire::response::Breach;
 
 pub use request::packed;
 
@@ -346,11 +347,10 @@ impl Judge<'_> {
             Ok(answer) => answer,
             Err(what) => return malformed(what.clone()),
         };
-        if answer.correlation_id != request.correlation_id {
-            return breach(Class::WrongAnswer, "the response has the wrong correlation id".into());
-        }
-        if let Some(left) = answer.left {
-            return malformed(format!("the response has {left} trailing bytes"));
+        match Breach::of_decoded(request.correlation_id, answer.correlation_id, answer.left.unwrap_or(0)) {
+            Some(found @ Breach::OtherId) => return breach(Class::WrongAnswer, found.to_string()),
+            Some(found) => return malformed(found.to_string()),
+            None => {}
         }
         let records = match unpacked(request, answer) {
             Ok(records) => records,

@@ -54,6 +54,7 @@ impl Ending {
     pub fn leave_excusing(&mut self, lease: Lease, excused: &dyn Fn(&str) -> bool) -> std::io::Result<usize> {
         let name = lease.target().peer.clone();
         let has_answered = lease.broker().watch().has_answered();
+        let is_empty = lease.broker().lists_no_node();
         let given_up = lease.broker().given_up();
         let Left { breaches, lost, unrestored } = lease.close();
         if let Some(why) = unrestored {
@@ -63,8 +64,9 @@ impl Ending {
             self.stop(format!("{name}: {why}"));
         }
         self.require(has_answered, &format!("nothing was judged: {name} answered only ApiVersions"));
+        self.require(!is_empty, &format!("{name} lists no node in Metadata, so no client can use it"));
         let mut count = 0;
-        for Witnessed { api, version, what, sent } in breaches.into_iter().filter(|breach| !excused(breach.api)) {
+        for Witnessed { api, version, what, sent, .. } in breaches.into_iter().filter(|breach| !excused(breach.api)) {
             let text = format!(
                 "{name} breaks the protocol in {api} version {version}: {what}\n  sent {}\n\n",
                 kept(hex(&sent), SHOWN)

@@ -96,7 +96,8 @@ impl Node {
         {
             return Err(Unknown::TooLarge(values, most_values));
         }
-        match (self.security.watch.check(request, &received), received) {
+        let breach = self.security.watch.check(request, &received).filter(|breach| !breach.is_usable());
+        match (breach, received) {
             (None, Received::Frame(frame)) => Ok(frame),
             (None, other) => Err(Unknown::NoFrame(other)),
             (Some(breach), Received::Frame(frame)) => Err(Unknown::Breach(breach, frame)),

@@ -175,6 +175,10 @@ impl<'s> Schedule<'s> {
         let turn = Turn { cases: 0, most: usize::MAX, may_start: &|| false, at_work: &AtomicUsize::new(1) };
         let given_up = self.run_serial(broker, &mut None, turn);
         let left = lease.close();
+        // No check has the responses to the cleanup, or those that its setup could still use.
+        for breach in &left.breaches {
+            tell(&format!("{} breaks the protocol in {breach}", self.peer));
+        }
         self.redact_earlier_rows(&locked(&self.secrets));
         let unrestored = left.unrestored.is_some();
         let why = left.unrestored.or(crashed).or(given_up).or(left.lost);

@@ -16,8 +16,8 @@ use self::nodes::Nodes;
 use crate::brokers::Consent;
 use crate::brokers::live::Target;
 use crate::driver::{Driver, Node, cluster};
-use crate::history::event::{Op, Part, TroubleKind};
-use crate::history::workload::{SUITE, Settings, Stage, Workload};
+use crate::history::event::Op;
+use crate::history::workload::{SUITE, Settings, Stage, Workload, noting_breaches};
 use crate::history::{FILE, Log};
 use crate::interrupt::pause;
 use crate::output;
@@ -162,16 +162,8 @@ impl Plan<'_> {
         let (path, nodes) = (folder.join(FILE), Nodes::new(target, entry, folder)?);
         crate::report::remove_pages(folder)?;
         let log = Log::create(&path, &workload.head(run, peer, repeat)).map_err(|error| explain(&path, error))?;
-        // The setup has sent requests before there was a history.
-        for breach in target.access.security.watch.breaches() {
-            log.note(
-                SUITE,
-                None,
-                Op::Trouble { part: Part::Produce, what: breach.to_string(), kind: Some(TroubleKind::Breach) },
-            );
-        }
         let through = || proxied.as_ref().unwrap_or(entry).driver();
-        workload.run(&log, &through, &|| entry.driver(), |stage| {
+        let meanwhile = |stage: &Stage| {
             std::thread::scope(|scope| {
                 scope.spawn(|| network.iter().for_each(|network| network.strike(stage, &faults)));
                 scope.spawn(|| network.iter().for_each(|network| network.replay(stage)));
@@ -183,7 +175,9 @@ impl Plan<'_> {
                 bar.set_message("healing the faults");
             });
             bar.set_message("reading all records again");
-        });
+        };
+        let watches = Vec::from_iter(proxied.iter().chain([entry]).map(|entry| &entry.security.watch));
+        noting_breaches(&log, &watches, || workload.run(&log, &through, &|| entry.driver(), meanwhile));
         if has_exited() {
             log.note(SUITE, None, Op::Stopped { why: EXITED.to_owned() });
         }

@@ -1,4 +1,4 @@
-//! Checks what every response must be, whatever it says: a frame that decodes, with the correlation id of its request.
+//! Checks what every response must be, whatever it says: a frame that decodes to its end, with the correlation id of its request.
 
 use codec::{MessageKind, decode_frame, response_version};
 
@@ -14,6 +14,20 @@ pub enum Breach {
     Malformed(String),
     #[error("the response has the wrong correlation id")]
     OtherId,
+    #[error("the response has {0} trailing bytes")]
+    Trailing(usize),
+}
+
+impl Breach {
+    /// Checks a response that decodes, and has `left` bytes after its body.
+    pub fn of_decoded(asked_id: i32, answered_id: i32, left: usize) -> Option<Breach> {
+        if answered_id == asked_id { (left > 0).then_some(Breach::Trailing(left)) } else { Some(Breach::OtherId) }
+    }
+
+    /// Whether the response still answers its request, so that the work can go on.
+    pub fn is_usable(&self) -> bool {
+        matches!(self, Breach::Trailing(_))
+    }
 }
 
 /// After this many responses that end halfway, a bad network is no longer the likely cause.
@@ -33,7 +47,10 @@ pub fn breach(request: &[u8], received: &Received) -> Option<Breach> {
         protocol.frame_layout(spec, response_version(spec, version, frame.get(8..).unwrap_or_default())).ok()?;
     match decode_frame(&layout, frame) {
         Err(error) => Some(Breach::Malformed(error.to_string())),
-        Ok(_) => (frame[4..8] != correlation_id.to_be_bytes()).then_some(Breach::OtherId),
+        Ok(decoded) => {
+            let answered_id = i32::from_be_bytes(*frame[4..].first_chunk()?);
+            Breach::of_decoded(correlation_id, answered_id, frame.len() - decoded.end)
+        }
     }
 }
 

@@ -34,6 +34,8 @@ pub struct Witnessed {
     pub what: String,
     /// The frame of its request.
     pub sent: Vec<u8>,
+    /// Whether the caller got the response all the same, and so saw no error.
+    pub is_usable: bool,
 }
 
 impl Watch {
@@ -50,7 +52,8 @@ impl Watch {
             None => return None,
         };
         let api = definitions::bundled().api_by_key(key, MessageKind::Request)?.api_name();
-        seen.breaches.entry(key).or_insert_with(|| Witnessed { api, version, what, sent: request.to_vec() });
+        let is_usable = found.as_ref().is_some_and(Breach::is_usable);
+        seen.breaches.entry(key).or_insert_with(|| Witnessed { api, version, what, sent: request.to_vec(), is_usable });
         found
     }
 

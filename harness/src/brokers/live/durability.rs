@@ -11,7 +11,7 @@ use super::Target;
 use crate::brokers::Consent;
 use crate::driver::{Driver, Node};
 use crate::history::event::{Op, Part};
-use crate::history::workload::{SUITE, Settings, Stage, Workload};
+use crate::history::workload::{SUITE, Settings, Stage, Workload, noting_breaches};
 use crate::history::{self, Log};
 use crate::interrupt::interrupted;
 use crate::rows::{Peer, Role, Run, Verdict};
@@ -59,9 +59,10 @@ pub(crate) fn durability_with_history(
     let mut killed = Ok(());
     let peer = Peer::that_ran(target.peer.clone(), Role::Broker);
     let log = Log::create(path, &workload.head(Run::default(), peer, Vec::new()))?;
-    workload.run(&log, &connect, &connect, |stage| {
+    let meanwhile = |stage: &Stage| {
         killed = kill_repeatedly(stage, kills, kill).inspect_err(|why| stage.stop(why.to_string()));
-    });
+    };
+    noting_breaches(&log, &[&target.access.security.watch], || workload.run(&log, &connect, &connect, meanwhile));
     killed.and(log.close().map_err(Into::into))?;
     anyhow::ensure!(!interrupted(), "the run was interrupted");
     let judged = history::judge(path)?;

@@ -78,6 +78,13 @@ impl LiveBroker<'_> {
         Ok(self.nodes.get_or_init(|| Nodes { own, other, count, near }))
     }
 
+    /// Whether Metadata is answered, but with no broker in it.
+    pub(crate) fn lists_no_node(&self) -> bool {
+        let is_empty =
+            || self.own(|broker| admin::metadata(broker, Some(&[]))).is_ok_and(|listed| listed.brokers.is_empty());
+        self.nodes.get().is_none() && !self.is_gone() && is_empty()
+    }
+
     /// Connects to a node that the cluster advertises, if this address is none of them. A load balancer may give each
     /// connection another node, which leads and coordinates other things.
     pub(crate) fn advertised_node(&self) -> Option<Self> {

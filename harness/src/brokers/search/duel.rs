@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, bail};
-use codec::ErrorCode;
 use serde_json::Value as Json;
 
 use super::difference::{Difference, Found, in_views};
@@ -264,7 +263,6 @@ impl Player<'_, '_> {
         }
         let Received::Frame(frame) = received else { return received.describe().into() };
         let answer = match Answer::read(self.run.broker.protocol, request, frame) {
-            Ok(answer) if answer.left.is_some() => return "bytes after the response".into(),
             Ok(answer) => answer,
             Err(error) => return error.to_string().into(),
         };

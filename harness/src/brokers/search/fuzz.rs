@@ -12,7 +12,7 @@ use crate::api;
 use crate::brokers::Consent;
 use crate::brokers::live::LiveBroker;
 use crate::brokers::live::health::LastSent;
-use crate::brokers::message::{Answer, Request};
+use crate::brokers::message::Request;
 use crate::brokers::transcript::{Presence, Received};
 use crate::case::expect::Datum;
 use crate::driver::timeout_for;
@@ -233,21 +233,19 @@ fn answered(broker: &LiveBroker, kept: &mut Option<Connection>, request: &Reques
     }
     // The watch counts the responses that end halfway.
     broker.watch().check(&request.frame, &received);
-    let frame = match received {
-        Received::TooLarge(_) => return Reaction::InForm,
-        Received::Frame(frame) => frame,
-        Received::Silent if may_wait => return Reaction::InForm,
+    match received {
+        Received::TooLarge(_) => Reaction::InForm,
+        Received::Frame(_) => {
+            *kept = Some(connection);
+            Reaction::InForm
+        }
+        Received::Silent if may_wait => Reaction::InForm,
         // An earlier request on this connection may be the cause.
-        Received::Closed if was_open => return answered(broker, kept, request, timeout),
-        Received::Closed => return Reaction::Closed,
-        Received::Silent => return Reaction::Silent,
-        other => return Reaction::Cut(other.describe()),
-    };
-    if Answer::read(broker.protocol, request, &frame).is_ok_and(|answer| answer.left.is_some()) {
-        return Reaction::Wrong("the response has trailing bytes".to_owned());
+        Received::Closed if was_open => answered(broker, kept, request, timeout),
+        Received::Closed => Reaction::Closed,
+        Received::Silent => Reaction::Silent,
+        other => Reaction::Cut(other.describe()),
     }
-    *kept = Some(connection);
-    Reaction::InForm
 }
 
 /// Whether the protocol calls for a response to this request.

@@ -18,7 +18,7 @@ use records::Codec;
 pub use self::client::Client;
 use self::worker::Worker;
 use super::Log;
-use super::event::{Head, Op, Part, Place, Process};
+use super::event::{Head, Op, Part, Place, Process, TroubleKind};
 use crate::driver::producer::Transactions;
 use crate::driver::{Driver, Partition};
 use crate::format::Format;
@@ -26,6 +26,7 @@ use crate::interrupt::{interrupted, pause};
 use crate::parallel::{in_parts, locked};
 use crate::peer::session::Feature;
 use crate::rows::{Peer, Run};
+use crate::wire::watch::Watch;
 
 /// The process that stands for the suite itself, with its faults.
 pub const SUITE: Process = 0;
@@ -192,6 +193,20 @@ impl Stage<'_> {
         };
         self.sleep(turn.saturating_duration_since(now));
     }
+}
+
+/// Runs a workload, and adds the breaches that its workers cannot note: those of the setup, and those that gave no error.
+pub fn noting_breaches(log: &Log, watches: &[&Watch], run: impl FnOnce()) {
+    let note = |is_usable| {
+        let breaches = watches.iter().flat_map(|watch| watch.breaches());
+        for breach in breaches.filter(|breach| breach.is_usable == is_usable) {
+            let kind = Some(TroubleKind::Breach);
+            log.note(SUITE, None, Op::Trouble { part: Part::Produce, what: breach.to_string(), kind });
+        }
+    };
+    note(false);
+    run();
+    note(true);
 }
 
 impl Workload {

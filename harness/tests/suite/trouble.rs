@@ -1,6 +1,7 @@
-//! Crosses every command that takes the address of a broker with each kind of trouble. A relay in front of the in-memory
+//! Crosses every command that talks to a broker with each kind of trouble. A relay in front of the in-memory
 //! broker causes it.
 
+mod idle;
 mod relay;
 
 use std::collections::BTreeSet;
@@ -25,7 +26,11 @@ use crate::binary;
 /// A command line, and the API whose requests meet the trouble. `HEALTHY` is a second broker.
 type Row = (&'static str, &'static str);
 
-const CERTIFY: Row = ("certify broker BROKER --allow-writes --case broker/list-offsets/v[5-8]/*", "ListOffsets");
+/// No setup sends CreatePartitions. The other cases are enough for a parallel phase.
+const CERTIFY: Row = (
+    "certify broker BROKER --allow-writes --case broker/{create-partitions/*/more-*,list-offsets/v[5-8]/*}",
+    "CreatePartitions",
+);
 const DIFF: Row =
     ("diff-brokers HEALTHY BROKER --allow-writes --inputs 200 --case broker/list-offsets/v5/*", "ListOffsets");
 const SEQUENCES: Row = ("diff-brokers HEALTHY BROKER --allow-writes --sequences 4", "Produce");
@@ -36,7 +41,23 @@ const INTEROP: Row = (
     "DescribeConfigs",
 );
 const PROXY: Row = ("proxy --upstream BROKER --listen 0", "Metadata");
-const ALL: [Row; 7] = [CERTIFY, DIFF, SEQUENCES, FUZZ, STRESS, INTEROP, PROXY];
+const MATRIX: Row = (
+    "matrix --adapters ours --peer ours --case broker/{create-partitions/*/more-*,list-offsets/v[5-8]/*}",
+    "CreatePartitions",
+);
+const REPLAY: Row =
+    ("replay broker/create-partitions/v3/more-partitions --adapters ours --peer ours", "CreatePartitions");
+const DURABILITY: Row = ("durability ours --adapters ours --kills 1", "Produce");
+const ALL: [Row; 10] = [CERTIFY, DIFF, SEQUENCES, FUZZ, STRESS, INTEROP, PROXY, MATRIX, REPLAY, DURABILITY];
+
+/// The commands that send no request to a broker. `known` leaves that to the proofs, and `fake` has only its own brokers.
+const WITHOUT_BROKER: &str = "adapter broker compare completions coverage decode encode explain fake known layout list peers \
+                              rejudge report vectors verify";
+
+/// Whether the command starts its broker. It then has no login, and the data ends with the broker.
+fn starts_broker(row: Row) -> bool {
+    !row.0.contains("BROKER")
+}
 
 /// How a command ended.
 #[derive(Debug)]
@@ -73,24 +94,36 @@ fn count_resources(address: SocketAddr) -> usize {
     count("Metadata", json!({ "Topics": null }), "Topics") + count("ListGroups", json!({}), "Groups")
 }
 
+/// Writes the manifest of a peer into the folder of its name.
+fn write_manifest(folder: &Path, name: &str, role: &str, command: &str) {
+    let run = json!(Vec::from_iter(command.split(' ').map(|word| word.replace("SUITE", &binary()))));
+    let manifest = format!("name = '{name}'\nrole = ['{role}']\nlanguage = 'rust'\nversions = ['1']\nrun = {run}");
+    fs::create_dir(folder.join(name)).unwrap();
+    fs::write(folder.join(name).join("adapter.toml"), manifest).unwrap();
+}
+
 fn run(row: Row, trouble: Trouble, often: Often) -> Ended {
     let (line, api) = row;
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let manifest = "name = 'mine'\nrole = ['client']\nlanguage = 'rust'\nversions = ['1']";
-    fs::create_dir(folder.join("mine")).unwrap();
-    fs::write(folder.join("mine/adapter.toml"), format!("{manifest}\nrun = ['{}', 'fake', 'client']", binary()))
-        .unwrap();
     let (plain, listeners) = fake_broker::start(0, None).unwrap();
-    let relay = Relay::start(listeners.sasl.unwrap().0, plain, api, trouble, often);
+    let (listener, login) =
+        if starts_broker(row) { (plain, "") } else { (listeners.sasl.unwrap().0, " --sasl plain --user conform") };
+    let relay = Relay::start(listener, plain, api, trouble, often);
+    write_manifest(folder, "mine", "client", "SUITE fake client");
+    // The suite can start and kill a proxy, while the data stays behind the relay.
+    write_manifest(folder, "ours", "broker", &format!("SUITE proxy --upstream {} --listen {{port}}", relay.address));
     let healthy = fake_broker::start(0, None).unwrap().1.sasl.unwrap().0;
     let line = line.replace("BROKER", &relay.address.to_string()).replace("HEALTHY", &healthy.to_string());
-    let mut child = start(folder, &format!("{line} --sasl plain --user conform"), "log");
+    let mut child = start(folder, &format!("{line}{login}"), "log");
     let output = || fs::read_to_string(folder.join("log")).unwrap();
     if row == PROXY {
         let address: SocketAddr = wait_for(&line, || output().lines().find_map(|line| line.parse().ok()));
         let client = format!("certify broker {address} --case broker/metadata/v[1-4]/brokers-are-listed");
         start(folder, &client, "client").wait().unwrap();
+        if trouble == Trouble::Closed {
+            wait_for(&line, || output().contains("closed").then_some(()));
+        }
     }
     if row == PROXY || trouble == Trouble::CtrlC {
         wait_for(&line, || relay.has_struck().then_some(()));
@@ -99,7 +132,8 @@ fn run(row: Row, trouble: Trouble, often: Often) -> Ended {
     let code = child.wait().unwrap().code().unwrap();
     assert!(relay.has_struck(), "{line} sent no {api}: {}", output());
     let has_journal = fs::read_dir(folder.join("kafka-conform")).is_ok_and(|mut files| files.next().is_some());
-    Ended { code, output: output(), left: count_resources(plain), has_journal }
+    let left = if starts_broker(row) { 0 } else { count_resources(plain) };
+    Ended { code, output: output(), left, has_journal }
 }
 
 /// Runs the commands side by side, and requires `is_right` of each.
@@ -117,14 +151,23 @@ fn cross(rows: &[Row], trouble: Trouble, often: Often, is_right: impl Fn(Row, &E
     assert!(wrong.is_empty(), "{trouble:?} {often:?}\n{wrong}");
 }
 
+/// The rows that end soon. `durability` waits minutes for a broker that never takes a record, and has its own test for that.
+fn quick(often: Often) -> Vec<Row> {
+    ALL.into_iter().filter(|&row| row != DURABILITY || !matches!(often, Often::Always)).collect()
+}
+
+/// The rows that reach their broker over a network, and log in.
+fn external() -> Vec<Row> {
+    ALL.into_iter().filter(|&row| !starts_broker(row)).collect()
+}
+
 #[test]
-fn the_table_has_every_command_that_logs_in_to_a_broker() {
-    fn logs_in(command: &clap::Command) -> bool {
-        command.get_arguments().any(|one| one.get_long() == Some("sasl")) || command.get_subcommands().any(logs_in)
-    }
+fn the_table_has_every_command_that_talks_to_a_broker() {
     let cli = Cli::command();
-    let commands: BTreeSet<&str> = cli.get_subcommands().filter(|one| logs_in(one)).map(|one| one.get_name()).collect();
-    assert_eq!(commands, ALL.iter().filter_map(|(line, _)| line.split(' ').next()).collect());
+    let commands: BTreeSet<&str> =
+        cli.get_subcommands().filter(|one| !one.is_hide_set()).map(|one| one.get_name()).collect();
+    let crossed = ALL.iter().filter_map(|(line, _)| line.split(' ').next());
+    assert_eq!(commands, crossed.chain(WITHOUT_BROKER.split(' ')).collect());
 }
 
 #[test]
@@ -135,7 +178,7 @@ fn without_trouble_every_command_succeeds_and_leaves_nothing() {
 #[test]
 fn no_command_forgives_a_malformed_response() {
     for often in Often::ALL {
-        cross(&ALL, Trouble::Malformed, often, |_, ended| {
+        cross(&quick(often), Trouble::Malformed, often, |_, ended| {
             (ended.code, ended.left) == (1, 0) && ended.output.contains("decode")
         });
     }
@@ -144,31 +187,67 @@ fn no_command_forgives_a_malformed_response() {
 #[test]
 fn no_command_forgives_a_wrong_correlation_id() {
     for often in Often::ALL {
-        cross(&ALL, Trouble::WrongId, often, |_, ended| {
+        cross(&quick(often), Trouble::WrongId, often, |_, ended| {
             (ended.code, ended.left) == (1, 0) && ended.output.contains("correlation id")
         });
     }
 }
 
 #[test]
-fn one_closed_connection_fails_nobody_and_certify_shows_it() {
-    cross(&[CERTIFY, DIFF, SEQUENCES, FUZZ, STRESS, INTEROP], Trouble::Closed, Often::Once, |row, ended| {
-        (ended.code, ended.left) == (0, 0) && (row != CERTIFY || ended.output.contains("1 flaky"))
+fn no_command_forgives_trailing_bytes() {
+    cross(&ALL, Trouble::TrailingBytes, Often::Once, |_, ended| {
+        (ended.code, ended.left) == (1, 0)
+            && ["trailing", "after the end"].iter().any(|words| ended.output.contains(words))
+    });
+}
+
+/// `proxy` cannot repeat a request, and lists each one that got no response.
+#[test]
+fn one_closed_connection_fails_nobody_and_reports_show_it() {
+    cross(&ALL, Trouble::Closed, Often::Once, |row, ended| {
+        let is_shown = ![CERTIFY, MATRIX, REPLAY].contains(&row) || ended.output.contains("flaky");
+        (ended.code, ended.left) == (i32::from(row == PROXY), 0) && is_shown
+    });
+}
+
+#[test]
+fn frequent_closed_connections_are_no_lost_record() {
+    cross(&ALL, Trouble::Closed, Often::EverySecondTime, |row, ended| {
+        let is_right = match row {
+            FUZZ | STRESS | DURABILITY => ended.code == 0,
+            CERTIFY | MATRIX | REPLAY => ended.code == 1 || ended.output.contains("flaky"),
+            PROXY => ended.code == 1,
+            // Whether a repetition meets the trouble again depends on the number of its requests.
+            _ => ended.code == 0 || ended.output.contains("closed"),
+        };
+        is_right && ended.left == 0
     });
 }
 
 /// Apache Kafka rejects some generated requests that way, so `fuzz` only lists them.
 #[test]
 fn an_api_that_always_closes_gives_no_success() {
-    cross(&[CERTIFY, DIFF, SEQUENCES, STRESS, INTEROP], Trouble::Closed, Often::Always, |_, ended| {
-        [1, 3].contains(&ended.code) && ended.left == 0
+    cross(&quick(Often::Always), Trouble::Closed, Often::Always, |row, ended| {
+        let is_right = if row == FUZZ { ended.output.contains(FUZZ.1) } else { [1, 3].contains(&ended.code) };
+        is_right && ended.left == 0
+    });
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn durability_gives_no_success_under_lasting_trouble() {
+    use Trouble::{Closed, Malformed, Refusal, WrongId};
+    std::thread::scope(|scope| {
+        for trouble in [Malformed, WrongId, Closed, Refusal] {
+            scope.spawn(move || cross(&[DURABILITY], trouble, Often::Always, |_, ended| ended.code == 1));
+        }
     });
 }
 
 /// A refusal is a legal response, and `fuzz` and `proxy` judge only the form of responses.
 #[test]
 fn a_lasting_refusal_gives_no_success_where_the_work_counts() {
-    cross(&ALL, Trouble::Refusal, Often::Always, |row, ended| {
+    cross(&quick(Often::Always), Trouble::Refusal, Often::Always, |row, ended| {
         (ended.code == 0) == [FUZZ, PROXY].contains(&row) && ended.left == 0
     });
 }
@@ -182,7 +261,7 @@ fn throttling_is_no_fault_of_the_broker() {
 
 #[test]
 fn an_expired_login_is_no_fault_of_the_broker() {
-    cross(&[CERTIFY, DIFF, SEQUENCES, FUZZ, STRESS, INTEROP], Trouble::ExpiredLogin, Often::Once, |_, ended| {
+    cross(&external(), Trouble::ExpiredLogin, Often::Once, |_, ended| {
         let names_cause = ended.output.contains("login as conform failed") && !ended.output.contains("restart");
         ended.code == 3 && names_cause && (ended.left == 0 || ended.has_journal)
     });
@@ -191,8 +270,12 @@ fn an_expired_login_is_no_fault_of_the_broker() {
 /// On loopback, `certify` and `fuzz` cannot tell this from a broker that their request has ended.
 #[test]
 fn a_lost_network_is_no_lost_record_and_no_difference() {
-    cross(&[DIFF, SEQUENCES, STRESS, INTEROP], Trouble::LostNetwork, Often::Once, |_, ended| {
-        ended.code == 3 && ended.has_journal
+    cross(&external(), Trouble::LostNetwork, Often::Once, |row, ended| {
+        let codes: &[i32] = match row {
+            CERTIFY | FUZZ => &[1, 3],
+            _ => &[3],
+        };
+        codes.contains(&ended.code) && (ended.left == 0 || ended.has_journal)
     });
 }
 

@@ -20,6 +20,7 @@ pub const PASSWORD: &str = "a-password";
 pub enum Trouble {
     None,
     Malformed,
+    TrailingBytes,
     WrongId,
     Closed,
     /// Each error code is UNKNOWN_SERVER_ERROR.
@@ -55,7 +56,7 @@ pub struct Relay {
     seen: AtomicUsize,
 }
 
-fn read_frame(mut from: &TcpStream) -> Option<Vec<u8>> {
+pub fn read_frame(mut from: &TcpStream) -> Option<Vec<u8>> {
     let mut size = [0; 4];
     from.read_exact(&mut size).ok()?;
     let mut frame = vec![0; 4 + u32::from_be_bytes(size) as usize];
@@ -63,7 +64,7 @@ fn read_frame(mut from: &TcpStream) -> Option<Vec<u8>> {
     Some(frame)
 }
 
-fn write_frame(mut to: &TcpStream, mut frame: Vec<u8>) -> Option<()> {
+pub fn write_frame(mut to: &TcpStream, mut frame: Vec<u8>) -> Option<()> {
     let size = u32::try_from(frame.len() - 4).ok()?;
     frame[..4].copy_from_slice(&size.to_be_bytes());
     to.write_all(&frame).ok()
@@ -145,6 +146,7 @@ impl Relay {
             let strikes = version.is_some() && self.is_due();
             match self.trouble {
                 Trouble::Malformed if strikes => frame.truncate(10),
+                Trouble::TrailingBytes if strikes => frame.extend([0; 2]),
                 Trouble::WrongId if strikes => frame[4] ^= 0x40,
                 Trouble::Closed if strikes => return None,
                 Trouble::Refusal if strikes => self.set(&mut frame, version?, "ErrorCode", &(-1_i16).to_be_bytes()),

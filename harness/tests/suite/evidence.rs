@@ -1,5 +1,9 @@
 //! Success needs evidence that the work was done, and the suite's own limits are no fault of a broker.
 
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+
+use kafka_conform::brokers::live::{LiveBroker, Settings, Target};
+use kafka_conform::rows::Level;
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
@@ -88,4 +92,32 @@ fn a_response_above_the_suites_limit_is_not_judged() {
         scripted(json!({ "replies": [{ "api": "ListGroups", "value": { "Groups": groups }, "unasked": true }] }));
     let line = format!("certify broker {broker} --case broker/list-groups/v0/harmless-request");
     expect(&tempfile::tempdir().unwrap(), &line, 3, "more than the suite reads");
+}
+
+/// Gives each connection to the next node of a cluster.
+fn load_balancer(bootstrap: SocketAddr) -> SocketAddr {
+    let settings = Settings { seed: 1, consents: [].into(), level: Level::Must };
+    let broker = LiveBroker::connect(Target::new(vec![bootstrap], "broker"), definitions::bundled(), settings).unwrap();
+    let listed = broker.answer_to("Metadata", &json!({ "Topics": [] })).unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let carry = |mut from: TcpStream, mut to: TcpStream| {
+        std::thread::spawn(move || std::io::copy(&mut from, &mut to).and(to.shutdown(Shutdown::Both)));
+    };
+    std::thread::spawn(move || {
+        for (client, node) in listener.incoming().flatten().zip(listed["Brokers"].as_array().unwrap().iter().cycle()) {
+            let node = TcpStream::connect(format!("127.0.0.1:{}", node["Port"])).unwrap();
+            carry(client.try_clone().unwrap(), node.try_clone().unwrap());
+            carry(node, client);
+        }
+    });
+    address
+}
+
+#[test]
+fn behind_a_load_balancer_one_advertised_node_is_judged() {
+    let address = load_balancer(scripted(json!({ "nodes": [1, 2, 3] })).parse().unwrap());
+    let line = format!("certify broker {address} --allow-writes --case broker/offset-commit/v[57]/*");
+    let output = expect(&tempfile::tempdir().unwrap(), &line, 0, "so the suite tests the node at");
+    assert!(!output.contains("flaky"), "{output}");
 }

@@ -253,6 +253,13 @@ fn a_lasting_refusal_gives_no_success_where_the_work_counts() {
 }
 
 #[test]
+fn stress_names_a_lasting_refusal_of_compressed_batches() {
+    cross(&[STRESS], Trouble::NoCompression, Often::Always, |_, ended| {
+        ended.code == 3 && ended.output.contains("no write with compression")
+    });
+}
+
+#[test]
 fn throttling_is_no_fault_of_the_broker() {
     for often in Often::ALL {
         cross(&ALL, Trouble::Throttling, often, |_, ended| [0, 3].contains(&ended.code) && ended.left == 0);

@@ -25,6 +25,8 @@ pub enum Trouble {
     Closed,
     /// Each error code is UNKNOWN_SERVER_ERROR.
     Refusal,
+    /// Each compressed batch gets UNSUPPORTED_FOR_MESSAGE_FORMAT.
+    NoCompression,
     Throttling,
     /// All sessions end, and the broker refuses the password from then on.
     ExpiredLogin,
@@ -74,6 +76,15 @@ fn replace(frame: &mut [u8], old: &[u8], new: &[u8]) {
     while let Some(at) = frame.windows(old.len()).position(|bytes| bytes == old) {
         frame[at..at + new.len()].copy_from_slice(new);
     }
+}
+
+/// Damages the checksum of a compressed batch, so that the broker does not store it. Returns whether there is one.
+fn spoil_compressed(frame: &mut [u8]) -> bool {
+    // The leader epoch, the magic, the checksum and the attributes.
+    let is_compressed = |bytes: &[u8]| bytes.starts_with(b"\xff\xff\xff\xff\x02") && bytes[9] == 0 && bytes[10] & 7 > 0;
+    let Some(at) = frame.windows(11).position(is_compressed) else { return false };
+    frame[at + 5] ^= 1;
+    true
 }
 
 impl Relay {
@@ -129,7 +140,8 @@ impl Relay {
                 Trouble::ExpiredLogin => replace(&mut frame, PASSWORD.as_bytes(), b"x"),
                 _ => {}
             }
-            if frame.get(4..6)? == self.key.to_be_bytes() {
+            let is_of_api = frame.get(4..6)? == self.key.to_be_bytes();
+            if is_of_api && (self.trouble != Trouble::NoCompression || spoil_compressed(&mut frame)) {
                 let version = ApiVersion(i16::from_be_bytes(*frame[6..].first_chunk()?));
                 of_api.lock().unwrap().insert(frame.get(8..12)?.to_vec(), version);
             }
@@ -150,6 +162,7 @@ impl Relay {
                 Trouble::WrongId if strikes => frame[4] ^= 0x40,
                 Trouble::Closed if strikes => return None,
                 Trouble::Refusal if strikes => self.set(&mut frame, version?, "ErrorCode", &(-1_i16).to_be_bytes()),
+                Trouble::NoCompression if strikes => self.set(&mut frame, version?, "ErrorCode", &43_i16.to_be_bytes()),
                 Trouble::Throttling if strikes => {
                     self.set(&mut frame, version?, "ThrottleTimeMs", &5_i32.to_be_bytes())
                 }

@@ -21,7 +21,7 @@ use crate::peer::time_limit::{Urgency, pause};
 use crate::wire::connection::Connection;
 use crate::wire::frame::set_size;
 use crate::wire::header::start_of_header;
-use crate::wire::response::breach;
+use crate::wire::response::{Breach, breach};
 
 /// How long to wait for the response to a mutated request before checking that the broker is still up.
 const TIMEOUT: Duration = Duration::from_millis(50);
@@ -228,8 +228,11 @@ fn answered(broker: &LiveBroker, kept: &mut Option<Connection>, request: &Reques
     // A group may wait for more members, which would slow down fuzzing.
     let may_wait = api::named(&request.api).is_some_and(|facts| facts.answer_ms.is_some());
     let received = connection.receive(if may_wait { TIMEOUT } else { timeout });
-    if let Some(breach) = breach(&request.frame, &received) {
-        return Reaction::Wrong(breach.to_string());
+    match breach(&request.frame, &received) {
+        // Faults are grouped and shrunk by their text, and the count may depend on the request.
+        Some(Breach::Trailing(_)) => return Reaction::Wrong("the response has trailing bytes".to_owned()),
+        Some(breach) => return Reaction::Wrong(breach.to_string()),
+        None => {}
     }
     // The watch counts the responses that end halfway.
     broker.watch().check(&request.frame, &received);

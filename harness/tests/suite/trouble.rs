@@ -205,7 +205,11 @@ fn no_command_forgives_trailing_bytes() {
 #[test]
 fn one_closed_connection_fails_nobody_and_reports_show_it() {
     cross(&ALL, Trouble::Closed, Often::Once, |row, ended| {
-        let is_shown = ![CERTIFY, MATRIX, REPLAY].contains(&row) || ended.output.contains("flaky");
+        let is_shown = match row {
+            CERTIFY | MATRIX => ended.output.contains("1 flaky"),
+            REPLAY => ended.output.contains("flaky"),
+            _ => true,
+        };
         (ended.code, ended.left) == (i32::from(row == PROXY), 0) && is_shown
     });
 }
@@ -277,12 +281,10 @@ fn an_expired_login_is_no_fault_of_the_broker() {
 /// On loopback, `certify` and `fuzz` cannot tell this from a broker that their request has ended.
 #[test]
 fn a_lost_network_is_no_lost_record_and_no_difference() {
-    cross(&external(), Trouble::LostNetwork, Often::Once, |row, ended| {
-        let codes: &[i32] = match row {
-            CERTIFY | FUZZ => &[1, 3],
-            _ => &[3],
-        };
-        codes.contains(&ended.code) && (ended.left == 0 || ended.has_journal)
+    cross(&external(), Trouble::LostNetwork, Often::Once, |row, ended| match row {
+        CERTIFY | FUZZ => [1, 3].contains(&ended.code) && (ended.left == 0 || ended.has_journal),
+        PROXY => (ended.code, ended.left) == (3, 0),
+        _ => ended.code == 3 && ended.has_journal,
     });
 }
 

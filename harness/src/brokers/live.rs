@@ -229,8 +229,7 @@ impl<'p> LiveBroker<'p> {
     fn read_api_versions(&mut self) -> anyhow::Result<()> {
         let answer = match self.own(|broker| Ok(broker.ask(Route::Any, &ApiVersionsRequest::default())?)) {
             Ok(answer) => answer,
-            // This request needs no advertised version, so `Unsent` is a response above the suite's limits.
-            Err(FailedRequest { what, why, .. }) if why.is_of_a_broker() || why == Why::Unsent => {
+            Err(FailedRequest { what, why, .. }) if why.answers_api_versions() => {
                 // This is a Kafka broker, so let the cases report the fault.
                 self.api_versions_fault = Some(what);
                 return Ok(());

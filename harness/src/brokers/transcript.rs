@@ -252,6 +252,12 @@ pub enum Why {
 }
 
 impl Why {
+    /// Whether a broker did answer an ApiVersions request that failed this way. That request needs no advertised version,
+    /// so `Unsent` means that the response exceeded the suite's limits.
+    pub(crate) fn answers_api_versions(self) -> bool {
+        self.is_of_a_broker() || self == Why::Unsent
+    }
+
     /// Whether the faulty response is recognizably from a Kafka broker.
     pub fn is_of_a_broker(self) -> bool {
         matches!(self, Why::Misread | Why::OtherId | Why::Lacking)

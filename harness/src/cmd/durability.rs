@@ -21,7 +21,7 @@ use show::text::{counted, visible};
   kafka-conform durability apache-kafka@4.4.0
   kafka-conform durability apache-kafka@4.4.0 --kills 50 --seed 7
 
-Exit codes: 0 all records are intact; 1 a record is lost, duplicated or out of order, or the broker stalls or breaks the protocol;
+Exit codes: 0 all records are intact; 1 a record is lost, duplicated or out of order, or the broker stalls or breaks the protocol; \
 2 usage error; 3 the broker did not run.")]
 pub struct Args {
     /// A broker from `peers list`. The suite can only kill brokers that it starts

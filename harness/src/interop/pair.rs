@@ -83,7 +83,7 @@ impl Tried {
         self.known.is_none() && attempts::next(&[self.attempt(Ran::InParallel)]).is_some()
     }
 
-    /// Adds up a first attempt and this retry.
+    /// Returns this retry, marked as flaky if only the first attempt failed.
     pub(super) fn after(self, first: &Tried) -> Tried {
         let settled = attempts::settle(&[first.attempt(Ran::InParallel), self.attempt(Ran::Alone)]);
         Tried { flaky: settled.first.and_then(|first| first.detail), ..self }

@@ -175,7 +175,7 @@ impl<'s> Schedule<'s> {
         let turn = Turn { cases: 0, most: usize::MAX, may_start: &|| false, at_work: &AtomicUsize::new(1) };
         let given_up = self.run_serial(broker, &mut None, turn);
         let left = lease.close();
-        // No check has the responses to the cleanup, or those that its setup could still use.
+        // No check reports a malformed response during cleanup, or trailing bytes during setup.
         for breach in &left.breaches {
             tell(&format!("{} breaks the protocol in {breach}", self.peer));
         }

@@ -34,7 +34,7 @@ pub struct Witnessed {
     pub what: String,
     /// The frame of its request.
     pub sent: Vec<u8>,
-    /// Whether the caller got the response all the same, and so saw no error.
+    /// Whether the response was still passed to its caller, which then saw no error.
     pub is_usable: bool,
 }
 

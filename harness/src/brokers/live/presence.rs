@@ -43,12 +43,8 @@ impl LiveBroker<'_> {
                 // A load balancer may cause a single refused connection.
                 Ok(_) if refused > 1 => return Presence::CameBack,
                 Ok(_) => return Presence::There,
-                // It answered, with more than the suite reads.
-                Err(FailedRequest { why: Why::Unsent, .. }) if self.api_versions_fault.is_some() => {
-                    return Presence::There;
-                }
                 // The response was already faulty at the start of the run.
-                Err(FailedRequest { why, .. }) if why.is_of_a_broker() && self.api_versions_fault.is_some() => {
+                Err(FailedRequest { why, .. }) if why.answers_api_versions() && self.api_versions_fault.is_some() => {
                     return Presence::There;
                 }
                 Err(FailedRequest { why, .. }) => {

@@ -158,6 +158,12 @@ impl Model {
 
     pub(super) fn list_offsets(&mut self, call: &Call, asked: &ListOffsetsRequest) -> ListOffsetsResponse {
         self.tidy();
+        let mut times_listed = BTreeMap::new();
+        for topic in &asked.topics {
+            for one in &topic.partitions {
+                *times_listed.entry((&topic.name, one.partition_index)).or_insert(0) += 1;
+            }
+        }
         let topics = each(&asked.topics, |topic| {
             let name = self.name_of(call, &topic.name, None);
             let partitions = each(&topic.partitions, |one| {
@@ -174,9 +180,7 @@ impl Model {
                     };
                     found.map(|(offset, time)| (offset, time, log.epoch_at(offset)))
                 });
-                let same_topic = asked.topics.iter().filter(|other| other.name == topic.name);
-                let listed = same_topic.flat_map(|other| &other.partitions);
-                let is_repeated = listed.filter(|other| other.partition_index == partition_index).count() > 1;
+                let is_repeated = times_listed[&(&topic.name, partition_index)] > 1;
                 let found = if is_repeated { Err(ErrorCode::INVALID_REQUEST) } else { found };
                 let (error_code, (offset, timestamp, leader_epoch)) =
                     (ErrorCode::of(&found), found.ok().flatten().unwrap_or((-1, -1, -1)));

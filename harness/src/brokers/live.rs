@@ -10,6 +10,7 @@ mod durability;
 mod given;
 pub(super) mod health;
 mod journal;
+mod lag;
 mod leftovers;
 mod malformed;
 mod node;

@@ -110,6 +110,20 @@ fn a_topic_that_shows_late_is_no_missing_feature() {
 }
 
 #[test]
+fn a_node_may_lag_behind_its_cluster_but_may_not_lose_a_change() {
+    // These two responses use up the case's time.
+    let late = json!({ "api": "Metadata", "after": "CreatePartitions", "times": 2, "delay_ms": 2600, "value": { "Topics": [] } });
+    let marker = json!({ "api": "Metadata", "after": "CreatePartitions", "times": 1 });
+    let verdict = |replies| {
+        let script = json!({ "nodes": [1, 2], "replies": replies });
+        outcome_with(Cases::shared(), script, "create-partitions/v3/more-partitions").verdict
+    };
+    assert_eq!(verdict(json!([late])), Verdict::Pass);
+    // The node shows a later topic, but not the change. Only the retry of the case passes.
+    assert_eq!(verdict(json!([late, marker, late])), Verdict::Flaky);
+}
+
+#[test]
 fn one_wrong_correlation_id_fails() {
     for api in ["Fetch", "ListOffsets"] {
         let outcome =

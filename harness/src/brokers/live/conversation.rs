@@ -407,6 +407,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         // The change that was missing in the last response, and since when.
         let mut awaited: Option<(String, Duration)> = None;
         let mut patience = Patience::new();
+        let mut may_lag = true;
         // The first retriable error after which a part of a write was sent again.
         let mut spoiled: Option<Transient> = None;
         loop {
@@ -466,6 +467,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 Wait::For(time) => {
                     awaited = (pending != Pending::Agreement).then(|| (change, began.elapsed()));
                     pause(time);
+                }
+                Wait::Over if pending == Pending::Change(within) && may_lag && self.let_node_catch_up() => {
+                    may_lag = false;
                 }
                 Wait::Over => {
                     if pending != Pending::Agreement {

@@ -254,6 +254,7 @@ impl CaseRun<'_, '_> {
         let (mut propagation, slug) = (self.broker.quirks.propagation.borrow_mut(), &self.case.head.slug);
         let (began, timeout) = (Instant::now(), propagation.timeout(api, slug, self.version, VISIBLE));
         let mut waited = Duration::ZERO;
+        let mut may_lag = true;
         let is_ready = || {
             self.broker.own(|broker| match ask(broker) {
                 Err(Error::Refused(..) | Error::Lacking(..)) => Ok(false),
@@ -269,7 +270,9 @@ impl CaseRun<'_, '_> {
                 _ => break,
             }
             waited = began.elapsed();
-            if waited >= timeout || interrupted() {
+            if waited >= VISIBLE && may_lag && self.let_node_catch_up() {
+                may_lag = false;
+            } else if waited >= timeout || interrupted() {
                 propagation.miss(api, slug, self.version);
                 return Ok(());
             }

@@ -26,6 +26,10 @@ pub(super) struct Quirks {
     pub contradicts: Cell<bool>,
     /// How long its changes take to become visible.
     pub propagation: RefCell<Propagation>,
+    /// How many topics were created to see whether the node lags behind its cluster.
+    pub markers: Cell<u32>,
+    /// Whether such a topic never showed. Later cases do not wait for one.
+    pub never_catches_up: Cell<bool>,
     /// The retriable errors that did not pass, each with its API. They get no more retries.
     pub never_ready: RefCell<BTreeSet<(String, i64)>>,
     /// The number of responses with a throttle time, apart from those that a case provoked.

@@ -3,6 +3,7 @@
 pub(crate) mod attempts;
 mod basis;
 mod blocked_by;
+mod cause;
 mod reason;
 mod results;
 mod story;

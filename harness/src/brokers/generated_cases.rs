@@ -11,6 +11,15 @@ use serde_json::{Value as Json, json};
 use super::Consent;
 use crate::api::{self, ApiFacts};
 
+const FORMAT_CASE: &str = "harmless-request";
+
+impl super::Case {
+    /// Whether it is the case that requires the responses of its API to be well-formed.
+    pub(crate) fn is_about_format(&self) -> bool {
+        self.head.slug.starts_with(FORMAT_CASE)
+    }
+}
+
 /// Generates case files like those in `vectors/broker/`, as pairs of name and contents. `select` filters APIs by the
 /// name used in case ids.
 pub fn files(select: impl Fn(&str) -> bool) -> Vec<(&'static str, &'static str)> {
@@ -43,7 +52,7 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
         let versions = VersionRange::new(first, last);
         let name = &facts.name;
         let answered = json!({
-            "id": id("harmless-request"),
+            "id": id(FORMAT_CASE),
             "versions": versions.to_string(),
             "level": "must",
             "consent": consent.option().map_or("describe", |option| option.trim_start_matches("--allow-")),

@@ -14,6 +14,8 @@ use crate::case::expect::map;
 use crate::rows::{Class, Reason, Verdict};
 use crate::secrets::Secrets;
 pub use crate::wire::connection::Received;
+use crate::wire::response::Breach;
+use crate::wire::watch::Witnessed;
 
 /// The facts known about a broker before the first case.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -69,6 +71,19 @@ impl Transcript {
     pub fn withheld() -> Transcript {
         let why = "the transcript cannot be judged with its secrets redacted";
         Transcript { stopped: Some(Stopped::Unasked(Verdict::NotRun, why.to_owned())), ..Transcript::default() }
+    }
+
+    /// Records a response that broke the protocol outside the steps of any case.
+    pub(crate) fn of_breach(breach: &Witnessed, secrets: &Secrets) -> Transcript {
+        let why = if breach.kind == Some(Breach::OtherId) { Why::OtherId } else { Why::Misread };
+        let seen = Seen {
+            sent: codec::hex(&secrets.blanked(breach.sent.clone())),
+            want: format!("a response to {} version {}", breach.api, breach.version).into(),
+            got: secrets.blanked_text(&breach.what).into(),
+        };
+        let failed = FailedRequest { what: secrets.blanked_text(&breach.to_string()), why, seen: Some(Box::new(seen)) };
+        let place = "in the setup or cleanup of another case".to_owned();
+        Transcript { stopped: Some(Stopped::Unprepared(place, failed)), ..Transcript::default() }
     }
 
     /// Records the reason if the case was skipped as `unsupported` at a version that is not `advertised`.

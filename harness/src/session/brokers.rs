@@ -3,6 +3,9 @@
 //! Cases that touch only their own topics and groups run in parallel first. A case that does not pass there runs again
 //! alone, because another case may have disturbed it. Both attempts count. All other cases run alone.
 
+mod formats;
+
+use self::formats::{Finished, Formats};
 use super::{Session, others_go_on, show_case};
 use crate::brokers::lease::Lease;
 use crate::brokers::live::{LiveBroker, Settings, Target};
@@ -89,16 +92,23 @@ pub(super) struct Schedule<'s> {
     serial: Mutex<Queue<'s>>,
     /// The secrets that any thread has seen.
     secrets: Mutex<Secrets>,
+    formats: Formats<'s>,
 }
 
 impl<'s> Schedule<'s> {
     pub fn new(session: &'s Session, peer: String, consents: BTreeSet<Consent>, bar: &'s ProgressBar) -> Schedule<'s> {
         let serial = Mutex::new(checks(session).collect());
-        Schedule { session, peer, consents, bar, serial, secrets: Mutex::default() }
+        Schedule { session, peer, consents, bar, serial, secrets: Mutex::default(), formats: Formats::default() }
     }
 
     /// Starts a broker and judges it, with a restart after each crash. Returns the reason if the suite gave up.
     pub fn judge_started(&self, peer: &PeerVersion) -> anyhow::Result<Option<String>> {
+        let given_up = self.start_and_run(peer);
+        self.finish();
+        given_up
+    }
+
+    fn start_and_run(&self, peer: &PeerVersion) -> anyhow::Result<Option<String>> {
         let starts = AtomicUsize::new(0);
         let start = |behind| -> anyhow::Result<Started> {
             self.bar.set_message(format!("starting {}", self.peer));
@@ -146,7 +156,6 @@ impl<'s> Schedule<'s> {
             }
             Ok(given_up)
         });
-        self.redact_earlier_rows(&locked(&self.secrets));
         Ok(given_up.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
     }
 
@@ -155,6 +164,7 @@ impl<'s> Schedule<'s> {
         let tell = |line: &str| self.session.warn(line);
         let lease = Lease::open_node(target.clone(), self.settings(self.session.plan.seed), &tell)?;
         let broker = lease.broker();
+        self.formats.follow(broker.watch());
         broker.limit(self.session.time_limit(Role::Broker));
         let mut crashed = None;
         if jobs > 1 {
@@ -175,11 +185,7 @@ impl<'s> Schedule<'s> {
         let turn = Turn { cases: 0, most: usize::MAX, may_start: &|| false, at_work: &AtomicUsize::new(1) };
         let given_up = self.run_serial(broker, &mut None, turn);
         let left = lease.close();
-        // No check reports a malformed response during cleanup, or trailing bytes during setup.
-        for breach in &left.breaches {
-            tell(&format!("{} breaks the protocol in {breach}", self.peer));
-        }
-        self.redact_earlier_rows(&locked(&self.secrets));
+        self.finish();
         let unrestored = left.unrestored.is_some();
         let why = left.unrestored.or(crashed).or(given_up).or(left.lost);
         Ok(Peer { why, unrestored, ..Peer::that_ran(self.peer.clone(), Role::Broker) })
@@ -191,6 +197,7 @@ impl<'s> Schedule<'s> {
 
     fn connect(&self, target: &Target, seed: u64) -> anyhow::Result<LiveBroker<'static>> {
         let broker = LiveBroker::connect(target.clone(), self.session.protocol, self.settings(seed))?;
+        self.formats.follow(broker.watch());
         broker.limit(self.session.time_limit(Role::Broker));
         Ok(broker)
     }
@@ -233,7 +240,7 @@ impl<'s> Schedule<'s> {
                     let runs_away = !outcome.verdict.is_expected() && !broker.is_external() && broker.runs_away();
                     if attempts::next(std::slice::from_ref(&attempt)).is_none() {
                         show_case(self.bar, &self.peer, &outcome.case);
-                        self.record(&broker, attempts::settle(&[attempt]), check.transcripts.take());
+                        self.record(&broker, &check, attempts::settle(&[attempt]));
                     } else {
                         self.learn_secrets(&broker, &mut locked(&self.secrets));
                         retries.push(Check { parallel: Some(attempt), ..check });
@@ -281,7 +288,7 @@ impl<'s> Schedule<'s> {
                 attempts::run(so_far, &mut |ran| self.attempt(broker, &check, ran))
             };
             locked(&check.other_version).replace(outcome.clone());
-            self.record(broker, outcome, check.transcripts.take());
+            self.record(broker, &check, outcome);
             self.session.warn_of_waits(&self.peer, waits, broker.waits());
             if runs_away {
                 break;
@@ -298,11 +305,35 @@ impl<'s> Schedule<'s> {
         Attempt { outcome, ran, is_lost }
     }
 
-    fn record(&self, broker: &LiveBroker, outcome: Outcome, transcripts: Vec<Done>) {
+    fn record(&self, broker: &LiveBroker, check: &Check<'s>, outcome: Outcome) {
         let mut secrets = locked(&self.secrets);
-        self.session.recorder.exchanged(&self.peer, broker.facts(), transcripts);
-        self.learn_secrets(broker, &mut secrets);
-        self.session.recorder.outcome(outcome.without(&secrets));
+        let transcripts = check.transcripts.take();
+        let finished = Finished { case: check.case, facts: broker.facts().clone(), outcome, transcripts };
+        let is_new = secrets.merge(&broker.secrets());
+        if let Some(finished) = self.formats.pass_on(finished) {
+            self.write(finished, &secrets);
+        }
+        if is_new {
+            self.redact_earlier_rows(&secrets);
+        }
+    }
+
+    fn write(&self, Finished { facts, outcome, transcripts, .. }: Finished, secrets: &Secrets) {
+        self.session.recorder.exchanged(&self.peer, &facts, transcripts);
+        self.session.recorder.outcome(outcome.without(secrets));
+    }
+
+    /// Records the checks that waited for the end of the run.
+    fn finish(&self) {
+        let secrets = locked(&self.secrets);
+        let (checks, unjudged) = self.formats.settle(&secrets, self.session.plan.level);
+        for check in checks {
+            self.write(check, &secrets);
+        }
+        for breach in unjudged {
+            self.session.warn(&format!("{} breaks the protocol in {breach}", self.peer));
+        }
+        self.redact_earlier_rows(&secrets);
     }
 
     fn learn_secrets(&self, broker: &LiveBroker, secrets: &mut Secrets) {

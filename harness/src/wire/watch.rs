@@ -34,8 +34,15 @@ pub struct Witnessed {
     pub what: String,
     /// The frame of its request.
     pub sent: Vec<u8>,
+    /// `None` for responses that ended halfway.
+    pub kind: Option<Breach>,
+}
+
+impl Witnessed {
     /// Whether the response was still passed to its caller, which then saw no error.
-    pub is_usable: bool,
+    pub fn is_usable(&self) -> bool {
+        self.kind.as_ref().is_some_and(Breach::is_usable)
+    }
 }
 
 impl Watch {
@@ -52,8 +59,8 @@ impl Watch {
             None => return None,
         };
         let api = definitions::bundled().api_by_key(key, MessageKind::Request)?.api_name();
-        let is_usable = found.as_ref().is_some_and(Breach::is_usable);
-        seen.breaches.entry(key).or_insert_with(|| Witnessed { api, version, what, sent: request.to_vec(), is_usable });
+        let kind = found.clone();
+        seen.breaches.entry(key).or_insert_with(|| Witnessed { api, version, what, sent: request.to_vec(), kind });
         found
     }
 

@@ -201,6 +201,19 @@ fn no_command_forgives_trailing_bytes() {
     });
 }
 
+#[test]
+fn a_breach_in_a_cleanup_fails_its_own_api() {
+    let rows = [
+        "certify broker BROKER --allow-writes --case broker/{create-partitions/v3/more-*,delete-topics/*/harmless-*}",
+        "matrix --adapters ours --peer ours --case broker/{create-partitions/v3/more-*,delete-topics/*/harmless-*}",
+    ];
+    for trouble in [Trouble::Malformed, Trouble::TrailingBytes, Trouble::WrongId] {
+        cross(&rows.map(|line| (line, "DeleteTopics")), trouble, Often::Once, |_, ended| {
+            (ended.code, ended.left) == (1, 0) && ended.output.contains("cleanup of another case: DeleteTopics")
+        });
+    }
+}
+
 /// `proxy` cannot repeat a request, and lists each one that got no response.
 #[test]
 fn one_closed_connection_fails_nobody_and_reports_show_it() {

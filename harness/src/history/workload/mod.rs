@@ -199,7 +199,7 @@ impl Stage<'_> {
 pub fn noting_breaches(log: &Log, watches: &[&Watch], run: impl FnOnce()) {
     let note = |is_usable| {
         let breaches = watches.iter().flat_map(|watch| watch.breaches());
-        for breach in breaches.filter(|breach| breach.is_usable == is_usable) {
+        for breach in breaches.filter(|breach| breach.is_usable() == is_usable) {
             let kind = Some(TroubleKind::Breach);
             log.note(SUITE, None, Op::Trouble { part: Part::Produce, what: breach.to_string(), kind });
         }

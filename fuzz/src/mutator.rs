@@ -5,7 +5,7 @@
 
 use crate::MESSAGES;
 use codec::properties::{arbitrary_value, choices};
-use codec::{Layout, Node, Tree, Value, WireType};
+use codec::{Field, Layout, Node, Tree, Value, WireType};
 
 /// The size of the bytes that select a message: kind, API key and version.
 const SELECTOR: usize = 4;
@@ -42,6 +42,11 @@ fn make_ascii(value: &mut Value) {
     }
 }
 
+/// Whether it is a tagged field or a nullable struct.
+fn is_rare(field: &Field) -> bool {
+    field.tag.is_some() || matches!(field.wire, WireType::Struct { nullable: true, .. })
+}
+
 struct Mutator<'c> {
     input: Vec<u8>,
     choose: &'c mut dyn FnMut(u64) -> u64,
@@ -59,8 +64,7 @@ impl Mutator<'_> {
     /// Replaces the input with a valid message: the same one, or any other.
     fn generate(&mut self) {
         if self.input.len() < SELECTOR || self.below(2) == 0 {
-            // No API has a key this high, so the low byte selects among all definitions.
-            self.input = vec![0, 0x7f, self.below(256) as u8, self.below(256) as u8];
+            self.input = self.choose_message();
         }
         self.input.truncate(SELECTOR);
         let (layout, _) = MESSAGES.named(&self.input).expect("any four bytes select a message");
@@ -69,6 +73,18 @@ impl Mutator<'_> {
             make_ascii(&mut value);
         }
         self.input.extend(codec::encode(layout, &value).expect("every generated value can be encoded"));
+    }
+
+    /// Returns a selector. Few messages have rare fields, so half of all choices look for one of those.
+    fn choose_message(&mut self) -> Vec<u8> {
+        let takes_any = self.below(2) == 0;
+        loop {
+            // No API has a key this high, so the low byte selects among all definitions.
+            let selector = vec![0, 0x7f, self.below(256) as u8, self.below(256) as u8];
+            if takes_any || MESSAGES.named(&selector).is_some_and(|(layout, _)| layout.fields().iter().any(is_rare)) {
+                return selector;
+            }
+        }
     }
 
     /// Makes one change at a field that the decoder reaches.
@@ -94,15 +110,10 @@ impl Mutator<'_> {
         }
     }
 
-    /// Few messages have tagged fields or nullable structs, so those get half of their message's damage.
+    /// Rare fields get half of their message's damage.
     fn choose_node(&mut self, layout: &Layout, nodes: &[Node]) -> usize {
-        let is_rare = |index: &usize| {
-            let field = layout.fields().get(usize::from(nodes[*index].field));
-            field.is_some_and(|field| {
-                field.tag.is_some() || matches!(field.wire, WireType::Struct { nullable: true, .. })
-            })
-        };
-        let rare: Vec<usize> = (0..nodes.len()).filter(is_rare).collect();
+        let is_of_rare = |index: &usize| layout.fields().get(usize::from(nodes[*index].field)).is_some_and(is_rare);
+        let rare: Vec<usize> = (0..nodes.len()).filter(is_of_rare).collect();
         if rare.is_empty() || self.below(2) == 0 { self.below(nodes.len()) } else { self.one_of(&rare) }
     }
 

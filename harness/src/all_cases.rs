@@ -6,7 +6,7 @@ use crate::case::{Lint, cite, file, repeated_keys};
 use crate::clients::{self, ClientCase, derived, sessions};
 use crate::codecs::{self, Files, Vector, Vectors};
 use crate::pattern::literal_start;
-use crate::rows::{CaseInfo, Level, Role};
+use crate::rows::{Aspect, CaseInfo, Level, Results, Role};
 use crate::{api, files, history, output};
 use anyhow::anyhow;
 use cases::{
@@ -16,7 +16,7 @@ use cases::{
 use codec::{ApiVersion, Protocol};
 use serde_json::Value as Json;
 use sha2::{Digest, Sha256};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
@@ -106,11 +106,12 @@ impl<'t> Texts<'t> {
         }
     }
 
-    /// Drops the derived codec cases of APIs that have only a few. A run includes them only on request.
+    /// Drops the derived codec cases of rarer APIs that have only a few. A run includes them only on request.
     fn usual(mut self) -> Texts<'t> {
         let mut is_head = true;
         self.derived.retain(|section| {
-            std::mem::take(&mut is_head) || api::codec_cases(ledger::message(section)) != HowMany::Few
+            let message = ledger::message(section);
+            std::mem::take(&mut is_head) || api::codec_cases(message) != HowMany::Few || api::is_everyday(message)
         });
         self
     }
@@ -335,6 +336,28 @@ impl Cases {
         list
     }
 
+    /// The kind of input of each case about robustness, by id.
+    pub(crate) fn inputs(&self) -> HashMap<String, &'static str> {
+        let mut inputs = HashMap::new();
+        inputs.extend(self.vectors.cases.iter().filter_map(|case| Some((case.id.clone(), case.input()?))));
+        let brokers = self.brokers.iter().filter_map(|case| Some((&case.head, case.input()?)));
+        let clients = self.clients.iter().filter_map(|case| Some((&case.head, case.input()?)));
+        for (head, input) in brokers.chain(clients) {
+            inputs.extend(head.versions.iter().map(|version| (head.id(version), input)));
+        }
+        inputs
+    }
+
+    /// Gives the rows of earlier releases the aspect that their cases have today.
+    pub(crate) fn add_aspects(&self, results: &mut Results) {
+        let inputs = self.inputs();
+        for outcome in results.outcomes.iter_mut().filter(|outcome| outcome.aspect.is_none()) {
+            let of_successor = || inputs.get(&crate::case::history::successor(&outcome.case)?.to_string());
+            outcome.input = inputs.get(&outcome.case).or_else(of_successor).map(|input| (*input).to_owned());
+            outcome.aspect = Some(Aspect::of(outcome.input.as_deref()));
+        }
+    }
+
     /// The description of each case, by id.
     pub fn infos(&self) -> BTreeMap<String, CaseInfo> {
         self.catalogue().into_iter().map(|case| (case.id, case.info)).collect()
@@ -374,6 +397,14 @@ mod tests {
         let musts = all.iter().filter(|case| case.level == Level::Must);
         let bare: Vec<&str> = musts.filter(|case| case.info.basis.is_none()).map(|case| &*case.id).collect();
         assert!(bare.is_empty(), "give `stated` or `harm` to {} cases: {:#?}", bare.len(), &bare[..bare.len().min(40)]);
+    }
+
+    #[test]
+    fn only_random_damage_is_left_for_the_last_kind_of_input() {
+        let inputs = Cases::like(definitions::bundled(), &[], &[]).unwrap().inputs();
+        let others = inputs.iter().filter(|(id, input)| **input == "other" && !id.contains("/malformed-requests"));
+        let others = Vec::from_iter(others.map(|(id, _)| id).take(40));
+        assert!(others.is_empty(), "add these cases to vectors/robustness.toml: {others:#?}");
     }
 
     #[test]

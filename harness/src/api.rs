@@ -107,6 +107,8 @@ pub struct ApiFacts {
     /// How many codec cases are derived.
     #[serde(default)]
     pub codec_cases: HowMany,
+    #[serde(default)]
+    everyday: bool,
 }
 
 /// An operation that the suite can request from a client.
@@ -232,6 +234,12 @@ pub struct Limit {
 pub fn codec_cases(message: &str) -> HowMany {
     let api = message.strip_suffix("Request").or_else(|| message.strip_suffix("Response"));
     api.map_or(HowMany::EveryVersion, |api| named(api).map_or(HowMany::Few, |facts| facts.codec_cases))
+}
+
+/// Whether `matrix` runs the few codec cases of this message by default, because applications use it all the time.
+pub(crate) fn is_everyday(message: &str) -> bool {
+    let api = message.strip_suffix("Request").or_else(|| message.strip_suffix("Response"));
+    api.and_then(named).is_some_and(|facts| facts.everyday)
 }
 
 /// A pattern for requests, in the syntax of a case's `expect`.

@@ -1,6 +1,6 @@
 //! Turns a judgement into an outcome. Each role determines what a peer did, but only [`outcome_of`] applies the level.
 
-use crate::rows::{At, Class, Frame, Level, Op, Outcome, Reason, Role, Verdict};
+use crate::rows::{About, Aspect, At, Class, Frame, Level, Op, Outcome, Reason, Role, Verdict};
 use codec::ApiVersion;
 use serde_json::Value as Json;
 use std::time::Duration;
@@ -51,6 +51,10 @@ pub struct Judgement {
     pub blocked_by: Option<i16>,
     /// The redacted conversation behind a broker's deviation.
     pub frames: Vec<Frame>,
+    /// See [`Outcome::input`].
+    pub input: Option<&'static str>,
+    /// See [`Outcome::about`].
+    pub about: Option<About>,
 }
 
 impl Judgement {
@@ -69,6 +73,8 @@ impl Judgement {
             reason: None,
             blocked_by: None,
             frames: Vec::new(),
+            input: None,
+            about: None,
         }
     }
 
@@ -123,6 +129,9 @@ pub fn outcome_of(subject: Subject, peer: &str, judgement: Judgement, fails: Lev
         case,
         op,
         level,
+        aspect: Some(Aspect::of(judgement.input)),
+        input: judgement.input.map(str::to_owned),
+        about: judgement.about.map(Box::new),
         verdict,
         class: judgement.class,
         severity: judgement.class.map(Class::severity),

@@ -1,5 +1,6 @@
 //! `results.jsonl`: a run's results, one JSON object per line. Every report is a function of these rows and the cases.
 
+mod aspect;
 pub(crate) mod attempts;
 mod basis;
 mod blocked_by;
@@ -8,8 +9,10 @@ mod reason;
 mod results;
 mod story;
 
+pub use self::aspect::{About, Aspect};
 pub use self::attempts::with_retries;
 pub use self::basis::Basis;
+pub(crate) use self::cause::WrongField;
 pub use self::reason::Reason;
 pub use self::results::Results;
 pub use self::story::{Operation, Period, Story, Timeline};
@@ -333,6 +336,16 @@ pub struct Outcome {
     pub op: Op,
     /// How binding the case is.
     pub level: Level,
+    /// The question that the case asks. Rows of earlier releases lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub aspect: Option<Aspect>,
+    /// For robustness: the kind of input, an id of `vectors/robustness.toml`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub input: Option<String>,
+    /// The request that the outcome is about, if its case does not decide that: a broker's helping step that failed, or the
+    /// version that a client chose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub about: Option<Box<About>>,
     /// The judgement.
     pub verdict: Verdict,
     /// The kind of fault, for `fail`, `differs` and `known`.
@@ -474,30 +487,6 @@ impl Outcome {
             taken += frame.bytes.len();
         }
         (Outcome { at, given, want, got, detail, first, frames, ..self }, taken)
-    }
-
-    /// The apparent cause: the known deviation, or the `detail` without location and numbers.
-    pub fn cause(&self) -> String {
-        if let Some(why) = &self.known {
-            return why.clone();
-        }
-        let detail = self.detail.as_deref().unwrap_or_default();
-        let detail = match self.role {
-            // The rest of the detail is our decoder's error.
-            Role::Codec if self.reason() == Some(Reason::MalformedOutput) => UNREADABLE,
-            Role::Codec => detail.split(" at ").next().unwrap_or(detail),
-            // A malformed response of the case's own API is the same fault at any step.
-            Role::Broker if self.class == Some(Class::WrongBytes) => {
-                let is_own = |step: &str| step.starts_with("step ") && step.contains(&format!("({} version", self.api));
-                detail.split_once("): ").filter(|(step, _)| is_own(step)).map_or(detail, |(_, rest)| rest)
-            }
-            Role::Broker | Role::Client => detail,
-        };
-        detail
-            .split(|letter: char| letter.is_ascii_digit())
-            .filter(|part| !part.is_empty())
-            .collect::<Vec<_>>()
-            .join("#")
     }
 
     /// The sort key, which is unique within a run.

@@ -13,8 +13,7 @@ use crate::parallel::{cores, locked};
 use crate::peer::time_limit::{self, WaitsLeft};
 use crate::peer::{self, Adapter, Handshake, Launch, Manifest, PeerVersion};
 use crate::record::{Recorder, paths};
-use crate::report::matrix::Counts;
-use crate::report::{explain, words};
+use crate::report::{explain, findings, words};
 use crate::rows::{Level, Outcome, Peer, Results, Role, Row, Run, Status};
 use crate::secrets::Secrets;
 use crate::{codecs::reference, files, output};
@@ -108,6 +107,14 @@ impl Candidate {
             Candidate::Reference => Role::Codec,
             Candidate::Manifest(_, role) => *role,
         }
+    }
+
+    /// Whether it belongs to the product with this name, which may end with a version.
+    pub(crate) fn is_product(&self, name: &str) -> bool {
+        let Candidate::Manifest(peer, _) = self else { return false };
+        let (product, version) = name.split_once('@').unwrap_or((name, &peer.version));
+        let plain = |title: &str| title.to_lowercase().replace(' ', "-");
+        version == peer.version && peer.manifest.title.as_deref().map(plain) == Some(plain(product))
     }
 
     /// Returns a filter for this candidate's outcomes.
@@ -368,7 +375,7 @@ impl<'a> Session<'a> {
             }
             Ok(given_up) => {
                 self.recorder.peer(candidate.row(Status::Ran, given_up), self.stopped());
-                self.say(&format!("judged {} in {took:.1} s: {}", candidate.name(), self.counts(candidate)));
+                self.say(&format!("judged {} in {took:.1} s: {}", candidate.name(), self.tally(candidate)));
             }
             Err(error) => {
                 // Outcomes from before the error still count.
@@ -379,11 +386,14 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Summarizes a candidate's outcomes. Known deviations are not marked yet.
-    fn counts(&self, candidate: &Candidate) -> String {
-        let (own, gathered) = (candidate.own(), self.recorder.rows());
-        let counts = Counts::of(gathered.outcomes.iter().filter(|outcome| own(outcome)));
-        counts.sentence()
+    /// Counts a candidate's findings as the end of the run will.
+    fn tally(&self, candidate: &Candidate) -> String {
+        let own = candidate.own();
+        let outcomes = self.recorder.rows().outcomes.iter().filter(|outcome| own(outcome)).cloned().collect();
+        let mut results = Results { run: Run::default(), peers: vec![candidate.that_ran()], outcomes };
+        results.sort();
+        mark(&mut results, std::slice::from_ref(candidate), self.plan.all_cases && !self.stopped(), self.plan.publish);
+        findings::tally(&findings::among(results.outcomes.iter()))
     }
 
     /// Judges a codec or client that somebody else's command starts.

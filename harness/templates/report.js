@@ -46,7 +46,7 @@ async function openCell(link) {
 // Search and filters hide the items that do not match. Their state is kept in the URL.
 const form = document.getElementById("find");
 form.hidden = false;
-for (const api of new Set(all(".matrix tbody .api").map(name => name.textContent).sort())) form.elements.api.add(new Option(api));
+for (const api of new Set(all("[data-by=API] tbody .api").map(name => name.textContent).sort())) form.elements.api.add(new Option(api));
 const texts = new Map();
 const text = part => texts.get(part) ?? texts.set(part, part.textContent.toLowerCase()).get(part);
 const bad = ".fail, .known, .unexpected-pass, .harness-error, .adapter-gap, .differs, .flaky";
@@ -56,7 +56,7 @@ async function find() {
   const asked = Object.fromEntries(new FormData(form)), query = (asked.q = asked.q.trim()).toLowerCase();
   const { role, api, level } = asked, deviating = asked.deviations || asked.class || level;
   const matches = part => !query || text(part).includes(query);
-  for (const name of all(".matrix tbody .api")) name.parentElement.hidden = !!api && name.textContent !== api;
+  for (const name of all("[data-by=API] tbody .api")) name.parentElement.hidden = !!api && name.textContent !== api;
   for (const section of all("section[data-role]")) section.hidden = !!role && section.dataset.role !== role;
   let found = 0;
   for (const cell of all("details[data-api]")) {
@@ -74,8 +74,8 @@ async function find() {
   for (const row of all(".summary tbody tr")) {
     const link = row.querySelector("th a"), part = link && document.getElementById(decodeURIComponent(link.hash.slice(1))).parentElement;
     const narrowed = query || api || deviating;
-    row.hidden = !!role && row.dataset.role !== role || !!narrowed && !matches(row) && !part?.querySelector("details[data-api]:not([hidden])") || !!deviating && !part?.querySelector("details[data-api]:not([hidden])");
-    if (part) part.hidden = row.hidden;
+    // The overview stays whole: it is above the form, which would jump while the reader types.
+    if (part) part.hidden = !!role && row.dataset.role !== role || !!narrowed && !matches(row) && !part?.querySelector("details[data-api]:not([hidden])") || !!deviating && !part?.querySelector("details[data-api]:not([hidden])");
   }
   for (const item of all("#catalogue dt")) {
     const about = item.nextElementSibling?.localName === "dd" ? item.nextElementSibling : item;

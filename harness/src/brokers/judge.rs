@@ -2,6 +2,7 @@
 //! The live conversation uses the same rules to decide whether to continue.
 
 mod after;
+mod blame;
 mod request;
 
 use std::collections::BTreeMap;
@@ -94,7 +95,9 @@ impl Judge<'_> {
             Some(Stopped::Unasked(verdict, why)) => {
                 Judgement { reason: transcript.reason, ..self.judgement(*verdict, why) }
             }
-            Some(Stopped::Unprepared(lack, failed)) => self.unprepared(lack, failed),
+            Some(Stopped::Unprepared(lack, failed)) => {
+                Judgement { about: self.blame_for_setup(transcript), ..self.unprepared(lack, failed) }
+            }
             None => self.conversation(transcript),
         };
         let mut judgement = match &transcript.after {
@@ -104,7 +107,7 @@ impl Judge<'_> {
         if judgement.verdict == Verdict::Fail {
             judgement.frames = frames(self, transcript);
         }
-        judgement
+        Judgement { input: self.case.input(), ..judgement }
     }
 
     /// Returns a judgement with a redacted detail.
@@ -154,7 +157,10 @@ impl Judge<'_> {
                         Some(verdict) => {
                             Judgement { blocked_by: deviation.blocked_by, ..self.judgement(verdict, &deviation.detail) }
                         }
-                        None => self.deviation(*deviation),
+                        None => Judgement {
+                            about: self.blame_for_step(transcript, index, deviation.class),
+                            ..self.deviation(*deviation)
+                        },
                     };
                 }
             }

@@ -83,6 +83,11 @@ pub struct Case {
 }
 
 impl Case {
+    /// The kind of its input, if no correct client sends that.
+    pub(crate) fn input(&self) -> Option<&'static str> {
+        crate::case::input::Input::of_case(&self.head, self.consent == Consent::Hostile)
+    }
+
     /// All consents that the case needs. A scratch topic or group always counts as a write.
     pub fn needs(&self) -> BTreeSet<Consent> {
         let given = (self.topic.is_some() || self.coordinated != Coordinated::default()).then_some(Consent::Writes);

@@ -6,6 +6,7 @@ pub mod expect;
 pub mod file;
 pub mod history;
 pub mod ids;
+pub(crate) mod input;
 pub mod repeated_keys;
 pub(crate) mod rule;
 

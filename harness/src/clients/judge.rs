@@ -18,7 +18,7 @@ use crate::case::expect::{Path, map_text};
 use crate::clients::scripted_broker::ServedRequest;
 use crate::judge::Judgement;
 use crate::peer::{self, Answer, Said};
-use crate::rows::{Class, Level, Verdict};
+use crate::rows::{About, Class, Level, Verdict};
 
 /// Why a case did not pass.
 enum Stopped {
@@ -64,6 +64,20 @@ struct Judge<'a> {
 
 /// Judges a client's record for one case. The first operation that does not pass decides the verdict.
 pub fn judge(protocol: &'static Protocol, case: &ClientCase, version: ApiVersion, record: &Record) -> Judgement {
+    let about = chosen_version(protocol, case, record).filter(|chosen| *chosen != version.0);
+    let about = about.map(|version| About { api: case.head.api.clone(), version });
+    Judgement { input: case.input(), about, ..judge_calls(protocol, case, version, record) }
+}
+
+/// The version at which the client last sent the API of the case. Some cases leave it a choice.
+fn chosen_version(protocol: &Protocol, case: &ClientCase, record: &Record) -> Option<i16> {
+    let Record::Driven(calls) = record else { return None };
+    let last =
+        calls.iter().flat_map(|call| &call.exchanges).rfind(|exchange| exchange.is_of(protocol, &case.head.api))?;
+    Some(last.api?.1.0)
+}
+
+fn judge_calls(protocol: &'static Protocol, case: &ClientCase, version: ApiVersion, record: &Record) -> Judgement {
     let driven = match record {
         Record::Unasked(verdict, why) => return Judgement::of(*verdict, why),
         Record::Skipped(verdict, why, reason) => {

@@ -243,6 +243,15 @@ impl AsRef<Head> for ClientCase {
 }
 
 impl ClientCase {
+    /// The kind of its input, if no correct broker sends that.
+    pub(crate) fn input(&self) -> Option<&'static str> {
+        let is_damaged = |reply: &Reply| {
+            let is_changed = reply.truncate > 0 || reply.change.is_some() || reply.tail.is_some();
+            is_changed || reply.wrong_correlation || reply.stray.is_some()
+        };
+        crate::case::input::Input::of_case(&self.head, self.replies.iter().any(is_damaged))
+    }
+
     /// Whether the case is about the list of results or what identifies one. A client may hang if a result is missing.
     pub(crate) fn may_lack_a_result(&self) -> bool {
         let is_key = |field: &str| self.operation.facts.same_by.iter().any(|key| key == field);

@@ -141,7 +141,7 @@ impl Client {
         let Some(options) = self.operations.get(operation.name) else {
             return Some(Record::Unasked(
                 Verdict::Unsupported,
-                format!("the client does not support {}", operation.name),
+                format!("the client's adapter does not offer {}", operation.name),
             ));
         };
         let fields = case.expect.shown.iter().map(String::as_str);

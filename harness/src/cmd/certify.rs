@@ -291,7 +291,7 @@ fn adapter(args: AdapterArgs, role: Role) -> CommandResult {
     end(&folder, results, &cases, &args.select, &args.files, &excused, &[])
 }
 
-/// Whether `matrix` runs this case by default.
+/// Whether the `count` of a known deviation includes this case.
 fn is_default(case: &Vector) -> bool {
     !case.derived || api::codec_cases(&case.spec.name) != HowMany::Few
 }
@@ -395,6 +395,7 @@ fn end(
             .iter()
             .map(|id| quoted("--case", id))
             .chain(select.skip.iter().map(|id| quoted("--skip", id)))
+            .chain(select.aspect.map(|aspect| quoted("--aspect", &crate::rows::word(aspect))))
             .collect();
         report::bundle::write(bundle, folder, select.record.as_deref(), &selection.join(" "), &results, &cases.infos())
             .with_context(|| format!("--bundle {}", bundle.display()))?;

@@ -4,6 +4,7 @@ use super::selection::{cases_like, unknown_case};
 use super::{CommandResult, Exit, Failure, globs};
 use crate::output;
 use crate::pattern::is_glob;
+use crate::rows::Aspect;
 use show::text::visible_line;
 use std::path::PathBuf;
 
@@ -16,6 +17,9 @@ pub struct Args {
     /// List only ids that match this glob
     #[arg(value_parser = super::selection::case_id)]
     glob: Option<String>,
+    /// List only the cases that ask this question
+    #[arg(long, value_enum)]
+    aspect: Option<Aspect>,
     #[command(flatten)]
     output: super::options::Output,
     /// Also load cases from this folder, which is laid out like vectors/; repeatable
@@ -36,20 +40,30 @@ pub fn run(args: Args) -> CommandResult {
     let cases = cases_like(&patterns, &args.vectors)?;
     let globs = globs(&patterns)?;
     let list = cases.catalogue();
+    let inputs = cases.inputs();
     let mut shown = 0;
     output::print_with(|out| {
         for case in list.iter().filter(|case| globs.is_empty() || globs.matches(&case.id)) {
+            let input = inputs.get(&case.id).copied();
+            if args.aspect.is_some_and(|aspect| aspect != Aspect::of(input)) {
+                continue;
+            }
             shown += 1;
             let (level, requires) = (crate::rows::word(case.level), visible_line(&case.info.requires));
             if output::is_json() {
-                writeln!(out, "{}", show::text::visible_json(&as_json(case).to_string()))?;
+                let mut json = as_json(case);
+                json["aspect"] = crate::rows::word(Aspect::of(input)).into();
+                json["input"] = input.into();
+                writeln!(out, "{}", show::text::visible_json(&json.to_string()))?;
             } else {
                 writeln!(out, "{}  {level:8}  {requires}", case.id)?;
             }
         }
         Ok(())
     })?;
-    if let Some(name) = patterns.first().filter(|name| shown == 0 && !is_glob(name)) {
+    if let Some(name) =
+        patterns.first().filter(|name| shown == 0 && !is_glob(name) && list.iter().all(|case| case.id != **name))
+    {
         return Err(unknown_case(name));
     }
     if shown == 0 {

@@ -7,7 +7,7 @@ use crate::interrupt;
 use crate::pattern::is_glob;
 use crate::record::{Recorder, paths};
 use crate::report::{matrix::Matrix, success};
-use crate::rows::{Level, Peer, Results, Role, Status};
+use crate::rows::{Aspect, Level, Peer, Results, Role, Status};
 use crate::session::{Candidate, Plan, Session, Unwritten, check_folder, open_results};
 use crate::{output, report};
 use anyhow::{Context as _, anyhow};
@@ -26,6 +26,7 @@ use std::time::Duration;
 #[command(after_help = "Examples:
   kafka-conform matrix
   kafka-conform matrix --peer kafka-protocol --peer 'kafka-clients@*' --role codec
+  kafka-conform matrix --peer franz-go --role client --aspect compatibility
   kafka-conform matrix --case 'codec/describe-configs-response/*' --out report
 
 Exit codes: 0 as expected; 1 a failure or an unexpected pass; 2 usage error;
@@ -36,7 +37,7 @@ pub struct Args {
     select: Select,
     #[command(flatten)]
     adapters: Adapters,
-    /// Judge these peers, by name, name@version or glob; repeatable
+    /// Judge these peers, by name, name@version, glob or product, such as java-client; repeatable
     #[arg(long, value_name = "NAME|GLOB")]
     peer: Vec<String>,
     /// Exit with 3 unless these peers ran. A peer given by name must also have no adapter-gap outcomes; repeatable
@@ -72,6 +73,9 @@ pub struct Select {
     /// Skip these cases, by id or glob; repeatable
     #[arg(long, value_name = "ID|GLOB", value_parser = super::selection::case_id)]
     pub skip: Vec<String>,
+    /// Run only the cases that ask this question
+    #[arg(long, value_enum)]
+    pub aspect: Option<Aspect>,
     /// The lowest level at which a deviation counts as a failure: must, should or observed
     #[arg(long, value_name = "LEVEL", default_value = "must", value_parser = level)]
     pub level: Level,
@@ -98,6 +102,7 @@ impl Default for Select {
             baseline: None,
             case: Vec::new(),
             skip: Vec::new(),
+            aspect: None,
             level: Level::Must,
             vectors: Vec::new(),
             seed: 1,
@@ -169,7 +174,7 @@ impl Select {
 
     /// Whether no option narrows the default cases.
     pub fn has_all_cases(&self) -> bool {
-        self.case.is_empty() && self.skip.is_empty()
+        self.case.is_empty() && self.skip.is_empty() && self.aspect.is_none()
     }
 }
 
@@ -210,12 +215,16 @@ pub fn select_cases(cases: &Cases, roles: &[Role], select: &Select) -> Result<BT
         }
     }
     let (wanted, skipped) = (globs(&select.case)?, globs(&select.skip)?);
-    let selected: BTreeSet<String> = list
+    let mut selected: BTreeSet<String> = list
         .into_iter()
         .filter(|case| roles.is_empty() || roles.contains(&case.role))
         .filter(|case| (wanted.is_empty() || wanted.matches(&case.id)) && !skipped.matches(&case.id))
         .map(|case| case.id)
         .collect();
+    if let Some(aspect) = select.aspect {
+        let inputs = cases.inputs();
+        selected.retain(|id| Aspect::of(inputs.get(id).copied()) == aspect);
+    }
     if selected.is_empty()
         && select.case.iter().any(|text| text.starts_with("broker/stress/") || text.starts_with("client/stress/"))
     {
@@ -264,8 +273,10 @@ fn select_peers(args: &Args) -> Result<Vec<Candidate>, Failure> {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> CommandResult {
+pub fn run(mut args: Args) -> CommandResult {
     args.select.output.apply();
+    args.peer = args.adapters.with_products(&args.peer, &args.role)?;
+    args.require = args.adapters.with_products(&args.require, &args.role)?;
     let cases = args.select.cases(&args.role)?;
     let peers = select_peers(&args)?;
     let selected = select_cases(&cases, &args.role, &args.select)?;

@@ -170,6 +170,23 @@ pub struct Adapters {
 }
 
 impl Adapters {
+    /// Replaces the name of a product, such as `java-client`, with those of its peers. The name of a peer in these roles stays.
+    fn with_products(&self, names: &[String], roles: &[crate::rows::Role]) -> Result<Vec<String>, Failure> {
+        let mut all = self.candidates()?;
+        all.retain(|candidate| roles.is_empty() || roles.contains(&candidate.role()));
+        let mut replaced = Vec::new();
+        for name in names {
+            let own = globs(std::slice::from_ref(name))?;
+            let of_product = Vec::from_iter(all.iter().filter(|one| one.is_product(name)).map(Candidate::name));
+            if of_product.is_empty() || all.iter().any(|one| own.matches(&one.name())) {
+                replaced.push(name.clone());
+            } else {
+                replaced.extend(of_product);
+            }
+        }
+        Ok(replaced)
+    }
+
     /// Returns every peer in each of its roles. An invalid manifest is a usage error.
     fn candidates(&self) -> Result<Vec<Candidate>, Failure> {
         candidates(&self.outside).map_err(Failure::of_usage)

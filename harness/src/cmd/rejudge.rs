@@ -102,6 +102,7 @@ fn judge(cases: &Cases, files: &[PathBuf]) -> anyhow::Result<Option<(Results, bo
     let run = Run { suite, cases_sha256, partial: is_partial, ..run };
     let mut results = Results { run, peers: gathered.peers, outcomes: gathered.outcomes };
     results.sort();
+    cases.add_aspects(&mut results);
     Ok(Some((results, whole && !is_partial)))
 }
 
@@ -152,7 +153,8 @@ impl<'c> Judge<'c> {
                 is_stale |= judged.is_err();
                 let judgement = judged.unwrap_or_else(|why| Judgement::of(Verdict::NotRun, why.to_string()));
                 let elapsed = Duration::from_millis(done.elapsed_ms);
-                let outcome = outcome_of(subject.clone(), &peer, judgement, run.level, elapsed);
+                let mut outcome = outcome_of(subject.clone(), &peer, judgement, run.level, elapsed);
+                outcome.aspect.take_if(|_| is_stale);
                 let ran = if done.in_parallel { Ran::InParallel } else { Ran::Alone };
                 all.push(Attempt { outcome, ran, is_lost: done.lost });
             }

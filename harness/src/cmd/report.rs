@@ -81,10 +81,12 @@ pub(super) fn load(path: &Path) -> Result<Results, Failure> {
 }
 
 /// Writes the report. It marks the cases that changed since the run.
-fn write(out: &Path, results: &Results) -> CommandResult {
-    report::write(out, results, &infos_of(results, &cases_of(results)?))?;
-    tell_changes(results);
-    let success = success_of(results);
+fn write(out: &Path, mut results: Results) -> CommandResult {
+    let cases = cases_of(&results)?;
+    cases.add_aspects(&mut results);
+    report::write(out, &results, &infos_of(&results, &cases))?;
+    tell_changes(&results);
+    let success = success_of(&results);
     let text = format!("result: {success}\nreport: {}\n", out.join("index.html").display());
     output::result(&text, || json!({ "result": success, "report": out.display().to_string() }))?;
     // Scripts publish the reports of failed runs too, so the exit code only says that the report was written.
@@ -143,7 +145,7 @@ pub fn run(args: Args) -> CommandResult {
                 return Ok(Exit::Expected);
             }
             let runs = files.iter().map(|file| load(file)).collect::<Result<Vec<_>, _>>()?;
-            write(&out, &report::merge(runs).map_err(Failure::usage)?)
+            write(&out, report::merge(runs).map_err(Failure::usage)?)
         }
         What::History { out, folders } => {
             let runs = past(&out, folders)?;
@@ -182,6 +184,6 @@ pub fn run(args: Args) -> CommandResult {
             })?;
             Ok(Exit::of_reading(&success_of(&results)))
         }
-        What::Render { out, file } => write(&out, &load(&file)?),
+        What::Render { out, file } => write(&out, load(&file)?),
     }
 }

@@ -163,6 +163,10 @@ pub fn judge(case: &Vector, op: Op, seen: &Observation, peer: &str, fails: Level
 
 /// Judges one observation.
 pub fn judgement(case: &Vector, op: Op, seen: &Observation) -> Judgement {
+    Judgement { input: case.input(), ..judge_observation(case, op, seen) }
+}
+
+fn judge_observation(case: &Vector, op: Op, seen: &Observation) -> Judgement {
     let found = find(case, op, seen);
     let shows = !matches!(found.verdict, Verdict::Pass | Verdict::Unsupported | Verdict::AdapterGap | Verdict::NotRun);
     let (sent, given) = match op {

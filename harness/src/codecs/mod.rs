@@ -158,6 +158,11 @@ impl Vector {
         (parts.nth(1).unwrap_or_default(), parts.nth(1).unwrap_or_default())
     }
 
+    /// The kind of its input, if no correct peer sends that.
+    pub(crate) fn input(&self) -> Option<&'static str> {
+        crate::case::input::Input::of_vector(self.place(), &self.rule)
+    }
+
     /// The last part of its id.
     pub fn slug(&self) -> &str {
         self.place().1

@@ -7,7 +7,7 @@ pub use cause::cause_of;
 
 use super::{Manifest, PeerVersion};
 use crate::pattern::Globs;
-use crate::rows::{Class, Outcome, Results, Verdict};
+use crate::rows::{Class, Outcome, Results, Role, Verdict};
 use cause::{Symptom, can_end_peer, symptoms};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -207,6 +207,7 @@ pub fn mark_known(results: &mut Results, name: &str, known: &[Known], whole: boo
         let Ok(globs) = Globs::new(&entry.cases) else { continue };
         let count = if whole { entry.default_count() } else { entry.count_all.unwrap_or(entry.count) };
         let (mut selected, mut shown, mut doubtful) = (0, 0, 0);
+        let mut beyond_count = 0;
         for outcome in
             results.outcomes.iter_mut().filter(|outcome| outcome.peer == peer && globs.matches(&outcome.case))
         {
@@ -217,13 +218,20 @@ pub fn mark_known(results: &mut Results, name: &str, known: &[Known], whole: boo
                 (outcome.known, outcome.declared) = (Some(entry.why.clone()), entry.declared.clone());
                 doubtful += 1;
             }
-            if outcome.verdict == Verdict::Fail && (shown < count || entry.is_uncounted()) && entry.explains(outcome) {
+            // Only `count_all` includes the everyday messages, although a default run has them.
+            let is_everyday = whole && outcome.role == Role::Codec && crate::api::is_everyday(&outcome.message);
+            let (counted, most) = match entry.count_all.filter(|_| is_everyday) {
+                Some(all) => (&mut beyond_count, all.saturating_sub(count)),
+                None => (&mut shown, count),
+            };
+            if outcome.verdict == Verdict::Fail && (*counted < most || entry.is_uncounted()) && entry.explains(outcome)
+            {
                 outcome.verdict = Verdict::Known;
                 (outcome.known, outcome.declared) = (Some(entry.why.clone()), entry.declared.clone());
                 let seen = outcome.detail.take().unwrap_or_default();
                 outcome.detail =
                     Some(if seen.is_empty() { entry.why.clone() } else { format!("{} ({seen})", entry.why) });
-                shown += 1;
+                *counted += 1;
             }
         }
         // A flaky or skipped check does not prove that the fault is gone.
@@ -279,8 +287,26 @@ pub fn withhold(results: &mut Results, manifest: &Manifest) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rows::{Frame, Role, Run};
+    use crate::rows::{Frame, Run};
     use serde_json::json;
+
+    #[test]
+    fn everyday_messages_use_only_the_part_of_count_all_beyond_count() {
+        let entry = json!([{ "cases": ["*"], "count": 1, "count_all": 2, "version": "1", "class": "lossy", "why": "Why.",
+            "reported": "never" }]);
+        let entries: Vec<Known> = serde_json::from_value(entry).unwrap();
+        let verdicts = |messages: [&str; 2]| {
+            let failure =
+                |message: &str| Outcome { message: message.into(), ..outcome("c", Verdict::Fail, Some(Class::Lossy)) };
+            let mut results =
+                Results { run: Run::default(), peers: Vec::new(), outcomes: messages.map(failure).into() };
+            mark_known(&mut results, "peer", &entries, true);
+            results.outcomes[1].verdict
+        };
+        assert_eq!(verdicts(["FetchRequest", "MetadataRequest"]), Verdict::Known);
+        assert_eq!(verdicts(["MetadataRequest", "MetadataRequest"]), Verdict::Fail);
+        assert_eq!(verdicts(["FetchRequest", "FetchRequest"]), Verdict::Fail);
+    }
 
     fn outcome(case: &str, verdict: Verdict, class: Option<Class>) -> Outcome {
         let row = json!({ "peer": "peer@1", "role": "codec", "message": "M", "api": "M", "version": 0, "case": case,

@@ -31,6 +31,8 @@ pub struct Manifest {
     pub format: Format,
     /// Its name; rows are `name@version`.
     pub name: String,
+    /// The name of the product, if its users know it by another.
+    pub(crate) title: Option<String>,
     /// The roles in which it is judged.
     #[serde(default)]
     pub role: Vec<Role>,
@@ -213,6 +215,7 @@ impl Manifest {
         Manifest {
             format: Format,
             name: handshake.peer.clone(),
+            title: None,
             role: vec![role],
             language: handshake.language.clone(),
             versions: vec![handshake.version.clone()],

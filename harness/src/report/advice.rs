@@ -8,7 +8,6 @@ use super::words::deviates;
 use crate::case::bundled;
 use crate::pattern::matches;
 use crate::rows::{Class, Outcome, Role};
-use show::text::visible_line;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -21,6 +20,8 @@ struct File {
 struct Advice {
     /// Globs of `API/SLUG`.
     cases: Vec<String>,
+    /// The ways to fail of which it is true. `None` stands for all.
+    fits: Option<Vec<String>>,
     effect: String,
     who: String,
     remedy: String,
@@ -42,51 +43,38 @@ fn find(id: &str) -> Option<(&'static str, &'static Advice)> {
     globs().find(|(glob, _)| matches(glob, &name))
 }
 
-/// Says what a deviation does, such as `drops or changes record headers`. The peer is the subject.
-pub fn effect(outcome: &Outcome) -> Option<String> {
-    let (class, api) = (outcome.class?, visible_line(&outcome.api));
-    let general = match class {
-        Class::Crash => "crashes",
-        Class::Hang => "hangs",
-        Class::Memory => "runs out of memory",
-        Class::Panic => "panics",
-        Class::WrongValue => "returns a wrong value",
-        Class::InventedValue => "invents a value",
-        Class::WrongBytes => "writes wrong bytes",
-        Class::ErrorHidden => "reports an error as success",
-        Class::NoAnswer => "answers late or never",
-        Class::Closed => "closes the connection",
-        Class::WrongAnswer => "gives a wrong answer",
-        Class::Lossy => "drops data",
-        Class::TooStrict => "rejects valid input",
-        Class::TooLenient => "accepts invalid input",
-    };
-    Some(match find(&outcome.case) {
-        // Such a fault may be in any step, and then says nothing about the subject of the case.
-        _ if outcome.role != Role::Broker || class.severity() == 1 => general.to_owned(),
-        _ if class == Class::WrongBytes => "sends a malformed response".to_owned(),
-        _ if outcome.always_must && !matches!(class, Class::NoAnswer | Class::Closed) => general.to_owned(),
-        Some((_, advice)) => advice.effect.clone(),
-        None => format!("{general} in {api}"),
-    })
+/// What the case of an outcome is about, in the words of its advice.
+pub(super) fn subject(outcome: &Outcome) -> Option<&'static str> {
+    Some(&find(&outcome.case)?.1.effect)
 }
 
-/// Returns two sentences for a broker's deviation, or `None` for other outcomes.
-pub fn advice(outcome: &Outcome) -> Option<String> {
+impl Advice {
+    fn fits(&self, outcome: &Outcome) -> bool {
+        let field = outcome.wrong_field();
+        let way = match &field {
+            None => "exchange",
+            Some(field) if field.wants_success() => "refusal",
+            Some(field) if field.is_error_code() => "error",
+            Some(field) => field.name(),
+        };
+        !outcome.blames_helper() && self.fits.as_ref().is_none_or(|ways| ways.iter().any(|one| one == way))
+    }
+}
+
+/// Says what a broker's deviation does, to whom, and what they can do. `None` if no advice fits what went wrong.
+pub(super) fn advice(outcome: &Outcome) -> Option<String> {
     let class = outcome.class.filter(|_| outcome.role == Role::Broker && deviates(outcome.verdict))?;
-    let callers = format!("programs that call {}", visible_line(&outcome.api));
-    let (who, remedy) = match find(&outcome.case) {
-        _ if class.severity() == 1 => {
-            ("every user of the broker", "Let only trusted clients connect, and tell the vendor privately.")
-        }
-        // The format of a response is not the subject of the case, so the case's advice would mislead.
-        _ if class == Class::WrongBytes => (
+    // These two may come at any step, and then say nothing about the subject of the case.
+    let (who, remedy) = if class.severity() == 1 {
+        ("every user of the broker", "Let only trusted clients connect, and tell the vendor privately.")
+    } else if class == Class::WrongBytes {
+        (
             "clients that receive this response, because they may fail to decode it",
             "Use a client that sends another version of the request, if the checks of that version pass.",
-        ),
-        Some((_, Advice { who, remedy, .. })) => (&**who, &**remedy),
-        // The case is one of the user's own.
-        None => (&*callers, "Do not rely on the behaviour that the case requires."),
+        )
+    } else {
+        let (_, Advice { effect, who, remedy, .. }) = find(&outcome.case).filter(|(_, advice)| advice.fits(outcome))?;
+        return Some(format!("The broker {effect}. This affects {who}. {remedy}"));
     };
     Some(format!("This affects {who}. {remedy}"))
 }

@@ -1,14 +1,14 @@
 //! A broker's results by application area, for readers who evaluate the broker.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::advice::advice;
 use super::findings::{self, Finding};
 use super::matrix::{Counts, Row};
 use super::selection;
 use super::state::{Success, is_judged};
 use super::words::sign;
 use crate::api::{self, Area, areas};
+use crate::case::input::Input;
 use crate::pattern::matches;
 use crate::rows::{Outcome, Reason, Verdict};
 use show::text::visible_line;
@@ -54,9 +54,9 @@ impl<'a> Judged<'a> {
             Verdict::Unsupported => "is not available".to_owned(),
             Verdict::NotRun if self.right == 0 => return format!("was not judged: {why}"),
             Verdict::NotRun => return format!("was judged in part: {why}"),
-            _ if self.is_broken() => format!("is broken in {} of {} checks", self.count(Finding::is_fault), self.all),
+            _ if self.is_broken() => format!("is broken in {} of {} checks", self.failing(), self.all),
             Verdict::Differs => {
-                format!("differs in {} of {} checks, which clients tolerate", self.all - self.right, self.all)
+                format!("differs in {} of {} checks without breaking a binding rule", self.all - self.right, self.all)
             }
             _ => format!("is in doubt in {} of {} checks", self.all - self.right, self.all),
         };
@@ -65,9 +65,8 @@ impl<'a> Judged<'a> {
             false => format!("{told}, but was judged only in part: {why}"),
         };
         let told = match &self.broken_needs[..] {
-            [need] if !self.is_broken() => format!("{told}; it depends on \"{need}\", which is broken"),
-            [needs @ .., last] if !self.is_broken() => {
-                format!("{told}; it depends on \"{}\" and \"{last}\", which are broken", needs.join("\", \""))
+            needs @ [_, ..] if !self.is_broken() && self.worst != Verdict::Unsupported => {
+                format!("{told}; its users also need \"{}\"", needs.join("\" and \""))
             }
             _ => told,
         };
@@ -78,8 +77,9 @@ impl<'a> Judged<'a> {
         }
     }
 
-    fn count(&self, is_it: impl Fn(&Finding<'a>) -> bool) -> usize {
-        self.findings.iter().filter(|finding| is_it(finding)).map(|finding| finding.outcomes.len()).sum()
+    fn failing(&self) -> usize {
+        let counts = Counts::of(self.findings.iter().flat_map(|finding| &finding.outcomes).copied());
+        counts.get(Verdict::Fail) + counts.get(Verdict::Known)
     }
 
     /// The summaries of the worst finding and of all declared ones.
@@ -89,12 +89,16 @@ impl<'a> Judged<'a> {
 
     /// The advice for the worst finding.
     pub fn advice(&self) -> Option<String> {
-        advice(self.findings.first()?.one())
+        self.findings.first()?.advice()
     }
 }
 
-pub(super) fn area_of(outcome: &Outcome) -> Option<&'static Area> {
-    api::area_of(&outcome.case, &outcome.api)
+/// The area that gets the credit or the blame. What a broker does with invalid input says nothing about most areas.
+fn area_of(outcome: &Outcome) -> Option<&'static Area> {
+    if outcome.invalid_input().is_some_and(|input| !Input::named(input).guards_area) {
+        return None;
+    }
+    api::area_of(if outcome.blames_helper() { "" } else { &outcome.case }, outcome.column().0)
 }
 
 /// The areas in which the broker has at least one outcome.
@@ -102,6 +106,13 @@ pub fn of<'a>(row: &Row<'a>) -> Vec<Judged<'a>> {
     let mut by_area: BTreeMap<&str, Vec<&Outcome>> = BTreeMap::new();
     for (area, outcome) in row.outcomes().filter_map(|outcome| Some((area_of(outcome)?, outcome))) {
         by_area.entry(&area.name).or_default().push(outcome);
+    }
+    let mut hindered = BTreeSet::new();
+    for outcome in row.outcomes().filter(|outcome| outcome.blames_helper()) {
+        hindered.extend(api::area_of(&outcome.case, &outcome.api).map(|area| &*area.name));
+    }
+    for name in &hindered {
+        by_area.entry(name).or_default();
     }
     let of_area = |area: &'static Area| {
         let outcomes = by_area.get(&*area.name)?;
@@ -112,6 +123,9 @@ pub fn of<'a>(row: &Row<'a>) -> Vec<Judged<'a>> {
     let broken: Vec<&'static str> = all.iter().filter(|one| one.is_broken()).map(|one| &*one.area.name).collect();
     let skipped = selection::skipped(row.run);
     for one in &mut all {
+        if hindered.contains(&*one.area.name) {
+            one.not_run = "requests that prepare its cases failed";
+        }
         if let Some(why) = skipped.get(&*one.area.name).filter(|_| one.has_essentials) {
             one.not_run = why;
             one.has_essentials = false;

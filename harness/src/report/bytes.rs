@@ -43,7 +43,7 @@ impl Fields {
     /// Finds the fields in bytes of this outcome. Bytes that do not decode get none, because the names could be wrong.
     pub fn of(outcome: &Outcome, bytes: &[u8]) -> Fields {
         let (protocol, version) =
-            (definitions::home(definitions::bundled(), &outcome.message), ApiVersion(outcome.version));
+            (definitions::home(definitions::bundled(), &outcome.message), ApiVersion(outcome.column().1));
         let own = protocol.message(&outcome.message).filter(|spec| !cases::batches::are(spec));
         let readings = if outcome.role == Role::Codec {
             [true, false].map(|framed| Some((own?, version, framed)))
@@ -51,7 +51,9 @@ impl Fields {
             // A step of a conversation may use another API than its case.
             let request = |(key, version, _)| Some((protocol.api_by_key(key, MessageKind::Request)?, version, true));
             let response = own.and_then(|own| protocol.api_by_key(own.api_key?, MessageKind::Response));
-            [start_of_header(bytes).and_then(request), response.map(|spec| (spec, version, true))]
+            // A client was sent a response, whose correlation id can look like the start of a request.
+            let header = start_of_header(bytes).filter(|_| outcome.role == Role::Broker);
+            [header.and_then(request), response.map(|spec| (spec, version, true))]
         };
         let mut messages = readings.into_iter().flatten().filter_map(|(spec, version, framed)| {
             Message::read(protocol, spec, version, Parts { size: framed, header: framed }, bytes).ok()

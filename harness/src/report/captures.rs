@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::{fs, path::Path};
 
-use super::advice::advice;
+use super::findings;
 use super::matrix::{Matrix, Row};
 use super::{failure, words};
 use crate::rows::{CaseInfo, Frame, Outcome};
@@ -41,11 +41,13 @@ pub fn remove(out: &Path) -> io::Result<()> {
 /// Writes the files of all deviations into the report folder `out`.
 pub fn write(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
     remove(out)?;
+    let advised = findings::advised(&Vec::from_iter(matrix.rows().flat_map(findings::of)));
     for (row, outcome) in matrix.rows().flat_map(|row| row.outcomes().map(move |outcome| (row, outcome))) {
         let Some(stem) = stem(outcome) else { continue };
         fs::create_dir_all(out.join(FOLDER))?;
         let pcap = pcap(&outcome.frames)?;
-        let text = transcript(row, outcome, cases.get(&outcome.case), &pcap)?;
+        let advice = advised.get(&std::ptr::from_ref(outcome)).map_or("", String::as_str);
+        let text = transcript(row, outcome, cases.get(&outcome.case), advice, &pcap)?;
         files::create(&out.join(format!("{stem}.pcap")))?.write_all(&pcap)?;
         files::create(&out.join(format!("{stem}.txt")))?.write_all(text.as_bytes())?;
     }
@@ -69,11 +71,11 @@ fn pcap(frames: &[Frame]) -> io::Result<Vec<u8>> {
 }
 
 /// Describes the deviation, then decodes each frame. Bytes that are not a known message appear as a hex dump.
-fn transcript(row: &Row, outcome: &Outcome, case: Option<&CaseInfo>, pcap: &[u8]) -> io::Result<String> {
+fn transcript(row: &Row, outcome: &Outcome, case: Option<&CaseInfo>, advice: &str, pcap: &[u8]) -> io::Result<String> {
     let protocol = definitions::bundled();
     let capture = capture::read(pcap, &[], protocol).unwrap_or_default();
     let mut text = failure::text(outcome, case, &row.replay(outcome)).into_bytes();
-    writeln!(text, "\n{}", advice(outcome).unwrap_or_default())?;
+    writeln!(text, "\n{advice}")?;
     writeln!(
         text,
         "Asterisks and zeros replace secrets. In responses, they also replace addresses, paths, ids and throttle times."

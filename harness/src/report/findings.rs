@@ -1,15 +1,19 @@
 //! Groups a peer's deviations into findings, one per cause.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use super::advice::effect;
+use super::harm::Harm;
 use super::matrix::Row;
-use super::words::{deviates, rank, word};
+use super::words::{self, deviates, rank};
+use super::{advice, title};
+use crate::case::input::Input;
 use crate::rows::{Class, Op, Outcome, Role, Verdict, kept};
 use cases::kebab;
 use show::text::{counted, visible_line};
 
+/// A broker that breaks the protocol in the same way in so many APIs has one fault, in its framing.
+const FRAMING: usize = 5;
 /// How much of a finding's sentence is shown, in bytes.
 const SENTENCE: usize = 400;
 
@@ -17,29 +21,90 @@ const SENTENCE: usize = 400;
 pub struct Finding<'a> {
     /// The shared [`Outcome::cause`].
     pub cause: String,
-    /// The outcomes, in file order.
+    /// The outcomes, in file order. Those that only differ come last.
     pub outcomes: Vec<&'a Outcome>,
 }
 
-/// A peer's findings, worst first: faults by severity, then checks that could not be judged, then the rest. Within each
-/// group, the finding with the most checks comes first.
+/// A peer's findings, worst first: new faults, other faults, checks that could not be judged, then the rest. Each group is
+/// in the order of harm: lost data, crashes, stalls, wrong answers.
 pub fn of<'a>(row: &Row<'a>) -> Vec<Finding<'a>> {
     among(row.outcomes())
 }
 
 /// Like [`of`], for a subset of a peer's outcomes.
 pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>> {
-    let mut causes: BTreeMap<(Verdict, Option<Class>, String), Vec<&Outcome>> = BTreeMap::new();
-    for outcome in outcomes.filter(|outcome| deviates(outcome.verdict)) {
-        causes.entry((outcome.verdict, outcome.class, outcome.cause())).or_default().push(outcome);
+    let deviations: Vec<&Outcome> = outcomes.filter(|outcome| deviates(outcome.verdict)).collect();
+    let framing = faults_of_framing(&deviations);
+    let mut causes: BTreeMap<_, Vec<&Outcome>> = BTreeMap::new();
+    for outcome in deviations {
+        // One fault may break a `must` in one case and a `should` in another.
+        let verdict = if outcome.verdict == Verdict::Differs { Verdict::Fail } else { outcome.verdict };
+        causes.entry((verdict, outcome.class, cause(outcome, &framing))).or_default().push(outcome);
     }
     let mut findings: Vec<_> = causes.into_iter().map(|((.., cause), outcomes)| Finding { cause, outcomes }).collect();
-    findings.sort_by_key(|finding| {
+    for finding in &mut findings {
+        finding.outcomes.sort_by_key(|outcome| outcome.verdict == Verdict::Differs);
+    }
+    findings.sort_by_cached_key(|finding| {
         let one = finding.one();
-        let severity = if finding.is_fault() { one.class.map_or(0, Class::severity) } else { u8::MAX };
-        (severity, if finding.is_fault() { 0 } else { rank(one.verdict) }, Reverse(finding.outcomes.len()))
+        let group = (!finding.is_new(), if finding.is_fault() { 0 } else { rank(one.verdict) });
+        let is_silent = matches!(one.class, Some(Class::ErrorHidden | Class::WrongValue | Class::InventedValue));
+        (group, Harm::of(one), one.invalid_input().is_some(), !is_silent, Reverse(finding.outcomes.len()))
     });
     findings
+}
+
+/// The symptoms with which a broker breaks the protocol in many APIs.
+fn faults_of_framing(deviations: &[&Outcome]) -> BTreeSet<String> {
+    let mut apis: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for outcome in deviations.iter().filter(|outcome| outcome.breaks_protocol()) {
+        apis.entry(outcome.symptom()).or_default().insert(outcome.failed_api());
+    }
+    apis.into_iter().filter(|(_, apis)| apis.len() >= FRAMING).map(|(symptom, _)| symptom).collect()
+}
+
+/// Refines [`Outcome::cause`]. A missing rejection always looks the same, so what was accepted tells its cause.
+fn cause(outcome: &Outcome, framing: &BTreeSet<String>) -> String {
+    if outcome.breaks_protocol() && framing.contains(&outcome.symptom()) {
+        return outcome.symptom();
+    }
+    let accepts =
+        |field: crate::rows::WrongField| field.is_error_code() && field.error().is_none() && !field.wants_success();
+    let accepted = match outcome.class {
+        _ if outcome.known.is_some() => None,
+        Some(Class::TooLenient) => outcome.invalid_input(),
+        _ if outcome.wrong_field().is_some_and(accepts) => advice::subject(outcome),
+        _ => None,
+    };
+    accepted.map_or_else(|| outcome.cause(), |what| format!("{} ({what})", outcome.cause()))
+}
+
+/// Counts findings by their standing: `1 fault and 2 known faults`.
+pub(crate) fn tally(findings: &[Finding]) -> String {
+    let mut counts: Vec<(&str, usize)> = Vec::new();
+    for standing in findings.iter().map(Finding::standing) {
+        match counts.iter_mut().find(|(earlier, _)| *earlier == standing) {
+            Some((_, count)) => *count += 1,
+            None => counts.push((standing, 1)),
+        }
+    }
+    let parts = Vec::from_iter(counts.into_iter().map(|(standing, count)| counted(count, standing)));
+    if parts.is_empty() {
+        "no finding".to_owned()
+    } else {
+        words::listed(&Vec::from_iter(parts.iter().map(|part| &**part)), "and")
+    }
+}
+
+/// The advice for each outcome that has some, by its address. The addresses are never dereferenced.
+pub(super) type Advised = HashMap<*const Outcome, String>;
+
+pub(super) fn advised(findings: &[Finding]) -> Advised {
+    let mut advised = Advised::new();
+    for (finding, advice) in findings.iter().filter_map(|finding| Some((finding, finding.advice()?))) {
+        advised.extend(finding.outcomes.iter().map(|&outcome| (std::ptr::from_ref(outcome), advice.clone())));
+    }
+    advised
 }
 
 /// The first `most` findings and all declared ones, which a report never hides.
@@ -73,18 +138,20 @@ fn is_about_its_place(outcome: &Outcome) -> bool {
 }
 
 impl<'a> Finding<'a> {
-    /// Picks the outcome that best explains the finding. Prefers a case about the deviating field, then an outcome that
-    /// shows both value and bytes, then the shortest evidence.
+    /// Picks the outcome that best explains the finding. Prefers one that fails the run, then one with valid input in a case
+    /// about the request that failed, then the simplest.
     pub fn one(&self) -> &'a Outcome {
         let best = self.outcomes.iter().min_by_key(|outcome| {
-            (!is_about_its_place(outcome), outcome.op != Op::Encode, outcome.op == Op::Recode, size(outcome))
+            let is_mild = (outcome.verdict == Verdict::Differs, outcome.in_baseline, outcome.invalid_input().is_some());
+            let is_aside = (outcome.failed_api() != outcome.api, outcome.failed_step(), !is_about_its_place(outcome));
+            (is_mild, is_aside, outcome.op != Op::Encode, outcome.op == Op::Recode, size(outcome))
         });
         best.expect("a finding has an outcome")
     }
 
     /// Whether the peer breaks a rule that others rely on. Known deviations count too.
     pub fn is_fault(&self) -> bool {
-        matches!(self.one().verdict, Verdict::Fail | Verdict::Known | Verdict::UnexpectedPass)
+        matches!(self.outcomes[0].verdict, Verdict::Fail | Verdict::Known | Verdict::UnexpectedPass)
     }
 
     /// Whether its checks violate a binding rule in this run. Unlike [`Finding::is_fault`], an unexpected pass does not count.
@@ -94,33 +161,67 @@ impl<'a> Finding<'a> {
 
     /// Whether each of its checks failed in the same way in the run of `--baseline`.
     pub fn is_in_baseline(&self) -> bool {
-        self.outcomes.iter().all(|outcome| outcome.in_baseline)
+        self.outcomes[0].in_baseline && !self.is_new()
     }
 
-    /// A one-line summary of limited length, such as `crashes: the process ended (3 checks)`. It starts with the effect.
-    pub fn sentence(&self) -> String {
+    /// Whether it fails the run.
+    pub(super) fn is_new(&self) -> bool {
+        self.outcomes.iter().any(|outcome| outcome.is_new_failure())
+    }
+
+    /// The kind of invalid input, if the finding needs some.
+    pub(super) fn invalid_input(&self) -> Option<&'static Input> {
+        self.one().invalid_input().map(Input::named)
+    }
+
+    fn standing(&self) -> &'static str {
+        match self.outcomes[0].verdict {
+            _ if self.is_in_baseline() => "baseline fault",
+            Verdict::Fail => "fault",
+            Verdict::Known => "known fault",
+            Verdict::UnexpectedPass => "outdated known deviation",
+            Verdict::Flaky => "flaky result",
+            Verdict::AdapterGap => "adapter gap",
+            Verdict::HarnessError => "harness error",
+            _ => "lesser deviation",
+        }
+    }
+
+    /// Its standing, its harm and its input: `known fault, crash on invalid input`.
+    pub(super) fn kind(&self) -> String {
         let one = self.one();
-        let what = one.known.as_ref().or(one.detail.as_ref()).map_or("no reason is given", String::as_str);
-        let what = kept(visible_line(what), SENTENCE);
-        // The sentence of a known deviation is its effect.
-        let effect = match effect(one) {
-            Some(_) if one.known.is_some() || one.verdict == Verdict::Known => String::new(),
-            effect => effect.unwrap_or_else(|| word(one.verdict)) + ": ",
-        };
-        let listed = match &one.declared {
-            Some(date) => &format!(", declared on {}", visible_line(date)),
-            None if one.verdict == Verdict::Known => ", known",
-            None if self.is_in_baseline() => ", as in the baseline",
-            None => "",
-        };
-        // A broker's detail, such as a timeout, does not say what was asked.
-        let case = match (one.role, &one.known, self.outcomes.len()) {
-            (Role::Broker, None, 1) => format!(": {}", visible_line(&one.case)),
-            (Role::Broker, None, _) => format!(", such as {}", visible_line(&one.case)),
-            _ => String::new(),
-        };
+        let mut kind = self.standing().to_owned();
+        match Harm::of(one) {
+            _ if one.class == Some(Class::Panic) => kind += ", panic or exception",
+            harm @ (Harm::Crash | Harm::Stall) => kind += &format!(", {}", harm.name()),
+            harm if self.is_violation() => kind += &format!(", {}", harm.name()),
+            _ => {}
+        }
+        if one.invalid_input().is_some() {
+            kind += " on invalid input";
+        }
+        kind.extend(one.declared.as_deref().map(|date| format!(", declared on {}", visible_line(date))));
+        kind
+    }
+
+    /// What went wrong, on one line of limited length.
+    pub(super) fn title(&self) -> String {
+        let request =
+            |outcome: &&'a Outcome| if outcome.role == Role::Codec { &outcome.message } else { outcome.failed_api() };
+        let requests: BTreeSet<&str> = self.outcomes.iter().map(request).collect();
+        let title = kept(visible_line(&title::of(self.one(), requests.len() - 1)), SENTENCE);
         // An ellipsis marks a cut, and stays.
-        let what = what.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&what);
-        format!("{effect}{what} ({}{listed}{case})", counted(self.outcomes.len(), "check"))
+        title.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&title).to_owned()
+    }
+
+    /// The title, the kind and the number of checks.
+    pub fn sentence(&self) -> String {
+        format!("{} ({}; {})", self.title(), self.kind(), counted(self.outcomes.len(), "check"))
+    }
+
+    /// The advice that fits all of its checks. If cases about different things show it, none of them is about its cause.
+    pub(super) fn advice(&self) -> Option<String> {
+        let first = advice::advice(self.outcomes[0])?;
+        self.outcomes.iter().all(|outcome| advice::advice(outcome).as_ref() == Some(&first)).then_some(first)
     }
 }

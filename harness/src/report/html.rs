@@ -5,7 +5,9 @@
 //! starting with the first outcome of each kind.
 
 mod grid;
+mod overview;
 mod packed;
+mod places;
 mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,16 +16,18 @@ use std::sync::LazyLock;
 use askama::Template;
 
 use super::NON_AFFILIATION;
-use super::advice::advice;
+use super::cells::Cells;
 use super::evidence::{Evidence, cost, evidence};
-use super::findings::{self, Finding};
+use super::findings::{self, Advised};
 use super::matrix::{Column, Counts, Matrix, RoleMatrix, Row};
 use super::success::{self, Success};
 use super::words::{self, deviates, id_text, plural, sign, word};
-use super::{areas, basis};
+use super::{areas, basis, shut_out};
 use crate::case::expect::Path;
+use crate::case::input::Input;
 use crate::rows::{CaseInfo, Class, Operation, Outcome, Role, Run, Verdict};
 use grid::Grid;
+use places::{api_id, cell_id, input_id, peer_id};
 use show::text;
 
 /// Roughly how much evidence the page holds, in characters of HTML.
@@ -54,7 +58,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
         void: super::void::sentence(matrix),
         unselected: success::unselected_messages(matrix),
         legend: legend(&matrix.counts()),
-        peers: matrix.rows().map(summary).collect(),
+        peers: matrix.rows().map(overview::Line::of).collect(),
         faults: faults(matrix),
         timelines: matrix.rows().filter_map(timeline::Drawing::of).collect(),
         kip569: super::kip569::lines(matrix),
@@ -85,7 +89,7 @@ struct Page<'a> {
     void: Option<String>,
     unselected: Option<String>,
     legend: Vec<LegendLine>,
-    peers: Vec<SummaryLine<'a>>,
+    peers: Vec<overview::Line<'a>>,
     faults: Vec<FaultLine<'a>>,
     timelines: Vec<timeline::Drawing<'a>>,
     kip569: Vec<[String; 6]>,
@@ -114,20 +118,6 @@ struct LegendLine {
     count: usize,
 }
 
-/// A peer's line in the summary table.
-struct SummaryLine<'a> {
-    id: String,
-    peer: &'a str,
-    role: String,
-    ran: bool,
-    worst: String,
-    sign: &'static str,
-    headline: String,
-    /// The worst finding, or the reason why the peer did not run. `more` counts the other findings.
-    finding: String,
-    more: usize,
-}
-
 /// All deviations of one class.
 struct FaultLine<'a> {
     class: String,
@@ -149,7 +139,7 @@ struct RolePart<'a> {
     title: &'static str,
     /// What a peer in this role is.
     about: &'static str,
-    grid: Grid<'a>,
+    grids: Vec<Grid<'a>>,
     /// The peers that did not run, each with the reason.
     absent: Vec<(&'a str, &'a str)>,
     peers: Vec<PeerPart<'a>>,
@@ -175,14 +165,33 @@ struct PeerDetails<'a> {
     more_findings: usize,
     /// Results by application area, for brokers only.
     areas: Vec<areas::Judged<'a>>,
-    /// The id of each API, and its versions.
-    apis: Vec<(String, Vec<CellPart<'a>>)>,
+    /// The clients that cannot use a broker.
+    shut_out: Vec<String>,
+    groups: Vec<Group<'a>>,
+}
+
+/// What a cell of a table opens to: the versions of an API, or the APIs that deviate with a kind of input.
+struct Group<'a> {
+    id: String,
+    /// Counts the checks of a kind of input, because the parts list only deviations.
+    counts: Option<String>,
+    cells: Vec<CellPart<'a>>,
+}
+
+/// What the parts of one peer are made from.
+struct Source<'s, 'a> {
+    row: &'a Row<'a>,
+    success: &'s Success,
+    cases: &'a BTreeMap<String, CaseInfo>,
+    evident: &'s Evident,
+    advised: Advised,
 }
 
 struct CellPart<'a> {
     id: String,
     api: &'a str,
-    version: i16,
+    /// Its version, or its kind of input.
+    label: String,
     worst: String,
     sign: &'static str,
     sentence: String,
@@ -262,27 +271,6 @@ struct CatalogueCase<'a> {
     info: Option<&'a CaseInfo>,
     basis: Option<&'static str>,
     sentence: String,
-}
-
-fn summary<'a>(row: &'a Row<'a>) -> SummaryLine<'a> {
-    let success = success::of_peer(row);
-    let findings = findings::of(row);
-    let worst = shown(&success, findings::worst(row, &findings));
-    let finding = match row.ran() {
-        true => findings.first().map(Finding::sentence).or(success.incomplete),
-        false => Some(row.why().to_owned()),
-    };
-    SummaryLine {
-        id: peer_id(row),
-        peer: &row.peer.peer,
-        role: word(row.peer.role),
-        ran: row.ran(),
-        worst: word(worst),
-        sign: sign(worst),
-        headline: success.headline,
-        finding: finding.unwrap_or_default(),
-        more: findings.len().saturating_sub(1),
-    }
 }
 
 /// Renders citations, as links if possible.
@@ -375,14 +363,7 @@ fn role_part<'a>(role: &'a RoleMatrix<'a>, cases: &'a BTreeMap<String, CaseInfo>
         let listed = findings::listed(&findings, FINDINGS);
         let success = success::of_peer(row);
         let worst = counts.worst().map(|worst| shown(&success, worst));
-        let mut apis: BTreeMap<String, Vec<CellPart>> = BTreeMap::new();
-        for &column in row.cells.keys() {
-            // A version that no peer has is left out.
-            let versions = apis.entry(format!("{}/{}", peer_id(row), id_text(column.0))).or_default();
-            if role.columns.contains(&column) {
-                versions.push(cell_part(row, &success, column, &mut lists, cases, evident));
-            }
-        }
+        let source = Source { row, success: &success, cases, evident, advised: findings::advised(&findings) };
         let details = PeerDetails {
             peer: &row.peer.peer,
             internal: row.peer.internal,
@@ -390,7 +371,8 @@ fn role_part<'a>(role: &'a RoleMatrix<'a>, cases: &'a BTreeMap<String, CaseInfo>
             findings: listed.iter().map(|finding| (cell_id(row, finding.one()), finding.sentence())).collect(),
             more_findings: findings.len() - listed.len(),
             areas: if row.peer.role == Role::Broker { areas::shown(row, &success) } else { Vec::new() },
-            apis: apis.into_iter().collect(),
+            shut_out: shut_out::sentences(row),
+            groups: groups(&source, role, &mut lists),
         };
         PeerPart {
             id: peer_id(row),
@@ -413,7 +395,7 @@ fn role_part<'a>(role: &'a RoleMatrix<'a>, cases: &'a BTreeMap<String, CaseInfo>
             Role::Broker => "Servers and proxies.",
             Role::Client => "Libraries with which applications talk to a broker.",
         },
-        grid: Grid::of(role),
+        grids: Grid::of(role),
         absent: role.rows.iter().filter(|row| !row.ran()).map(|row| (&*row.peer.peer, row.why())).collect(),
         peers: role.rows.iter().filter(|row| row.ran()).map(peer).collect(),
     }
@@ -424,15 +406,30 @@ fn shown(success: &Success, worst: Verdict) -> Verdict {
     if worst == Verdict::Known { Verdict::Fail } else { success.shown(worst) }
 }
 
-fn cell_part<'a>(
-    row: &'a Row<'a>,
-    success: &Success,
-    (api, version): Column<'a>,
-    lists: &mut Lists<'a>,
-    cases: &'a BTreeMap<String, CaseInfo>,
-    evident: &Evident,
-) -> CellPart<'a> {
-    let outcomes = &row.cells[&(api, version)];
+fn groups<'a>(source: &Source<'_, 'a>, role: &RoleMatrix, lists: &mut Lists<'a>) -> Vec<Group<'a>> {
+    let Cells { by_api, by_input } = Cells::of(source.row, source.success);
+    let mut groups = Vec::new();
+    for (api, mut cell) in by_api {
+        // A version that no peer has is left out.
+        cell.outcomes.retain(|one| one.verdict != Verdict::Unsupported || role.columns.contains(&one.column()));
+        cell.outcomes.sort_by_key(|outcome| outcome.column());
+        let versions = cell.outcomes.chunk_by(|one, next| one.column() == next.column());
+        let cells = versions.map(|outcomes| cell_part(source, outcomes, lists)).collect();
+        groups.push(Group { id: api_id(source.row, api), counts: None, cells });
+    }
+    for (input, cell) in by_input {
+        let counts = format!("{}: {}", Input::named(input).title, Counts::of(cell.outcomes.iter().copied()).sentence());
+        let deviations = Vec::from_iter(cell.outcomes.into_iter().filter(|outcome| deviates(outcome.verdict)));
+        let apis = deviations.chunk_by(|one, next| one.api == next.api);
+        let cells = apis.map(|outcomes| cell_part(source, outcomes, lists)).collect();
+        groups.push(Group { id: input_id(source.row, input), counts: Some(counts), cells });
+    }
+    groups
+}
+
+fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut Lists<'a>) -> CellPart<'a> {
+    let Source { row, success, evident, .. } = *source;
+    let (api, version) = outcomes[0].column();
     let counts = Counts::of(outcomes.iter().copied());
     let worst = shown(success, counts.worst().expect("a cell is made by its first outcome"));
     let id = cell_id(row, outcomes[0]);
@@ -457,7 +454,7 @@ fn cell_part<'a>(
         detail: class.map_or(String::new(), |class| word(class) + ": ") + detail,
         count: outcomes.len(),
         cases: names(&outcomes),
-        advice: outcomes.iter().copied().filter_map(advice).collect(),
+        advice: outcomes.iter().filter_map(|&one| source.advised.get(&std::ptr::from_ref(one))).cloned().collect(),
         short: deviates(words::WORST_FIRST[rank]),
     };
     let here = PeerLink { id: id.clone(), peer: &row.peer.peer };
@@ -478,11 +475,14 @@ fn cell_part<'a>(
     CellPart {
         id,
         api,
-        version,
+        label: match outcomes[0].invalid_input() {
+            Some(input) => format!("with {}", Input::named(input).title.to_lowercase()),
+            None => format!("v{version}"),
+        },
         worst: word(worst),
         sign: sign(worst),
         sentence: counts.sentence(),
-        deviations: deviations.into_iter().map(|(_, case, outcomes)| case_part(case, outcomes, row, cases)).collect(),
+        deviations: deviations.into_iter().map(|(_, case, outcomes)| case_part(case, outcomes, source)).collect(),
         notes: notes.into_iter().map(note).collect(),
         passing: passing.into_iter().map(&mut passes).collect(),
     }
@@ -499,12 +499,8 @@ fn gravity(outcomes: &[&Outcome]) -> (usize, u8) {
     each.min().expect("a case is here because of an outcome")
 }
 
-fn case_part<'a>(
-    case: &'a str,
-    outcomes: Vec<&'a Outcome>,
-    row: &Row,
-    cases: &'a BTreeMap<String, CaseInfo>,
-) -> CasePart<'a> {
+fn case_part<'a>(case: &'a str, outcomes: Vec<&'a Outcome>, source: &Source<'_, 'a>) -> CasePart<'a> {
+    let Source { row, cases, .. } = *source;
     let part = |outcome: &&'a Outcome| OutcomePart {
         verdict: word(outcome.verdict),
         sign: sign(outcome.verdict),
@@ -523,7 +519,7 @@ fn case_part<'a>(
         bases: outcomes.iter().filter_map(|outcome| basis::of_outcome(outcome, cases.get(case))).collect(),
         outcomes: outcomes.iter().map(part).collect(),
         declared: outcomes[0].declared.as_deref().zip(outcomes[0].known.as_deref()),
-        advice: advice(outcomes[0]),
+        advice: source.advised.get(&std::ptr::from_ref(outcomes[0])).cloned(),
         files: super::captures::stem(outcomes[0]),
         replay: row.replay(outcomes[0]),
     }
@@ -611,12 +607,4 @@ fn catalogue<'a>(matrix: &'a Matrix, cases: &'a BTreeMap<String, CaseInfo>) -> V
 fn without_version(case: &str) -> String {
     let is_version = |part: &str| part.strip_prefix('v').is_some_and(|digits| digits.parse::<u16>().is_ok());
     case.split('/').filter(|part| !is_version(part)).collect::<Vec<_>>().join("/")
-}
-
-fn cell_id(row: &Row, outcome: &Outcome) -> String {
-    format!("{}/{}/{}", peer_id(row), id_text(&outcome.api), outcome.version)
-}
-
-fn peer_id(row: &Row) -> String {
-    format!("{}/{}", word(row.peer.role), id_text(&row.peer.peer))
 }

@@ -57,7 +57,11 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
         .filter(|entry| Some(&entry.why) == one.known.as_ref())
         .collect();
     let here = listed.iter().find(|entry| entry.is_for(version));
-    let what = one.known.as_ref().or(one.detail.as_ref()).map_or("no reason is given", String::as_str);
+    let may_end_it =
+        severity(finding) == 1 || one.class == Some(Class::Panic) || here.is_some_and(|entry| entry.severe);
+    // A title may quote the input.
+    let plain = one.known.as_ref().or(one.detail.as_ref().filter(|_| may_end_it));
+    let what = &plain.cloned().unwrap_or_else(|| finding.title());
     let mut text =
         format!("## {} {} ({}): {}\n\n", escaped(name), escaped(version), word(row.peer.role), escaped(what));
     let mut line = |name: &str, value: String| _ = writeln!(text, "- {name}: {value}");
@@ -65,7 +69,9 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
         line("Impact", format!("{} ({}, severity {})", class_meaning(class), word(class), class.severity()));
     }
     let mut apis: BTreeMap<&str, BTreeSet<i16>> = BTreeMap::new();
-    finding.outcomes.iter().for_each(|outcome| _ = apis.entry(&outcome.api).or_default().insert(outcome.version));
+    for (api, version) in finding.outcomes.iter().map(|outcome| outcome.column()) {
+        apis.entry(api).or_default().insert(version);
+    }
     let apis =
         apis.into_iter().map(|(api, versions)| format!("{} {}", escaped(api), ranges(&Vec::from_iter(versions))));
     let apis = apis.collect::<Vec<_>>().join(", ");
@@ -77,8 +83,6 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
     line("Reported", here.map_or_else(|| "never".to_owned(), |entry| entry.reported.clone()));
     let basis = basis::of_outcome(one, case);
     basis.into_iter().for_each(|basis| line("Basis", escaped(&basis)));
-    let may_end_it =
-        severity(finding) == 1 || one.class == Some(Class::Panic) || here.is_some_and(|entry| entry.severe);
     if may_end_it && !told && here.is_none_or(|entry| entry.reported == "never") {
         line("Proof", "withheld until the maintainers have it (SECURITY.md); `--private` adds it".to_owned());
         return text + "\n";

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::matrix::{Counts, Matrix, Row};
 use super::success::{self, Success};
-use super::words;
+use super::{shut_out, words};
 use crate::case::bundled;
 use crate::rows::{Peer, Role, Verdict};
 use show::text;
@@ -33,6 +33,8 @@ impl Matrix<'_> {
             peer: &'a Peer,
             result: Success,
             verdict: String,
+            #[serde(skip_serializing_if = "Vec::is_empty")]
+            clients_shut_out: Vec<shut_out::ShutOut>,
             apis: BTreeMap<&'a str, BTreeMap<i16, BTreeMap<Verdict, usize>>>,
         }
         fn entry<'r>(row: &'r Row) -> Entry<'r> {
@@ -43,7 +45,13 @@ impl Matrix<'_> {
                 let all = words::WORST_FIRST.iter().map(|&verdict| (verdict, counts.get(verdict))).collect();
                 apis.entry(api).or_default().insert(version, all);
             }
-            Entry { peer: &row.peer, result: success::of_peer(row), verdict: super::verdict::sentence(row), apis }
+            Entry {
+                peer: &row.peer,
+                result: success::of_peer(row),
+                verdict: super::verdict::sentence(row),
+                clients_shut_out: shut_out::of(row),
+                apis,
+            }
         }
         let has_codecs = self.roles.iter().any(|table| table.role == Role::Codec);
         let document = Document {

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use super::cells::Cells;
 use super::matrix::{Counts, Matrix, RoleMatrix, Row};
 use super::success::{self, Success};
 pub(crate) use super::words::markdown_text as text;
 pub use super::words::ranges;
 use super::words::{deviates, place, plural, sign, word};
-use super::{NON_AFFILIATION, basis};
+use super::{NON_AFFILIATION, basis, shut_out};
+use crate::case::input::Input;
 use crate::rows::{CaseInfo, Outcome, Verdict};
 use show::text::visible_line;
 
@@ -30,6 +32,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
     for row in matrix.rows().filter(|row| row.ran()) {
         let headline = success::of_peer(row).headline;
         let _ = writeln!(page, "- {} ({}): {headline}", text(&row.peer.peer), word(row.peer.role));
+        page.extend(shut_out::sentences(row).iter().map(|sentence| format!("  - {}\n", text(sentence))));
     }
     page.push('\n');
     page.extend(super::void::sentence(matrix).map(|void| void + "\n\n"));
@@ -41,7 +44,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
         super::words::WORST_FIRST.iter().map(|&verdict| format!("{} {}", sign(verdict), word(verdict))).collect();
     let _ = write!(
         page,
-        "A cell shows its worst verdict and how many of the supported checks pass.\n\
+        "A cell shows its worst verdict and how many of the supported checks pass. The first tables show compatibility.\n\
          Symbols: {}.\n\n{NON_AFFILIATION}\n",
         signs.join(", ")
     );
@@ -49,7 +52,11 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
     for role in &matrix.roles {
         summary(&mut page, role);
     }
-    page += "\n<!-- /summary -->\n\n<details><summary>By version</summary>\n";
+    page += "\n<!-- /summary -->\n";
+    for role in &matrix.roles {
+        robustness(&mut page, role);
+    }
+    page += "\n<details><summary>By version</summary>\n\nThese tables count the checks of both aspects.\n";
     for role in &matrix.roles {
         table(&mut page, role);
     }
@@ -92,6 +99,27 @@ fn summary(page: &mut String, role: &RoleMatrix) {
         let _ = write!(page, "| {} | {} |", text(&row.peer.peer), text(&row.peer.language));
         for api in &apis {
             let _ = write!(page, " {} |", versions_cell(row, api));
+        }
+        page.push('\n');
+    }
+}
+
+/// Writes a table with one column per kind of invalid input.
+fn robustness(page: &mut String, role: &RoleMatrix) {
+    let rows = Vec::from_iter(role.rows.iter().map(|row| (row, Cells::of(row, &success::of_peer(row)).by_input)));
+    let occurs = |input: &&Input| rows.iter().any(|(_, cells)| cells.contains_key(&*input.id));
+    let inputs = Vec::from_iter(Input::all().iter().filter(occurs));
+    if inputs.is_empty() {
+        return;
+    }
+    let _ = write!(page, "\n| {}: robustness |", plural(role.role));
+    page.extend(inputs.iter().map(|input| format!(" {} |", input.title)));
+    let _ = write!(page, "\n| --- |{}\n", " --- |".repeat(inputs.len()));
+    for (row, cells) in &rows {
+        let _ = write!(page, "| {} |", text(&row.peer.peer));
+        for input in &inputs {
+            let cell = cells.get(&*input.id).map(|cell| format!("{} {}", cell.mark.word(), cell.extent));
+            let _ = write!(page, " {} |", cell.unwrap_or_default().trim_end());
         }
         page.push('\n');
     }
@@ -174,11 +202,13 @@ fn versions_cell(row: &Row, api: &str) -> String {
     if !row.ran() {
         return format!("{} not run", sign(Verdict::NotRun));
     }
-    let outcomes: Vec<&Outcome> = row.outcomes().filter(|outcome| outcome.api == api).collect();
+    let outcomes: Vec<&Outcome> =
+        row.outcomes().filter(|outcome| outcome.column().0 == api && outcome.invalid_input().is_none()).collect();
     let counts = Counts::of(outcomes.iter().copied());
     let versions = |keep: &dyn Fn(Verdict) -> bool| {
         let mut versions: Vec<_> =
-            outcomes.iter().filter(|outcome| keep(outcome.verdict)).map(|outcome| outcome.version).collect();
+            outcomes.iter().filter(|outcome| keep(outcome.verdict)).map(|outcome| outcome.column().1).collect();
+        versions.sort_unstable();
         versions.dedup();
         ranges(&versions)
     };

@@ -1,6 +1,6 @@
 //! Reports: pure functions of a run's rows and of the cases behind them.
 //!
-//! Nothing here names a peer or an API: rows, columns and texts all come from [`Results`] and [`CaseInfo`].
+//! Nothing here names a peer: rows, columns and texts come from [`Results`], [`CaseInfo`] and the bundled data.
 
 mod advice;
 pub mod areas;
@@ -8,10 +8,12 @@ pub mod basis;
 pub mod bundle;
 mod bytes;
 mod captures;
+mod cells;
 pub mod diff;
 pub mod evidence;
 pub mod failure;
 pub mod findings;
+mod harm;
 pub mod history;
 pub mod html;
 pub mod interop;
@@ -22,11 +24,14 @@ mod kip569;
 pub mod markdown;
 pub mod matrix;
 pub mod merge;
+mod names;
 mod partitioners;
 pub(crate) mod selection;
+mod shut_out;
 mod state;
 pub mod success;
 pub mod terminal;
+mod title;
 pub mod verdict;
 pub mod void;
 pub mod words;

@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 
 use super::areas;
 use super::findings::{self, Finding};
-use super::matrix::{Counts, Matrix, Row};
+use super::matrix::{Matrix, Row};
 pub(crate) use super::state::is_judged;
 pub use super::state::{State, Success};
+use super::words::listed;
 use crate::api;
 use crate::rows::{Outcome, Reason, Role, Verdict, kept};
 use show::text::{counted, visible_line};
@@ -166,10 +167,7 @@ pub(super) fn scope(row: &Row) -> String {
             if count > 0 || parts.is_empty() {
                 parts.insert(0, &of_messages);
             }
-            match parts.split_last() {
-                Some((last, first @ [_, ..])) => format!("{} and {last} judged", first.join(", ")),
-                _ => format!("{} judged", parts.concat()),
-            }
+            format!("{} judged", listed(&parts, "and"))
         }
         Role::Broker => {
             let tested = areas::of(row);
@@ -189,14 +187,7 @@ fn headline(findings: &[Finding], judged: usize, scope: &str, is_incomplete: boo
         (0, _) if is_incomplete => format!("{scope}, no finding in {checks}"),
         (0, 1) => format!("{scope}, the only check passes"),
         (0, _) => format!("{scope}, all {checks} pass"),
-        (count, _) => {
-            let mut kinds = Counts::of(findings.iter().map(|finding| finding.outcomes[0])).sentence();
-            let old = findings.iter().filter(|finding| finding.is_in_baseline()).count();
-            if old > 0 {
-                kinds += &format!("; {old} as in the baseline");
-            }
-            format!("{} ({kinds}) in {checks}, {scope}", counted(count, "finding"))
-        }
+        _ => format!("{} in {checks}, {scope}", findings::tally(findings)),
     };
     if is_incomplete { format!("incomplete, {told}") } else { told }
 }

@@ -2,19 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use super::areas::{self, Judged};
+use super::areas;
+use super::cells::Cells;
 use super::diff::Diff;
-use super::failure;
 use super::findings::{self, Finding};
 use super::matrix::{Matrix, Row};
-use super::success::{self, Success};
+use super::success::{self, State, Success};
 use super::verdict::{name, skipped};
-use super::words::sign;
-use crate::rows::{CaseInfo, Level, Outcome, Results, Role, Verdict};
+use super::{failure, shut_out};
+use crate::rows::{CaseInfo, Outcome, Results, Role, Verdict};
 use show::text::{counted, visible_line};
 
 /// How many findings of a peer are named.
 const FINDINGS: usize = 3;
+/// The same, if the run has no other peer.
+const FINDINGS_OF_ONE: usize = 8;
 /// How many new findings are shown with their bytes, across all peers.
 const SHOWN: usize = 3;
 
@@ -36,35 +38,43 @@ pub fn summary(results: &Results, cases: &BTreeMap<String, CaseInfo>, since: Opt
         let what = if has_baseline { "more new finding" } else { "more finding" };
         text += &format!("{} with their bytes: see the report\n\n", counted(more, what));
     }
-    let (ran, missing): (Vec<&Row>, Vec<&Row>) = matrix.rows().partition(|row| row.ran());
+    let (mut ran, missing): (Vec<&Row>, Vec<&Row>) = matrix.rows().partition(|row| row.ran());
+    ran.sort_by_cached_key(|row| !row.outcomes().any(Outcome::is_new_failure));
     for row in ran {
-        let success = success::of_peer(row);
-        text += &verdict_on(row, &success);
-        if row.peer.certified && row.peer.role == Role::Broker {
-            areas::shown(row, &success).iter().for_each(|area| text += &in_area(area));
-        }
         if row.peer.certified {
             text += &skipped(row);
         }
+        if !text.is_empty() && !text.ends_with("\n\n") {
+            text.push('\n');
+        }
+        text += &of_peer(row, cases, most_findings(&matrix));
     }
     for row in missing {
         text += &format!("{} {} did not run: {}\n", paint(Verdict::NotRun), name(row), visible_line(row.why()));
     }
-    if text.contains(sign(Verdict::Differs)) && results.run.level == Level::Must {
-        let sign = sign(Verdict::Differs);
-        text += &format!("\n{sign} is not a failure: it violates no `must`. Use --level to make it fail.\n");
-    }
-    let notes = super::void::sentence(&matrix).into_iter().chain(success::unselected_messages(&matrix));
+    let notes = super::void::excused(results).into_iter().chain(success::unselected_messages(&matrix));
     text.extend(notes.map(|note| format!("\n{note}\n")));
     if results.run.partial {
         text += "\nThe run was interrupted: the remaining cases were not judged.\n";
     }
-    text + &format!("result: {}\n", success::of(&matrix))
+    let success = success::of(&matrix);
+    let is_excused = |outcome: &Outcome| matches!(outcome.verdict, Verdict::Fail | Verdict::Known | Verdict::Differs);
+    if success.state == State::Passed && results.outcomes.iter().any(is_excused) {
+        text += "\nOnly a new fault fails a run, and there is none.\n";
+    }
+    text + &format!("result: {success}\n")
+}
+
+fn most_findings(matrix: &Matrix) -> usize {
+    if matrix.rows().count() == 1 { FINDINGS_OF_ONE } else { FINDINGS }
 }
 
 /// The ids of the cases whose text [`summary`] shows.
 pub fn shown_cases(results: &Results) -> Vec<&str> {
-    shown(&Matrix::of(results), None).0.into_iter().map(|(_, outcome)| &*outcome.case).collect()
+    let matrix = Matrix::of(results);
+    let listed = matrix.rows().flat_map(|row| findings::of(row).into_iter().take(most_findings(&matrix)));
+    let with_bytes = shown(&matrix, None).0.into_iter().map(|(_, outcome)| outcome);
+    with_bytes.chain(listed.map(|finding| finding.one())).map(|outcome| &*outcome.case).collect()
 }
 
 /// Returns the outcomes that are shown with their bytes, and the number of new findings that are not.
@@ -82,15 +92,23 @@ fn shown<'m, 'a>(matrix: &'m Matrix<'a>, since: Option<&Diff>) -> (Vec<(&'m Row<
     (fresh.into_iter().take(SHOWN).chain(broken).collect(), more)
 }
 
-/// A line such as `✗ librdkafka 2.16.0 (client): 2 findings (2 fail) in 206 checks, 9 APIs judged`, followed by the
-/// worst findings.
-fn verdict_on(row: &Row, success: &Success) -> String {
+/// A line such as `✗ librdkafka 2.16.0 (client): 2 faults in 206 checks, 9 APIs judged`, then what works, then the findings.
+fn of_peer(row: &Row, cases: &BTreeMap<String, CaseInfo>, most: usize) -> String {
+    let success = success::of_peer(row);
     let findings = findings::of(row);
     let worst = success.shown(findings::worst(row, &findings));
     let mut text = format!("{} {}: {}\n", paint(worst), name(row), success.headline);
-    let listed = findings::listed(&findings, FINDINGS);
-    for finding in &listed {
-        text += &format!("    {} {}\n", sign(finding.one().verdict), finding.sentence());
+    if findings.iter().any(Finding::is_violation) {
+        let cells = Cells::of(row, &success);
+        text.extend(cells.compatibility().map(|told| format!("    With correct peers: {}\n", visible_line(&told))));
+        text.extend(cells.robustness().map(|told| format!("    With invalid input: {told}\n")));
+    }
+    if row.peer.certified && row.peer.role == Role::Broker {
+        text += &uses_of_broker(row, &success);
+    }
+    let listed = findings::listed(&findings, most);
+    for (number, finding) in (1..).zip(&listed) {
+        text += &format!("{number:5}. {}", of_finding(row, finding, cases));
     }
     if findings.len() > listed.len() {
         text += &format!("    and {}: see the report\n", counted(findings.len() - listed.len(), "more finding"));
@@ -103,21 +121,43 @@ fn verdict_on(row: &Row, success: &Success) -> String {
     }
 }
 
-/// A line such as `✓ Write records: works`. If there is a finding, adds who is affected and the remedy.
-fn in_area(judged: &Judged) -> String {
-    let line = format!("    {} {}: {}\n", paint(judged.worst), judged.area.name, judged.sentence());
-    let declared = findings::listed(&judged.findings, 0).into_iter().map(Finding::sentence);
-    declared.chain(judged.advice()).fold(line, |text, more| format!("{text}        {more}\n"))
+/// Lines such as `✓ Write records: works`, and the clients that cannot use the broker.
+fn uses_of_broker(row: &Row, success: &Success) -> String {
+    let mut text = String::new();
+    for judged in areas::shown(row, success) {
+        text += &format!("    {} {}: {}\n", paint(judged.worst), judged.area.name, judged.sentence());
+    }
+    for sentence in shut_out::sentences(row) {
+        text += &format!("    {} {sentence}\n", paint(Verdict::Differs));
+    }
+    text
 }
 
-/// The coloured symbol of a verdict.
+fn of_finding(row: &Row, finding: &Finding, cases: &BTreeMap<String, CaseInfo>) -> String {
+    let one = finding.one();
+    // A known deviation explains itself. A helping step has nothing to do with its case.
+    let is_explained = one.known.is_some() || one.blames_helper();
+    let case = cases.get(&one.case).filter(|_| !is_explained && (row.peer.certified || finding.is_new()));
+    let lines = [
+        case.map(|case| format!("the case: {}", case.requires)),
+        finding.advice().filter(|_| row.peer.certified),
+        Some(format!("repeat: {}", row.replay(one))),
+    ];
+    let mut text = finding.sentence() + "\n";
+    for line in lines.into_iter().flatten() {
+        text += &format!("       {}\n", visible_line(&line));
+    }
+    text
+}
+
+/// A coloured bullet. The words after it say what it stands for.
 fn paint(verdict: Verdict) -> String {
-    let code = match verdict {
-        Verdict::Pass => 32,
-        Verdict::Fail | Verdict::Known | Verdict::UnexpectedPass | Verdict::HarnessError => 31,
-        Verdict::Differs | Verdict::Flaky | Verdict::AdapterGap => 33,
-        Verdict::Variant => 36,
-        Verdict::Unsupported | Verdict::NotRun => 90,
+    let (code, bullet) = match verdict {
+        Verdict::Pass | Verdict::Variant => (32, '✓'),
+        Verdict::Fail | Verdict::UnexpectedPass | Verdict::HarnessError => (31, '✗'),
+        Verdict::Known => (31, '•'),
+        Verdict::Differs | Verdict::Flaky | Verdict::AdapterGap => (33, '•'),
+        Verdict::Unsupported | Verdict::NotRun => (90, '○'),
     };
-    format!("\x1b[{code}m{}\x1b[0m", sign(verdict))
+    format!("\x1b[{code}m{bullet}\x1b[0m")
 }

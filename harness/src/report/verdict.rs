@@ -2,24 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use super::advice::effect;
 use super::findings::{self, Finding};
 use super::matrix::Row;
 use super::words::{self, word};
-use super::{areas, success};
-use crate::rows::{Outcome, Role, Verdict, kept};
+use super::{names, success};
+use crate::rows::{Role, Verdict, kept};
 use show::text::{counted, visible_line};
 
 /// How many reasons for skipped checks are listed.
 const REASONS: usize = 8;
-/// How many effects a verdict names.
-const EFFECTS: usize = 3;
+/// The most words that a verdict has.
+const WORDS: usize = 35;
 /// How much of a peer's or an owner's text is shown, in bytes.
 const SHOWN: usize = 300;
 
-/// `librdkafka 2.16.0 (client)`, or `the broker at 127.0.0.1:9092`.
+/// `librdkafka 2.16.0 (client)`, `franz-go (client, kadm 1.20.0)` or `the broker at 127.0.0.1:9092`.
 pub fn name(row: &Row) -> String {
     let peer = visible_line(&row.peer.peer);
+    if names::of_bundled(&row.peer).is_some() {
+        let (title, about) = names::heading(&row.peer);
+        return format!("{title} ({}, {})", word(row.peer.role), visible_line(&about));
+    }
     let name = peer.strip_suffix("@unknown").unwrap_or(&peer).replacen('@', " ", 1);
     let address = row.peer.options.iter().find(|option| !option.starts_with('-'));
     match address
@@ -48,52 +51,27 @@ pub fn skipped(row: &Row) -> String {
     title.into_iter().chain(lines).chain(rest).collect()
 }
 
-/// Says who was judged, how much of it, and what breaks for its users.
+/// Says who was judged, and names the fault to mend first. Without a fault, it says how much was judged.
 pub fn sentence(row: &Row) -> String {
-    let findings = findings::of(row);
-    let what = |finding: &Finding| effect(finding.one()).unwrap_or_default();
-    let mut broken: Vec<String> = Vec::new();
-    for area in if row.peer.role == Role::Broker { areas::of(row) } else { Vec::new() } {
-        let name = &area.area.name;
-        match (area.findings.iter().find(|finding| finding.is_violation()), area.broken_needs.first()) {
-            (Some(finding), _) => broken.push(format!("\"{name}\" (it {})", what(finding))),
-            (None, Some(need)) => broken.push(format!("\"{name}\" (it needs \"{need}\")")),
-            (None, None) => {}
-        }
-    }
-    // The faults that no area above stands for.
-    let is_outside = |outcome: &&Outcome| row.peer.role != Role::Broker || areas::area_of(outcome).is_none();
-    let mut effects: Vec<String> = Vec::new();
-    for finding in findings::among(row.outcomes().filter(is_outside)).iter().filter(|finding| finding.is_violation()) {
-        let (what, api) = (what(finding), visible_line(&finding.one().api));
-        if !effects.iter().any(|known| known.starts_with(&what)) {
-            effects.push(if what.ends_with(&*api) { what } else { format!("{what} ({api})") });
-        }
-    }
-    effects.truncate(EFFECTS);
-    let is_broken = !broken.is_empty() || !effects.is_empty();
-    let doubts =
-        findings.iter().filter(|finding| !finding.is_violation() && finding.one().verdict != Verdict::Differs).count();
-    let incomplete = success::of_peer(row).incomplete.is_some();
-    let state = match () {
-        () if is_broken && effects.is_empty() => format!("is broken in {}", listed(broken)),
-        () if is_broken && broken.is_empty() => format!("is broken: it {}", listed(effects)),
-        () if is_broken => format!("is broken in {}, and it also {}", listed(broken), listed(effects)),
-        () if incomplete => "has no verdict, because the run is incomplete".to_owned(),
-        () if doubts > 0 => format!(
-            "has no proven fault, but {} in doubt",
-            counted(doubts, "finding") + if doubts == 1 { " is" } else { " are" }
-        ),
-        () if findings.is_empty() => "breaks nothing that was judged".to_owned(),
-        () => format!("breaks nothing that was judged, and has {}", counted(findings.len(), "tolerable difference")),
+    let (faults, others): (Vec<Finding>, _) = findings::of(row).into_iter().partition(Finding::is_violation);
+    let is_incomplete = success::of_peer(row).incomplete.is_some();
+    let name = name(row);
+    let sentence = if let Some(first) = faults.first() {
+        let start = if is_incomplete { "In an incomplete run" } else { "In this run" };
+        let is_robustness = faults.iter().all(|fault| fault.invalid_input().is_some());
+        let aspect = if is_robustness { ", only on invalid input" } else { "" };
+        let which = if faults.len() > 1 { " First:" } else { "" };
+        format!("{start}, {name} has {}{aspect}.{which} {}.", findings::tally(&faults), first.title())
+    } else {
+        let state = match &others[..] {
+            _ if is_incomplete => "has no verdict, because the run is incomplete".to_owned(),
+            [] => "breaks nothing that was judged".to_owned(),
+            _ => format!("has no proven fault, but {}", findings::tally(&others)),
+        };
+        format!("With {}, {name} {state}.", success::scope(row))
     };
-    let rest = if is_broken && incomplete { "; the run is incomplete, so more may be broken" } else { "" };
-    format!("With {}, {} {state}{rest}.", success::scope(row), name(row))
-}
-
-fn listed(mut parts: Vec<String>) -> String {
-    let last = parts.pop().unwrap_or_default();
-    if parts.is_empty() { last } else { format!("{} and {last}", parts.join(", ")) }
+    let words = Vec::from_iter(sentence.split_whitespace());
+    if words.len() > WORDS { words[..WORDS].join(" ") + "…" } else { sentence }
 }
 
 /// The one command to run next, and its purpose. `more` is the consent that would let the suite judge more.

@@ -7,6 +7,8 @@ use crate::history::{ANOMALIES, Anomaly};
 use crate::rows::{Outcome, Peer, Results, Verdict};
 use show::text::counted;
 
+const VOID: &str = "the check is void: no Apache Kafka release in this run passes it";
+
 fn is_apache_kafka(peers: &[Peer], outcome: &Outcome) -> bool {
     peers.iter().any(|peer| peer.apache && peer.role == outcome.role && peer.peer == outcome.peer)
 }
@@ -41,7 +43,7 @@ pub fn mark(results: &mut Results) {
         {
             outcome.verdict = Verdict::NotRun;
             (outcome.class, outcome.severity, outcome.known, outcome.declared) = (None, None, None, None);
-            outcome.detail = Some("the check is void: no Apache Kafka release in this run passes it".to_owned());
+            outcome.detail = Some(VOID.to_owned());
         }
     }
 }
@@ -52,4 +54,10 @@ pub fn sentence(matrix: &Matrix) -> Option<String> {
     (count > 0).then(|| {
         format!("The run has {}, which none of its Apache Kafka releases passes.", counted(count, "void check"))
     })
+}
+
+/// Says how many deviations [`mark`] has removed, if any.
+pub(super) fn excused(results: &Results) -> Option<String> {
+    let count = results.outcomes.iter().filter(|outcome| outcome.detail.as_deref() == Some(VOID)).count();
+    (count > 0).then(|| format!("Not counted above: {} in which Apache Kafka deviates too.", counted(count, "check")))
 }

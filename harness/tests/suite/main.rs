@@ -29,6 +29,7 @@ mod logins;
 mod messages;
 mod promises;
 mod proxy;
+mod reading;
 mod report;
 mod runs;
 // The validator adds a quarter to the build time, so it is behind a feature that the nightly run enables.

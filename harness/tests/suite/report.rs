@@ -44,6 +44,9 @@ fn pass(name: &str, version: i16, slug: &str) -> Outcome {
         case: format!("codec/describe-configs-response/v{version}/{slug}"),
         op: Op::Decode,
         level: Level::Must,
+        aspect: None,
+        input: None,
+        about: None,
         verdict: Verdict::Pass,
         class: None,
         severity: None,
@@ -417,9 +420,11 @@ fn junit_fails_what_fails_and_skips_what_was_not_judged() {
     assert_eq!((xml.matches("<testsuite ").count(), xml.matches("<error ").count()), (9, 1));
     // Two fails, one unexpected pass, one harness error.
     assert_eq!(xml.matches("<failure ").count(), 4);
-    assert!(xml.contains("<failure message=\"unexpected-pass: The entry"));
-    assert!(xml.contains("<failure message=\"harness-error: The adapter"));
-    assert!(xml.contains("<skipped message=\"It refuses to write a tag twice; KAFKA-00000 (1 check, known)\"/>"));
+    assert!(xml.contains("<failure message=\"decode DescribeConfigsResponse: The entry"));
+    assert!(xml.contains("<failure message=\"decode DescribeConfigsResponse: The adapter"));
+    assert!(xml.contains(
+        "<skipped message=\"It refuses to write a tag twice; KAFKA-00000 (known fault, wrong answer; 1 check)\"/>"
+    ));
     assert!(xml.contains("<skipped message=\"not run: tshark is not installed: apt install tshark.\"/>"));
     // One known, one flaky, two absent peers.
     assert_eq!(xml.matches("<skipped ").count(), 4);
@@ -554,17 +559,19 @@ fn the_summary_says_how_each_peer_did_and_shows_what_is_new() {
         let at = lines.iter().position(|line| line.starts_with(beginning));
         at.unwrap_or_else(|| panic!("{beginning}: {text}"))
     };
-    assert_eq!(lines[of("✓ reference (codec)")], "✓ reference (codec): 2 of 192 messages judged, all 77 checks pass");
+    assert!(
+        lines[of("✓ Our own codec (codec, reference)")].ends_with(": 2 of 192 messages judged, all 77 checks pass")
+    );
     // A variant is allowed, which leaves two failures and one difference.
-    let kmsg = of("✗ kmsg 1.15.1 (codec): 3 findings (2 fail, 1 differs) in 77 checks");
-    assert!(lines[kmsg + 1].starts_with("    ✗ invents a value: "), "{text}");
-    assert!(lines[kmsg + 2].starts_with("    ✗ writes wrong bytes: The name's length is 41"), "{text}");
-    let differs = "    ≠ returns a wrong value: A null value came back as an empty one (1 check)";
-    assert_eq!(lines[kmsg + 3], differs);
+    let kmsg = of("✗ franz-go (codec, kmsg 1.15.1): 2 faults and 1 lesser deviation in 77 checks");
+    assert!(kmsg < of("• Java client"), "new faults come before known ones");
+    assert!(lines[kmsg + 5].starts_with("    2. recode DescribeConfigsResponse: The name's length is 41"), "{text}");
+    assert!(lines[kmsg + 8].contains("A null value came back as an empty one"), "{text}");
+    assert!([4, 7, 9].iter().all(|line| lines[kmsg + line].contains("repeat: kafka-conform replay codec/")), "{text}");
     let absent = "○ tshark 4.0.17 (codec) did not run: tshark is not installed: apt install tshark.";
     assert_eq!(lines[of("○ tshark")], absent);
     // The expected and actual bytes, the field, and where they differ.
-    let shown = of("✗ kmsg 1.15.1 (codec): codec/describe-configs-response/v4/well-formed (recode)");
+    let shown = of("✗ franz-go (codec, kmsg 1.15.1): codec/describe-configs-response/v4/well-formed (recode)");
     assert!(shown < kmsg, "what is said of each peer stands at the end, where it is seen");
     let rest = lines[shown..].join("\n");
     for due in [
@@ -595,7 +602,7 @@ fn fails_with_one_cause_are_one_finding() {
     outcomes.push(fail(11, "the frame's size is 12 less".to_owned()));
     let results = Results { run: run(), peers: vec![peer("kmsg@1.15.1", Role::Codec, "go")], outcomes };
     let text = without_ansi(&summary(&results));
-    assert!(text.contains("(10 checks)") && text.matches("(2 checks)").count() == 2, "{text}");
+    assert!(text.contains("; 10 checks)") && text.matches("; 2 checks)").count() == 2, "{text}");
     assert_eq!(text.matches("again: ").count(), 3, "{text}");
 }
 
@@ -635,21 +642,19 @@ fn an_area_works_only_if_its_essential_cases_pass() {
 }
 
 #[test]
-fn an_area_claims_cases_of_other_apis_and_each_deviation_has_advice() {
+fn an_area_claims_cases_of_other_apis_and_only_bundled_cases_have_advice() {
     let results = certified_broker(vec![
         of_broker("Produce", "rate-above-the-quota", Verdict::Fail, "not throttled"),
         of_broker("UpdateFeatures", "case-of-the-user", Verdict::Fail, "closed"),
     ]);
     let (text, page) = (summary(&results), broker_page(&results));
     assert!(text.contains("Limit clients: is broken") && !text.contains("Write records"), "{text}");
-    assert!(
-        page.contains("<p>This affects operators who share bandwidth")
-            && page.contains("programs that call UpdateFeatures")
-    );
+    assert!(page.contains("This affects operators who share bandwidth"));
+    assert_eq!(text.matches("This affects").count(), 1, "{text}");
 }
 
 #[test]
-fn the_verdict_names_the_broker_and_what_breaks_for_its_users() {
+fn the_verdict_names_the_broker_and_its_fault() {
     let essential = ["committed-records-are-read", "aborted-records-are-marked", "offsets-wait-for-the-end"];
     let mut outcomes = essential.map(|slug| of_broker("EndTxn", slug, Verdict::Pass, "")).to_vec();
     outcomes.push(of_broker("Fetch", "at-the-end", Verdict::NotRun, "requires --allow-hostile"));
@@ -661,9 +666,7 @@ fn the_verdict_names_the_broker_and_what_breaks_for_its_users() {
         (report::verdict::sentence(row), report::verdict::next(row, Some("--allow-hostile")), summary(&results))
     };
     let (sentence, next, text) = told(of_broker("Produce", "headers-are-kept", Verdict::Fail, "Headers is []"));
-    let due = "With 1 of 12 areas judged, mine 1 at host:9092 is broken in \"Write records\" (it drops or changes record \
-               headers) and \"Write in transactions\" (it needs \"Write records\").";
-    assert_eq!(sentence, due);
+    assert_eq!(sentence, "In this run, mine 1 at host:9092 has 1 fault. Produce: Headers is [].");
     assert!(next.contains("--case broker/produce/v0/headers-are-kept"), "{next}");
     assert!(
         text.contains("1 check did not run:\n       1  requires --allow-hostile\n") && !text.contains('≠'),
@@ -671,7 +674,8 @@ fn the_verdict_names_the_broker_and_what_breaks_for_its_users() {
     );
     let (sentence, next, _) = told(of_broker("Produce", "wrong-crc", Verdict::Differs, "accepted"));
     assert!(
-        sentence.ends_with("has 1 tolerable difference.") && next.contains("host:9092 --allow-hostile"),
+        sentence.ends_with("has no proven fault, but 1 lesser deviation.")
+            && next.contains("host:9092 --allow-hostile"),
         "{sentence} {next}"
     );
 }
@@ -684,48 +688,41 @@ fn verdict_of(results: &Results) -> String {
 fn the_verdict_names_faults_outside_all_areas_and_an_incomplete_run() {
     let inside = of_broker("Produce", "headers-are-kept", Verdict::Fail, "Headers is []");
     let outside = of_broker("UpdateFeatures", "case-of-the-user", Verdict::Fail, "no result");
-    let area = "is broken in \"Write records\" (it drops or changes record headers)";
-    let other = "gives a wrong answer in UpdateFeatures";
     for (outcomes, due) in [
-        (vec![inside.clone()], area.to_owned()),
-        (vec![outside.clone()], format!("is broken: it {other}")),
-        (vec![inside, outside], format!("{area}, and it also {other}")),
-        (
-            vec![of_broker("Produce", "wrong-crc", Verdict::Flaky, "")],
-            "has no proven fault, but 1 finding is in doubt".into(),
-        ),
+        (vec![outside.clone()], "1 fault. UpdateFeatures: no result"),
+        (vec![inside, outside], "2 faults. First: Produce: Headers is []"),
     ] {
         let mut results = certified_broker(outcomes);
-        assert_eq!(verdict_of(&results), format!("With 0 of 12 areas judged, mine 1 (broker) {due}."));
+        assert_eq!(verdict_of(&results), format!("In this run, mine 1 (broker) has {due}."));
         results.run.partial = true;
-        let due = match due.starts_with("is broken") {
-            true => format!("{due}; the run is incomplete, so more may be broken"),
-            false => "has no verdict, because the run is incomplete".to_owned(),
-        };
-        assert_eq!(verdict_of(&results), format!("With 0 of 12 areas judged, mine 1 (broker) {due}."));
+        assert_eq!(verdict_of(&results), format!("In an incomplete run, mine 1 (broker) has {due}."));
     }
+    let mut results = certified_broker(vec![of_broker("Produce", "wrong-crc", Verdict::Flaky, "")]);
+    assert_eq!(
+        verdict_of(&results),
+        "With 0 of 12 areas judged, mine 1 (broker) has no proven fault, but 1 flaky result."
+    );
+    results.run.partial = true;
+    assert!(verdict_of(&results).ends_with("has no verdict, because the run is incomplete."));
 }
 
 #[test]
 fn an_area_names_the_broken_areas_that_it_depends_on() {
     let essential = ["committed-records-are-read", "aborted-records-are-marked", "offsets-wait-for-the-end"];
     let mut outcomes = essential.map(|slug| of_broker("EndTxn", slug, Verdict::Pass, "")).to_vec();
-    for (api, due) in [
-        ("Produce", r#""Write records", which is broken"#),
-        ("Fetch", r#""Write records" and "Read records", which are broken"#),
-    ] {
+    for (api, due) in [("Produce", r#""Write records""#), ("Fetch", r#""Write records" and "Read records""#)] {
         outcomes.push(of_broker(api, "case-of-the-user", Verdict::Fail, "no result"));
         let text = summary(&certified_broker(outcomes.clone()));
-        assert!(text.contains(&format!("Write in transactions: works; it depends on {due}\n")), "{text}");
+        assert!(text.contains(&format!("Write in transactions: works; its users also need {due}\n")), "{text}");
     }
 }
 
 #[test]
 fn the_matrix_has_a_row_for_each_api_and_a_cell_with_its_versions() {
     let page = written(&sample(), "index.html");
-    let row = page.lines().find(|line| line.contains("scope=\"row\">DescribeConfigs</th>")).unwrap();
+    let row = page.lines().find(|line| line.contains("scope=\"row\">Describe<wbr>Configs</th>")).unwrap();
     let cell = row.split("<td").find(|cell| cell.contains("#codec/kmsg@1.15.1/DescribeConfigs\"")).unwrap();
-    assert!(cell.contains("<span>broken</span><small>v0-4</small>") && row.matches("<td").count() == 5, "{row}");
+    assert!(cell.contains("<span>fails</span><small>v4 of 0-4</small>") && row.matches("<td").count() == 5, "{row}");
 }
 
 #[test]
@@ -739,9 +736,10 @@ fn to_reject_a_version_is_no_support_for_it() {
         at(4, "ApiVersions", "newer-version", Verdict::Pass, ""),
         at(127, "ApiVersions", "far-newer-version", Verdict::Pass, ""),
     ]));
-    for (api, cell) in
-        [("DescribeConfigs", "missing</span><small></small>"), ("ApiVersions", "works</span><small>v3</small>")]
-    {
+    for (api, cell) in [
+        ("Describe<wbr>Configs", "missing</span><small></small>"),
+        ("Api<wbr>Versions", "passes</span><small>v3</small>"),
+    ] {
         assert!(page.lines().any(|line| line.contains(&format!(">{api}</th>")) && line.contains(cell)), "{api}");
     }
 }
@@ -749,7 +747,7 @@ fn to_reject_a_version_is_no_support_for_it() {
 #[test]
 fn a_new_broker_finding_names_its_case() {
     let text = summary(&certified_broker(vec![of_broker("Fetch", "at-the-end", Verdict::Differs, "silent")]));
-    assert!(text.contains("silent (1 check: broker/fetch/v0/at-the-end)"), "{text}");
+    assert!(text.contains("repeat: kafka-conform certify broker --case broker/fetch/v0/at-the-end"), "{text}");
 }
 
 #[test]
@@ -761,9 +759,10 @@ fn a_declared_deviation_is_never_hidden() {
         let worse = ('a'..='z').map(String::from).map(|name| of_broker("Fetch", &name, Verdict::Fail, &name));
         let mut results = certified_broker(worse.chain([of_broker("Fetch", "mine", verdict, "seen")]).collect());
         kafka_conform::peer::mark_known(&mut results, "mine", &entries, true);
-        for text in [summary(&results), broker_page(&results)] {
-            // It appears among the findings and in its area.
-            assert_eq!(text.matches("By design (1 check, declared on 2026-01-31)").count(), 2, "{text}");
+        // The page has it among the findings and in its area.
+        for (text, times) in [(summary(&results), 1), (broker_page(&results), 2)] {
+            assert!(text.contains("By design ("), "{text}");
+            assert_eq!(text.matches(", declared on 2026-01-31; 1 check)").count(), times, "{text}");
         }
     }
 }
@@ -785,7 +784,8 @@ fn a_check_that_no_apache_kafka_passes_is_void() {
         });
         let merged = report::merge(runs.into()).unwrap();
         assert_eq!(merged.outcomes.iter().map(|outcome| outcome.verdict).collect::<Vec<_>>(), [due, new, old]);
-        assert_eq!([summary(&merged), broker_page(&merged)].map(|text| text.contains("1 void check")), [is_void; 2]);
+        assert_eq!(broker_page(&merged).contains("1 void check"), is_void);
+        assert_eq!(summary(&merged).contains("1 check in which Apache Kafka deviates too"), due == NotRun);
     }
 }
 
@@ -1086,10 +1086,14 @@ fn many_fails_with_one_reason_are_summed_up() {
         .extend((30..33).map(|number| fail("other@1", number, &format!("{HOSTILE}\n{}", "x".repeat(9_000)))));
     let text = without_ansi(&summary(&results));
     let lines: Vec<&str> = text.lines().filter(|line| line.contains(" checks)")).collect();
-    assert_eq!(lines[0], format!("    ✗ closes the connection: {closed} (13 checks)"));
-    assert!(lines[1].contains("another reason (2 checks)"), "{text}");
-    assert!(lines[2].contains("closes the connection: <script>") && lines.len() == 3, "{lines:?}");
-    assert!(lines[2].len() < 600 && lines[2].ends_with("bytes in all) (3 checks)"), "{}", lines[2]);
+    assert_eq!(lines[0], format!("    1. decode DescribeConfigsResponse: {closed} (fault, wrong answer; 13 checks)"));
+    assert!(lines[1].contains("another reason (fault, wrong answer; 2 checks)"), "{text}");
+    assert!(lines[2].contains(": <script>") && lines.len() == 3, "{lines:?}");
+    assert!(
+        lines[2].len() < 600 && lines[2].ends_with("bytes in all) (fault, wrong answer; 3 checks)"),
+        "{}",
+        lines[2]
+    );
     let page = written(&results, "index.html");
     assert!(
         page.contains("\">closes the connection: the broker&#39;s node id is not known: Metadata version 13: "),
@@ -1153,7 +1157,7 @@ fn a_dump_names_the_fields_of_a_request_that_decodes() {
         let results = certified_broker(vec![Outcome { sent: Some(sent.into()), ..failed }]);
         for text in [summary(&results), broker_page(&results)] {
             assert_eq!(text.contains("CorrelationId ClientId Key"), is_named, "{text}");
-            assert!(text.contains("got 00 01 ... (1 check"), "{text}");
+            assert!(text.contains("got 00 01 ... (fault"), "{text}");
         }
     }
 }

@@ -842,7 +842,7 @@ fn the_github_action_gives_summary_annotation_and_badge() {
             serde_json::from_str(&std::fs::read_to_string(report.join("badge.json")).unwrap()).unwrap();
         assert!(written.to_string().contains(badge), "{written}");
         let message = written["message"].as_str().unwrap();
-        assert!(message.contains(if code == 0 { " checks pass" } else { " finding" }), "{written}");
+        assert!(message.contains(if code == 0 { " checks pass" } else { " fault" }), "{written}");
         assert!(said.lines().all(|line| !line.starts_with("::error") || line.ends_with(message)), "{said}");
     }
 }

@@ -45,7 +45,14 @@ fn results_are_rendered_whole() {
         let of = |folder: &Path| {
             let rows =
                 read(folder.join("results.jsonl")).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-            Json::Array(vec![Json::Array(rows), serde_json::from_str(&read(folder.join("matrix.json"))).unwrap()])
+            let mut matrix: Json = serde_json::from_str(&read(folder.join("matrix.json"))).unwrap();
+            // Sentences for people may change, but their keys stay.
+            for pointer in ["/result/headline", "/peers/0/result/headline", "/peers/0/verdict"] {
+                if let Some(Json::String(sentence)) = matrix.pointer_mut(pointer) {
+                    sentence.clear();
+                }
+            }
+            Json::Array(vec![Json::Array(rows), matrix])
         };
         assert!(includes(&of(&folder.path().join("out")), &of(Path::new(run))), "{run}");
         for command in [&["report", "findings", run][..], &["report", "history", "--out", "history.html", run]] {

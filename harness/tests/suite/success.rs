@@ -163,7 +163,7 @@ fn the_headline_leads_with_findings_and_says_how_much_was_judged() {
     let one_cause = json!({ "verdict": "fail", "class": "wrong-value", "detail": "one cause" });
     let failures = (0..686).map(|number| outcome_row(&format!("derived-{number}"), one_cause.clone()));
     let text = all_outputs_agree(rows().into_iter().chain(failures).collect(), 1);
-    assert!(text.contains("✗ mine 1 (broker): 1 finding (1 fail) in 688 checks, 1 of "), "{text}");
+    assert!(text.contains("✗ mine 1 (broker): 1 fault in 688 checks, 1 of "), "{text}");
 }
 
 #[test]

@@ -15,7 +15,7 @@ use super::{SessionCase, partitioner};
 use crate::judge::Judgement;
 use crate::peer::session::NoValue;
 use crate::peer::{self, Answer};
-use crate::rows::{Class, Level, Reason, Verdict};
+use crate::rows::{About, Class, Level, Reason, Verdict};
 use crate::timeouts::{LONG_PATIENCE, PATIENCE};
 
 /// A deviation, and the index of the event at which it shows.
@@ -29,10 +29,17 @@ struct Wrong {
 const TOLD: usize = 60;
 
 pub fn judge(case: &SessionCase, version: ApiVersion, record: &Record) -> Judgement {
-    let (plan, ran) = match record {
+    let ran = match record {
         Record::Unasked(verdict, why) => return Judgement::of(*verdict, why),
-        Record::Ran(ran) => (&case.plan, ran),
+        Record::Ran(ran) => ran,
     };
+    let judgement = judge_events(case, version, ran);
+    let chosen = ran.versions.get(&case.head.api).filter(|_| judgement.verdict != Verdict::Unsupported);
+    Judgement { about: chosen.map(|&version| About { api: case.head.api.clone(), version }), ..judgement }
+}
+
+fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement {
+    let plan = &case.plan;
     let against =
         |Wrong { class, what, at }| Judgement { got: Some(story(ran, at)), ..Judgement::against(class, what) };
     let api = &case.head.api;

@@ -98,16 +98,9 @@ fn as_glob(pattern: &str) -> String {
     glob
 }
 
-/// Returns the `detail` as the judge wrote it, without the sentence that a known deviation put in front of it.
-fn judged_detail(outcome: &Outcome) -> &str {
-    let detail = outcome.detail.as_deref().unwrap_or_default();
-    let seen = |why: &String| detail.strip_prefix(why)?.strip_prefix(" (")?.strip_suffix(')');
-    outcome.known.as_ref().and_then(seen).unwrap_or(detail)
-}
-
 /// Returns everything that went wrong in an outcome. The first symptom is its `detail`.
 pub(super) fn symptoms(outcome: &Outcome) -> Vec<Symptom> {
-    let detail = judged_detail(outcome);
+    let detail = outcome.judged_detail();
     let with_values = || {
         let (path, got, want) = (&outcome.at.as_ref()?.path, outcome.got.as_ref()?, outcome.want.as_ref()?);
         match outcome.role {

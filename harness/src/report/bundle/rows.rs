@@ -77,7 +77,8 @@ fn evidence_memory(outcome: &Outcome) -> Option<usize> {
 
 /// The length of an outcome's names and sentences.
 fn text_length(outcome: &Outcome) -> usize {
-    let Outcome { peer, message, api, case, at, detail, known, declared, .. } = outcome;
+    let Outcome { peer, message, api, case, at, detail, known, declared, input, about, .. } = outcome;
     let optional = [at.as_ref().map(|at| &at.path), detail.as_ref(), known.as_ref(), declared.as_ref()];
-    [peer, message, api, case].into_iter().chain(optional.into_iter().flatten()).map(String::len).sum()
+    let optional = optional.into_iter().flatten().chain(input).chain(about.as_ref().map(|about| &about.api));
+    [peer, message, api, case].into_iter().chain(optional).map(String::len).sum()
 }

@@ -1,0 +1,38 @@
+//! Decides which API a deviation counts against.
+
+use codec::MessageKind;
+
+use super::Judge;
+use crate::brokers::transcript::{Received, Stopped, Transcript};
+use crate::rows::{About, Class};
+use crate::wire::header::start_of_header;
+
+impl Judge<'_> {
+    /// The request of the setup that failed.
+    pub(super) fn blame_for_setup(&self, transcript: &Transcript) -> Option<About> {
+        let Some(Stopped::Unprepared(_, failed)) = &transcript.stopped else { return None };
+        // Long evidence is cut, but has the size and the start of the header.
+        let (key, version, _) = start_of_header(&codec::parse_hex(failed.seen.as_ref()?.sent.get(..24)?).ok()?)?;
+        let api = self.protocol.api_by_key(key, MessageKind::Request)?.api_name();
+        self.unless_own(About { api: api.to_owned(), version: version.0 })
+    }
+
+    /// The request of a step that failed, unless that step looks at the effect of the request under test.
+    pub(super) fn blame_for_step(&self, transcript: &Transcript, index: usize, class: Class) -> Option<About> {
+        let request = self.request(index, &self.case.steps[index]).ok()?;
+        let is_before = self.case.steps[..index].iter().all(|step| step.api != self.case.head.api);
+        let is_its_response = match &transcript.steps[index].received {
+            Received::Frame(frame) | Received::Unreadable(_, frame) => {
+                frame.get(4..8) == Some(&request.correlation_id.to_be_bytes())
+            }
+            _ => false,
+        };
+        // Invalid input may spoil what a later request returns.
+        let is_malformed = class == Class::WrongBytes && is_its_response && self.case.input().is_none();
+        self.unless_own(About { api: request.api, version: request.version.0 }).filter(|_| is_before || is_malformed)
+    }
+
+    fn unless_own(&self, about: About) -> Option<About> {
+        (about.api != self.case.head.api || about.version != self.version.0).then_some(about)
+    }
+}

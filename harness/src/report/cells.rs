@@ -1,0 +1,190 @@
+//! The result of a peer for each API with correct peers, and for each kind of invalid input.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use codec::{ApiVersion, MessageKind};
+
+use super::matrix::Row;
+use super::state::{Success, is_judged};
+use super::words::{deviates, ranges};
+use crate::case::input::Input;
+use crate::rows::{Outcome, Reason, Role, Verdict};
+
+/// The results that a reader has to tell apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Mark {
+    Passes,
+    Differs,
+    Fails,
+    Unclear,
+    Missing,
+    NoAdapter,
+    NotTested,
+}
+
+impl Mark {
+    pub fn word(self) -> &'static str {
+        match self {
+            Mark::Passes => "passes",
+            Mark::Differs => "differs",
+            Mark::Fails => "fails",
+            Mark::Unclear => "unclear",
+            Mark::Missing => "missing",
+            Mark::NoAdapter => "no adapter",
+            Mark::NotTested => "not tested",
+        }
+    }
+
+    pub fn meaning(self) -> &'static str {
+        match self {
+            Mark::Passes => "every check that ran",
+            Mark::Differs => "breaks no binding rule, but may be lenient, give up, throw or not answer",
+            Mark::Fails => "breaks a binding rule in at least one check",
+            Mark::Unclear => "a check gave no clear result",
+            Mark::Missing => "it offers no version that was tried",
+            Mark::NoAdapter => "the test adapter does not reach it; the library may have it",
+            Mark::NotTested => "no check could judge it, or the run is incomplete",
+        }
+    }
+
+    /// The verdict that lends it a sign and a colour.
+    pub fn looks_like(self) -> Verdict {
+        match self {
+            Mark::Passes => Verdict::Pass,
+            Mark::Differs => Verdict::Differs,
+            Mark::Fails => Verdict::Fail,
+            Mark::Unclear => Verdict::Flaky,
+            Mark::Missing => Verdict::Unsupported,
+            Mark::NoAdapter | Mark::NotTested => Verdict::NotRun,
+        }
+    }
+
+    fn of(outcome: &Outcome) -> Mark {
+        match outcome.verdict {
+            Verdict::Pass | Verdict::Variant => Mark::Passes,
+            Verdict::Differs => Mark::Differs,
+            Verdict::Fail | Verdict::Known => Mark::Fails,
+            Verdict::Flaky | Verdict::UnexpectedPass | Verdict::HarnessError => Mark::Unclear,
+            Verdict::AdapterGap => Mark::NoAdapter,
+            Verdict::Unsupported if is_lack(outcome) => Mark::Missing,
+            // An adapter's handshake does not say whether the library lacks what it leaves out.
+            Verdict::Unsupported if outcome.role != Role::Broker => Mark::NoAdapter,
+            Verdict::Unsupported | Verdict::NotRun => Mark::NotTested,
+        }
+    }
+}
+
+/// Whether the peer itself showed that it lacks this version.
+pub(super) fn is_lack(outcome: &Outcome) -> bool {
+    matches!(outcome.reason(), Some(Reason::LacksApi | Reason::LacksVersion))
+}
+
+pub(super) struct Cell<'a> {
+    pub mark: Mark,
+    /// Where the mark holds: `v3-4 of 0-4`.
+    pub extent: String,
+    pub outcomes: Vec<&'a Outcome>,
+}
+
+/// The cells of one peer.
+pub(super) struct Cells<'a> {
+    pub by_api: BTreeMap<&'a str, Cell<'a>>,
+    /// By the id of the input.
+    pub by_input: BTreeMap<&'a str, Cell<'a>>,
+}
+
+impl<'a> Cells<'a> {
+    pub fn of(row: &Row<'a>, success: &Success) -> Cells<'a> {
+        let mut by_api: BTreeMap<&str, Vec<&Outcome>> = BTreeMap::new();
+        let mut by_input: BTreeMap<&str, Vec<&Outcome>> = BTreeMap::new();
+        for outcome in row.outcomes() {
+            match outcome.invalid_input() {
+                Some(id) => by_input.entry(&Input::named(id).id).or_default().push(outcome),
+                None => by_api.entry(outcome.column().0).or_default().push(outcome),
+            }
+        }
+        let mut cells = Cells {
+            by_api: by_api.into_iter().map(|(api, outcomes)| (api, of_api(api, outcomes))).collect(),
+            by_input: by_input.into_iter().map(|(id, outcomes)| (id, of_input(outcomes))).collect(),
+        };
+        for cell in cells.by_api.values_mut().chain(cells.by_input.values_mut()) {
+            if cell.mark == Mark::Passes && success.incomplete.is_some() {
+                cell.mark = Mark::NotTested;
+            }
+        }
+        cells
+    }
+
+    /// Says what works with correct peers: `no fault in 25 of 27 APIs; fails in Metadata, Produce`.
+    pub fn compatibility(&self) -> Option<String> {
+        summary(&self.by_api, ("API", "APIs"), &str::to_owned)
+    }
+
+    /// Says the same of invalid input.
+    pub fn robustness(&self) -> Option<String> {
+        summary(&self.by_input, ("kind of input", "kinds of input"), &|id| Input::named(id).title.to_lowercase())
+    }
+}
+
+fn summary(cells: &BTreeMap<&str, Cell>, (one, many): (&str, &str), name: &dyn Fn(&str) -> String) -> Option<String> {
+    const NAMED: usize = 4;
+    let judged = cells.values().filter(|cell| cell.mark <= Mark::Unclear).count();
+    let failing = Vec::from_iter(cells.iter().filter(|(_, cell)| cell.mark == Mark::Fails).map(|(key, _)| name(key)));
+    let all = format!("{judged} {}", if judged == 1 { one } else { many });
+    Some(match failing.len() {
+        _ if judged == 0 => return None,
+        0 => format!("no fault in {all}"),
+        count => {
+            let named = if count > NAMED { failing[..NAMED - 1].join(", ") + " and more" } else { failing.join(", ") };
+            match judged - count {
+                0 => format!("fails in {named}"),
+                sound => format!("no fault in {sound} of {all}; fails in {named}"),
+            }
+        }
+    })
+}
+
+/// The mark that says most about these outcomes.
+fn mark_of<'o>(outcomes: impl IntoIterator<Item = &'o &'o Outcome>) -> Mark {
+    let marks: BTreeSet<Mark> = outcomes.into_iter().map(|outcome| Mark::of(outcome)).collect();
+    let order = [Mark::Fails, Mark::Differs, Mark::Unclear, Mark::Passes, Mark::NotTested, Mark::NoAdapter];
+    order.into_iter().find(|mark| marks.contains(mark)).unwrap_or(Mark::Missing)
+}
+
+fn of_api<'a>(api: &str, outcomes: Vec<&'a Outcome>) -> Cell<'a> {
+    // Some cases send a version that the peer lacks, or that does not exist. A correct rejection does not count as support.
+    let defined = definitions::bundled().api(api, MessageKind::Request).map(|spec| spec.valid_versions);
+    let lacking: BTreeSet<i16> = outcomes.iter().filter(|one| is_lack(one)).map(|one| one.version).collect();
+    let is_offered = |outcome: &Outcome| {
+        let version = outcome.column().1;
+        defined.is_none_or(|defined| defined.contains(ApiVersion(version))) && !lacking.contains(&version)
+    };
+    let mark = mark_of(outcomes.iter().filter(|outcome| is_offered(outcome) || deviates(outcome.verdict)));
+    let versions = |keep: &dyn Fn(&Outcome) -> bool| {
+        let kept = outcomes.iter().filter(|outcome| is_judged(outcome) && has_version(outcome) && keep(outcome));
+        ranges(&Vec::from_iter(kept.map(|outcome| outcome.column().1).collect::<BTreeSet<_>>()))
+    };
+    let tested = versions(&is_offered);
+    let marked = versions(&|outcome| is_offered(outcome) && Mark::of(outcome) == mark);
+    let extent = match marked {
+        marked if marked.is_empty() => marked,
+        marked if marked == tested => format!("v{marked}"),
+        marked => format!("v{marked} of {tested}"),
+    };
+    Cell { mark, extent, outcomes }
+}
+
+/// Whether its version was sent. A session only offers that of its id, and earlier releases did not note the client's choice.
+fn has_version(outcome: &Outcome) -> bool {
+    outcome.api != crate::history::API && (outcome.about.is_some() || !outcome.case.contains("/session-"))
+}
+
+fn of_input(outcomes: Vec<&Outcome>) -> Cell<'_> {
+    let mark = mark_of(&outcomes);
+    let judged = outcomes.iter().filter(|outcome| is_judged(outcome)).count();
+    let extent = match outcomes.iter().filter(|outcome| is_judged(outcome) && Mark::of(outcome) == mark).count() {
+        0 => String::new(),
+        marked => format!("{marked} of {judged}"),
+    };
+    Cell { mark, extent, outcomes }
+}

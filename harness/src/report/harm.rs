@@ -1,0 +1,53 @@
+//! What a deviation costs the users of a peer. Findings are listed in this order.
+
+use messages::owned::{FetchRequest, ProduceRequest, Request as _};
+
+use crate::rows::{Class, Outcome, Role};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Harm {
+    Data,
+    Crash,
+    Stall,
+    Answer,
+}
+
+/// The parts of a broker's responses that hold records, or decide which of them a consumer gets.
+const DATA: [&str; 7] =
+    ["Records", "AbortedTransactions", "Offset", "BaseOffset", "CommittedOffset", "HighWatermark", "LastStableOffset"];
+
+impl Harm {
+    pub fn of(outcome: &Outcome) -> Harm {
+        match outcome.class {
+            Some(Class::Crash | Class::Memory | Class::Panic) => Harm::Crash,
+            Some(Class::Hang | Class::NoAnswer) => Harm::Stall,
+            None | Some(Class::Closed | Class::TooStrict | Class::TooLenient) => Harm::Answer,
+            Some(_) if is_about_data(outcome) => Harm::Data,
+            Some(_) => Harm::Answer,
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Harm::Data => "lost or wrong data",
+            Harm::Crash => "crash",
+            Harm::Stall => "stall",
+            Harm::Answer => "wrong answer",
+        }
+    }
+}
+
+fn is_about_data(outcome: &Outcome) -> bool {
+    let is_about_form = outcome.class == Some(Class::WrongBytes);
+    match outcome.role {
+        _ if outcome.api == crate::history::API => !is_about_form,
+        Role::Codec => outcome.message == "RecordBatch",
+        Role::Client => {
+            let has_records = [ProduceRequest::API, FetchRequest::API].contains(&&*outcome.api);
+            (has_records || outcome.case.contains("/session-")) && (!is_about_form || outcome.at.is_some())
+        }
+        Role::Broker => {
+            outcome.wrong_field().is_some_and(|field| field.path.split(['.', '[']).any(|name| DATA.contains(&name)))
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The first screen: one line for each peer, with what works and its worst finding.
+
+use super::places::{cell_id, peer_id};
+use crate::report::cells::{Cell, Cells, Mark};
+use crate::report::findings::{self, Finding};
+use crate::report::matrix::Row;
+use crate::report::words::word;
+use crate::report::{names, success};
+
+pub(super) struct Line<'a> {
+    pub id: String,
+    pub name: &'a str,
+    pub about: String,
+    pub role: String,
+    pub ran: bool,
+    /// What works with correct peers, and with invalid input.
+    pub aspects: [Answer; 2],
+    /// Why the peer was not judged to the end.
+    pub incomplete: Option<String>,
+    /// The id of the details of its worst finding, its kind and its title.
+    pub finding: Option<(String, String, String)>,
+    /// The number of its other findings.
+    pub more: usize,
+}
+
+pub(super) struct Answer {
+    pub question: &'static str,
+    pub mark: Mark,
+    pub text: String,
+}
+
+impl<'a> Line<'a> {
+    pub fn of(row: &'a Row<'a>) -> Line<'a> {
+        let success = success::of_peer(row);
+        let cells = Cells::of(row, &success);
+        let findings = findings::of(row);
+        // Every user can meet a fault in valid traffic.
+        let is_common = |finding: &&Finding| finding.is_violation() && finding.invalid_input().is_none();
+        let worst = findings.iter().find(is_common).or(findings.first());
+        let (name, about) = names::heading(&row.peer);
+        Line {
+            id: peer_id(row),
+            name,
+            about,
+            role: word(row.peer.role),
+            ran: row.ran(),
+            aspects: [
+                answer("With correct peers", cells.compatibility(), cells.by_api.values()),
+                answer("With invalid input", cells.robustness(), cells.by_input.values()),
+            ],
+            incomplete: success.incomplete,
+            finding: worst.map(|finding| (cell_id(row, finding.one()), finding.kind(), finding.title())),
+            more: findings.len().saturating_sub(1),
+        }
+    }
+}
+
+fn answer<'c>(question: &'static str, text: Option<String>, cells: impl Iterator<Item = &'c Cell<'c>>) -> Answer {
+    let marks = Vec::from_iter(cells.map(|cell| cell.mark));
+    let order = [Mark::Fails, Mark::Unclear, Mark::Passes, Mark::Differs];
+    let mark = order.into_iter().find(|mark| marks.contains(mark)).unwrap_or(Mark::NotTested);
+    Answer { question, mark, text: text.unwrap_or_else(|| "no result".to_owned()) }
+}

@@ -1,0 +1,41 @@
+//! The names under which readers know the peers.
+
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
+use crate::codecs::reference;
+use crate::rows::{Peer, Role};
+
+/// The name of the product, if the suite bundles the peer under another. Results of earlier releases get it too.
+pub(super) fn product(name: &str) -> Option<&'static str> {
+    static TITLES: LazyLock<HashMap<String, String>> = LazyLock::new(|| {
+        let manifests = crate::peer::manifests(&[]).unwrap_or_default();
+        manifests.iter().filter_map(|manifest| Some((manifest.name.clone(), manifest.title.clone()?))).collect()
+    });
+    TITLES.get(name.split('@').next()?).map(String::as_str)
+}
+
+/// Like [`product`]. Whoever certifies a peer has chosen its name.
+pub(super) fn of_bundled(peer: &Peer) -> Option<&'static str> {
+    match peer.role {
+        _ if peer.certified => None,
+        Role::Codec if peer.peer == reference::NAME => Some("Our own codec"),
+        _ => product(&peer.peer),
+    }
+}
+
+/// Returns a heading for a peer, and what tells it from others with that heading: `("franz-go", "kadm 1.20.0")`.
+pub(super) fn heading(peer: &Peer) -> (&str, String) {
+    let (name, version) = peer.peer.split_once('@').unwrap_or((&peer.peer, ""));
+    let version = match version {
+        "unknown" => "",
+        // A version of Go may end with a date and a commit.
+        long if long.len() > 16 => long.split('-').next().unwrap_or(long),
+        version => version,
+    };
+    match of_bundled(peer) {
+        Some(title) if title.replace(' ', "-").eq_ignore_ascii_case(name) => (title, version.to_owned()),
+        Some(title) => (title, format!("{name} {version}").trim_end().to_owned()),
+        None => (name, version.to_owned()),
+    }
+}

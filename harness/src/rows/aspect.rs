@@ -1,0 +1,50 @@
+//! The question that an outcome answers, and the request that it is about.
+
+use serde::{Deserialize, Serialize};
+
+use super::Outcome;
+
+/// The question that a case asks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Aspect {
+    /// Does it work with correct peers, also when they fail or refuse in legal ways?
+    Compatibility,
+    /// Does it survive what no correct peer sends?
+    Robustness,
+}
+
+impl Aspect {
+    /// The aspect of a case that has this kind of invalid input, or none.
+    pub(crate) fn of(input: Option<&str>) -> Aspect {
+        if input.is_some() { Aspect::Robustness } else { Aspect::Compatibility }
+    }
+}
+
+/// An API at the version that was really sent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct About {
+    /// The name of the API.
+    pub api: String,
+    /// Its version.
+    pub version: i16,
+}
+
+impl Outcome {
+    /// The API and the version that get the credit or the blame.
+    pub(crate) fn column(&self) -> (&str, i16) {
+        self.about.as_ref().map_or((&self.api, self.version), |about| (&about.api, about.version))
+    }
+
+    /// Whether a helping step failed, so that the outcome says nothing about the API of its case.
+    pub(crate) fn blames_helper(&self) -> bool {
+        self.column().0 != self.api
+    }
+
+    /// The kind of invalid input that led to the outcome. A helping step is valid in every case.
+    pub(crate) fn invalid_input(&self) -> Option<&str> {
+        self.input.as_deref().filter(|_| !self.blames_helper())
+    }
+}

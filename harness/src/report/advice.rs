@@ -43,11 +43,6 @@ fn find(id: &str) -> Option<(&'static str, &'static Advice)> {
     globs().find(|(glob, _)| matches(glob, &name))
 }
 
-/// What the case of an outcome is about, in the words of its advice.
-pub(super) fn subject(outcome: &Outcome) -> Option<&'static str> {
-    Some(&find(&outcome.case)?.1.effect)
-}
-
 impl Advice {
     fn fits(&self, outcome: &Outcome) -> bool {
         let field = outcome.wrong_field();

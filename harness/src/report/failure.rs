@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 
 use super::evidence::{brief, bytes_in, told, value_differences};
 use super::words::{place, word};
-use super::{basis, bytes};
+use super::{basis, bytes, title};
 use crate::rows::{CaseInfo, Outcome, kept};
 use show::text::{counted, visible_line};
 
@@ -122,7 +122,15 @@ fn values(want: Option<&Json>, got: Option<&Json>) -> Vec<String> {
         return dump("got", &frame, &bytes::Fields::default());
     }
     let mut found = Vec::new();
-    value_differences(String::new(), want, told(got), &mut found);
+    match got.get("values").and_then(Json::as_object) {
+        // A broker's expectations may be matchers, which have another form than the values.
+        Some(values) => {
+            let compared =
+                |(path, got): (&String, &Json)| [path.clone(), title::value(&want[path], false), brief(Some(got))];
+            found.extend(values.iter().map(compared));
+        }
+        None => value_differences(String::new(), want, told(got), &mut found),
+    }
     let more = found.len().saturating_sub(VALUES);
     let mut lines: Vec<String> = found
         .iter()

@@ -63,20 +63,9 @@ fn faults_of_framing(deviations: &[&Outcome]) -> BTreeSet<String> {
     apis.into_iter().filter(|(_, apis)| apis.len() >= FRAMING).map(|(symptom, _)| symptom).collect()
 }
 
-/// Refines [`Outcome::cause`]. A missing rejection always looks the same, so what was accepted tells its cause.
+/// [`Outcome::cause`], without the API for a fault of framing.
 fn cause(outcome: &Outcome, framing: &BTreeSet<String>) -> String {
-    if outcome.breaks_protocol() && framing.contains(&outcome.symptom()) {
-        return outcome.symptom();
-    }
-    let accepts =
-        |field: crate::rows::WrongField| field.is_error_code() && field.error().is_none() && !field.wants_success();
-    let accepted = match outcome.class {
-        _ if outcome.known.is_some() => None,
-        Some(Class::TooLenient) => outcome.invalid_input(),
-        _ if outcome.wrong_field().is_some_and(accepts) => advice::subject(outcome),
-        _ => None,
-    };
-    accepted.map_or_else(|| outcome.cause(), |what| format!("{} ({what})", outcome.cause()))
+    if outcome.breaks_protocol() && framing.contains(&outcome.symptom()) { outcome.symptom() } else { outcome.cause() }
 }
 
 /// Counts findings by their standing: `1 fault and 2 known faults`.
@@ -137,6 +126,11 @@ fn is_about_its_place(outcome: &Outcome) -> bool {
     field.rsplit('-').next().is_some_and(|last| !last.is_empty() && slug.split('-').any(|word| word == last))
 }
 
+/// Whether it is about the message formats 0 or 1, which are the shortest, but which few readers know.
+fn is_old_batch(outcome: &Outcome) -> bool {
+    outcome.message == "RecordBatch" && outcome.version < 2
+}
+
 impl<'a> Finding<'a> {
     /// Picks the outcome that best explains the finding. Prefers one that fails the run, then one with valid input in a case
     /// about the request that failed, then the simplest.
@@ -144,7 +138,14 @@ impl<'a> Finding<'a> {
         let best = self.outcomes.iter().min_by_key(|outcome| {
             let is_mild = (outcome.verdict == Verdict::Differs, outcome.in_baseline, outcome.invalid_input().is_some());
             let is_aside = (outcome.failed_api() != outcome.api, outcome.failed_step(), !is_about_its_place(outcome));
-            (is_mild, is_aside, outcome.op != Op::Encode, outcome.op == Op::Recode, size(outcome))
+            (
+                is_mild,
+                is_aside,
+                outcome.op != Op::Encode,
+                outcome.op == Op::Recode,
+                is_old_batch(outcome),
+                size(outcome),
+            )
         });
         best.expect("a finding has an outcome")
     }
@@ -217,6 +218,22 @@ impl<'a> Finding<'a> {
     /// The title, the kind and the number of checks.
     pub fn sentence(&self) -> String {
         format!("{} ({}; {})", self.title(), self.kind(), counted(self.outcomes.len(), "check"))
+    }
+
+    /// Names its other cases, the plainest first. What they share often tells the cause.
+    pub(super) fn other_cases(&self) -> Option<String> {
+        const NAMED: usize = 6;
+        let slug = |outcome: &'a Outcome| outcome.case.rsplit('/').next().unwrap_or_default();
+        let mut slugs: BTreeSet<&str> = self.outcomes.iter().copied().map(slug).collect();
+        slugs.remove(slug(self.one()));
+        let mut slugs = Vec::from_iter(slugs);
+        slugs.sort_by_key(|slug| slug.len());
+        let named = kept(slugs[..slugs.len().min(NAMED)].join(", "), SENTENCE);
+        match slugs.len() {
+            0 => None,
+            1..=NAMED => Some(named),
+            count => Some(format!("{named} and {} more", count - NAMED)),
+        }
     }
 
     /// The advice that fits all of its checks. If cases about different things show it, none of them is about its cause.

@@ -3,14 +3,11 @@
 use serde_json::Value as Json;
 use show::error_name;
 
-use super::bytes::Fields;
 use super::evidence::{brief, bytes_in, told, value_differences};
 use crate::rows::{Class, Outcome, Role, Verdict, WrongField, word};
 
 /// How many characters of a value a title has.
 const VALUE: usize = 70;
-/// How many bytes a title has, from the first that differs.
-const BYTES: usize = 6;
 
 /// The title of an outcome. `other_apis` counts the further APIs that have the same fault.
 pub(super) fn of(outcome: &Outcome, other_apis: usize) -> String {
@@ -48,7 +45,7 @@ fn of_field(field: &WrongField) -> String {
 }
 
 /// Describes a value or a matcher. Error codes get their names.
-fn value(json: &Json, is_code: bool) -> String {
+pub(super) fn value(json: &Json, is_code: bool) -> String {
     let matcher = json.as_object().filter(|members| members.len() == 1).and_then(|members| members.iter().next());
     match (json, matcher) {
         (_, Some((name, Json::Bool(true)))) if name.starts_with(char::is_lowercase) => name.clone(),
@@ -106,16 +103,9 @@ fn of_detail(outcome: &Outcome) -> String {
 fn difference(outcome: &Outcome) -> Option<String> {
     let want = outcome.want.as_ref()?;
     let got = outcome.got.as_ref().filter(|got| got.get("error").is_none())?;
-    if let Some((want, got)) = bytes_in(want).zip(bytes_in(got)).filter(|_| outcome.role == Role::Codec) {
-        let first = want.iter().zip(&got).take_while(|(a, b)| a == b).count();
-        let shown = |bytes: &[u8]| match &bytes[first..] {
-            [] => "no more bytes".to_owned(),
-            rest => codec::hex(&rest[..rest.len().min(BYTES)]),
-        };
-        let fields = Fields::of(outcome, &want);
-        let field = fields.at(first).map(|(path, _)| path).filter(|path| !outcome.what_happened().contains(path));
-        let place = field.map_or_else(|| format!("at byte {first}"), |path| format!("in {path}"));
-        return Some(format!("{place} got {}, expected {}", shown(&got), shown(&want)));
+    // The detail already has the bytes that differ.
+    if outcome.role == Role::Codec && bytes_in(got).is_some() {
+        return None;
     }
     let mut found = Vec::new();
     value_differences(String::new(), want, told(got), &mut found);
@@ -124,6 +114,9 @@ fn difference(outcome: &Outcome) -> Option<String> {
     if outcome.at.is_none() && wanted == brief(Some(want)) {
         return None;
     }
+    // A client's values are those at the place of the deviation, and a codec's are whole messages.
+    let place = outcome.at.as_ref().filter(|_| outcome.role == Role::Client).map_or("", |at| &at.path);
+    let path = if path.is_empty() || path.starts_with('[') { format!("{place}{path}") } else { path };
     let start = if outcome.what_happened().contains(&path) { "got".to_owned() } else { format!("{path} is") };
     Some(format!("{start} {}, expected {}", short(&came), short(&wanted)))
 }

@@ -51,12 +51,18 @@ impl WrongField<'_> {
 impl Outcome {
     /// The apparent cause: the known deviation, or what went wrong without steps, versions, names and numbers.
     pub fn cause(&self) -> String {
-        match &self.known {
-            Some(why) => why.clone(),
-            None if self.role == Role::Broker && self.invalid_input().is_none() => {
-                format!("{}: {}", self.failed_api(), self.symptom())
+        if let Some(why) = &self.known {
+            return why.clone();
+        }
+        let expects_close = self.want.as_ref().is_some_and(|want| want == "closed");
+        match self.invalid_input() {
+            // One parser serves all APIs, and a missing rejection always looks the same. So the input tells the cause.
+            Some(input) if self.class == Some(Class::TooLenient) || expects_close => {
+                format!("{} ({input})", self.symptom())
             }
-            None => self.symptom(),
+            Some(_) if self.class.is_some_and(|class| class.severity() == 1) => self.symptom(),
+            _ if self.role == Role::Broker => format!("{}: {}", self.failed_api(), self.symptom()),
+            _ => self.symptom(),
         }
     }
 
@@ -65,6 +71,9 @@ impl Outcome {
         if let Some(field) = self.wrong_field() {
             return match field.error() {
                 Some(code) => format!("{} {code}", field.name()),
+                None if field.is_error_code() && !field.wants_success() => {
+                    format!("{}, expected {}", field.name(), field.want.to_string().trim_matches(['[', ']']))
+                }
                 None => field.name().to_owned(),
             };
         }
@@ -160,5 +169,5 @@ fn general(text: &str) -> String {
         general += if is_checksum || word.contains(|letter: char| letter.is_ascii_digit()) { "#" } else { word };
         general += &piece[word.len()..];
     }
-    general
+    general.replace("# bytes", "# byte")
 }

@@ -186,6 +186,10 @@ fn names_checksums_steps_and_versions_do_not_split_a_finding() {
     assert_eq!(findings::among(outcomes.iter()).len(), 1);
     let refused = [3, 56].map(|code| wrong_field("x", "Responses[].ErrorCode", json!([code]), json!(0)));
     assert_eq!(findings::among(refused.iter()).len(), 2);
+    let mut accepted =
+        ["unknown-topic", "creates-no-topic"].map(|case| wrong_field(case, "ErrorCode", json!(0), json!(3)));
+    accepted[1].input = Some("values".into());
+    assert_eq!(findings::among(accepted.iter()).len(), 1);
 }
 
 #[test]

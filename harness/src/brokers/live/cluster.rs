@@ -116,6 +116,7 @@ impl CaseRun<'_, '_> {
     pub(super) fn before(&mut self, index: usize, connections: &mut [Connection]) -> anyhow::Result<()> {
         let (step, broker) = (&self.case.steps[index], self.broker);
         self.gather_before(index)?;
+        self.await_effect_of_config(index);
         match step.before.map(Upset::victim) {
             None => {}
             Some(None) => {

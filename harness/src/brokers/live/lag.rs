@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use messages::owned::create_topics_request::CreatableTopic;
 
 use super::conversation::CaseRun;
-use crate::brokers::Consent;
+use super::own_request::DESCRIBE_CONFIGS;
+use crate::brokers::{Consent, Step};
 use crate::driver::{Error, admin};
 use crate::interrupt::{interrupted, pause};
 use crate::timeouts::FAILOVER;
@@ -31,6 +32,18 @@ impl CaseRun<'_, '_> {
         let has_caught_up = created.is_ok() && self.shows_topic(&name);
         broker.discard_topic(name);
         has_caught_up
+    }
+
+    /// A node describes a new config before it acts on it. So a step that depends on one waits until the node has caught up.
+    pub(super) fn await_effect_of_config(&self, index: usize) {
+        let is_about_configs = |step: &Step| step.api.ends_with("Configs");
+        if let [.., earlier, step] = &self.case.steps[..=index]
+            && earlier.api == DESCRIBE_CONFIGS
+            && earlier.within_ms > 0
+            && !is_about_configs(step)
+        {
+            self.let_node_catch_up();
+        }
     }
 
     fn shows_topic(&self, name: &str) -> bool {

@@ -44,6 +44,9 @@ def load():
     for request in subclasses(getattr(api, "RequestStruct", api.Request)):
         if isinstance(request.API_KEY, int) and isinstance(request.API_VERSION, int):
             requests.setdefault(request.API_KEY, {})[request.API_VERSION] = request
+    if PACKAGE == "aiokafka":
+        # It marks these versions of ListOffsets as not yet supported, and never sends them.
+        del requests[2][4], requests[2][5]
     messages = {}
     for definition in definitions(DEFINITIONS):
         if definition.get("apiKey") in requests:
@@ -194,7 +197,9 @@ def supported():
     yield from ((name, {"decode": "0", "encode": "0"}) for name in PAYLOADS)
     directions = {"request": "encode", "response": "decode"}
     for name, (definition, classes) in MESSAGES.items():
-        yield name, {directions[definition["type"]]: "%d-%d" % (min(classes), max(classes))}
+        # A range cannot have holes, so it starts after the last version that the library skips.
+        first = max(version for version in classes if version - 1 not in classes)
+        yield name, {directions[definition["type"]]: "%d-%d" % (first, max(classes))}
 
 
 run(PEER, importlib.metadata.version(PEER), dict(supported()), perform)

@@ -185,8 +185,9 @@ const toJson = (definition, { pairs, tagged, version }, object) => {
   const named = (field, from) => {
     const value = from[field.name[0].toLowerCase() + field.name.slice(1)]
     const fields = definition.inner(field)
-    if (!fields || !Array.isArray(value)) return shown(value, field.type)
-    return value.map(element => Object.fromEntries(definition.split(fields, version)[0].map(field => [field.name, named(field, element)])))
+    if (!fields || !value) return shown(value, field.type)
+    const struct = one => Object.fromEntries(definition.split(fields, version)[0].map(field => [field.name, named(field, one)]))
+    return Array.isArray(value) ? value.map(struct) : struct(value)
   }
   const known = tagged.filter(field => named(field, object) !== null)
   return Object.fromEntries([...pairs.map(pair => [pair.field.name, one(pair)]), ...known.map(field => [field.name, named(field, object)])])

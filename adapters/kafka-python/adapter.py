@@ -106,7 +106,9 @@ def to_json(field, value):
 def struct_to_json(value):
     # Headers have no version when the library makes them itself.
     fields = [field for field in value.fields.values() if value.version is None or field.for_version_q(value.version)]
-    shown = {field._name: to_json(field, getattr(value, field.name)) for field in fields}
+    # The library has None for a tagged struct that is absent.
+    absent = {field.name for field in fields if field.tag is not None and field.is_struct() and getattr(value, field.name) is None}
+    shown = {field._name: to_json(field, getattr(value, field.name)) for field in fields if field.name not in absent}
     if value.unknown_tags:
         shown["_tags"] = [{"tag": int(name[1:]), "hex": payload.hex()} for name, payload in value.unknown_tags.items()]
     return shown

@@ -46,6 +46,8 @@ for (let api of Object.values(API)) {
       request: data => {
         // In ApiVersions, null stands for the library's own name and version.
         if ([data.clientSoftwareName, data.clientSoftwareVersion].includes(null)) throw new Say('unsupported', 'null is its own name')
+        // Before version 8, OffsetFetch takes its one group from a list.
+        if (typeof data.groups === 'object' && data.groups) data.groups = Object.values(data.groups)
         return request(new Encoder(), data)
       },
       answer: async buffer => {

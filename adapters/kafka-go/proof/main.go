@@ -12,6 +12,7 @@ import (
 	"github.com/segmentio/kafka-go/protocol"
 	"github.com/segmentio/kafka-go/protocol/alterconfigs"
 	"github.com/segmentio/kafka-go/protocol/describeconfigs"
+	"github.com/segmentio/kafka-go/protocol/heartbeat"
 )
 
 func main() {
@@ -32,6 +33,12 @@ func main() {
 		// The response claims three topics and then ends.
 		response := read("00000000" + "00000003")
 		fmt.Printf("an answer without any of its 3 topics is read as %d topics\n", len(response.Resources))
+	case "heartbeat":
+		// Version 1: size, correlation id, no throttle time, and REBALANCE_IN_PROGRESS.
+		frame := []byte{0, 0, 0, 10, 0, 0, 0, 7, 0, 0, 0, 0, 0, 27}
+		_, response, err := protocol.ReadResponse(bytes.NewReader(frame), protocol.Heartbeat, 1)
+		check(err)
+		fmt.Println("the error 27 is read as", response.(*heartbeat.Response).ErrorCode)
 	case "noise":
 		readNoise()
 	default:

@@ -106,12 +106,12 @@ impl<'t> Texts<'t> {
         }
     }
 
-    /// Drops the derived codec cases of rarer APIs that have only a few. A run includes them only on request.
-    fn usual(mut self) -> Texts<'t> {
+    /// Drops the derived codec cases of APIs that have only a few, unless their message is `wanted`.
+    fn without_few(mut self, wanted: fn(&str) -> bool) -> Texts<'t> {
         let mut is_head = true;
         self.derived.retain(|section| {
             let message = ledger::message(section);
-            std::mem::take(&mut is_head) || api::codec_cases(message) != HowMany::Few || api::is_everyday(message)
+            std::mem::take(&mut is_head) || api::codec_cases(message) != HowMany::Few || wanted(message)
         });
         self
     }
@@ -228,7 +228,7 @@ impl<'t> Texts<'t> {
 }
 
 impl Cases {
-    /// Loads the bundled cases that a run uses by default. A test lints them, but errors still name the file and
+    /// Loads the bundled cases of [`Cases::usual`]. A test lints them, but errors still name the file and
     /// location.
     pub fn bundled(protocol: &Protocol) -> Result<Cases, Vec<String>> {
         Cases::usual(protocol, &[], &[])
@@ -242,10 +242,15 @@ impl Cases {
         &CASES
     }
 
-    /// Loads the default cases that may match `patterns`, or all of them if there is no pattern. Includes the
-    /// bundled cases and those in the folders `outside`, each laid out like `vectors/`.
+    /// Loads the cases that may match `patterns`, or all of them if there is no pattern. Includes the bundled cases
+    /// and those in the folders `outside`, each laid out like `vectors/`. Leaves out messages with only a few derived cases.
     pub fn usual(protocol: &Protocol, patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Vec<String>> {
-        Cases::load_of(protocol, patterns, outside, Texts::usual)
+        Cases::load_of(protocol, patterns, outside, |texts| texts.without_few(|_| false))
+    }
+
+    /// Like [`Cases::usual`], with the few codec cases of the everyday messages. A run has these by default.
+    pub(crate) fn of_run(protocol: &Protocol, patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Vec<String>> {
+        Cases::load_of(protocol, patterns, outside, |texts| texts.without_few(api::is_everyday))
     }
 
     /// Loads the cases that match `patterns`, and others for the same messages. This is faster than loading all.

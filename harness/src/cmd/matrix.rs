@@ -124,7 +124,7 @@ impl Select {
             return cases_like(&self.case, &self.vectors);
         }
         let of_roles: Vec<String> = roles.iter().map(|role| format!("{}/**", role.name())).collect();
-        loaded(Cases::usual(definitions::bundled(), &of_roles, &self.vectors), &self.vectors)
+        loaded(Cases::of_run(definitions::bundled(), &of_roles, &self.vectors), &self.vectors)
     }
 
     /// Returns the report folder. Without `--out`, creates a new one, so that runs do not overwrite each other.

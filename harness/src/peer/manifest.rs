@@ -470,7 +470,7 @@ mod tests {
 
     #[test]
     fn each_known_deviation_is_about_cases_that_there_are() {
-        let list = crate::all_cases::Cases::shared().catalogue();
+        let list = crate::all_cases::Cases::of_run(definitions::bundled(), &[], &[]).unwrap().catalogue();
         let all = manifests(&[]).unwrap();
         let peers =
             all.iter().flat_map(|peer| peer.versions.iter().map(move |version| format!("{}@{version}", peer.name)));

@@ -1096,7 +1096,9 @@ fn many_fails_with_one_reason_are_summed_up() {
     );
     let page = written(&results, "index.html");
     assert!(
-        page.contains("\">closes the connection: the broker&#39;s node id is not known: Metadata version 13: "),
+        page.contains(
+            "\">decode DescribeConfigsResponse: the broker&#39;s node id is not known: Metadata version 13: "
+        ),
         "{page}"
     );
     assert!(!page.contains("<script>alert"));

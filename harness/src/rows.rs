@@ -342,8 +342,7 @@ pub struct Outcome {
     /// For robustness: the kind of input, an id of `vectors/robustness.toml`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub input: Option<String>,
-    /// The request that the outcome is about, if its case does not decide that: a broker's helping step that failed, or the
-    /// version that a client chose.
+    /// The request that the outcome is about: a broker's helping step that failed, or the one that a client sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub about: Option<Box<About>>,
     /// The judgement.

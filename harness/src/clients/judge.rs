@@ -64,8 +64,7 @@ struct Judge<'a> {
 
 /// Judges a client's record for one case. The first operation that does not pass decides the verdict.
 pub fn judge(protocol: &'static Protocol, case: &ClientCase, version: ApiVersion, record: &Record) -> Judgement {
-    let about = chosen_version(protocol, case, record).filter(|chosen| *chosen != version.0);
-    let about = about.map(|version| About { api: case.head.api.clone(), version });
+    let about = chosen_version(protocol, case, record).map(|version| About { api: case.head.api.clone(), version });
     Judgement { input: case.input(), about, ..judge_calls(protocol, case, version, record) }
 }
 

@@ -115,7 +115,7 @@ impl<'a> Cells<'a> {
         cells
     }
 
-    /// Says what works with correct peers: `no fault in 25 of 27 APIs; fails in Metadata, Produce`.
+    /// Says what works with correct peers: `fails in Metadata, Produce; no fault in the other 25 of 27 APIs`.
     pub fn compatibility(&self) -> Option<String> {
         summary(&self.by_api, ("API", "APIs"), &str::to_owned)
     }
@@ -128,7 +128,8 @@ impl<'a> Cells<'a> {
 
 fn summary(cells: &BTreeMap<&str, Cell>, (one, many): (&str, &str), name: &dyn Fn(&str) -> String) -> Option<String> {
     const NAMED: usize = 4;
-    let judged = cells.values().filter(|cell| cell.mark <= Mark::Unclear).count();
+    let is_counted = |cell: &&Cell| cell.mark != Mark::Missing && cell.outcomes.iter().copied().any(is_judged);
+    let judged = cells.values().filter(is_counted).count();
     let failing = Vec::from_iter(cells.iter().filter(|(_, cell)| cell.mark == Mark::Fails).map(|(key, _)| name(key)));
     let all = format!("{judged} {}", if judged == 1 { one } else { many });
     Some(match failing.len() {
@@ -138,7 +139,7 @@ fn summary(cells: &BTreeMap<&str, Cell>, (one, many): (&str, &str), name: &dyn F
             let named = if count > NAMED { failing[..NAMED - 1].join(", ") + " and more" } else { failing.join(", ") };
             match judged - count {
                 0 => format!("fails in {named}"),
-                sound => format!("no fault in {sound} of {all}; fails in {named}"),
+                sound => format!("fails in {named}; no fault in the other {sound} of {all}"),
             }
         }
     })
@@ -160,8 +161,11 @@ fn of_api<'a>(api: &str, outcomes: Vec<&'a Outcome>) -> Cell<'a> {
         defined.is_none_or(|defined| defined.contains(ApiVersion(version))) && !lacking.contains(&version)
     };
     let mark = mark_of(outcomes.iter().filter(|outcome| is_offered(outcome) || deviates(outcome.verdict)));
+    let knows_choices = outcomes.iter().any(|outcome| outcome.role == Role::Client && outcome.about.is_some());
     let versions = |keep: &dyn Fn(&Outcome) -> bool| {
-        let kept = outcomes.iter().filter(|outcome| is_judged(outcome) && has_version(outcome) && keep(outcome));
+        let kept = outcomes
+            .iter()
+            .filter(|outcome| is_judged(outcome) && has_version(outcome, knows_choices) && keep(outcome));
         ranges(&Vec::from_iter(kept.map(|outcome| outcome.column().1).collect::<BTreeSet<_>>()))
     };
     let tested = versions(&is_offered);
@@ -174,9 +178,10 @@ fn of_api<'a>(api: &str, outcomes: Vec<&'a Outcome>) -> Cell<'a> {
     Cell { mark, extent, outcomes }
 }
 
-/// Whether its version was sent. A session only offers that of its id, and earlier releases did not note the client's choice.
-fn has_version(outcome: &Outcome) -> bool {
-    outcome.api != crate::history::API && (outcome.about.is_some() || !outcome.case.contains("/session-"))
+/// Whether its version was sent. Earlier releases did not note a client's choice, and a session only offers that of its id.
+fn has_version(outcome: &Outcome, knows_choices: bool) -> bool {
+    let is_open = knows_choices || outcome.case.contains("/session-");
+    outcome.api != crate::history::API && (outcome.about.is_some() || !is_open)
 }
 
 fn of_input(outcomes: Vec<&Outcome>) -> Cell<'_> {

@@ -10,10 +10,12 @@ const PLAIN: usize = 1_000_000;
 /// Turns each part into the rest of an element's start tag, followed by its content. The smallest parts stay plain.
 pub(super) fn pack(mut parts: Vec<&mut String>) {
     parts.sort_by_key(|part| part.len());
+    // A page of many peers needs the script anyway.
+    let plain = if parts.iter().map(|part| part.len()).sum::<usize>() > 5 * PLAIN { 0 } else { PLAIN };
     let mut total = 0;
     for part in parts {
         total += part.len();
-        *part = if total <= PLAIN { format!(">{part}") } else { packed(part) };
+        *part = if total <= plain { format!(">{part}") } else { packed(part) };
     }
 }
 

@@ -1,0 +1,46 @@
+"""Measures what `certify broker` reaches, and reports it."""
+
+from collections.abc import Iterable
+from pathlib import Path
+
+from setups.cluster import free_ports
+
+from .broker import running
+from .bytecode import Bytecode
+from .figures import MEASURES, Figures
+from .suite import Suite, tally
+
+
+def report_coverage(suite: Suite, bytecode: Bytecode, work: Path) -> None:
+    unreached = work / "unreached.txt"
+    unreached.unlink(missing_ok=True)
+    idle, certified = measure(suite, bytecode, work)
+    unreached.write_text("".join(f"{line}\n" for line in certified.unreached()))
+    print(f"{unreached} lists what never ran.\n")
+    print_row("", MEASURES)
+    for area, sources in bytecode.areas.items():
+        print_row(area, certified.total(sources))
+        for source in sources:
+            print_row(f"  {source}", certified.total([source]))
+    print_row("idle broker", idle.total(bytecode.sources))
+    print_row("total", certified.total(bytecode.sources))
+
+
+def measure(suite: Suite, bytecode: Bytecode, work: Path) -> tuple[Figures, Figures]:
+    """Returns the figures of a new broker before and after the cases."""
+    before, after = work / "idle.exec", work / "certify.exec"
+    [port] = free_ports(1)
+    with running([bytecode.agent_option(port)]) as broker:
+        bytecode.dump(port, before)
+        run = suite.certify(broker, suite.cases, work / "certify")
+        if not broker.is_alive():
+            raise run.error("the broker died")
+        if not run.verdicts:
+            raise run.error("the suite judged nothing")
+        bytecode.dump(port, after)
+    print(f"certify: {tally(run.verdicts.values())}")
+    return Figures(bytecode.coverage(before)), Figures(bytecode.coverage(after))
+
+
+def print_row(title: str, cells: Iterable[object]) -> None:
+    print(f"{title:40}", *(f"{cell!s:>20}" for cell in cells))

@@ -46,8 +46,12 @@ export const dissect = (...frames) => {
       if (label.startsWith('Kafka') || all.length) all.push({ label, start, size: length, isTags, value })
       walk(inner, inTags || isTags)
     }
+    // Each list is a copy in the memory of WebAssembly, which no garbage collector frees.
+    tree.delete()
   }
-  walk(session.getFrame(frames.length).tree, false)
+  const { tree, ...rest } = session.getFrame(frames.length)
+  walk(tree, false)
+  Object.values(rest).forEach(list => list.delete?.())
   session.delete()
   return all
 }

@@ -28,7 +28,9 @@ const ALTER_CONFIGS: i8 = 11;
 
 const ANY: i8 = 1;
 const DENY: i8 = 2;
+const MATCH: i8 = 2;
 const PREFIXED: i8 = 4;
+const CLUSTER_NAME: &str = "kafka-cluster";
 
 /// The type and the name of each part of an entity.
 type Entity = Vec<(String, Option<String>)>;
@@ -41,13 +43,49 @@ pub struct Quotas {
     pub muted: BTreeMap<String, Instant>,
 }
 
+/// Whether the pattern of an ACL has this name.
+fn covers(acl: &AclCreation, name: &str) -> bool {
+    name == acl.resource_name || acl.resource_pattern_type == PREFIXED && name.starts_with(&acl.resource_name)
+}
+
+fn check_acl(acl: &AclCreation) -> Done {
+    let has_name =
+        if acl.resource_type == CLUSTER { acl.resource_name == CLUSTER_NAME } else { !acl.resource_name.is_empty() };
+    require(has_name && acl.principal.contains(':'), ErrorCode::INVALID_REQUEST)
+}
+
+/// An entity is an address, or a user and a client id, or one of those two.
+fn check_entity_types(types: &[&str]) -> Done {
+    let is_legal = matches!(types, [] | ["ip" | "user" | "client-id"] | ["user", "client-id"] | ["client-id", "user"]);
+    require(is_legal, ErrorCode::INVALID_REQUEST)
+}
+
+fn check_quota(entry: &alter_client_quotas_request::EntryData) -> Done {
+    let types = each(&entry.entity, |part| &*part.entity_type);
+    check_entity_types(&types)?;
+    let is_legal = |change: &alter_client_quotas_request::OpData| {
+        let is_whole = change.value.fract() == 0.0 && change.value <= i64::MAX as f64;
+        let has_type = match (&*change.key, types == ["ip"]) {
+            ("producer_byte_rate" | "consumer_byte_rate", false) | ("connection_creation_rate", true) => is_whole,
+            ("request_percentage" | "controller_mutation_rate", false) => change.value.is_finite(),
+            _ => return false,
+        };
+        change.remove || has_type && change.value > 0.0
+    };
+    let has_names = entry.entity.iter().all(|part| part.entity_name.as_deref() != Some(""));
+    require(has_names && entry.ops.iter().all(is_legal), ErrorCode::INVALID_REQUEST)
+}
+
 /// Whether a filter matches an ACL.
 fn fits(filter: &DeleteAclsFilter, acl: &AclCreation) -> bool {
     let number = |asked: i8, own: i8| asked == ANY || asked == own;
     let text = |asked: &Option<String>, own: &str| asked.as_ref().is_none_or(|asked| asked == own);
+    let has_pattern = match filter.pattern_type_filter {
+        MATCH => filter.resource_name_filter.as_ref().is_none_or(|name| covers(acl, name)),
+        pattern => number(pattern, acl.resource_pattern_type) && text(&filter.resource_name_filter, &acl.resource_name),
+    };
     number(filter.resource_type_filter, acl.resource_type)
-        && text(&filter.resource_name_filter, &acl.resource_name)
-        && number(filter.pattern_type_filter, acl.resource_pattern_type)
+        && has_pattern
         && text(&filter.principal_filter, &acl.principal)
         && text(&filter.host_filter, &acl.host)
         && number(filter.operation, acl.operation)
@@ -58,14 +96,32 @@ impl Model {
     /// Checks that the user may send this request for this resource.
     pub(super) fn may(&self, call: &Call, kind: i8, name: &str) -> Done {
         let needed = match call.key {
-            ProduceRequest::KEY | InitProducerIdRequest::KEY => WRITE,
-            FetchRequest::KEY | JoinGroupRequest::KEY => READ,
-            DeleteTopicsRequest::KEY => DELETE,
-            DescribeConfigsRequest::KEY => DESCRIBE_CONFIGS,
-            AlterConfigsRequest::KEY | IncrementalAlterConfigsRequest::KEY => ALTER_CONFIGS,
+            AddOffsetsToTxnRequest::KEY | TxnOffsetCommitRequest::KEY => {
+                if kind == TRANSACTION {
+                    WRITE
+                } else {
+                    READ
+                }
+            }
+            ProduceRequest::KEY | InitProducerIdRequest::KEY | AddPartitionsToTxnRequest::KEY | EndTxnRequest::KEY => {
+                WRITE
+            }
+            FetchRequest::KEY | OffsetCommitRequest::KEY => READ,
+            JoinGroupRequest::KEY | SyncGroupRequest::KEY | HeartbeatRequest::KEY | LeaveGroupRequest::KEY => READ,
+            ConsumerGroupHeartbeatRequest::KEY if kind == GROUP => READ,
+            DeleteTopicsRequest::KEY | DeleteRecordsRequest::KEY | DeleteGroupsRequest::KEY => DELETE,
+            CreatePartitionsRequest::KEY | CreateAclsRequest::KEY | DeleteAclsRequest::KEY => ALTER,
+            DescribeConfigsRequest::KEY | DescribeClientQuotasRequest::KEY => DESCRIBE_CONFIGS,
+            AlterConfigsRequest::KEY | IncrementalAlterConfigsRequest::KEY | AlterClientQuotasRequest::KEY => {
+                ALTER_CONFIGS
+            }
             _ => DESCRIBE,
         };
         self.allows(call, needed, kind, name)
+    }
+
+    pub(super) fn may_use_cluster(&self, call: &Call) -> Done {
+        self.may(call, CLUSTER, CLUSTER_NAME)
     }
 
     /// Checks that the user may perform an operation on this resource.
@@ -78,9 +134,8 @@ impl Model {
             _ => &[],
         };
         let is_about = |acl: &&AclCreation| {
-            let fits = name == acl.resource_name
-                || acl.resource_pattern_type == PREFIXED && name.starts_with(&acl.resource_name);
-            acl.resource_type == kind && acl.principal.strip_prefix("User:") == Some(login::GUEST) && fits
+            let is_for_guest = matches!(acl.principal.strip_prefix("User:"), Some(login::GUEST | "*"));
+            acl.resource_type == kind && covers(acl, name) && is_for_guest && ["*", "127.0.0.1"].contains(&&*acl.host)
         };
         let (denied, allowed): (Vec<_>, Vec<_>) =
             self.acls.iter().filter(is_about).partition(|acl| acl.permission_type == DENY);
@@ -96,15 +151,16 @@ impl Model {
     }
 
     pub(super) fn create_acls(&mut self, call: &Call, asked: &CreateAclsRequest) -> CreateAclsResponse {
-        let done = require(!call.is_guest, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
-        let error_code = ErrorCode::of(&done.map(|()| self.acls.extend_from_slice(&asked.creations)));
-        let results = each(&asked.creations, |_| AclCreationResult { error_code, ..default() });
+        let results = each(&asked.creations, |acl| {
+            let done = self.may_use_cluster(call).and(check_acl(acl)).map(|()| self.acls.push(acl.clone()));
+            AclCreationResult { error_code: ErrorCode::of(&done), ..default() }
+        });
         CreateAclsResponse { results, ..default() }
     }
 
     pub(super) fn describe_acls(&self, call: &Call, asked: &DescribeAclsRequest) -> DescribeAclsResponse {
-        if call.is_guest {
-            return DescribeAclsResponse { error_code: ErrorCode::CLUSTER_AUTHORIZATION_FAILED, ..default() };
+        if let Err(error_code) = self.may_use_cluster(call) {
+            return DescribeAclsResponse { error_code, ..default() };
         }
         let filter = DeleteAclsFilter {
             resource_type_filter: asked.resource_type_filter,
@@ -123,8 +179,11 @@ impl Model {
         DescribeAclsResponse { resources: resources.collect(), ..default() }
     }
 
-    pub(super) fn delete_acls(&mut self, _: &Call, asked: &DeleteAclsRequest) -> DeleteAclsResponse {
+    pub(super) fn delete_acls(&mut self, call: &Call, asked: &DeleteAclsRequest) -> DeleteAclsResponse {
         let filter_results = each(&asked.filters, |filter| {
+            if let Err(error_code) = self.may_use_cluster(call) {
+                return DeleteAclsFilterResult { error_code, ..default() };
+            }
             let deleted = self.acls.extract_if(.., |acl| fits(filter, acl)).map(|acl| {
                 let AclCreation { resource_type, resource_name, principal, host, operation, permission_type, .. } = acl;
                 let rest = DeleteAclsMatchingAcl { pattern_type: acl.resource_pattern_type, ..default() };
@@ -143,16 +202,15 @@ impl Model {
         DeleteAclsResponse { filter_results, ..default() }
     }
 
-    pub(super) fn alter_quotas(&mut self, _: &Call, asked: &AlterClientQuotasRequest) -> AlterClientQuotasResponse {
+    pub(super) fn alter_quotas(&mut self, call: &Call, asked: &AlterClientQuotasRequest) -> AlterClientQuotasResponse {
         use alter_client_quotas_response::{EntityData, EntryData};
         let entries = each(&asked.entries, |entry| {
             let entity = each(&entry.entity, |part| (part.entity_type.clone(), part.entity_name.clone()));
+            let done = self.may_use_cluster(call).and(check_quota(entry));
+            let error_code = ErrorCode::of(&done);
             let quotas = self.quotas.set.entry(entity.clone()).or_default();
-            let are_known =
-                entry.ops.iter().all(|change| ["_rate", "_percentage"].iter().any(|end| change.key.ends_with(end)));
-            let error_code = if are_known { ErrorCode::NONE } else { ErrorCode::INVALID_REQUEST };
-            for change in entry.ops.iter().filter(|_| are_known && !asked.validate_only) {
-                match change.remove || !change.value.is_finite() {
+            for change in entry.ops.iter().filter(|_| done.is_ok() && !asked.validate_only) {
+                match change.remove {
                     true => quotas.remove(&change.key),
                     false => quotas.insert(change.key.clone(), change.value),
                 };
@@ -163,18 +221,23 @@ impl Model {
         AlterClientQuotasResponse { entries, ..default() }
     }
 
-    /// Supports only filters that match an entity by name, or all entities of a type.
     pub(super) fn describe_quotas(
         &self,
-        _: &Call,
+        call: &Call,
         asked: &DescribeClientQuotasRequest,
     ) -> DescribeClientQuotasResponse {
         use describe_client_quotas_response::{EntityData, EntryData, ValueData};
+        const ANY_NAME: i8 = 2;
+        let types = each(&asked.components, |filter| &*filter.entity_type);
+        if let Err(error_code) = self.may_use_cluster(call).and(check_entity_types(&types)) {
+            return DescribeClientQuotasResponse { error_code, entries: None, ..default() };
+        }
         let fits = |entity: &Entity| {
-            asked.components.iter().all(|filter| {
+            let has_all = asked.components.iter().all(|filter| {
                 let part = entity.iter().find(|(kind, _)| *kind == filter.entity_type);
-                part.is_some_and(|(_, name)| filter.r#match.is_none() || *name == filter.r#match)
-            })
+                part.is_some_and(|(_, name)| filter.match_type == ANY_NAME || *name == filter.r#match)
+            });
+            has_all && (!asked.strict || entity.len() == types.len())
         };
         let set = self.quotas.set.clone().into_iter().filter(|(entity, quotas)| !quotas.is_empty() && fits(entity));
         let entries = set.map(|(parts, quotas)| EntryData {

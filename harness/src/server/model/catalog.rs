@@ -21,9 +21,12 @@ pub(super) enum Kind {
     Int(i64),
     /// A 64-bit integer with this minimum.
     Long(i64),
-    Double,
-    /// A list of these values. An empty slice allows any string.
-    List(&'static [&'static str]),
+    /// A 32-bit integer within these bounds.
+    Within(i64, i64),
+    /// A number from 0 to 1.
+    Ratio,
+    /// A list that passes this test.
+    List(fn(&str) -> bool),
     Password,
 }
 
@@ -34,9 +37,9 @@ impl Kind {
             Kind::Unknown => 0,
             Kind::Bool => 1,
             Kind::Text | Kind::OneOf(_) => 2,
-            Kind::Int(_) => 3,
+            Kind::Int(_) | Kind::Within(..) => 3,
             Kind::Long(_) => 5,
-            Kind::Double => 6,
+            Kind::Ratio => 6,
             Kind::List(_) => 7,
             Kind::Password => 9,
         }
@@ -75,8 +78,9 @@ impl Config<'_> {
             Kind::OneOf(legal) => legal.contains(&value),
             Kind::Int(least) => number.is_ok_and(|number| (least..=i32::MAX.into()).contains(&number)),
             Kind::Long(least) => number.is_ok_and(|number| number >= least),
-            Kind::Double => value.parse::<f64>().is_ok(),
-            Kind::List(legal) => legal.is_empty() || value.split(',').all(|one| legal.contains(&one)),
+            Kind::Within(least, most) => number.is_ok_and(|number| (least..=most).contains(&number)),
+            Kind::Ratio => value.parse().is_ok_and(|ratio: f64| (0.0..=1.0).contains(&ratio)),
+            Kind::List(is_legal) => is_legal(value),
             Kind::Unknown | Kind::Text | Kind::Password => true,
         };
         if good { Ok(()) } else { Err(ErrorCode::INVALID_CONFIG) }
@@ -135,13 +139,16 @@ const fn fixed(name: &'static str, kind: Kind, default: &'static str, is_static:
 }
 
 const LEVELS: Kind = Kind::OneOf(&["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"]);
-const POLICIES: Kind = Kind::List(&["delete", "compact"]);
+const POLICIES: Kind = Kind::List(|list| list.split(',').all(|one| ["delete", "compact"].contains(&one)));
+const REPLICAS: Kind = Kind::List(|list| list == "*" || list.split_terminator(',').all(|one| one.contains(':')));
+const CLIENTS: Kind =
+    Kind::List(|list| list.split_terminator(',').all(|one| one.starts_with("client_") && one.contains('=')));
 const CODECS: Kind = Kind::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]);
 const EVER: &str = "9223372036854775807";
 
 const CONFIGS: &[Config<'static>] = &[
     config(TOPIC, "retention.ms", Kind::Long(-1), "604800000", "log.retention.ms"),
-    config(TOPIC, "retention.bytes", Kind::Long(-1), "-1", "log.retention.bytes"),
+    config(TOPIC, "retention.bytes", Kind::Long(i64::MIN), "-1", "log.retention.bytes"),
     config(TOPIC, "segment.ms", Kind::Long(1), "604800000", "log.roll.ms"),
     config(TOPIC, "max.message.bytes", Kind::Int(0), "1048588", "message.max.bytes"),
     config(TOPIC, "cleanup.policy", POLICIES, "delete", "log.cleanup.policy"),
@@ -153,12 +160,12 @@ const CONFIGS: &[Config<'static>] = &[
     config(TOPIC, "flush.ms", Kind::Long(0), EVER, "log.flush.interval.ms"),
     config(TOPIC, "flush.messages", Kind::Long(1), EVER, "log.flush.interval.messages"),
     config(TOPIC, "unclean.leader.election.enable", Kind::Bool, "false", "unclean.leader.election.enable"),
-    config(TOPIC, "min.cleanable.dirty.ratio", Kind::Double, "0.5", "log.cleaner.min.cleanable.ratio"),
-    config(TOPIC, "follower.replication.throttled.replicas", Kind::List(&[]), "", ""),
-    config(TOPIC, "leader.replication.throttled.replicas", Kind::List(&[]), "", ""),
+    config(TOPIC, "min.cleanable.dirty.ratio", Kind::Ratio, "0.5", "log.cleaner.min.cleanable.ratio"),
+    config(TOPIC, "follower.replication.throttled.replicas", REPLICAS, "", ""),
+    config(TOPIC, "leader.replication.throttled.replicas", REPLICAS, "", ""),
     broker("log.retention.ms", Kind::Long(-1), "604800000"),
     Config { default: None, ..broker("log.retention.minutes", Kind::Int(-1), "") },
-    broker("log.retention.bytes", Kind::Long(-1), "-1"),
+    broker("log.retention.bytes", Kind::Long(i64::MIN), "-1"),
     broker("log.roll.ms", Kind::Long(1), "604800000"),
     broker("message.max.bytes", Kind::Int(0), "1048588"),
     broker("log.cleanup.policy", POLICIES, "delete"),
@@ -167,7 +174,7 @@ const CONFIGS: &[Config<'static>] = &[
     broker("log.flush.interval.ms", Kind::Long(0), EVER),
     broker("log.flush.interval.messages", Kind::Long(1), EVER),
     broker("unclean.leader.election.enable", Kind::Bool, "false"),
-    broker("log.cleaner.min.cleanable.ratio", Kind::Double, "0.5"),
+    broker("log.cleaner.min.cleanable.ratio", Kind::Ratio, "0.5"),
     broker("background.threads", Kind::Int(1), "10"),
     broker("num.io.threads", Kind::Int(1), "8"),
     fixed("auto.create.topics.enable", Kind::Bool, "true", false),
@@ -175,13 +182,13 @@ const CONFIGS: &[Config<'static>] = &[
     fixed("log.cleaner.backoff.ms", Kind::Long(0), "500", true),
     fixed("offset.metadata.max.bytes", Kind::Int(0), "4096", false),
     fixed("log.dirs", Kind::Text, "/nowhere", true),
-    fixed("listeners", Kind::List(&[]), "PLAINTEXT://127.0.0.1:0", true),
+    fixed("listeners", Kind::List(|_| true), "PLAINTEXT://127.0.0.1:0", true),
     Config { read_only: false, ..fixed("ssl.keystore.password", Kind::Password, "hidden", true) },
     config(LOGGER, "root", LEVELS, "INFO", ""),
     config(LOGGER, "kafka.server.KafkaApis", LEVELS, "INFO", ""),
-    config(CLIENT_METRICS, "interval.ms", Kind::Int(100), "300000", ""),
-    config(CLIENT_METRICS, "match", Kind::List(&[]), "", ""),
-    config(CLIENT_METRICS, "metrics", Kind::List(&[]), "", ""),
-    config(GROUP, "consumer.session.timeout.ms", Kind::Int(1), "45000", ""),
-    config(GROUP, "consumer.heartbeat.interval.ms", Kind::Int(1), "5000", ""),
+    config(CLIENT_METRICS, "interval.ms", Kind::Within(100, 3_600_000), "300000", ""),
+    config(CLIENT_METRICS, "match", CLIENTS, "", ""),
+    config(CLIENT_METRICS, "metrics", Kind::List(|_| true), "", ""),
+    config(GROUP, "consumer.session.timeout.ms", Kind::Within(45_000, 60_000), "45000", ""),
+    config(GROUP, "consumer.heartbeat.interval.ms", Kind::Within(5000, 15_000), "5000", ""),
 ];

@@ -83,7 +83,12 @@ impl Model {
     }
 
     pub(super) fn coordinates(&self, call: &Call, kind: i8, key: &str) -> Done {
+        self.may_use_key(call, kind, key)?;
         require(self.coordinator(kind, key) == call.node, ErrorCode::NOT_COORDINATOR)
+    }
+
+    fn may_use_key(&self, call: &Call, kind: i8, key: &str) -> Done {
+        self.may(call, if kind == TRANSACTION { access::TRANSACTION } else { access::GROUP }, key)
     }
 
     fn broker(&self, node_id: i32) -> MetadataResponseBroker {
@@ -91,11 +96,12 @@ impl Model {
         MetadataResponseBroker { node_id, host: address.ip().to_string(), port: address.port().into(), rack: None }
     }
 
-    pub(super) fn find_coordinator(&self, _: &Call, asked: &FindCoordinatorRequest) -> FindCoordinatorResponse {
+    pub(super) fn find_coordinator(&self, call: &Call, asked: &FindCoordinatorRequest) -> FindCoordinatorResponse {
         let find = |key: &String| {
             let none = Coordinator { key: key.clone(), node_id: -1, port: -1, ..default() };
-            if !(GROUP..=SHARE).contains(&asked.key_type) {
-                return Coordinator { error_code: ErrorCode::INVALID_REQUEST, ..none };
+            let is_known = require((GROUP..=SHARE).contains(&asked.key_type), ErrorCode::INVALID_REQUEST);
+            if let Err(error_code) = is_known.and(self.may_use_key(call, asked.key_type, key)) {
+                return Coordinator { error_code, ..none };
             }
             let MetadataResponseBroker { node_id, host, port, .. } = self.broker(self.coordinator(asked.key_type, key));
             Coordinator { node_id, host, port, ..none }
@@ -122,7 +128,7 @@ impl Model {
                     Ok(MetadataResponseTopic { error_code: ErrorCode::UNKNOWN_TOPIC_ID, topic_id: *id, ..default() })
                 }
             }
-            .unwrap_or_else(|error_code| MetadataResponseTopic { error_code, ..default() });
+            .unwrap_or_else(|error_code| MetadataResponseTopic { error_code, topic_id: *id, ..default() });
             if asked.include_topic_authorized_operations {
                 topic.topic_authorized_operations = TOPIC_OPERATIONS;
             }

@@ -32,7 +32,7 @@ impl Model {
         match kind {
             TOPIC => self.may(call, access::TOPIC, name)?,
             GROUP => self.may(call, access::GROUP, name)?,
-            _ => self.may(call, access::CLUSTER, "kafka-cluster")?,
+            _ => self.may_use_cluster(call)?,
         }
         let is_known = match kind {
             TOPIC => return topics::check_name(name).and(self.name_of(call, name, None).map(drop)),
@@ -46,6 +46,12 @@ impl Model {
 
     pub(super) fn own(&self, kind: i8, name: &str) -> Settings {
         self.settings.get(&(kind, name.to_owned())).cloned().unwrap_or_default()
+    }
+
+    /// The value of a topic's config, which may be inherited.
+    pub(super) fn in_force(&self, topic: &str, name: &str) -> String {
+        let config = catalog::find(TOPIC, name);
+        config.and_then(|config| self.entry(config, &self.own(TOPIC, topic)).value).unwrap_or_default()
     }
 
     pub(super) fn describe_configs(&self, call: &Call, asked: &DescribeConfigsRequest) -> DescribeConfigsResponse {

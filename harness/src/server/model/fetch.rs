@@ -120,8 +120,7 @@ impl Model {
                     );
                 }
                 let length = data.records.as_ref().map_or(0, Vec::len);
-                // A partition with records counts as one byte of the minimum.
-                (missing, taken) = (missing - i64::from(length > 0), taken + length);
+                (missing, taken) = (missing - length as i64, taken + length);
                 Data { partition_index: one.partition, ..data }
             });
             FetchableTopicResponse { topic: topic.topic.clone(), topic_id: topic.topic_id, partitions }

@@ -30,6 +30,9 @@ pub(super) struct Group {
     /// Member ids that were issued but not yet used to join.
     promised: BTreeSet<String>,
     pub(super) offsets: BTreeMap<Place, Committed>,
+    protocol_type: String,
+    /// Whether the last member to join used the protocol of KIP-848.
+    pub(super) is_of_kip_848: bool,
 }
 
 #[derive(Debug)]
@@ -66,17 +69,30 @@ impl Group {
         self.members.iter_mut().find(|member| member.id == id).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)
     }
 
+    /// Fences a static member that another has replaced.
+    fn check_instance(&self, (id, instance): Identity) -> Done {
+        let is_replaced = self.members.iter().any(|member| member.is_instance(instance) && member.id != id);
+        require(id.is_empty() || !is_replaced, ErrorCode::FENCED_INSTANCE_ID)
+    }
+
+    /// The leader's first protocol that all members support.
+    fn protocol(&self) -> Option<&String> {
+        let is_shared = |name: &&String| self.members.iter().all(|member| member.metadata(name).is_some());
+        self.members.first()?.protocols.iter().map(|own| &own.name).find(is_shared)
+    }
+
     /// Validates the member id, its instance id and the generation, and renews the member's session.
     pub(super) fn check(&mut self, (id, instance): Identity, generation: i32, now: Instant) -> Done {
         self.expire(now);
-        let is_replaced = self.members.iter().any(|member| member.is_instance(instance) && member.id != id);
-        require(!is_replaced, ErrorCode::FENCED_INSTANCE_ID)?;
+        self.check_instance((id, instance))?;
         self.member(id)?.heard = now;
         require(generation == self.generation, ErrorCode::ILLEGAL_GENERATION)
     }
 
     /// Like `check`. A member may commit during a rebalance, but not between its end and the assignment.
     pub(super) fn check_commit(&mut self, member: Identity, generation: i32, now: Instant) -> Done {
+        let exists = self.generation > 0 || self.is_of_kip_848 || !self.offsets.is_empty();
+        require(exists, ErrorCode::ILLEGAL_GENERATION)?;
         self.check(member, generation, now)?;
         require(self.is_assigned || self.rebalance.is_some(), ErrorCode::REBALANCE_IN_PROGRESS)
     }
@@ -137,7 +153,11 @@ impl Group {
         }
         self.expire(now);
         let agrees = |member: &Member| asked.protocols.iter().any(|own| member.metadata(&own.name).is_some());
-        require(self.members.iter().all(agrees), ErrorCode::INCONSISTENT_GROUP_PROTOCOL)?;
+        let has_protocol = !asked.protocol_type.is_empty() && !asked.protocols.is_empty();
+        let has_type = self.is_empty() || self.protocol_type == asked.protocol_type;
+        require(has_protocol && has_type && self.members.iter().all(agrees), ErrorCode::INCONSISTENT_GROUP_PROTOCOL)?;
+        self.check_instance((&asked.member_id, &asked.group_instance_id))?;
+        (self.protocol_type, self.is_of_kip_848) = (asked.protocol_type.clone(), false);
         let (new, instance) = (call.member_id(), &asked.group_instance_id);
         if let Some(member) = self.members.iter_mut().find(|member| member.is_instance(instance)) {
             // A restarted static member keeps its partitions.
@@ -172,6 +192,7 @@ impl Group {
 
     /// Removes a member by its id, or a static one by its instance.
     fn leave(&mut self, id: &str, instance: &Option<String>, now: Instant) -> Done {
+        self.check_instance((id, instance))?;
         let is_it = |member: &Member| if id.is_empty() { member.is_instance(instance) } else { member.id == id };
         self.members.remove(self.members.iter().position(is_it).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)?);
         self.rebalance(now);
@@ -193,6 +214,21 @@ impl Model {
         Ok(self.groups.entry(id.to_owned()).or_default())
     }
 
+    /// Like `group`, for the requests of members. Only commits may use the empty id.
+    fn named_group(&mut self, call: &Call, id: &str) -> Done<&mut Group> {
+        require(!id.is_empty(), ErrorCode::INVALID_GROUP_ID)?;
+        self.group(call, id)
+    }
+
+    /// Whether a group has members of either protocol.
+    pub(super) fn has_members(&self, id: &str) -> bool {
+        self.groups.get(id).is_some_and(|group| !group.is_empty()) || self.has_consumers(id)
+    }
+
+    fn has_consumers(&self, id: &str) -> bool {
+        self.consumers.iter().any(|member| member.group == id)
+    }
+
     pub(super) fn join_group(&mut self, call: &mut Call, asked: &JoinGroupRequest) -> JoinGroupResponse {
         self.join(call, asked).unwrap_or_else(|error_code| {
             let member_id = if error_code == ErrorCode::MEMBER_ID_REQUIRED { call.member_id() } else { String::new() };
@@ -203,16 +239,17 @@ impl Model {
     fn join(&mut self, call: &mut Call, asked: &JoinGroupRequest) -> Done<JoinGroupResponse> {
         self.may(call, access::GROUP, &asked.group_id)?;
         require(!asked.group_id.is_empty(), ErrorCode::INVALID_GROUP_ID)?;
+        require(
+            asked.protocol_type == "consumer" || !self.has_consumers(&asked.group_id),
+            ErrorCode::INCONSISTENT_GROUP_PROTOCOL,
+        )?;
         require((6_000..=1_800_000).contains(&asked.session_timeout_ms), ErrorCode::INVALID_SESSION_TIMEOUT)?;
         let (now, group) = (self.clock.now(), self.group(call, &asked.group_id)?);
         let member_id = group.join(call, asked, now)?;
         group.settle(now);
         call.waits = if group.rebalance.is_some() { WAITS } else { Duration::ZERO };
         group.member(&member_id)?.heard = now + call.waits;
-        // The group's protocol is the leader's first that all members support.
-        let leader = &group.members[0];
-        let is_shared = |name: &&String| group.members.iter().all(|member| member.metadata(name).is_some());
-        let protocol = leader.protocols.iter().map(|own| &own.name).find(is_shared).cloned().unwrap_or_default();
+        let (leader, protocol) = (&group.members[0], group.protocol().cloned().unwrap_or_default());
         let members = group.members.iter().filter(|_| leader.id == member_id).map(|member| {
             let metadata = member.metadata(&protocol).cloned().unwrap_or_default();
             JoinGroupResponseMember {
@@ -226,7 +263,7 @@ impl Model {
             generation_id: group.generation,
             leader: leader.id.clone(),
             members: members.collect(),
-            protocol_type: Some("consumer".into()),
+            protocol_type: Some(group.protocol_type.clone()),
             protocol_name: Some(protocol),
             member_id,
             ..default()
@@ -235,8 +272,11 @@ impl Model {
 
     pub(super) fn sync_group(&mut self, call: &mut Call, asked: &SyncGroupRequest) -> SyncGroupResponse {
         let now = self.clock.now();
-        let synced = self.group(call, &asked.group_id).and_then(|group| {
+        let synced = self.named_group(call, &asked.group_id).and_then(|group| {
             group.check((&asked.member_id, &asked.group_instance_id), asked.generation_id, now)?;
+            let has_type = asked.protocol_type.as_ref().is_none_or(|kind| *kind == group.protocol_type);
+            let has_name = asked.protocol_name.as_ref().is_none_or(|name| Some(name) == group.protocol());
+            require(has_type && has_name, ErrorCode::INCONSISTENT_GROUP_PROTOCOL)?;
             require(group.rebalance.is_none(), ErrorCode::REBALANCE_IN_PROGRESS)?;
             if group.members[0].id == asked.member_id {
                 group.is_assigned = true;
@@ -255,7 +295,7 @@ impl Model {
 
     pub(super) fn heartbeat(&mut self, call: &Call, asked: &HeartbeatRequest) -> HeartbeatResponse {
         let now = self.clock.now();
-        let done = self.group(call, &asked.group_id).and_then(|group| {
+        let done = self.named_group(call, &asked.group_id).and_then(|group| {
             let checked = group.check((&asked.member_id, &asked.group_instance_id), asked.generation_id, now);
             checked.and(require(group.rebalance.is_none(), ErrorCode::REBALANCE_IN_PROGRESS))
         });
@@ -264,7 +304,7 @@ impl Model {
 
     pub(super) fn leave_group(&mut self, call: &Call, asked: &LeaveGroupRequest) -> LeaveGroupResponse {
         let now = self.clock.now();
-        let left = self.group(call, &asked.group_id).and_then(|group| {
+        let left = self.named_group(call, &asked.group_id).and_then(|group| {
             if call.version.0 < 3 {
                 group.leave(&asked.member_id, &None, now)?;
             }
@@ -281,7 +321,7 @@ impl Model {
         let ids = BTreeSet::from_iter(self.groups.keys().chain(self.consumers.iter().map(|member| &member.group)));
         let listed = ids.into_iter().filter(|id| self.coordinates(call, cluster::GROUP, id).is_ok()).filter_map(|id| {
             let (protocol, state, kind) = match self.groups.get(id) {
-                _ if self.consumers.iter().any(|member| member.group == *id) => ("consumer", "Stable", "consumer"),
+                _ if self.has_consumers(id) => ("consumer", "Stable", "consumer"),
                 Some(group) if group.rebalance.is_some() => ("consumer", "PreparingRebalance", "classic"),
                 Some(group) if !group.is_empty() && group.is_assigned => ("consumer", "Stable", "classic"),
                 Some(group) if !group.is_empty() => ("consumer", "CompletingRebalance", "classic"),
@@ -308,8 +348,8 @@ impl Model {
     pub(super) fn delete_groups(&mut self, call: &Call, asked: &DeleteGroupsRequest) -> DeleteGroupsResponse {
         let results = each(&asked.groups_names, |id| {
             let done = self.coordinates(call, cluster::GROUP, id).and_then(|()| {
-                let group = self.groups.get(id).ok_or(ErrorCode::GROUP_ID_NOT_FOUND)?;
-                require(group.is_empty(), ErrorCode::NON_EMPTY_GROUP).map(|()| self.groups.remove(id))
+                require(!self.has_members(id), ErrorCode::NON_EMPTY_GROUP)?;
+                self.groups.remove(id).ok_or(ErrorCode::GROUP_ID_NOT_FOUND)
             });
             DeletableGroupResult { group_id: id.clone(), error_code: ErrorCode::of(&done), ..default() }
         });

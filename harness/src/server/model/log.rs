@@ -180,6 +180,10 @@ impl Log {
                 return Ok(*earlier);
             }
             require(sequence == producer.next, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER)?;
+            require(
+                batch.is_transactional || !self.open.contains_key(&batch.producer_id),
+                ErrorCode::INVALID_TXN_STATE,
+            )?;
             // Sequence numbers wrap around to 0.
             producer.next = sequence.wrapping_add(count) & i32::MAX;
             producer.written.insert((sequence, count), offset);

@@ -3,15 +3,20 @@
 use codec::ErrorCode;
 use messages::owned::{offset_commit_response::*, offset_fetch_request::*, offset_fetch_response::*, *};
 
-use super::{Call, Model, cluster, default, each, require};
+use super::{Call, Done, Model, access, cluster, default, each, require};
 
 /// The maximum length of an offset's metadata.
 const LONGEST: usize = 4096;
 
 impl Model {
+    pub(super) fn check_offset(&mut self, topic: &str, partition: i32, metadata: &Option<String>) -> Done {
+        self.log(topic, partition)?;
+        require(metadata.as_ref().map_or(0, String::len) <= LONGEST, ErrorCode::OFFSET_METADATA_TOO_LARGE)
+    }
+
     pub(super) fn commit_offsets(&mut self, call: &Call, asked: &OffsetCommitRequest) -> OffsetCommitResponse {
         let (group, id, generation) = (&asked.group_id, &asked.member_id, asked.generation_id_or_member_epoch);
-        let is_alone = self.group(call, group).is_ok_and(|group| group.is_empty()) && id.is_empty() && generation == -1;
+        let is_alone = self.group(call, group).is_ok() && !self.has_members(group) && id.is_empty() && generation == -1;
         let allowed =
             if is_alone { Ok(()) } else { self.check_member(call, group, (id, &asked.group_instance_id), generation) };
         let topics = each(&asked.topics, |topic| {
@@ -19,7 +24,7 @@ impl Model {
             let partitions = each(&topic.partitions, |one| {
                 let (partition_index, metadata) = (one.partition_index, one.committed_metadata.clone());
                 let done = name.clone().and_then(|name| {
-                    require(metadata.as_ref().map_or(0, String::len) <= LONGEST, ErrorCode::OFFSET_METADATA_TOO_LARGE)?;
+                    self.check_offset(&name, partition_index, &metadata)?;
                     let offsets = &mut self.group(call, group)?.offsets;
                     Ok(offsets
                         .insert((name, partition_index), (one.committed_offset, one.committed_leader_epoch, metadata)))
@@ -69,14 +74,14 @@ impl Model {
 
     fn offsets_of(&self, call: &Call, asked: &OffsetFetchRequestGroup, stable: bool) -> OffsetFetchResponseGroup {
         let (id, served) = (&asked.group_id, self.coordinates(call, cluster::GROUP, &asked.group_id));
-        let members = || self.consumers.iter().filter(|member| member.group == *id);
-        let is_stranger = |asker: &String| members().next().is_some() && members().all(|member| member.id != *asker);
-        let served =
-            served.and(require(!asked.member_id.as_ref().is_some_and(is_stranger), ErrorCode::UNKNOWN_MEMBER_ID));
+        let asker = asked.member_id.as_ref().filter(|_| self.groups.get(id).is_some_and(|group| group.is_of_kip_848));
+        let served = served.and(asker.map_or(Ok(()), |member| self.check_consumer(id, member, asked.member_epoch)));
         let offsets = self.groups.get(id).filter(|_| served.is_ok()).map(|group| &group.offsets);
         let partition = |topic: &str, partition_index: i32| {
             let place = (topic.to_owned(), partition_index);
-            let done = served.and(require(!stable || !self.is_unstable(id, &place), ErrorCode::UNSTABLE_OFFSET_COMMIT));
+            let done = served
+                .and(self.may(call, access::TOPIC, topic))
+                .and(require(!stable || !self.is_unstable(id, &place), ErrorCode::UNSTABLE_OFFSET_COMMIT));
             let committed = offsets.and_then(|offsets| offsets.get(&place)).filter(|_| done.is_ok());
             let (committed_offset, committed_leader_epoch, metadata) =
                 committed.cloned().unwrap_or((-1, -1, Some(String::new())));
@@ -89,6 +94,7 @@ impl Model {
                 error_code,
             }
         };
+        let seen = offsets.into_iter().flatten().filter(|((topic, _), _)| self.may(call, access::TOPIC, topic).is_ok());
         let topics = match &asked.topics {
             // Version 1 has no error for the whole group, so each partition carries it.
             Some(_) if served.is_err() && call.version.0 > 1 => Vec::new(),
@@ -97,7 +103,7 @@ impl Model {
                 let partitions = each(&topic.partition_indexes, |index| partition(&name, *index));
                 OffsetFetchResponseTopics { name: topic.name.clone(), topic_id: topic.topic_id, partitions }
             }),
-            None => each(&Vec::from_iter(offsets.into_iter().flatten()), |((name, index), _)| {
+            None => each(&Vec::from_iter(seen), |((name, index), _)| {
                 let topic_id = self.topics.get(name).map(|topic| topic.id).unwrap_or_default();
                 OffsetFetchResponseTopics { name: name.clone(), topic_id, partitions: vec![partition(name, *index)] }
             }),

@@ -6,8 +6,7 @@ use codec::ErrorCode;
 use messages::owned::{delete_records_response::*, produce_request::*, produce_response::*, *};
 use records::{Budget, Codec, OwnedBatch, ReadError};
 
-use super::catalog::TOPIC;
-use super::{Call, Done, Model, default, each, require};
+use super::{Call, Done, Model, access, default, each, require};
 
 /// An error for each record that has no key.
 fn without_keys(bytes: &[u8]) -> Vec<BatchIndexAndErrorMessage> {
@@ -29,7 +28,7 @@ impl Model {
             let partition_responses = each(&topic.partition_data, |PartitionProduceData { index, records }| {
                 let records = records.as_deref().unwrap_or_default();
                 bytes += records.len();
-                let written = self.write(call, &name, *index, records);
+                let written = self.write(call, &name, *index, records, asked.transactional_id.as_deref());
                 let (base_offset, log_append_time_ms) = written.unwrap_or((-1, -1));
                 let mut result = PartitionProduceResponse { index: *index, log_start_offset: 0, ..default() };
                 if let Ok(log) = name.clone().and_then(|name| self.log(&name, *index)) {
@@ -62,15 +61,21 @@ impl Model {
     }
 
     fn is_compacted(&self, topic: &str) -> bool {
-        self.own(TOPIC, topic).get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+        self.in_force(topic, "cleanup.policy").contains("compact")
     }
 
     /// Writes a batch. Returns its offset and its log append time, which is -1 unless the topic uses `LogAppendTime`.
-    fn write(&mut self, call: &Call, topic: &Done<String>, index: i32, bytes: &[u8]) -> Done<(i64, i64)> {
+    fn write(
+        &mut self,
+        call: &Call,
+        topic: &Done<String>,
+        index: i32,
+        bytes: &[u8],
+        transaction: Option<&str>,
+    ) -> Done<(i64, i64)> {
         self.led(call, topic, index, -1)?;
         let (place, now) = ((topic.clone()?, index), self.clock.unix_ms());
-        let settings = self.own(TOPIC, &place.0);
-        let set = |name: &str| settings.get(name).map(String::as_str).unwrap_or_default();
+        let set = |name: &str| self.in_force(&place.0, name);
         let batches = OwnedBatch::read_all(bytes, &mut Budget::default()).map_err(|error| match error {
             ReadError::OverBudget(_) => ErrorCode::MESSAGE_TOO_LARGE,
             ReadError::Malformed(_) => ErrorCode::CORRUPT_MESSAGE,
@@ -78,10 +83,14 @@ impl Model {
         let mut batch = match call.version.0 {
             // In these versions, each record is a separate message.
             ..3 => OwnedBatch::new(batches.into_iter().flat_map(|message| message.records).collect()),
-            _ => batches.into_iter().next().ok_or(ErrorCode::INVALID_RECORD)?,
+            _ => batches.try_into().map(|[only]: [OwnedBatch; 1]| only).or(Err(ErrorCode::INVALID_RECORD))?,
         };
         let is_whole = batch.records.len() as i64 == i64::from(batch.last_offset_delta) + 1;
-        require(batch.magic == 2 && is_whole, ErrorCode::INVALID_RECORD)?;
+        let has_sequence = batch.producer_id < 0 || batch.base_sequence >= 0;
+        require(batch.magic == 2 && is_whole && has_sequence && !batch.is_control, ErrorCode::INVALID_RECORD)?;
+        if batch.is_transactional {
+            self.may(call, access::TRANSACTION, transaction.ok_or(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED)?)?;
+        }
         require(batch.codec != Codec::Zstd || call.version.0 >= 7, ErrorCode::UNSUPPORTED_COMPRESSION_TYPE)?;
         require(bytes.len() <= set("max.message.bytes").parse().unwrap_or(1_048_588), ErrorCode::MESSAGE_TOO_LARGE)?;
         let has_keys = batch.records.iter().all(|record| record.key.is_some());
@@ -97,7 +106,7 @@ impl Model {
         if set("message.timestamp.type") == "LogAppendTime" {
             (time, batch.has_log_append_time, batch.max_timestamp) = (now, true, now);
         }
-        if !["", "producer"].contains(&set("compression.type")) {
+        if set("compression.type") != "producer" {
             batch.codec = serde_json::from_value(set("compression.type").into()).unwrap_or(Codec::None);
         }
         let is_expected = !batch.is_transactional || self.is_in_transaction(batch.producer_id, &place);
@@ -107,11 +116,14 @@ impl Model {
 
     pub(super) fn delete_records(&mut self, call: &Call, asked: &DeleteRecordsRequest) -> DeleteRecordsResponse {
         let topics = each(&asked.topics, |topic| {
-            let name = self.name_of(call, &topic.name, None);
+            let name = self.name_of(call, &topic.name, None).and_then(|name| {
+                require(self.in_force(&name, "cleanup.policy").contains("delete"), ErrorCode::POLICY_VIOLATION)
+                    .map(|()| name)
+            });
             let partitions = each(&topic.partitions, |one| {
                 let start = self.led(call, &name, one.partition_index, -1).and_then(|log| {
                     let offset = if one.offset == -1 { log.end } else { one.offset };
-                    require(offset <= log.end, ErrorCode::OFFSET_OUT_OF_RANGE)?;
+                    require((0..=log.end).contains(&offset), ErrorCode::OFFSET_OUT_OF_RANGE)?;
                     log.start = log.start.max(offset);
                     Ok(log.start)
                 });

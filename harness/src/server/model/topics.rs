@@ -139,9 +139,13 @@ impl Model {
         !replicas.is_empty() && self.up.iter().filter(|node| replicas.contains(node)).count() == replicas.len()
     }
 
-    pub(super) fn create_partitions(&mut self, _: &Call, asked: &CreatePartitionsRequest) -> CreatePartitionsResponse {
+    pub(super) fn create_partitions(
+        &mut self,
+        call: &Call,
+        asked: &CreatePartitionsRequest,
+    ) -> CreatePartitionsResponse {
         let mut grow = |CreatePartitionsTopic { name, count, assignments }: &CreatePartitionsTopic| {
-            let logs = &self.topics.get(name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?.logs;
+            let logs = &self.topics[&self.name_of(call, name, None)?].logs;
             let mut new = self.spread(logs.len()..number_of_partitions(*count)?, logs[0].replicas.len());
             require(!new.is_empty(), ErrorCode::INVALID_PARTITIONS)?;
             if let Some(all) = assignments {

@@ -46,7 +46,7 @@ impl Model {
         let (id, timeout_ms) = (self.producers, asked.transaction_timeout_ms);
         if let Some(name) = &asked.transactional_id {
             require(!name.is_empty(), ErrorCode::INVALID_REQUEST)?;
-            self.may(call, access::TRANSACTION, name)?;
+            require((asked.producer_id == -1) == (asked.producer_epoch == -1), ErrorCode::INVALID_REQUEST)?;
             self.coordinates(call, TRANSACTION, name)?;
             require((1..=LONGEST_MS).contains(&timeout_ms), ErrorCode::INVALID_TRANSACTION_TIMEOUT)?;
             if let Some(known) = self.transactions.get_mut(name) {
@@ -65,6 +65,7 @@ impl Model {
 
     /// Returns the named transaction if the producer id and epoch match.
     fn transaction(&mut self, name: &str, (id, epoch): Producer) -> Done<&mut Transaction> {
+        require(!name.is_empty(), ErrorCode::INVALID_REQUEST)?;
         let known = self.transactions.get_mut(name).filter(|known| known.id == id);
         let known = known.ok_or(ErrorCode::INVALID_PRODUCER_ID_MAPPING)?;
         require(known.epoch == epoch, ErrorCode::PRODUCER_FENCED).map(|()| known)
@@ -103,7 +104,13 @@ impl Model {
                 ErrorCode::PRODUCER_FENCED if call.version.0 < 2 => ErrorCode::INVALID_PRODUCER_EPOCH,
                 code => code,
             };
-            let result = |&partition_index| AddPartitionsToTxnPartitionResult { partition_index, partition_error_code };
+            let result = |&partition_index| {
+                let is_spared = done == Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
+                    && self.log(&topic.name, partition_index).is_ok();
+                let partition_error_code =
+                    if is_spared { ErrorCode::OPERATION_NOT_ATTEMPTED } else { partition_error_code };
+                AddPartitionsToTxnPartitionResult { partition_index, partition_error_code }
+            };
             AddPartitionsToTxnTopicResult {
                 name: topic.name.clone(),
                 results_by_partition: each(&topic.partitions, result),
@@ -113,7 +120,9 @@ impl Model {
     }
 
     pub(super) fn add_offsets(&mut self, call: &Call, asked: &AddOffsetsToTxnRequest) -> AddOffsetsToTxnResponse {
-        let known = self.begin(call, &asked.transactional_id, (asked.producer_id, asked.producer_epoch));
+        let known = self
+            .may(call, access::GROUP, &asked.group_id)
+            .and_then(|()| self.begin(call, &asked.transactional_id, (asked.producer_id, asked.producer_epoch)));
         AddOffsetsToTxnResponse { error_code: ErrorCode::of(&known), ..default() }
     }
 
@@ -129,10 +138,12 @@ impl Model {
             generation => {
                 match self.check_member(call, group, (&asked.member_id, &asked.group_instance_id), generation) {
                     Err(ErrorCode::STALE_MEMBER_EPOCH) => Err(ErrorCode::ILLEGAL_GENERATION),
+                    Err(ErrorCode::REBALANCE_IN_PROGRESS) => Ok(()),
                     checked => checked,
                 }
             }
         };
+        let allowed = self.may(call, access::TRANSACTION, &asked.transactional_id).and(allowed);
         let topics = each(&asked.topics, |topic| {
             let name = self.name_of(call, &topic.name, call.id_since(6, topic.topic_id));
             let partitions = each(&topic.partitions, |one| {
@@ -141,7 +152,7 @@ impl Model {
                     (one.committed_offset, one.committed_leader_epoch, one.committed_metadata.clone()),
                 );
                 let done = allowed.and(name.clone()).and_then(|name| {
-                    self.log(&name, partition_index)?;
+                    self.check_offset(&name, partition_index, &one.committed_metadata)?;
                     let known = self.transaction(&asked.transactional_id, producer)?;
                     known.offsets.push((group.clone(), (name, partition_index), committed));
                     Ok(())
@@ -218,13 +229,14 @@ impl Model {
                 (None, Some(false)) => "CompleteAbort",
             };
             let topic = |all: &[&Place]| TopicData { topic: all[0].0.clone(), partitions: each(all, |place| place.1) };
+            let seen = known.partitions.iter().filter(|(topic, _)| self.may(call, access::TOPIC, topic).is_ok());
             TransactionState {
                 transaction_state: state.into(),
                 producer_id: known.id,
                 producer_epoch: known.epoch,
                 transaction_timeout_ms: known.timeout_ms,
                 transaction_start_time_ms: known.began_ms,
-                topics: Vec::from_iter(&known.partitions).chunk_by(|a, b| a.0 == b.0).map(topic).collect(),
+                topics: Vec::from_iter(seen).chunk_by(|a, b| a.0 == b.0).map(topic).collect(),
                 ..none
             }
         });

@@ -151,7 +151,7 @@ impl Connection {
         if self.is_locked_out {
             return Received::Closed;
         }
-        let mut stream = Until(self, Instant::now() + timeout);
+        let mut stream = Until { connection: self, deadline: Instant::now() + timeout, has_begun: false };
         match frame::read(&mut stream, limit) {
             Ok(frame) => {
                 self.in_flight = self.in_flight.saturating_sub(1);
@@ -206,7 +206,14 @@ fn count_frames(mut bytes: &[u8]) -> usize {
 }
 
 /// Reads from a connection until a deadline.
-struct Until<'c>(&'c mut Connection, Instant);
+struct Until<'c> {
+    connection: &'c mut Connection,
+    deadline: Instant,
+    has_begun: bool,
+}
+
+/// A response that begins just before the deadline has this long to end. It would count as broken otherwise.
+const TIME_TO_END: Duration = Duration::from_millis(250);
 
 impl Until<'_> {
     /// Whether so many more bytes arrive. It drops them.
@@ -217,6 +224,10 @@ impl Until<'_> {
 
 impl Read for Until<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.wait(self.1, |stream| stream.read(buffer)).unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()))
+        let read = self.connection.wait(self.deadline, |stream| stream.read(buffer)).ok_or(io::ErrorKind::TimedOut)?;
+        if !std::mem::replace(&mut self.has_begun, true) {
+            self.deadline = self.deadline.max(Instant::now() + TIME_TO_END);
+        }
+        read
     }
 }

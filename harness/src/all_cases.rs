@@ -1,11 +1,11 @@
 //! Loads the cases of all three roles, both bundled and from external folders.
 
-use crate::brokers::{self, generated_cases, releases};
+use crate::brokers::{self, generated_cases, releases, tables};
 use crate::case::bundled::{text, texts};
 use crate::case::{Lint, cite, file, repeated_keys};
 use crate::clients::{self, ClientCase, derived, sessions};
 use crate::codecs::{self, Files, Vector, Vectors};
-use crate::pattern::literal_start;
+use crate::pattern::{is_glob, literal_start};
 use crate::rows::{Aspect, CaseInfo, Level, Results, Role};
 use crate::{api, files, history, output};
 use anyhow::anyhow;
@@ -68,6 +68,12 @@ pub struct Texts<'t> {
     pub client: Vec<(&'t str, &'t str)>,
 }
 
+/// Whether the patterns could match an id with this start. No pattern stands for all ids.
+fn may_match(patterns: &[String], start: &str) -> bool {
+    let is_near = |literal: &str| start.starts_with(literal) || literal.starts_with(start);
+    patterns.is_empty() || patterns.iter().any(|pattern| is_near(literal_start(pattern)))
+}
+
 impl<'t> Texts<'t> {
     /// The files that are compiled in.
     pub fn bundled() -> Texts<'static> {
@@ -119,13 +125,7 @@ impl<'t> Texts<'t> {
     /// Keeps only the files whose case ids could match `patterns`, or all files if `patterns` is empty. Adds the
     /// matching generated broker and client cases.
     pub(crate) fn with_ids_like(mut self, patterns: &[String]) -> Texts<'t> {
-        let can = |ids: &str| {
-            let is_near = |pattern: &String| {
-                let literal = literal_start(pattern);
-                ids.starts_with(literal) || literal.starts_with(ids)
-            };
-            patterns.is_empty() || patterns.iter().any(is_near)
-        };
+        let can = |start: &str| may_match(patterns, start);
         // A file that is not named after a message is kept, so that loading reports the error.
         let message = |(name, _): (&str, &str)| kebab(name.trim_start_matches("payloads/").trim_end_matches(".json"));
         let messages: Vec<String> =
@@ -150,6 +150,18 @@ impl<'t> Texts<'t> {
         self
     }
 
+    /// Adds the cells of the broker tables that match `patterns`. Loading all of them takes a second.
+    fn with_cells(mut self, patterns: &[String]) -> Texts<'t> {
+        if tables::apis().any(|api| may_match(patterns, &format!("broker/{}/", kebab(api)))) {
+            let matches = |pattern: &String, id: &str| {
+                id.starts_with(literal_start(pattern)) && (!is_glob(pattern) || crate::pattern::matches(pattern, id))
+            };
+            self.broker
+                .extend(tables::files(|id| patterns.is_empty() || patterns.iter().any(|pattern| matches(pattern, id))));
+        }
+        self
+    }
+
     /// The codec cases.
     fn files(&self) -> anyhow::Result<Files<'t>> {
         let ledger = Ledger::parse(&self.derived).map_err(|what| anyhow!("{}: {what}", ledger::FILE))?;
@@ -161,7 +173,8 @@ impl<'t> Texts<'t> {
         let mut digest = Sha256::new();
         let parts = [&self.codec, &self.broker, &self.client].into_iter().flatten().copied();
         let rest = [("rules.json", self.rules), ("sources.json", self.sources), ("apis.toml", api::TEXT)];
-        let rest = rest.into_iter().chain([(sessions::FILE, text(sessions::FILE))]);
+        // Derived cases are code, but ids.txt has their hashes.
+        let rest = rest.into_iter().chain([sessions::FILE, "ids.txt"].map(|file| (file, text(file))));
         let definitions: Vec<(&str, &str)> = definitions::bundled_texts().chain(definitions::payload_texts()).collect();
         let derived = self.derived.iter().map(|section| (ledger::FILE, *section));
         for (name, text) in definitions.into_iter().chain(rest).chain(derived).chain(parts) {
@@ -201,7 +214,13 @@ impl<'t> Texts<'t> {
             .map_err(|error| vec![error.to_string()])?
             .with_unrecorded(&definitions::with_payloads(protocol).collect::<Vec<_>>());
         let sha256 = self.sha256();
-        let cases = Cases::load(protocol, &self.clone().with_ids_like(&[]), &files, false, Box::new(|| sha256))?;
+        let cases = Cases::load(
+            protocol,
+            &self.clone().with_ids_like(&[]).with_cells(&[]),
+            &files,
+            false,
+            Box::new(|| sha256),
+        )?;
         let mut lints: Vec<String> = files.overlong().iter().map(ToString::to_string).collect();
         let listed = cases.catalogue();
         let cited = listed.iter().flat_map(|case| &case.info.cite);
@@ -211,6 +230,7 @@ impl<'t> Texts<'t> {
             let mut contents = files.contents()?;
             contents.append(&mut codecs::rule_contents(self.rules)?);
             contents.append(&mut file::contents("broker", &self.broker)?);
+            contents.append(&mut file::contents("broker", &tables::files(|_| true))?);
             contents.append(&mut file::contents("client", &self.client)?);
             contents.append(&mut sessions::contents());
             // Their checkers are code, so only the ids are recorded.
@@ -245,31 +265,36 @@ impl Cases {
     /// Loads the cases that may match `patterns`, or all of them if there is no pattern. Includes the bundled cases
     /// and those in the folders `outside`, each laid out like `vectors/`. Leaves out messages with only a few derived cases.
     pub fn usual(protocol: &Protocol, patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Vec<String>> {
-        Cases::load_of(protocol, patterns, outside, |texts| texts.without_few(|_| false))
+        Cases::load_of(protocol, patterns, outside, |texts| texts.without_few(|_| false).with_cells(patterns))
     }
 
     /// Like [`Cases::usual`], with the few codec cases of the everyday messages. A run has these by default.
     pub(crate) fn of_run(protocol: &Protocol, patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Vec<String>> {
-        Cases::load_of(protocol, patterns, outside, |texts| texts.without_few(api::is_everyday))
+        Cases::load_of(protocol, patterns, outside, |texts| texts.without_few(api::is_everyday).with_cells(patterns))
     }
 
     /// Loads the cases that match `patterns`, and others for the same messages. This is faster than loading all.
     pub fn like(protocol: &Protocol, patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Vec<String>> {
-        Cases::load_of(protocol, patterns, outside, |texts| texts)
+        Cases::load_of(protocol, patterns, outside, |texts| texts.with_cells(patterns))
+    }
+
+    /// Loads the broker cases without the tables. Those check each answer themselves, so `diff-brokers` leaves them out.
+    pub(crate) fn to_compare(protocol: &Protocol) -> Result<Cases, Vec<String>> {
+        Cases::load_of(protocol, &["broker/**".to_owned()], &[], |texts| texts)
     }
 
     fn load_of(
         protocol: &Protocol,
         patterns: &[String],
         outside: &[PathBuf],
-        of: fn(Texts<'static>) -> Texts<'static>,
+        of: impl FnOnce(Texts<'static>) -> Texts<'static>,
     ) -> Result<Cases, Vec<String>> {
         let mut texts = Texts::bundled();
         for folder in outside {
             texts.add(folder).map_err(|error| vec![error.to_string()])?;
         }
         let all = texts.clone();
-        let texts = of(texts).with_ids_like(patterns);
+        let texts = of(texts.with_ids_like(patterns));
         let files = texts.files().map_err(|error| vec![error.to_string()])?;
         // A test lints the bundled cases.
         Cases::load(protocol, &texts, &files, outside.is_empty(), Box::new(move || all.sha256()))

@@ -443,11 +443,30 @@ impl<'a> Session<'a> {
         reached: Vec<String>,
         consents: BTreeSet<Consent>,
     ) -> anyhow::Result<Results> {
+        self.certify_broker_with(target, reached, consents, false)
+    }
+
+    /// Like [`Session::certify_broker`]. With `may_disrupt`, it also runs the cases that could harm other users.
+    pub(crate) fn certify_broker_with(
+        self,
+        target: live::Target,
+        reached: Vec<String>,
+        consents: BTreeSet<Consent>,
+        may_disrupt: bool,
+    ) -> anyhow::Result<Results> {
         let bar = self.spinner(format!("judging {}", target.peer));
         bar.set_length(self.count(Role::Broker) as u64);
-        let allowed = consents.iter().filter_map(|consent| consent.option()).map(str::to_owned);
+        let allowed = consents
+            .iter()
+            .filter_map(|consent| consent.option())
+            .chain(may_disrupt.then_some(crate::brokers::ANY_WRITES))
+            .map(str::to_owned);
         let options = reached.into_iter().chain(self.plan.options()).chain(allowed).collect();
-        let row = Schedule::new(&self, target.peer.clone(), consents, &bar).judge_external(&target, self.plan.jobs)?;
+        let row = Schedule::new(&self, target.peer.clone(), consents, &bar).judge_external(
+            &target,
+            self.plan.jobs,
+            may_disrupt,
+        )?;
         bar.finish_and_clear();
         let peer = Peer { language: "unknown".to_owned(), certified: true, options, ..row };
         self.recorder.peer(peer, self.stopped());

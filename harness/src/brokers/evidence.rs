@@ -17,8 +17,10 @@ const FRAME_SHOWN: usize = 4096;
 const PASSWORD: i64 = 9;
 /// The field with which anybody can log in as the owner of a delegation token.
 const TOKEN_KEY: &str = "Hmac";
-/// Fields that depend on the machine or the time.
-const MACHINE_FIELDS: &[&str] = &["Host", "Port", "ClusterId", "TopicId", "FinalizedFeaturesEpoch", "ThrottleTimeMs"];
+/// Fields that identify a machine.
+const MACHINE_FIELDS: &[&str] = &["Host", "Port", "ClusterId"];
+/// Fields that differ from run to run. Frames omit them too, but a deviation in one shows its value.
+pub(super) const VARYING_FIELDS: &[&str] = &["TopicId", "FinalizedFeaturesEpoch", "ThrottleTimeMs"];
 
 /// The values that no response may contain: the passwords of the suite's own broker, and those that a case sets.
 pub fn known_secrets(steps: &[Step]) -> Vec<String> {
@@ -86,7 +88,7 @@ pub(super) fn masked(answer: &Answer, port: Option<u16>, secrets: &Secrets) -> V
     let mut masked = answer.frame().to_vec();
     each_leaf(answer.root(), false, &mut |node, secret| {
         let of_machine = port.as_ref().is_some_and(|port| {
-            node.layout_field().is_some_and(|field| MACHINE_FIELDS.contains(&&*field.name))
+            node.layout_field().is_some_and(|field| MACHINE_FIELDS.iter().chain(VARYING_FIELDS).any(|name| **name == *field.name))
                 // File paths, addresses, or this run's port.
                 || node.text().is_some_and(|text| text.contains('/') || text.contains(port))
         });

@@ -13,7 +13,7 @@ use serde_json::{Map, Value as Json, json};
 pub(super) use super::checks::unlisted;
 use super::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each};
 use super::environment::blocker;
-use super::evidence::{evidence, masked};
+use super::evidence::{VARYING_FIELDS, evidence, masked};
 use super::message::{Answer, Request};
 use super::mismatch::{ERROR_CODE, Mismatch, WrongValue, has_error};
 use super::releases::later_change;
@@ -484,7 +484,9 @@ impl Judge<'_> {
         for WrongValue { path, matcher, found } in &mismatch.values {
             want.insert(path.to_string(), matcher.to_json());
             let shown = match &masked {
-                Some(_) if has_records => map_text(&found.to_json(), &|text| self.secrets.blanked_text(text)),
+                Some(_) if has_records || VARYING_FIELDS.contains(&path.last_field()) => {
+                    map_text(&found.to_json(), &|text| self.secrets.blanked_text(text))
+                }
                 Some((answer, frame)) => Found::at(path, answer.body_in(frame)).to_json(),
                 None => Json::Null,
             };
@@ -527,7 +529,7 @@ impl Judge<'_> {
             again: mismatch.well_formed,
             instead,
             blocked_by: mismatch.blocked_by,
-            level: mismatch.must.then_some(Level::Must),
+            level: mismatch.must.then_some(Level::Must).or_else(|| *self.case.step_levels.get(index)?),
         }
     }
 }

@@ -12,6 +12,7 @@ use super::{Case, Consent, Listener, Part, Recipient, Send, Step, Upset, VARIABL
 use crate::case::cite;
 use crate::case::expect::{Expect, Path};
 use crate::case::file::LONGEST_MS;
+use crate::rows::Level;
 
 /// The highest connection index.
 const MOST_CONNECTIONS: usize = 7;
@@ -51,6 +52,12 @@ impl Lint<'_> {
         self.wrong.extend(case.head.lint(self.protocol, &|spec| cite::in_conversation(spec, &apis, own)));
         if case.steps.is_empty() {
             self.wrong("steps", "a case must have at least one step");
+        }
+        if case.is_disruptive && case.consent != Consent::BrokerWrites {
+            self.wrong("disruptive", "a disruptive case needs consent \"broker-writes\"");
+        }
+        if case.step_levels.contains(&Some(Level::Must)) {
+            self.wrong("steps", "the level of a step is \"should\" or \"observed\": only a whole case is a must");
         }
         if case.topic.is_none() && !case.records.is_empty() {
             self.wrong("given.records", "records without a topic");
@@ -333,6 +340,8 @@ mod tests {
             ("/cite", json!(["DescribeConfigsRequest", "MetadataResponse.Topics"]), "does not use MetadataResponse"),
             ("/steps/0/pipelined", json!(true), "followed by another"),
             ("/steps/0/needs", json!(true), "cannot be the last step"),
+            ("/steps/0/level", json!("must"), "only a whole case is a must"),
+            ("/disruptive", json!(true), "needs consent \"broker-writes\""),
             ("/steps/0/connection", json!(8), "`connection` must be at most 7"),
             ("/steps/0/keep", json!({ "results": "Results" }), "a single value can be kept"),
             ("/steps/0/keep", json!({ "topic": "ThrottleTimeMs" }), "the name of another variable"),
@@ -372,6 +381,8 @@ mod tests {
                     for config in texts("Configs") {
                         let name = config["Name"].as_str().unwrap();
                         assert!(may_be_refused || known.contains(name), "{} {}: {name}", case.head.api, case.head.slug);
+                        // The broker has accepted it.
+                        known.extend(step.needs.then(|| name.to_owned()));
                     }
                     let asked = texts("ConfigurationKeys").into_iter().filter(|_| step.needs);
                     known.extend(asked.filter_map(|name| name.as_str().map(str::to_owned)));

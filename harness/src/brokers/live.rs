@@ -14,6 +14,7 @@ mod lag;
 mod leftovers;
 mod malformed;
 mod node;
+mod obstacle;
 mod on_demand;
 mod own_request;
 mod owner_configs;
@@ -169,6 +170,8 @@ pub struct LiveBroker<'p> {
     shares_connection: Cell<bool>,
     /// Whether the last request that was lost got a TLS alert.
     wants_tls: Cell<bool>,
+    /// Whether disruptive cases run: the suite has started the broker, or its owner allows them. No consent implies it.
+    pub(crate) may_disrupt: Cell<bool>,
 }
 
 /// Runs every case at all its versions, in the order given, against one broker.
@@ -212,6 +215,7 @@ impl<'p> LiveBroker<'p> {
                 node: Node::new(vec![address], target.access.security.clone(), settings.consents.clone()).into(),
                 shares_connection: Cell::new(false),
                 wants_tls: Cell::new(false),
+                may_disrupt: Cell::new(false),
             };
             match broker.read_api_versions() {
                 Ok(()) => return Ok(broker),

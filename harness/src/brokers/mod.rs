@@ -19,6 +19,7 @@ pub mod releases;
 mod results;
 pub(crate) mod search;
 pub mod settings;
+pub(crate) mod tables;
 mod template;
 pub mod transcript;
 
@@ -35,7 +36,7 @@ use crate::case::Lint;
 use crate::case::expect::{Expect, Path, map};
 use crate::case::file::{self, Head, Wrong, at};
 pub use crate::driver::consent::Consent;
-use crate::rows::Role;
+use crate::rows::{Level, Role};
 
 pub(crate) use cluster::route_of;
 pub use cluster::{Cluster, Recipient, Upset};
@@ -44,6 +45,9 @@ pub(crate) use evidence::each_leaf;
 pub use search::difference;
 use template::{Part, Template, is_of_name, texts_in};
 pub use template::{VARIABLES, substitute, with_kept};
+
+/// The option of `certify broker` that allows disruptive cases.
+pub(crate) const ANY_WRITES: &str = "--allow-any-writes";
 
 /// A broker case: a conversation that runs at each of the case's versions.
 #[derive(Clone, Debug)]
@@ -80,6 +84,12 @@ pub struct Case {
     pub examples: BTreeMap<String, Json>,
     /// Each string of the case that contains a `$`, parsed.
     templates: BTreeMap<String, Template>,
+    /// Whether it could delete other people's records, or disturb their clients.
+    pub(crate) is_disruptive: bool,
+    /// How the names `$group` and `$transaction` end.
+    names_end: String,
+    /// The level of each step that has its own.
+    step_levels: Vec<Option<Level>>,
 }
 
 impl Case {
@@ -338,6 +348,8 @@ struct RawCase {
     #[serde(default = "describe")]
     consent: Consent,
     #[serde(default)]
+    disruptive: bool,
+    #[serde(default)]
     given: RawGiven,
     #[serde(default)]
     needs: BTreeMap<String, settings::Need>,
@@ -362,6 +374,7 @@ struct RawGiven {
     group: bool,
     member: bool,
     transaction: bool,
+    names_end: String,
     cluster: Option<Cluster>,
 }
 
@@ -394,6 +407,7 @@ struct RawStep {
     after_ms: u64,
     #[serde(default)]
     needs: bool,
+    level: Option<Level>,
 }
 
 #[derive(Deserialize)]
@@ -434,9 +448,9 @@ fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
     let raw: RawCase = at("", RawCase::deserialize(Json::Object(json)))?;
     let read = |name: &str, list: &[Json]| {
         let steps = list.iter().enumerate().map(|(index, json)| read_step(api, &format!("{name}[{index}]"), json));
-        steps.collect::<Result<Vec<Step>, Wrong>>()
+        steps.collect::<Result<(Vec<Step>, Vec<Option<Level>>), Wrong>>()
     };
-    let steps = read("steps", &raw.steps)?;
+    let (steps, step_levels) = read("steps", &raw.steps)?;
     let variant = |(index, json)| read_variant(&format!("variants[{index}]"), json, steps.len());
     Ok(Case {
         head,
@@ -454,11 +468,14 @@ fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
         },
         cluster: raw.given.cluster,
         configs: raw.needs,
-        finally: read("finally", &raw.finally)?,
+        finally: read("finally", &raw.finally)?.0,
         variants: raw.variants.iter().enumerate().map(variant).collect::<Result<_, _>>()?,
         steps,
         examples: BTreeMap::new(),
         templates: BTreeMap::new(),
+        is_disruptive: raw.disruptive,
+        names_end: raw.given.names_end,
+        step_levels,
     })
 }
 
@@ -499,7 +516,7 @@ fn examples(protocol: &Protocol, case: &Case) -> Result<BTreeMap<String, Json>, 
     Ok(examples)
 }
 
-fn read_step(case_api: &str, place: &str, json: &Json) -> Result<Step, Wrong> {
+fn read_step(case_api: &str, place: &str, json: &Json) -> Result<(Step, Option<Level>), Wrong> {
     let inside = |name: &str| format!("{place}.{name}");
     let raw: RawStep = at(place, RawStep::deserialize(json))?;
     let own_api = raw.api.as_deref().is_none_or(|api| api == case_api);
@@ -515,7 +532,7 @@ fn read_step(case_api: &str, place: &str, json: &Json) -> Result<Step, Wrong> {
     if raw.to.is_some() && raw.connection != 0 {
         return Err((inside("to"), "each node has a connection of its own: remove `connection`".to_owned()));
     }
-    Ok(Step {
+    let step = Step {
         api: raw.api.unwrap_or_else(|| case_api.to_owned()),
         version,
         header: raw.header,
@@ -536,7 +553,8 @@ fn read_step(case_api: &str, place: &str, json: &Json) -> Result<Step, Wrong> {
         deadline_ms: raw.deadline_ms,
         after_ms: raw.after_ms,
         needs: raw.needs,
-    })
+    };
+    Ok((step, raw.level))
 }
 
 fn read_send(json: Json) -> anyhow::Result<Send> {

@@ -119,6 +119,8 @@ fn stay_within(value: &mut Json, min: Bound, max: Bound) -> Result<(), Unmet> {
 
 fn exceed(value: &mut Json, min: Bound, max: Bound) -> Result<(), Unmet> {
     match value {
+        // It belongs to an item that the broker has to accept.
+        Json::String(text) if text.is_empty() => Ok(()),
         Json::String(text) => {
             require(max, Need::AtMost(LONGEST_TEXT - 1))?;
             if let Some((_, max)) = max {
@@ -127,6 +129,7 @@ fn exceed(value: &mut Json, min: Bound, max: Bound) -> Result<(), Unmet> {
             Ok(())
         }
         _ => match value.as_i64() {
+            Some(number) if min.is_some_and(|(_, min)| number < *min) => Ok(()),
             Some(number) if number < SHORTEST_MS => require(min, Need::AtLeast(number + 1)),
             Some(number) => require(max, Need::AtMost(number - 1)),
             None => Ok(()),
@@ -174,6 +177,7 @@ mod tests {
         let commit = |text: &str| json!({ "Topics": [{ "Partitions": [{ "CommittedMetadata": text }] }] });
         let with = |limit| fitted("OffsetCommit", commit("mm"), &[("offset.metadata.max.bytes", limit)], true);
         assert_eq!(with(4), Ok(commit("mmmmm")));
+        assert_eq!(fitted("OffsetCommit", commit(""), &[("offset.metadata.max.bytes", 4)], true), Ok(commit("")));
         assert!(with(1 << 20).unwrap_err().contains("set it to 32766 or less"));
         let join =
             |min| fitted("JoinGroup", json!({ "SessionTimeoutMs": 1 }), &[("group.min.session.timeout.ms", min)], true);

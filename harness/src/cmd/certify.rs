@@ -87,6 +87,10 @@ struct BrokerArgs {
     /// Allow the suite to alter and restore the broker's own configs
     #[arg(long)]
     allow_broker_writes: bool,
+    /// Also allow changes that can delete other people's records or disturb their clients, such as the cluster's default
+    /// retention. Only for a broker that nobody relies on
+    #[arg(long, requires_all = ["allow_writes", "allow_broker_writes"])]
+    allow_any_writes: bool,
     /// Allow the suite to send malformed requests, and versions that the broker does not advertise
     #[arg(long)]
     allow_hostile: bool,
@@ -334,19 +338,24 @@ fn broker(args: BrokerArgs) -> CommandResult {
     let given = consents.clone();
     let (folder, results) = judged(&cases, &plan, selected, &args.select, |session| {
         output::tell(session.about());
-        session.certify_broker(target, reached, given)
+        session.certify_broker_with(target, reached, given, args.allow_any_writes)
     })?;
     let lacking = lacking(&results, &cases, &consents);
     end(&folder, results, &cases, &args.select, &args.files, &excused, &lacking)
 }
 
-/// The consents that the skipped cases lack, the mildest first.
+/// The consents that the skipped cases lack, the mildest first. The suite never suggests disruptive cases.
 fn lacking(results: &Results, cases: &Cases, consents: &BTreeSet<Consent>) -> Vec<&'static str> {
     let skipped = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::NotRun);
     let skipped: BTreeSet<&str> = skipped.map(|outcome| &*outcome.case).collect();
     let is_skipped = |case: &&Case| case.head.versions.iter().any(|version| skipped.contains(&*case.head.id(version)));
-    let options: BTreeSet<&str> =
-        cases.brokers.iter().filter(is_skipped).flat_map(|case| case.lacking(consents)).collect();
+    let options: BTreeSet<&str> = cases
+        .brokers
+        .iter()
+        .filter(|case| !case.is_disruptive)
+        .filter(is_skipped)
+        .flat_map(|case| case.lacking(consents))
+        .collect();
     Consent::ALL.iter().filter_map(|consent| consent.option()).filter(|option| options.contains(option)).collect()
 }
 

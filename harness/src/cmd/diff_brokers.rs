@@ -5,9 +5,10 @@ mod sequences;
 use super::access::AccessArgs;
 use super::ending::{Ending, tell};
 use super::matrix::{Select, select_cases};
-use super::selection::cases_like;
+use super::selection::loaded;
 use super::side::{Side, side};
 use super::{Adapters, CommandResult, Failure};
+use crate::all_cases::Cases;
 use crate::brokers::judge::Judge;
 use crate::brokers::lease::Lease;
 use crate::brokers::live::{LiveBroker, Pair, Settings, new_run_id, persistent};
@@ -114,7 +115,7 @@ pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let select = Select { case: args.case.clone(), seed: args.seed, ..Select::default() };
     // The request generator takes strings from all cases, not only from the selected ones.
-    let cases = cases_like(&["broker/**".to_owned()], &[])?;
+    let cases = loaded(Cases::to_compare(protocol), &[])?;
     let selected = select_cases(&cases, &[Role::Broker], &select)?;
     let folders = [&args.one, &args.other].map(Path::new);
     if args.sequences.is_some() {

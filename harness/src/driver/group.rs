@@ -36,6 +36,11 @@ fn unversioned<M: Message>(bytes: &[u8]) -> Option<M> {
     M::decode_from(ApiVersion(0), &mut Reader::new(bytes.get(2..)?)).ok()
 }
 
+/// The metadata with which a consumer joins a classic group.
+pub(crate) fn subscription(topics: Vec<String>) -> Vec<u8> {
+    versioned(&ConsumerProtocolSubscription { topics, ..Default::default() })
+}
+
 impl Member {
     pub fn new(group: &str, topics: Vec<String>) -> Member {
         Member {
@@ -53,7 +58,7 @@ impl Member {
 
     /// Takes part in one rebalance. After `REBALANCE_IN_PROGRESS`, call it again.
     pub fn join(&mut self, caller: &mut dyn Caller) -> Result<(), Error> {
-        let metadata = versioned(&ConsumerProtocolSubscription { topics: self.topics.clone(), ..Default::default() });
+        let metadata = subscription(self.topics.clone());
         let mut request = JoinGroupRequest {
             group_id: self.group.clone(),
             session_timeout_ms: self.session_timeout_ms,

@@ -67,7 +67,9 @@ struct Turn<'t> {
 /// Returns the selected checks, least risky first, so that a broker that crashes has had the harmless ones.
 pub(super) fn checks<'c>(session: &'c Session) -> impl Iterator<Item = Check<'c>> {
     let mut cases: Vec<&Case> = session.cases.brokers.iter().collect();
-    cases.sort_by_cached_key(|case| (case.kills(), case.needs().last().copied(), case.is_malformed()));
+    cases.sort_by_cached_key(|case| {
+        (case.kills(), case.is_disruptive, case.needs().last().copied(), case.is_malformed())
+    });
     let checks = cases.into_iter().flat_map(|case| {
         let shared = Arc::default();
         let check = move |version| Check {
@@ -148,7 +150,7 @@ impl<'s> Schedule<'s> {
                 let running = locked(&running).take();
                 let Started { mut broker, target, cases } = running.map_or_else(|| start(behind.take()), Ok)?;
                 let turn = Turn { cases, most, may_start: &may_start, at_work: &at_work };
-                let live = self.connect(&target, self.session.plan.seed);
+                let live = self.connect(&target, self.session.plan.seed).inspect(|live| live.may_disrupt.set(true));
                 let judged = live.map(|live| self.run_serial(&live, &mut next, turn));
                 behind = broker.take_orphan();
                 broker.stop();
@@ -160,10 +162,11 @@ impl<'s> Schedule<'s> {
     }
 
     /// Judges a broker that somebody else runs, with up to `jobs` cases at once. Returns its row.
-    pub fn judge_external(&self, target: &Target, jobs: usize) -> anyhow::Result<Peer> {
+    pub fn judge_external(&self, target: &Target, jobs: usize, may_disrupt: bool) -> anyhow::Result<Peer> {
         let tell = |line: &str| self.session.warn(line);
         let lease = Lease::open_node(target.clone(), self.settings(self.session.plan.seed), &tell)?;
         let broker = lease.broker();
+        broker.may_disrupt.set(may_disrupt);
         self.formats.follow(broker.watch());
         broker.limit(self.session.time_limit(Role::Broker));
         let mut crashed = None;

@@ -162,7 +162,9 @@ fn meet(fault: Option<&'static Fault>, is_cluster: bool) -> anyhow::Result<(Live
     };
     let consents = BTreeSet::from([Consent::Describe, Consent::Writes, Consent::BrokerWrites, Consent::Hostile]);
     let settings = Settings { seed: 1, consents, level: Level::Observed };
-    Ok((LiveBroker::connect(target, definitions::bundled(), settings)?, identity))
+    let broker = LiveBroker::connect(target, definitions::bundled(), settings)?;
+    broker.may_disrupt.set(true);
+    Ok((broker, identity))
 }
 
 #[cfg(test)]

@@ -201,6 +201,39 @@ fn cases_that_need_no_consent_create_no_topic() {
     stop(broker);
 }
 
+#[test]
+#[ignore = "needs Java and Maven"]
+fn every_config_that_can_be_altered_has_a_row_or_a_reason() {
+    use messages::owned::{DescribeConfigsResponse, Message as _};
+    let table: toml::Table = kafka_conform::case::bundled::text("configs.toml").parse().unwrap();
+    let section = |name: &str| table[name].as_table().unwrap();
+    let broker = start("4.4.0", "");
+    // Creates the topic "1". The node has that name too.
+    ask(&broker, "00130002 00000007 ffff 00000001 000131 00000001 0001 00000000 00000000 00001388 00");
+    let deadline = Instant::now() + Duration::from_secs(20);
+    for (kind, name) in [(2, "topic"), (4, "node"), (16, "metrics"), (32, "group")] {
+        let mut configs = Vec::new();
+        while configs.is_empty() {
+            assert!(Instant::now() < deadline, "no config of a {name} is described");
+            let response = ask(&broker, &format!("00200001 00000007 ffff 00000001 {kind:02x} 000131 ffffffff 00"));
+            configs = DescribeConfigsResponse::decode(codec::ApiVersion(1), &response[4..])
+                .unwrap()
+                .results
+                .remove(0)
+                .configs;
+        }
+        let is_inherited = |key: &str| {
+            section("topic").values().any(|row| row.get("inherits").and_then(|name| name.as_str()) == Some(key))
+        };
+        let has_reason = |key: &str| section("left_out").keys().any(|start| key.starts_with(start));
+        let is_covered =
+            |key: &str| section(name).contains_key(key) || name == "node" && (is_inherited(key) || has_reason(key));
+        configs.retain(|config| !config.read_only && !is_covered(&config.name));
+        assert_eq!(Vec::from_iter(configs.iter().map(|config| &config.name)), [""; 0], "{name}");
+    }
+    stop(broker);
+}
+
 /// Sends a request that is given in hex, without the suite's own client, and returns the response.
 fn ask(broker: &Broker, request: &str) -> Vec<u8> {
     let request = codec::parse_hex(request).expect("it is hex");
@@ -483,7 +516,8 @@ fn slow_every_expectation_can_fail() {
     let broker = start("3.9.2", "");
     let cases = broker_cases();
     let mut vacuous = Vec::new();
-    for case in &cases {
+    // The cells of the tables repeat a few kinds of step thousands of times. tools/kafka-reach shows what they notice.
+    for case in cases.iter().filter(|case| case.head.file != case.head.api) {
         for (what, case) in broken(case) {
             // A path that one version lacks is compared at another.
             let outcomes = judge(&broker, std::slice::from_ref(&case));

@@ -189,7 +189,9 @@ fn version_arithmetic_is_in_layouts_and_the_header_exceptions_only() {
 
 #[test]
 fn only_the_listed_places_name_an_api() {
-    const EXEMPT: [&str; 4] = [
+    const EXEMPT: [&str; 5] = [
+        // These are cases, like the files in vectors/.
+        "brokers/tables/",
         // The suite itself as a broker, and as a peer that is wrong on purpose.
         "server/model/",
         "compat/model.rs",
@@ -199,7 +201,7 @@ fn only_the_listed_places_name_an_api() {
     ];
     for (path, code) in harness_code().filter(|(path, _)| !EXEMPT.iter().any(|place| path.starts_with(place))) {
         // A member of a group has metadata, which is a field and no API.
-        let code = code.replace("\"Metadata\": {", "");
+        let code = code.replace("\"Metadata\": {", "").replace("get_mut(\"Metadata\")", "");
         for spec in definitions::bundled().messages().filter(|spec| spec.api_key.is_some()) {
             for name in [spec.api_name(), &*spec.name] {
                 assert!(!code.contains(&format!("\"{name}\"")), "{path}: facts about {name} belong in apis.toml");

@@ -1006,7 +1006,8 @@ fn every_id_is_recorded() {
     // Cases without a file are derived from the definitions.
     let of_files_in =
         |heads: &mut dyn Iterator<Item = &Head>| heads.filter(|head| head.file.ends_with(".json")).count();
-    let exchanges = of_files_in(&mut Cases::shared().brokers.iter().map(|case| &case.head));
+    let cells = Cases::shared().brokers.iter().filter(|case| case.head.file == case.head.api).count();
+    let exchanges = cells + of_files_in(&mut Cases::shared().brokers.iter().map(|case| &case.head));
     let clients = of_files_in(&mut Cases::shared().clients.iter().map(|case| &case.head));
     let catalogue = Cases::shared().catalogue();
     let anomalies = catalogue.iter().filter(|case| case.id.starts_with("broker/stress/")).count();

@@ -18,6 +18,10 @@ fn outcome_among(cases: &Cases, replies: Json, id: &str) -> Outcome {
 fn outcome_with(cases: &Cases, script: Json, id: &str) -> Outcome {
     let script = serde_json::from_value(script).unwrap();
     let (address, _) = fake_broker::play(0, None, script).unwrap();
+    outcome_at(cases, address, id)
+}
+
+fn outcome_at(cases: &Cases, address: std::net::SocketAddr, id: &str) -> Outcome {
     let settings = Settings { seed: 1, consents: [Consent::Describe, Consent::Writes].into(), level: Level::Should };
     let broker = LiveBroker::connect(Target::new(vec![address], "model@1"), definitions::bundled(), settings).unwrap();
     let mut checks =
@@ -206,4 +210,27 @@ fn a_second_transaction_needs_this_node_as_its_coordinator_too() {
     };
     assert_eq!(outcome(json!([here, elsewhere(json!(2))]), id).verdict, Verdict::Pass);
     assert_eq!(outcome(json!([here, elsewhere(json!(null))]), id).verdict, Verdict::NotRun);
+}
+
+#[test]
+fn a_step_with_its_own_level_breaks_no_must() {
+    let refusal = json!([{ "api": "DeleteGroups", "value": { "Results": [{ "ErrorCode": 68 }] }, "unasked": true }]);
+    let levels =
+        [json!([]), refusal].map(|replies| outcome(replies, "delete-groups/v1/states-group-with-only-offsets").level);
+    assert_eq!(levels, [Level::Must, Level::Should]);
+}
+
+/// What a case reports that it got from a broker with this fault.
+fn values_with_fault(name: &str, id: &str) -> Json {
+    let fault = fake_broker::FAULTS.iter().find(|fault| fault.name == name);
+    let (address, _) = fake_broker::start(0, fault).unwrap();
+    outcome_at(Cases::shared(), address, id).got.unwrap()["values"].take()
+}
+
+#[test]
+fn evidence_has_only_what_the_broker_sent() {
+    let got = values_with_fault("last-lz4-record-lost", "produce/v9/lz4-is-read-back");
+    assert_eq!(got["Responses[0].Partitions[0].Records[].Records[].Offset"], json!([0, 1]));
+    let got = values_with_fault("id-of-the-name", "create-topics/v7/topic-id-is-that-of-metadata");
+    assert!(got.to_string().contains("01010101-0101"), "{got}");
 }

@@ -43,6 +43,8 @@ struct State {
     fixed: BTreeMap<i16, Json>,
     /// Whether DescribeTopicPartitions and ShareFetch have null for an empty list.
     has_nulls: bool,
+    /// How often a new config of the node is still described with its default value, as while Apache Kafka applies it.
+    torn_reads: usize,
 }
 
 struct Stranger {
@@ -253,7 +255,7 @@ fn metadata(state: &mut State, body: &Json, version: ApiVersion) -> Json {
     json!({ "Brokers": [broker], "ClusterId": "stranger", "Topics": topics })
 }
 
-fn describe(state: &State, resource: &Json) -> Json {
+fn describe(state: &mut State, resource: &Json) -> Json {
     let (kind, name) = (resource["ResourceType"].as_i64().unwrap(), text(resource, "ResourceName"));
     let own = if kind == TOPIC { state.topics.get(&name) } else { state.configs.get(&(kind, name.clone())) };
     let source = if kind == TOPIC {
@@ -270,6 +272,10 @@ fn describe(state: &State, resource: &Json) -> Json {
         .collect();
     if name == NODE && !own.is_some_and(|own| own.contains_key(UNSET)) {
         configs.push(json!({ "Name": UNSET, "Value": "9", "ConfigSource": 5 }));
+    }
+    if name == NODE && own.is_some_and(|own| own.contains_key(UNSET)) && state.torn_reads > 0 {
+        state.torn_reads -= 1;
+        configs[0]["Value"] = "9".into();
     }
     let error = match kind {
         TOPIC if own.is_none() => 3,
@@ -517,6 +523,59 @@ fn a_restore_that_fails_is_reported_and_repeated_by_the_next_run() {
         said(&stranger, folder.path(), &consent);
         assert_eq!(*stranger.state(), plain());
     }
+}
+
+/// Runs a case that sets a config and has a `finally` step to delete it. Returns the verdict.
+fn set_config(stranger: &Stranger, resource: (i8, &str), mut case: Json, options: &[&str]) -> Verdict {
+    let alter = |operation: i8, value: Option<&str>| {
+        let configs = json!([{ "Name": UNSET, "ConfigOperation": operation, "Value": value }]);
+        json!({ "Resources": [{ "ResourceType": resource.0, "ResourceName": resource.1, "Configs": configs }] })
+    };
+    let rest = json!({
+        "id": "own", "versions": "1", "level": "should", "cite": ["KIP-339"], "requires": "The broker accepts the config.",
+        "steps": [{ "send": alter(0, Some("7")), "expect": 0 }], "finally": [{ "send": alter(1, None) }],
+    });
+    case.as_object_mut().unwrap().extend(rest.as_object().unwrap().clone());
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder.path().join("broker")).unwrap();
+    let file = json!({ "api": "IncrementalAlterConfigs", "cases": [case] });
+    std::fs::write(folder.path().join("broker/own.json"), file.to_string()).unwrap();
+    let mut run = certify(stranger, folder.path(), "broker/incremental-alter-configs/v1/own", options);
+    run.arg("--vectors").arg(folder.path()).output().unwrap();
+    let rows = std::fs::read_to_string(folder.path().join("report/results.jsonl")).unwrap();
+    let verdict = |row: &str| serde_json::from_value(serde_json::from_str::<Json>(row).ok()?["verdict"].take()).ok();
+    rows.lines().find_map(verdict).unwrap()
+}
+
+#[test]
+fn a_config_that_the_broker_is_still_applying_is_not_taken_for_the_owners() {
+    let stranger = Stranger::start(State { torn_reads: 3, ..plain() });
+    let verdict = set_config(&stranger, (4, NODE), json!({ "consent": "broker-writes" }), &["--allow-broker-writes"]);
+    assert_eq!((verdict, &*stranger.state()), (Verdict::Pass, &plain()));
+}
+
+#[test]
+fn the_config_of_a_scratch_group_is_deleted() {
+    let stranger = Stranger::start(plain());
+    let verdict = set_config(&stranger, (32, "$prefix-group"), json!({ "consent": "writes" }), &["--allow-writes"]);
+    assert_eq!((verdict, &*stranger.state()), (Verdict::Pass, &plain()));
+}
+
+#[test]
+fn a_disruptive_case_needs_its_own_option() {
+    let stranger = Stranger::start(plain());
+    let run = |last| {
+        let case = json!({ "consent": "broker-writes", "disruptive": true });
+        set_config(&stranger, (4, NODE), case, &["--allow-writes", "--allow-broker-writes", last])
+    };
+    assert_eq!(["--allow-hostile", "--allow-any-writes"].map(run), [Verdict::NotRun, Verdict::Pass]);
+    assert_eq!(*stranger.state(), plain());
+    // A program that uses the library cannot give that option.
+    let mut cases = broker_cases();
+    cases.retain(|case| case.head.slug == "keys-node-log-retention-ms");
+    let details =
+        Vec::from_iter(judge(&stranger, &cases, &Consent::ALL).into_iter().filter_map(|outcome| outcome.detail));
+    assert_eq!(details, ["requires --allow-any-writes"; 2]);
 }
 
 #[test]

@@ -1,13 +1,15 @@
 //! Builds the request of a step. The run sends it, and the judge needs it again to read the response.
 
 use codec::{ApiVersion, FieldSpec, MessageKind, MessageSpec, Protocol, VersionRange};
-use serde_json::Value as Json;
+use serde::Deserialize as _;
+use serde_json::{Value as Json, json};
 
 use super::Judge;
 use crate::brokers::message::{Body, Request};
 use crate::brokers::settings::{Unmet, fit, place_on};
 use crate::brokers::{Send, Step, StepVersion, negotiation};
 use crate::case::expect::{Expect, map};
+use crate::driver::group;
 
 /// The placeholder for a login token in reports.
 const TOKEN_SHOWN: &[u8] = b"********";
@@ -112,9 +114,16 @@ impl Judge<'_> {
     }
 }
 
-/// Encodes the record batches in a request body as bytes.
-pub fn packed(protocol: &Protocol, api: &str, body: Json) -> Result<Json, String> {
+/// Encodes the record batches and the subscriptions in a request body as bytes.
+pub fn packed(protocol: &Protocol, api: &str, mut body: Json) -> Result<Json, String> {
     let request = protocol.api(api, MessageKind::Request).ok_or_else(|| format!("no definition of {api}"))?;
+    let protocols = body.get_mut("Protocols").and_then(Json::as_array_mut).into_iter().flatten();
+    for metadata in protocols.filter_map(|protocol| protocol.get_mut("Metadata")) {
+        if let Some(topics) = metadata.get("subscription") {
+            let topics = Vec::deserialize(topics).map_err(|_| "a subscription is an array of topic names")?;
+            *metadata = json!({ "hex": codec::hex(&group::subscription(topics)) });
+        }
+    }
     records::packed(request, body)
 }
 

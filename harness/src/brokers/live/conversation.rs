@@ -9,9 +9,7 @@ use codec::{ApiVersion, NodeRef};
 use sha2::{Digest, Sha256};
 
 use super::journal::Change;
-use super::own_request::{
-    API_VERSIONS, CREATE_TOPICS, DELETE_TOPICS, FETCH, FIND_COORDINATOR, JOIN_GROUP, LEAVE_GROUP, METADATA, PRODUCE,
-};
+use super::own_request::{CREATE_TOPICS, DELETE_TOPICS, FETCH, LEAVE_GROUP, PRODUCE};
 use super::owner_configs::altered;
 use super::patience::{Patience, Pending, Wait};
 use super::retry::{THROTTLED, Transient, is_retriable, throttle_of};
@@ -23,7 +21,7 @@ use crate::brokers::judge::{Deviation, Judge, codes, is_due, packed};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::mismatch::has_error;
 use crate::brokers::transcript::{FailedRequest, Presence, Received, RoundTrip, Stopped, Transcript, Variables, Why};
-use crate::brokers::{Case, Consent, Coordinated, Listener, Send, Step, StepVersion, Token, Wrongly, negotiation};
+use crate::brokers::{Case, Consent, Listener, Send, Step, StepVersion, Token, Wrongly, negotiation};
 use crate::case::expect::Expect;
 use crate::driver::cluster::Health;
 use crate::driver::consent::AddedGroups;
@@ -130,7 +128,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         self.judge(&self.broker.secrets.borrow()).request(index, step).ok()
     }
 
-    fn negotiated(&self, step: &Step, named: ApiVersion) -> ApiVersion {
+    pub(super) fn negotiated(&self, step: &Step, named: ApiVersion) -> ApiVersion {
         negotiation::version(self.broker.protocol, &self.broker.facts, self.case, step, named)
     }
 
@@ -144,76 +142,15 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         self.transcript.stopped = Some(Stopped::Unasked(verdict, why.into()));
     }
 
-    /// Returns the verdict and reason if the case cannot run on this broker.
-    pub fn obstacle(&self) -> Option<(Verdict, String)> {
-        let (case, broker) = (self.case, self.broker);
-        if let Some(what) = broker
-            .api_versions_fault
-            .as_ref()
-            .filter(|_| case.head.api != API_VERSIONS || self.version != ApiVersion(0))
-        {
-            return Some((Verdict::NotRun, format!("the broker's supported versions are unknown: {what}")));
-        }
-        let advertised = broker.advertised(&case.head.api);
-        let has = advertised.contains(self.version);
-        if case.unadvertised && has {
-            let why = format!("the case tests unadvertised versions, but {} {advertised} is advertised", case.head.api);
-            return Some((Verdict::Unsupported, why));
-        }
-        if !case.unadvertised && !has {
-            let why = match advertised.is_none() {
-                true => format!("the broker does not advertise {}", case.head.api),
-                false => format!("the broker advertises {} {advertised}", case.head.api),
-            };
-            return Some((Verdict::Unsupported, why));
-        }
-        let has = |step: &Step| match step.version {
-            StepVersion::Case => true,
-            StepVersion::Max => {
-                broker.highest(&step.api).is_some_and(|version| negotiation::fits(broker.protocol, case, step, version))
-            }
-            StepVersion::Exact(named) => {
-                case.unadvertised || broker.advertised(&step.api).contains(self.negotiated(step, named))
-            }
-        };
-        // Topics with the case's prefix may stay, like its scratch topic. Other names could disturb later cases.
-        let may_stay = |name: &String| name.starts_with(&self.transcript.variables.prefix);
-        let is_handled = |names: Vec<String>| broker.highest(DELETE_TOPICS).is_some() || names.iter().all(may_stay);
-        let cleanup = self.final_steps().filter(|step| !self.topics_deleted_by(step).is_some_and(is_handled));
-        let steps = case.steps.iter().chain(cleanup).find(|step| !has(step)).map(|step| &*step.api);
-        let wants_node = self.case.uses("$node") || self.case.uses("$other_node");
-        let own = [
-            (METADATA, wants_node),
-            (CREATE_TOPICS, case.topic.is_some() && (case.cluster.is_some() || broker.highest(METADATA).is_none())),
-            (PRODUCE, !case.records.is_empty()),
-            (JOIN_GROUP, case.coordinated.member),
-            (FIND_COORDINATOR, case.coordinated != Coordinated::default()),
-        ];
-        let own = own.into_iter().find(|&(api, wanted)| wanted && broker.highest(api).is_none()).map(|(api, _)| api);
-        if let Some(api) = steps.or(own) {
-            let why = format!("the case needs {api} (advertised versions: {})", broker.advertised(api));
-            return Some((Verdict::Unsupported, why));
-        }
-        if let Some(lack) = self.lack_of_cluster() {
-            return Some(lack);
-        }
-        if let Some(option) = case.lacking(&broker.settings.consents).first() {
-            return Some((Verdict::NotRun, format!("requires {option}")));
-        }
-        let no_login = || case.tokens().find_map(|token| broker.login_for(token).err());
-        let no_guest = || case.guest.and_then(|_| broker.way_for_guest().err());
-        broker.way_for(case).err().or_else(no_login).or_else(no_guest)
-    }
-
     /// The steps of `finally`. On a broker without LeaveGroup, members end with their sessions.
-    fn final_steps(&self) -> impl Iterator<Item = &Step> {
+    pub(super) fn final_steps(&self) -> impl Iterator<Item = &Step> {
         let can_leave = self.broker.highest(LEAVE_GROUP).is_some();
         self.case.finally.iter().filter(move |step| can_leave || step.api != LEAVE_GROUP)
     }
 
     /// The topics that a cleanup step names. Any version of DeleteTopics can delete them, so the step's own version must
     /// not make the case `unsupported`.
-    fn topics_deleted_by(&self, step: &Step) -> Option<Vec<String>> {
+    pub(super) fn topics_deleted_by(&self, step: &Step) -> Option<Vec<String>> {
         let (DELETE_TOPICS, Send::Value(body)) = (&*step.api, &step.send) else { return None };
         serde_json::from_value(self.transcript.variables.value(&body["TopicNames"])).ok()
     }
@@ -659,7 +596,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 continue;
             }
             // On an external broker, `set_back` restores exactly what the case changed.
-            if self.broker.is_external() && matches!(&step.send, Send::Value(body) if altered(body).next().is_some()) {
+            if self.alters_external_broker()
+                && matches!(&step.send, Send::Value(body) if altered(body).next().is_some())
+            {
                 continue;
             }
             let version = match step.version {

@@ -47,15 +47,15 @@ impl LiveBroker<'_> {
         joined
     }
 
-    /// Finds a group id or a transactional id that starts with `prefix` and that this broker coordinates.
-    fn coordinated(&self, prefix: &str, route: fn(String) -> Route) -> Result<String, FailedRequest> {
+    /// Finds a group id or a transactional id with this start and end, which this broker coordinates.
+    fn coordinated(&self, prefix: &str, end: &str, route: fn(String) -> Route) -> Result<String, FailedRequest> {
         const TRIES: usize = 32;
         let (own, is_group) = (self.nodes()?.own, matches!(route(String::new()), Route::Group(_)));
         let has_waited = self.quirks.no_coordinator.borrow().contains(&is_group);
         let deadline = Instant::now() + if has_waited { Duration::ZERO } else { COORDINATOR };
         // The broker may still be creating the coordinator's internal topic.
         let is_missing = |error: &Error| error.code() == Some(ErrorCode::COORDINATOR_NOT_AVAILABLE);
-        for name in (0..TRIES).map(|number| format!("{prefix}-{number}")) {
+        for name in (0..TRIES).map(|number| format!("{prefix}-{number}{end}")) {
             let coordinator = self.own(|broker| {
                 let found = retrying(deadline, is_missing, || admin::coordinator(broker, &route(name.clone())));
                 found.inspect_err(|error| {
@@ -70,7 +70,7 @@ impl LiveBroker<'_> {
     }
 
     fn join(&self, prefix: &str) -> Result<Member, FailedRequest> {
-        let mut member = Member::new(&self.coordinated(prefix, Route::Group)?, Vec::new());
+        let mut member = Member::new(&self.coordinated(prefix, "", Route::Group)?, Vec::new());
         // Some brokers make a group wait for most of the session timeout.
         let mut session = json!({ "SessionTimeoutMs": 15_000 });
         fit(JOIN_GROUP, &mut session, &self.limits([JOIN_GROUP].into_iter()), &|_| false).map_err(unsent)?;
@@ -100,6 +100,7 @@ impl CaseRun<'_, '_> {
     pub(super) fn coordinate(&mut self) -> Result<(), FailedRequest> {
         let Coordinated { group, member, transaction } = self.case.coordinated;
         let prefix = self.transcript.variables.prefix.clone();
+        let end = &self.case.names_end;
         let mut given = Vec::new();
         if self.case.guest.is_some() {
             given.extend(self.broker.target.access.guest().map(|guest| (GUEST, guest.user.clone().into())));
@@ -108,12 +109,12 @@ impl CaseRun<'_, '_> {
             let Member { group, id, generation, .. } = self.broker.member(&format!("{prefix}-members"))?;
             given.extend([(GROUP, group.into()), (MEMBER, id.into()), (GENERATION, generation.into())]);
         } else if group {
-            given.push((GROUP, self.broker.coordinated(&format!("{prefix}-group"), Route::Group)?.into()));
+            given.push((GROUP, self.broker.coordinated(&format!("{prefix}-group"), end, Route::Group)?.into()));
         }
         if transaction {
             given.push((
                 TRANSACTION,
-                self.broker.coordinated(&format!("{prefix}-transaction"), Route::Transaction)?.into(),
+                self.broker.coordinated(&format!("{prefix}-transaction"), end, Route::Transaction)?.into(),
             ));
         }
         for (name, route) in
@@ -121,7 +122,7 @@ impl CaseRun<'_, '_> {
         {
             if self.case.examples.contains_key(name) && self.case.uses(&format!("${name}")) {
                 let start = format!("{prefix}-{}", name.replace('_', "-"));
-                given.push((name, self.broker.coordinated(&start, route)?.into()));
+                given.push((name, self.broker.coordinated(&start, end, route)?.into()));
             }
         }
         self.transcript.variables.kept.extend(given.into_iter().map(|(name, value)| (name.to_owned(), value)));

@@ -50,6 +50,18 @@ fn named(resource: &Json) -> impl Iterator<Item = (&str, &Json)> {
     configs.filter_map(|config| Some((config["Name"].as_str()?, config)))
 }
 
+/// Whether a condition holds now and for this long.
+fn lasts(time: Duration, holds: impl Fn() -> bool) -> bool {
+    let deadline = Instant::now() + time;
+    while holds() {
+        if Instant::now() >= deadline {
+            return true;
+        }
+        sleep(Duration::from_millis(5));
+    }
+    false
+}
+
 impl LiveBroker<'_> {
     /// Returns the changes that `requests` can make, and writes them to the journal. On error, none may be sent.
     pub(super) fn prepare_changes(&self, requests: &[Request]) -> anyhow::Result<Vec<Change>> {
@@ -136,23 +148,14 @@ impl LiveBroker<'_> {
     pub(super) fn set_back(&self, changes: &[Change]) -> Vec<Change> {
         let (mut left, mut unconfirmed) = (Vec::new(), Vec::new());
         for change in changes {
-            // The owner has set another value since.
-            let is_foreign =
-                |value: &Option<String>| *value != change.before && !change.may_have_written(value.as_deref());
-            if self.own_value(change).is_ok_and(|now| now.as_ref().is_some_and(is_foreign)) {
+            if self.has_value_of_owner(change) {
                 continue;
             }
             // Send configs one by one, because one rejected config fails its whole resource.
             let resource = (change.kind.try_into().unwrap_or(-1), &*change.resource);
             let is_accepted =
                 self.own(|broker| admin::set_config(broker, resource, &change.name, change.before.as_deref())).is_ok();
-            let deadline = Instant::now() + if is_accepted { VISIBLE } else { Duration::ZERO };
-            let remains = loop {
-                match self.remains(change) {
-                    true if Instant::now() < deadline => sleep(Duration::from_millis(5)),
-                    remains => break remains,
-                }
-            };
+            let remains = lasts(if is_accepted { VISIBLE } else { Duration::ZERO }, || self.remains(change));
             left.extend(remains.then(|| change.clone()));
             unconfirmed.extend((remains || !is_accepted).then(|| change.clone()));
         }
@@ -164,6 +167,13 @@ impl LiveBroker<'_> {
             let _ = journal.write(&[]);
         }
         left
+    }
+
+    /// Whether the owner has set another value since. That has to last: while Apache Kafka applies our change, it shows
+    /// the new source with the old value.
+    fn has_value_of_owner(&self, change: &Change) -> bool {
+        let is_foreign = |value: Option<String>| value != change.before && !change.may_have_written(value.as_deref());
+        lasts(VISIBLE, || self.own_value(change).is_ok_and(|now| now.is_some_and(is_foreign)))
     }
 
     /// Whether a change is in force, or may be because the broker does not say.

@@ -64,7 +64,9 @@ impl LiveBroker<'_> {
             let Received::Frame(frame) = connection.receive(ANSWER) else { return None };
             let mut more = read(&frame)?;
             self.quirks.throttles.update(|count| count + u64::from(more.throttle_time_ms > 0));
-            all.append(records(&mut more).filter(|more| !more.is_empty())?);
+            // A response that gets no further would show as duplicates, which the broker does not have.
+            let more = records(&mut more).filter(|more| behind(more) > behind(all))?;
+            all.append(more);
             if behind(all) >= Some(end) {
                 break;
             }

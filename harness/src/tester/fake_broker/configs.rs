@@ -51,6 +51,8 @@ pub(super) const CONFIGS: &[Fault] = faults! {
             => "incremental-alter-configs/append-one-element", Asked(|asked| each!(asked.resources.configs, |one| if one.config_operation == 2 { one.config_operation = 0 }));
         "bad-value-hangs-up": "a bad value closes the connection", ["redpanda-data/console#2026"]
             => "incremental-alter-configs/bad-value-is-an-error", Bytes(|bytes| hang_up_on(ErrorCode::INVALID_CONFIG, bytes));
+        "segment-ms-ignored": "a new segment.ms is accepted but not stored", ["redpanda-data/redpanda#8525"]
+            => "incremental-alter-configs/keys-topic-segment-ms", Asked(|asked| each!(asked.resources, |one| one.configs.retain(|config| config.name != "segment.ms")));
         "no-group-configs": "group configs are accepted but not stored", []
             => "incremental-alter-configs/group-set-and-described", Asked(|asked| asked.validate_only |= asked.resources.iter().any(|resource| resource.resource_type == 32));
     }

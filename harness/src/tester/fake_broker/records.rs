@@ -76,6 +76,13 @@ pub(super) const LOGS: &[Fault] = faults! {
             });
         "session-never-waits": "an incremental fetch that names no topic is answered at once", ["redpanda-data/redpanda#1123"]
             => "fetch/session-waits-for-data", Asked(|asked| if asked.topics.is_empty() { asked.max_wait_ms = 0 });
+        "first-partition-hogs": "a full fetch response always has the records of the first partition", ["redpanda-data/redpanda#2949"]
+            => "fetch/turns-of-2-partitions-in-a-session", Instead(|model, call, asked| {
+                let mut answer = asked.answer(model, call);
+                let later = answer.responses.iter_mut().flat_map(|topic| &mut topic.partitions).skip(1);
+                later.filter(|_| asked.max_bytes == 1).for_each(|one| one.records = Some(Vec::new()));
+                answer
+            });
         "gaps-closed": "the records of a compacted batch are numbered without gaps", ["kroxylicious/kroxylicious#841"]
             => "fetch/gap-in-a-compacted-topic", Answer(|answer| batches(answer, |batch| {
                 (batch.base_offset..).zip(&mut batch.records).for_each(|(offset, record)| record.offset = offset);

@@ -1,0 +1,74 @@
+//! Decides whether a case can run on a broker: by its versions, its nodes, its listeners and its owner's consent.
+
+use codec::ApiVersion;
+
+use super::conversation::CaseRun;
+use super::own_request::{API_VERSIONS, CREATE_TOPICS, DELETE_TOPICS, FIND_COORDINATOR, JOIN_GROUP, METADATA, PRODUCE};
+use crate::brokers::{ANY_WRITES, Coordinated, Step, StepVersion, negotiation};
+use crate::rows::Verdict;
+
+impl CaseRun<'_, '_> {
+    /// Returns the verdict and reason if the case cannot run on this broker.
+    pub fn obstacle(&self) -> Option<(Verdict, String)> {
+        let (case, broker) = (self.case, self.broker);
+        if let Some(what) = broker
+            .api_versions_fault
+            .as_ref()
+            .filter(|_| case.head.api != API_VERSIONS || self.version != ApiVersion(0))
+        {
+            return Some((Verdict::NotRun, format!("the broker's supported versions are unknown: {what}")));
+        }
+        let advertised = broker.advertised(&case.head.api);
+        let has = advertised.contains(self.version);
+        if case.unadvertised && has {
+            let why = format!("the case tests unadvertised versions, but {} {advertised} is advertised", case.head.api);
+            return Some((Verdict::Unsupported, why));
+        }
+        if !case.unadvertised && !has {
+            let why = match advertised.is_none() {
+                true => format!("the broker does not advertise {}", case.head.api),
+                false => format!("the broker advertises {} {advertised}", case.head.api),
+            };
+            return Some((Verdict::Unsupported, why));
+        }
+        let has = |step: &Step| match step.version {
+            StepVersion::Case => true,
+            StepVersion::Max => {
+                broker.highest(&step.api).is_some_and(|version| negotiation::fits(broker.protocol, case, step, version))
+            }
+            StepVersion::Exact(named) => {
+                case.unadvertised || broker.advertised(&step.api).contains(self.negotiated(step, named))
+            }
+        };
+        // Topics with the case's prefix may stay, like its scratch topic. Other names could disturb later cases.
+        let may_stay = |name: &String| name.starts_with(&self.transcript.variables.prefix);
+        let is_handled = |names: Vec<String>| broker.highest(DELETE_TOPICS).is_some() || names.iter().all(may_stay);
+        let cleanup = self.final_steps().filter(|step| !self.topics_deleted_by(step).is_some_and(is_handled));
+        let steps = case.steps.iter().chain(cleanup).find(|step| !has(step)).map(|step| &*step.api);
+        let wants_node = self.case.uses("$node") || self.case.uses("$other_node");
+        let own = [
+            (METADATA, wants_node),
+            (CREATE_TOPICS, case.topic.is_some() && (case.cluster.is_some() || broker.highest(METADATA).is_none())),
+            (PRODUCE, !case.records.is_empty()),
+            (JOIN_GROUP, case.coordinated.member),
+            (FIND_COORDINATOR, case.coordinated != Coordinated::default()),
+        ];
+        let own = own.into_iter().find(|&(api, wanted)| wanted && broker.highest(api).is_none()).map(|(api, _)| api);
+        if let Some(api) = steps.or(own) {
+            let why = format!("the case needs {api} (advertised versions: {})", broker.advertised(api));
+            return Some((Verdict::Unsupported, why));
+        }
+        if let Some(lack) = self.lack_of_cluster() {
+            return Some(lack);
+        }
+        if case.is_disruptive && !broker.may_disrupt.get() {
+            return Some((Verdict::NotRun, format!("requires {ANY_WRITES}")));
+        }
+        if let Some(option) = case.lacking(&broker.settings.consents).first() {
+            return Some((Verdict::NotRun, format!("requires {option}")));
+        }
+        let no_login = || case.tokens().find_map(|token| broker.login_for(token).err());
+        let no_guest = || case.guest.and_then(|_| broker.way_for_guest().err());
+        broker.way_for(case).err().or_else(no_login).or_else(no_guest)
+    }
+}

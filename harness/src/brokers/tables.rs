@@ -1,0 +1,94 @@
+//! Broker cases that are derived from complete lists: every config key, every right, every state of a coordinator.
+//!
+//! A table is a function that returns its cells. Each cell becomes an ordinary case, in the format of `vectors/broker/`.
+//! docs/broker-tables.md lists the tables, and what they leave out.
+
+mod acl_sets;
+mod cell;
+mod fences;
+mod group_states;
+mod histories;
+mod items;
+mod keys;
+mod levels;
+mod limits;
+mod listings;
+mod names;
+mod owners;
+mod queues;
+mod refusals;
+mod requests;
+mod rights;
+mod serving;
+mod step;
+mod transaction_states;
+
+use std::collections::BTreeMap;
+
+use serde_json::Value as Json;
+
+use self::cell::Cell;
+pub(crate) use self::step::apis;
+
+const TABLES: [fn() -> Vec<Cell>; 16] = [
+    keys::cells,
+    levels::cells,
+    rights::cells,
+    acl_sets::cells,
+    limits::cells,
+    names::cells,
+    items::cells,
+    group_states::cells,
+    transaction_states::cells,
+    owners::cells,
+    fences::cells,
+    queues::cells,
+    refusals::cells,
+    serving::cells,
+    listings::cells,
+    histories::cells,
+];
+
+/// Returns the cells whose ids `select` takes. Each API has one case file, as a pair of its name and the contents.
+pub(crate) fn files<'t>(select: impl Fn(&str) -> bool) -> Vec<(&'t str, &'t str)> {
+    let mut by_api: BTreeMap<&str, Vec<Json>> = BTreeMap::new();
+    for cell in TABLES.iter().flat_map(|table| table()).filter(|cell| select(&cell.id)) {
+        by_api.entry(cell.api).or_default().push(cell.into_case());
+    }
+    // Leaking is harmless: a command loads its cases once and uses them until it exits.
+    let file = |(api, cases)| (api, &*format!(r#"{{"api":"{api}","cases":{}}}"#, Json::Array(cases)).leak());
+    by_api.into_iter().map(file).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::all_cases::Cases;
+    use crate::brokers::{Case, Send};
+    use serde_json::Value as Json;
+
+    /// The elements of a list, in each request of a case.
+    fn sent<'c>(case: &'c Case, list: &'c str) -> impl Iterator<Item = &'c Json> {
+        let bodies =
+            case.steps.iter().filter_map(|step| if let Send::Value(body) = &step.send { Some(body) } else { None });
+        bodies.filter_map(move |body| body[list].as_array()).flatten()
+    }
+
+    #[test]
+    fn only_a_disruptive_cell_changes_what_other_clients_notice() {
+        let is_cell = |case: &&Case| case.head.file == case.head.api;
+        let mut changed = 0;
+        for case in Cases::shared().brokers.iter().filter(is_cell).filter(|case| !case.is_disruptive) {
+            for resource in sent(case, "Resources").filter(|resource| resource["ResourceType"] == 4) {
+                for config in resource["Configs"].as_array().into_iter().flatten() {
+                    assert_eq!(config["Name"], "log.index.interval.bytes", "{}", case.head.slug);
+                    changed += 1;
+                }
+            }
+            for acl in sent(case, "Creations") {
+                let name = acl["ResourceName"].as_str().unwrap();
+                assert!(name.is_empty() || name.starts_with('$'), "{}: {name}", case.head.slug);
+            }
+        }
+        assert!(changed > 0);
+    }
+}

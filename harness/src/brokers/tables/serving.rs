@@ -1,0 +1,116 @@
+//! Who is served, and when: no error waits for records, and every partition gets a turn.
+
+use codec::ErrorCode;
+use serde_json::{Value as Json, json};
+
+use super::cell::{Cell, Table};
+use super::requests::{PATIENT_MS, logs::*};
+use super::step::{Step, variable};
+
+const WAITS: Table = Table { name: "no wait", harm: None, cite: &["FetchRequest.MaxWaitMs"] };
+const TURNS: Table = Table {
+    name: "turns",
+    harm: Some("A consumer never gets the records of one partition while another has a backlog."),
+    cite: &["KIP-74", "KIP-227", "redpanda-data/redpanda#2949"],
+};
+
+pub(super) fn cells() -> Vec<Cell> {
+    let turns = [2, 3].into_iter().flat_map(|count| [in_session(count), without_session(count)]);
+    errors().into_iter().chain(turns).collect()
+}
+
+/// Each error of a partition that one node can show: alone, in a new session, and beside a partition that would wait.
+fn errors() -> Vec<Cell> {
+    let mut ahead = position(0, 2);
+    ahead["CurrentLeaderEpoch"] = 99.into();
+    let of_log = [
+        ("an offset before the start", position(0, 0), ErrorCode::OFFSET_OUT_OF_RANGE),
+        ("an offset past the end", position(0, 9), ErrorCode::OFFSET_OUT_OF_RANGE),
+        ("an unknown leader epoch", ahead, ErrorCode::UNKNOWN_LEADER_EPOCH),
+    ];
+    let patient = || fetch(2).with("MaxWaitMs", PATIENT_MS);
+    let mut requests = Vec::new();
+    for (error, wrong, code) in of_log {
+        let beside = patient().with("Topics/0/Partitions", [position(1, 0), wrong.clone()]);
+        let beside = beside.code_at("Responses[].Partitions[PartitionIndex=0].ErrorCode").gets(code);
+        let alone = patient().with("Topics/0/Partitions", [wrong]).gets(code);
+        requests.push((error, vec![alone.clone(), alone.with("SessionEpoch", 0), beside]));
+    }
+    // Beside a partition that exists, Apache Kafka lets these wait.
+    let unknown = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
+    let of_metadata = [
+        ("an unknown partition", patient().with("Topics/0/Partitions/0/Partition", 9).gets(unknown)),
+        ("an unknown topic", patient().with("Topics/0/Topic", MISSING).gets(unknown)),
+        (
+            "an unknown topic id",
+            patient().at(13).with("Topics/0/TopicId", MISSING_ID).gets(ErrorCode::UNKNOWN_TOPIC_ID),
+        ),
+        ("a user without rights", patient().by_guest().gets(ErrorCode::TOPIC_AUTHORIZATION_FAILED)),
+    ];
+    requests.extend(of_metadata.map(|(error, alone)| (error, vec![alone.clone(), alone.with("SessionEpoch", 0)])));
+    let in_session =
+        |epoch: i32| patient().with("SessionId", "$session").with("SessionEpoch", epoch).code_at("ErrorCode");
+    let opens = opens_session(fetch(1));
+    let closes = in_session(-1).with("MaxWaitMs", 0);
+    requests.extend([
+        (
+            "a wrong session epoch",
+            vec![opens.clone(), in_session(9).gets(ErrorCode::INVALID_FETCH_SESSION_EPOCH), closes.clone()],
+        ),
+        ("a closed session", vec![opens, closes, in_session(1).gets(ErrorCode::FETCH_SESSION_ID_NOT_FOUND)]),
+    ]);
+    let cell = |(error, steps): (&str, Vec<Step>)| {
+        WAITS
+            .cell(
+                &steps[0],
+                &format!("for {error}"),
+                format!("A broker reports {error} at once, however long the fetch may wait."),
+            )
+            .after(grow_to(2))
+            .after([produce(0, batch(&["a", "b"])), delete_records(1)])
+            .then(steps)
+    };
+    requests.into_iter().map(cell).collect()
+}
+
+/// A broker may decline to open a session.
+fn opens_session(fetch: Step) -> Step {
+    fetch.with("SessionEpoch", 0).shows("SessionId", json!({ "not": 0 })).keeps("$session", "SessionId").needed()
+}
+
+/// A fetch of these partitions, whose response has room for one batch.
+fn narrow(partitions: impl Iterator<Item = i32>) -> Step {
+    let positions: Json = partitions.map(|partition| position(partition, 0)).collect();
+    fetch(0).with("Topics/0/Partitions", positions).with("MaxBytes", 1).code_at("ErrorCode")
+}
+
+/// Starts a cell in which each partition has a record with its number.
+fn turns(name: &str, count: i32, requires: &str) -> Cell {
+    let writes = (0..count).map(|partition| produce(partition, batch(&[&partition.to_string()])));
+    TURNS.cell(&fetch(0), &format!("of {count} partitions {name}"), requires).after(grow_to(count)).after(writes)
+}
+
+fn in_session(count: i32) -> Cell {
+    // A broker that ignores the limit starves nobody.
+    let opens = opens_session(narrow(0..count)).shows(VALUES, json!({ "not": "" }));
+    let mut cell =
+        turns("in a session", count, "In a fetch session with room for one batch, the partitions take turns.")
+            .then([opens]);
+    let next =
+        |epoch: i32| narrow(0..0).with("Topics", json!([])).with("SessionId", "$session").with("SessionEpoch", epoch);
+    let mut served = vec![String::new()];
+    for epoch in 1..=count {
+        let partition = variable("served", served.len());
+        cell = cell.then([next(epoch).shows(VALUES, json!({ "not": { "one_of": served } })).keeps(&partition, VALUES)]);
+        served.push(partition);
+    }
+    cell.then([next(-1).with("MaxWaitMs", 0).whatever()])
+}
+
+/// Without a session, the client gives the turns.
+fn without_session(count: i32) -> Cell {
+    let led_by =
+        |first: i32| narrow((first..count).chain(0..first)).shows(VALUES, json!({ "includes": [first.to_string()] }));
+    turns("without a session", count, "A fetch with room for one batch serves the partition that it names first.")
+        .then((0..count).map(led_by))
+}

@@ -10,7 +10,7 @@ import time
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../proof"))
 import offsets
-from wire import Connection, crc32c
+from wire import Connection, crc32c, text
 
 program, fault = sys.argv[1:]
 
@@ -24,15 +24,22 @@ def describe(version, kind, name, keys="ffffffff", more="00"):
     return ask(32, version, f"00000001 {kind:02x} {len(name):04x} {name.encode().hex()} {keys} {more}")
 
 
+def configure(key, value):
+    """Sets a config of the topic "t", and checks that the broker describes it."""
+    assert error(ask(44, 0, f"00000001 02 000174 00000001 {text(key)} 00 {text(value)} 00")) == 0
+    assert text(key) + text(value) in describe(1, 2, "t").hex()
+
+
 def produce(*args, **options):
     """The partition's error code."""
     return write(*args, **options)[0]
 
 
-def write(version, attributes=0, count=1, producer=-1, epoch=-1, sequence=-1, records="0e0000000102 76 00", acks=-1):
+def write(version, attributes=0, count=1, producer=-1, epoch=-1, sequence=-1, records="0e0000000102 76 00", acks=-1, timestamp=0):
     """Writes a batch to the topic "t", by default one record "v". Returns the partition's error code, and the
     offset."""
-    tail = struct.pack(">hiqqqhii", attributes, count - 1, 0, 0, producer, epoch, sequence, count) + bytes.fromhex(records)
+    tail = struct.pack(">hiqqqhii", attributes, count - 1, timestamp, timestamp, producer, epoch, sequence, count)
+    tail += bytes.fromhex(records)
     batch = struct.pack(">qiibI", 0, 9 + len(tail), -1, 2, crc32c(tail)) + tail
     answer = ask(0, version, f"ffff {acks & 0xFFFF:04x} 00001388 00000001 000174 00000001 00000000 {len(batch):08x} {batch.hex()}")
     # After the count of topics, the topic, the count of partitions and the partition's number.
@@ -119,6 +126,19 @@ try:
         print("Produce with Acks 0: answered with error", produce(8, acks=0))
     elif fault == "old-zstd":
         print("Produce version 6 with zstd: error", produce(6, attributes=4, records="28b52ffd2008410000 0e0000000102 76 00"))
+    elif fault == "timestamp-limits":
+        for side in ("before", "after"):
+            configure(f"message.timestamp.{side}.max.ms", "3600000")
+        errors = produce(8, timestamp=1000), produce(8, timestamp=4_102_444_800_000)
+        print("Produce of records from 1970 and 2100 with limits of one hour: errors", *errors)
+    elif fault == "compression":
+        configure("compression.type", "gzip")
+        assert produce(8) == 0
+        answer = ask(1, 4, "ffffffff 00000064 00000000 00100000 00 00000001 000174 00000001 00000000 0000000000000000 00100000")
+        # The batch follows the partition's offsets, the count of aborted transactions and the size of the records.
+        magic, attributes = struct.unpack_from(">16xb4xh", answer, 45)
+        assert magic == 2
+        print("Fetch from a topic with compression.type=gzip: codec", attributes & 7)
     elif fault == "wrong-count":
         print("Produce of one record that is counted as 2: error", produce(8, count=2))
     elif fault == "old-epoch":

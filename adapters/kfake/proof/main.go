@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"log"
 	"math/rand"
@@ -131,6 +130,28 @@ func main() {
 		describedMember()
 	case "absent-group":
 		absentGroup()
+	case "offset-rights":
+		offsetsWithoutTopicRights()
+	case "group-config-rights":
+		groupConfigWithoutRights()
+	case "transaction-rights":
+		transactionWithoutRights()
+	case "matching-acls":
+		matchingACLs()
+	case "commit-after-release":
+		commitAfterRelease()
+	case "omitted-partitions":
+		omittedPartitions()
+	case "starved-partition":
+		starvedPartition()
+	case "delivery-limit":
+		deliveryLimit()
+	case "lock-duration":
+		lockDuration()
+	case "start-by-duration":
+		startByDuration()
+	case "deleted-share-record":
+		deletedShareRecord()
 	case "null-records":
 		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), client)
 		check(err)
@@ -226,16 +247,11 @@ var record = []byte{14, 0, 0, 0, 1, 2, 'v', 0}
 
 // Writes a batch of one record to partition 0, and returns the partition's response.
 func produce(topic string, version, attributes int16, records []byte) kmsg.ProduceResponseTopicPartition {
-	batch := kmsg.RecordBatch{
-		Length: int32(49 + len(records)), Magic: 2, Attributes: attributes,
-		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: records,
-	}
-	// The checksum covers everything after it.
-	batch.CRC = int32(crc32.Checksum(batch.AppendTo(nil)[21:], crc32.MakeTable(crc32.Castagnoli)))
+	batch := seal(kmsg.RecordBatch{Attributes: attributes, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, Records: records})
 	request := kmsg.NewPtrProduceRequest()
 	request.Acks = -1
 	request.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.AppendTo(nil)}},
+		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}},
 	}}
 	answer := kmsg.NewPtrProduceResponse()
 	ask(request, version, answer)

@@ -212,12 +212,12 @@ impl CaseRun<'_, '_> {
             .map_err(|failed| if is_of_config { FailedRequest { why: Why::Config, ..failed } } else { failed })?;
         self.transcript.variables.topic_id = (id != [0; 16]).then(|| codec::uuid_text(&id));
         self.wait_for_topic()?;
-        if needs_log && self.broker.quirks.plain_log.get().is_none() {
-            let missing = self.broker.quirks.plain_log.get_or_init(|| self.broker.lacks_of_plain_log(&name));
-            if missing.keys().any(|config| !own.contains_key(config)) {
-                self.broker.delete_topics(&[name]);
-                return self.create_topic(own);
-            }
+        if needs_log
+            && let Some(missing) = self.broker.learn_plain_log(&name)
+            && missing.keys().any(|config| !own.contains_key(config))
+        {
+            self.broker.delete_topics(&[name]);
+            return self.create_topic(own);
         }
         self.gather(&name).map_err(unsent)?;
         if needs_log {

@@ -58,7 +58,7 @@ impl CaseRun<'_, '_> {
         let id = partitions.first().map(|partition| partition.topic_id).filter(|id| *id != [0; 16]);
         self.transcript.variables.topic_id = id.map(|id| codec::uuid_text(&id));
         if self.needs_log() {
-            broker.quirks.plain_log.get_or_init(|| broker.lacks_of_plain_log(&name));
+            broker.learn_plain_log(&name);
         }
         for (config, value) in
             self.topic_configs(own).iter().filter(|_| broker.highest(IncrementalAlterConfigsRequest::API).is_some())

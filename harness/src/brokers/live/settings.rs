@@ -53,15 +53,24 @@ impl LiveBroker<'_> {
         names.filter_map(|name| Some((name.clone(), self.config(name)?.parse().ok()?))).collect()
     }
 
+    /// Learns from a new topic which configs all topics for records need. Returns them the first time that it succeeds.
+    pub(super) fn learn_plain_log(&self, topic: &str) -> Option<&BTreeMap<String, String>> {
+        if self.quirks.plain_log.get().is_some() {
+            return None;
+        }
+        self.lacks_of_plain_log(topic).map(|missing| self.quirks.plain_log.get_or_init(|| missing))
+    }
+
     /// Returns the configs that a topic with the broker's defaults needs to accept and store records unchanged.
-    pub(super) fn lacks_of_plain_log(&self, topic: &str) -> BTreeMap<String, String> {
-        let configs = self.configs_of(TOPIC, topic).unwrap_or_default();
+    /// `None` if the broker does not describe the topic, which may only be late.
+    fn lacks_of_plain_log(&self, topic: &str) -> Option<BTreeMap<String, String>> {
+        let configs = self.configs_of(TOPIC, topic)?;
         let is_enough =
             |name: &str, own: &str| name == ENOUGH.0 && own.parse().is_ok_and(|bytes: i64| bytes >= ENOUGH.1);
         // The broker may reject a config that it does not list or whose value it hides.
         let differs =
             |(name, value): &(&str, &str)| configs.get(*name).is_some_and(|own| own != value && !is_enough(name, own));
-        PLAIN_LOG.into_iter().filter(differs).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+        Some(PLAIN_LOG.into_iter().filter(differs).map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
 }
 

@@ -130,21 +130,26 @@ fn of_topic(probe: &Probe) -> Cell {
     changes.into_iter().enumerate().fold(cell, add)
 }
 
-/// The topic keeps its own value while an unrelated config of the cluster and of the node comes and goes.
+/// The topic keeps its own value while an unrelated config of the cluster and of the node is set, changed and deleted.
 fn beside_changes_above(probe: &Probe) -> Cell {
     let mut cell = probe
         .cell("beside other changes", "changes to other configs of the node and the cluster")
         .after([TOPIC.offers(probe.of_topic), NODE.offers(UNRELATED), TOPIC.set(probe.of_topic, probe.on)])
         .after(probe.finds(probe.on, 0));
-    for (round, level) in [(1, CLUSTER), (3, NODE)] {
-        cell = cell
-            .after([level.set(UNRELATED, "8192"), NODE.has_from(level, UNRELATED, "8192")])
-            .then(probe.finds(probe.on, round))
-            .after([level.delete(UNRELATED), NODE.has_none_from(level, UNRELATED)])
-            .then(probe.finds(probe.on, round + 1))
-            .finally([level.delete(UNRELATED)]);
+    let changes =
+        [CLUSTER, NODE].into_iter().flat_map(|level| [Some("8192"), Some("16384"), None].map(|value| (level, value)));
+    for (round, (level, value)) in (1..).zip(changes) {
+        cell = cell.after(change(level, UNRELATED, value, NODE)).then(probe.finds(probe.on, round));
     }
-    cell.alters_broker()
+    cell.finally([NODE.delete(UNRELATED), CLUSTER.delete(UNRELATED)]).alters_broker()
+}
+
+/// Sets or deletes a config, and waits until `witness` shows that.
+fn change(level: Resource, key: &str, value: Option<&str>, witness: Resource) -> [Step; 2] {
+    match value {
+        Some(value) => [level.set(key, value), witness.has_from(level, key, value)],
+        None => [level.delete(key), witness.has_none_from(level, key)],
+    }
 }
 
 /// Sets, changes and deletes the config at each level, both while a lower level hides it and while none does.
@@ -171,11 +176,7 @@ fn inherited(probe: &Probe) -> Cell {
         values[BY_PRECEDENCE.iter().take_while(|lower| **lower != level).count()] = value;
         let in_force = values.iter().flatten().next().expect("one level always has a value");
         let key = if level == TOPIC { probe.of_topic } else { probe.of_node };
-        cell = match value {
-            Some(value) => cell.after([level.set(key, value), level.has_from(level, key, value)]),
-            None => cell.after([level.delete(key), level.has_none_from(level, key)]),
-        };
-        cell = cell.then(probe.finds(in_force, round));
+        cell = cell.after(change(level, key, value, level)).then(probe.finds(in_force, round));
     }
     cell.finally([NODE.delete(probe.of_node), CLUSTER.delete(probe.of_node)]).disruptive()
 }

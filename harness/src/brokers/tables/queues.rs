@@ -158,7 +158,8 @@ fn ends_of_locks() -> Vec<Cell> {
                 .then([acknowledge(FIRST, -1, &[]).with("Topics", json!([])), next.clone()]),
         );
         let expires = start("lock expires", &[FROM_START, ("share.record.lock.duration.ms", &lock)]);
-        cells.push(expires.then([acquires_nothing(SECOND), next.clone().after_ms(LOCK_MS)]));
+        // The wait ends before a lock of the default 30 seconds would.
+        cells.push(expires.then([acquires_nothing(SECOND), next.clone().after_ms(LOCK_MS).within_ms(10_000)]));
     }
     let release = || acknowledges(1, &[acknowledgement(0, 2, &[RELEASE])]);
     for (name, start, delivery) in [("into", 1, 2), ("past", 3, 1)] {

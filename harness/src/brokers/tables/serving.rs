@@ -84,33 +84,46 @@ fn narrow(partitions: impl Iterator<Item = i32>) -> Step {
     fetch(0).with("Topics/0/Partitions", positions).with("MaxBytes", 1).code_at("ErrorCode")
 }
 
-/// Starts a cell in which each partition has a record with its number.
-fn turns(name: &str, count: i32, requires: &str) -> Cell {
-    let writes = (0..count).map(|partition| produce(partition, batch(&[&partition.to_string()])));
-    TURNS.cell(&fetch(0), &format!("of {count} partitions {name}"), requires).after(grow_to(count)).after(writes)
+/// The partition of each record in a response. The cells put it into the timestamp, because a later request needs a number.
+const SERVED: &str = "Responses[].Partitions[].Records[].Records[].Timestamp";
+
+fn write_to_each(count: i32) -> impl Iterator<Item = Step> {
+    (0..count).map(|partition| produce(partition, json!({ "Records": [{ "Value": "a", "Timestamp": partition }] })))
 }
 
+/// Starts a cell in which each partition has one batch.
+fn turns(name: &str, count: i32, requires: &str) -> Cell {
+    TURNS
+        .cell(&fetch(0), &format!("of {count} partitions {name}"), requires)
+        .after(grow_to(count))
+        .after(write_to_each(count))
+}
+
+/// Like a consumer, each fetch names only the partition whose position has moved.
 fn in_session(count: i32) -> Cell {
-    // A broker that ignores the limit starves nobody.
-    let opens = opens_session(narrow(0..count)).shows(VALUES, json!({ "not": "" }));
+    let mut last = variable("served", 0);
+    // It expects one record: a broker that ignores the limit starves nobody.
+    let opens = opens_session(narrow(0..count)).shows(SERVED, json!({ "at_least": 0 })).keeps(&last, SERVED);
     let mut cell =
         turns("in a session", count, "In a fetch session with room for one batch, the partitions take turns.")
-            .then([opens]);
-    let next =
-        |epoch: i32| narrow(0..0).with("Topics", json!([])).with("SessionId", "$session").with("SessionEpoch", epoch);
-    let mut served = vec![String::new()];
+            .then([opens])
+            .after((0..count).flat_map(|_| write_to_each(count)));
+    let next = |epoch: i32| narrow(0..1).with("SessionId", "$session").with("SessionEpoch", epoch);
+    // Apache Kafka does not count the first response as a turn.
+    let mut served = vec![json!(-1)];
     for epoch in 1..=count {
-        let partition = variable("served", served.len());
-        cell = cell.then([next(epoch).shows(VALUES, json!({ "not": { "one_of": served } })).keeps(&partition, VALUES)]);
-        served.push(partition);
+        let moved =
+            next(epoch).with("Topics/0/Partitions/0/Partition", last).with("Topics/0/Partitions/0/FetchOffset", epoch);
+        last = variable("served", served.len());
+        cell = cell.then([moved.shows(SERVED, json!({ "not": { "one_of": served } })).keeps(&last, SERVED)]);
+        served.push(json!(last));
     }
-    cell.then([next(-1).with("MaxWaitMs", 0).whatever()])
+    cell.then([next(-1).whatever()])
 }
 
 /// Without a session, the client gives the turns.
 fn without_session(count: i32) -> Cell {
-    let led_by =
-        |first: i32| narrow((first..count).chain(0..first)).shows(VALUES, json!({ "includes": [first.to_string()] }));
+    let led_by = |first: i32| narrow((first..count).chain(0..first)).shows(SERVED, json!({ "includes": [first] }));
     turns("without a session", count, "A fetch with room for one batch serves the partition that it names first.")
         .then((0..count).map(led_by))
 }

@@ -13,7 +13,8 @@ const SPOKEN: &str = "AddOffsetsToTxn AddPartitionsToTxn AlterClientQuotas Alter
     Heartbeat IncrementalAlterConfigs InitProducerId JoinGroup LeaveGroup ListGroups ListOffsets ListTransactions Metadata \
     OffsetCommit OffsetDelete OffsetFetch OffsetForLeaderEpoch Produce RequestHeader ResponseHeader SaslAuthenticate SaslHandshake SyncGroup \
     TxnOffsetCommit AlterUserScramCredentials DescribeUserScramCredentials ShareGroupDescribe ShareGroupHeartbeat \
-    StreamsGroupDescribe StreamsGroupHeartbeat";
+    StreamsGroupDescribe StreamsGroupHeartbeat ShareFetch ShareAcknowledge AlterShareGroupOffsets \
+    DescribeShareGroupOffsets DeleteShareGroupOffsets";
 
 /// Returns the code for the spoken APIs, or for all. It ends with a macro that lists the messages.
 pub fn code(texts: &[String], all: bool) -> String {

@@ -33,10 +33,10 @@ use crate::{interrupt, output, progress};
 
 /// Check whether a broker or a client loses, repeats or reorders records under load and faults.
 ///
-/// Idempotent producers, transactions that commit and abort, an exactly-once copy and a consumer group run at the same
-/// time. The suite writes each operation to a history, reads all records again at the end, and checks the history. It
-/// leaves out what the broker does not support. Each second writes up to 10 MB to each replica; the topics are deleted
-/// at the end.
+/// Idempotent producers, transactions that commit and abort, an exactly-once copy, consumer groups of both protocols and
+/// a share group run at the same time. The suite writes each operation to a history, reads all records again at the end,
+/// and checks the history. It leaves out what the broker does not support. Each second writes up to 10 MB to each
+/// replica; the topics are deleted at the end.
 ///
 /// With --client or a COMMAND, a real client does the work and is judged. Without a broker, it runs on three nodes of the
 /// suite's own server, with all faults that they allow.
@@ -212,8 +212,10 @@ impl Args {
             self.rate,
             Duration::from_secs(self.patience),
         );
+        let is_of_broker = self.client.is_none() && self.command.is_empty();
+        let all = Part::all().filter(|part| is_of_broker || !Part::SINCE_FORMAT_4.contains(part));
         Settings {
-            parts: if self.work.is_empty() { usual.parts.clone() } else { self.work.iter().copied().collect() },
+            parts: if self.work.is_empty() { all.collect() } else { self.work.iter().copied().collect() },
             trusts_leader: self.acks == "1",
             old_transactions: self.old_transactions,
             topic_configs: BTreeMap::from_iter(self.topic_config.clone()),

@@ -75,6 +75,15 @@ pub struct Answered {
     pub body: Vec<u8>,
 }
 
+impl Answered {
+    pub fn decode<R: Request>(self) -> Result<R::Response, CallError> {
+        let malformed =
+            |error: codec::DecodeErrorKind| Unknown::Breach(Breach::Malformed(error.to_string()), Vec::new());
+        R::Response::decode(self.version, &self.body)
+            .map_err(|error| CallError::Unknown(R::API.into(), self.version, malformed(error)))
+    }
+}
+
 /// Why a call has no answer.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
@@ -220,11 +229,7 @@ impl dyn Caller + '_ {
         encode: &dyn Fn(ApiVersion) -> Result<Vec<u8>, EncodeErrorKind>,
     ) -> Result<R::Response, CallError> {
         let request = Outgoing { key: R::KEY, api: R::API, versions: R::VERSIONS, preferred, encode };
-        let Answered { version, body } = self.send(&to, &request)?;
-        let malformed =
-            |error: codec::DecodeErrorKind| Unknown::Breach(Breach::Malformed(error.to_string()), Vec::new());
-        R::Response::decode(version, &body)
-            .map_err(|error| CallError::Unknown(R::API.into(), version, malformed(error)))
+        self.send(&to, &request)?.decode::<R>()
     }
 
     /// Turns an error code into an error. After a retriable one, the next request looks its node up again.

@@ -1,4 +1,4 @@
-//! A member of a consumer group in the classic protocol. Its subscription, its assignments and its assignor `range` are
+//! A member of a consumer group. In the classic protocol, its subscription, its assignments and its assignor `range` are
 //! those of real clients, so it can share a group with them, as their leader too.
 
 use std::collections::BTreeSet;
@@ -13,6 +13,10 @@ use super::call::{Caller, Error, Partition, Route};
 const PROTOCOL_TYPE: &str = "consumer";
 const ASSIGNOR: &str = "range";
 
+/// The member epochs with which a member joins and leaves (KIP-848, KIP-932).
+pub const JOINS: i32 = 0;
+pub const LEAVES: i32 = -1;
+
 /// A member, before or after it has joined.
 #[derive(Clone, Debug, Default)]
 pub struct Member {
@@ -21,24 +25,30 @@ pub struct Member {
     pub session_timeout_ms: i32,
     pub rebalance_timeout_ms: i32,
     pub id: String,
+    /// Or its member epoch.
     pub generation: i32,
     /// As the broker delivered it.
     assignment: Vec<u8>,
 }
 
 /// Encodes a subscription or an assignment: version 0, and the fields.
-fn versioned(message: &impl Message) -> Vec<u8> {
+pub(crate) fn versioned(message: &impl Message) -> Vec<u8> {
     [vec![0, 0], message.encode(ApiVersion(0)).unwrap_or_default()].concat()
 }
 
 /// Decodes one of any version. Each starts with the fields of version 0.
-fn unversioned<M: Message>(bytes: &[u8]) -> Option<M> {
+pub(crate) fn unversioned<M: Message>(bytes: &[u8]) -> Option<M> {
     M::decode_from(ApiVersion(0), &mut Reader::new(bytes.get(2..)?)).ok()
 }
 
 /// The metadata with which a consumer joins a classic group.
 pub(crate) fn subscription(topics: Vec<String>) -> Vec<u8> {
     versioned(&ConsumerProtocolSubscription { topics, ..Default::default() })
+}
+
+/// An id for a member that chooses its own. It reads as a UUID in base64, as those of real clients do.
+pub fn member_id(number: u64) -> String {
+    format!("m{number:020}A")
 }
 
 impl Member {
@@ -102,6 +112,31 @@ impl Member {
         let (group_id, member_id) = (self.group.clone(), self.id.clone());
         let beat = HeartbeatRequest { group_id, generation_id: self.generation, member_id, group_instance_id: None };
         caller.call(self.route(), &beat).map(drop)
+    }
+
+    /// Sends a heartbeat of KIP-848 with the partitions that it owns, which are of one topic. Returns the indexes of those
+    /// that it is to own, if the coordinator says so.
+    pub fn report(&mut self, caller: &mut dyn Caller, owned: &[&Partition]) -> Result<Option<Vec<i32>>, Error> {
+        let owned = owned.first().map(|first| consumer_group_heartbeat_request::TopicPartitions {
+            topic_id: first.topic_id,
+            partitions: owned.iter().map(|partition| partition.index).collect(),
+        });
+        let request = ConsumerGroupHeartbeatRequest {
+            group_id: self.group.clone(),
+            member_id: self.id.clone(),
+            member_epoch: self.generation,
+            rebalance_timeout_ms: self.rebalance_timeout_ms,
+            subscribed_topic_names: Some(self.topics.clone()),
+            topic_partitions: Some(Vec::from_iter(owned)),
+            ..Default::default()
+        };
+        let heard = caller.call(self.route(), &request)?;
+        self.generation = heard.member_epoch;
+        // In version 0, the coordinator may choose the id.
+        if let Some(id) = heard.member_id.filter(|id| !id.is_empty()) {
+            self.id = id;
+        }
+        Ok(heard.assignment.map(|all| all.topic_partitions.into_iter().flat_map(|topic| topic.partitions).collect()))
     }
 
     /// Returns the group's offset for a partition, or -1.

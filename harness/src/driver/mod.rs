@@ -13,6 +13,7 @@ pub mod group;
 mod node;
 pub mod producer;
 mod router;
+pub mod share;
 #[cfg(test)]
 mod tests;
 pub mod transactions;

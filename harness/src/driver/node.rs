@@ -72,9 +72,27 @@ impl Node {
         timeout: Duration,
         urgency: Urgency,
     ) -> Result<Vec<u8>, CallError> {
+        self.post(frame, urgency)?;
+        self.response((api, version), frame, timeout)
+    }
+
+    /// Sends the frame of a request, and does not wait.
+    pub fn post(&mut self, frame: &[u8], urgency: Urgency) -> Result<(), NotSent> {
         consent::permit(definitions::bundled(), &self.consents, frame)?;
-        let mut connection = self.connection.take().map_or_else(|| self.connect(urgency), Ok)?;
-        connection.send_as(frame, &[]);
+        let connection = self.connection.take().map_or_else(|| self.connect(urgency), Ok)?;
+        self.connection.insert(connection).send_as(frame, &[]);
+        Ok(())
+    }
+
+    /// Returns the response to `frame`, which is the oldest request that has none.
+    pub fn response(
+        &mut self,
+        (api, version): (&str, ApiVersion),
+        frame: &[u8],
+        timeout: Duration,
+    ) -> Result<Vec<u8>, CallError> {
+        let hung_up = || CallError::Unknown(api.to_owned(), version, Unknown::NoFrame(Received::Closed));
+        let mut connection = self.connection.take().ok_or_else(hung_up)?;
         let limits = if api == MetadataRequest::API { OF_METADATA } else { USUAL };
         let received = connection.receive_up_to(limits.bytes, timeout);
         match self.checked(frame, received, limits.values) {

@@ -9,6 +9,7 @@ use records::{BatchHeader, OwnedBatch};
 use super::admin::{TIMEOUT_MS, only};
 use super::call::{Caller, Error, NotSent, Partition, Route};
 use super::group::Member;
+use super::router::Driver;
 
 /// Writes encoded batches to all replicas, and returns the offset of the first record.
 pub fn append(
@@ -108,25 +109,55 @@ impl Producer {
         count: i32,
     ) -> Result<i64, Error> {
         self.add(caller, to)?;
-        let offset = match self.append(caller, to, batch) {
-            Err(Error::Refused(_, ErrorCode::DUPLICATE_SEQUENCE_NUMBER)) if self.is_idempotent() => -1,
-            written => written?,
-        };
-        // Sequence numbers wrap to 0.
-        let sequence = self.sequences.entry(to.clone()).or_default();
-        *sequence = sequence.wrapping_add(count) & i32::MAX;
-        Ok(offset)
+        self.append(caller, to, batch).inspect(|_| self.advance(to, count))
     }
 
-    fn append(&self, caller: &mut dyn Caller, to: &Partition, batches: Vec<u8>) -> Result<i64, Error> {
+    /// Uses up the sequence numbers of `count` records. They wrap to 0.
+    pub fn advance(&mut self, to: &Partition, count: i32) {
+        let sequence = self.sequences.entry(to.clone()).or_default();
+        *sequence = sequence.wrapping_add(count) & i32::MAX;
+    }
+
+    /// Like `send_encoded`, but leaves the sequence numbers and the transaction to the caller.
+    pub fn append(&self, caller: &mut dyn Caller, to: &Partition, batches: Vec<u8>) -> Result<i64, Error> {
+        let request = self.write(to, batches);
+        let response =
+            caller.exchange::<ProduceRequest>(self.highest(to), to.leader(), &|version| request.encode(version))?;
+        self.offset_in(caller, response)
+    }
+
+    /// Like `append` for each batch, with all requests in flight at once. With an error, none was sent.
+    pub fn append_at_once(
+        &self,
+        driver: &mut Driver,
+        to: &Partition,
+        batches: impl Iterator<Item = Vec<u8>>,
+    ) -> Result<Vec<Result<i64, Error>>, NotSent> {
+        let requests = Vec::from_iter(batches.map(|batch| self.write(to, batch)));
+        let responses = driver.pipeline(self.highest(to), &to.leader(), &requests)?;
+        Ok(responses.into_iter().map(|response| self.offset_in(driver, response?)).collect())
+    }
+
+    /// The highest version of Produce for a partition.
+    fn highest(&self, to: &Partition) -> i16 {
+        to.highest(12).min(self.protocol.highest(11))
+    }
+
+    fn write(&self, to: &Partition, batches: Vec<u8>) -> ProduceRequest {
         use produce_request::{PartitionProduceData, TopicProduceData};
         let partition_data = vec![PartitionProduceData { index: to.index, records: Some(batches) }];
         let topic_data = vec![TopicProduceData { name: to.topic.clone(), topic_id: to.topic_id, partition_data }];
         let (transactional_id, acks) = (self.transactional_id.clone(), if self.trusts_leader { 1 } else { -1 });
-        let request = ProduceRequest { transactional_id, acks, timeout_ms: TIMEOUT_MS, topic_data };
-        let topics = caller.call_up_to(to.highest(12).min(self.protocol.highest(11)), to.leader(), &request)?.responses;
-        let result = topics.into_iter().flat_map(|topic| topic.partition_responses).next();
-        Ok(result.ok_or(Error::Lacking(ProduceRequest::API, "has no result for the partition"))?.base_offset)
+        ProduceRequest { transactional_id, acks, timeout_ms: TIMEOUT_MS, topic_data }
+    }
+
+    fn offset_in(&self, caller: &mut dyn Caller, response: ProduceResponse) -> Result<i64, Error> {
+        let result = response.responses.into_iter().flat_map(|topic| topic.partition_responses).next();
+        let result = result.ok_or(Error::Lacking(ProduceRequest::API, "has no result for the partition"))?;
+        match result.error_code {
+            ErrorCode::DUPLICATE_SEQUENCE_NUMBER if self.is_idempotent() => Ok(-1),
+            code => caller.check::<ProduceRequest>(code).map(|()| result.base_offset),
+        }
     }
 
     /// Commits a member's offset for a partition as a part of the open transaction.

@@ -1,12 +1,13 @@
 //! Finds the node for each request, and keeps a connection to it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use codec::{ApiVersion, ErrorCode, MessageKind, decode_frame};
+use codec::{ApiVersion, ErrorCode, MessageKind, MessageSpec, decode_frame};
 use messages::owned::metadata_response::MetadataResponseBroker;
 use messages::owned::{ApiVersionsRequest, ApiVersionsResponse, MetadataRequest, MetadataResponse};
-use messages::owned::{Message as _, Request as _};
+use messages::owned::{Message as _, Request};
 
 use super::admin;
 use super::call::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route};
@@ -90,6 +91,37 @@ impl Driver {
         self.bootstrap.rotate_left(count);
     }
 
+    /// Sends all requests on one connection before it reads a response. With an error, none was sent. The error codes in
+    /// the responses are left to the caller.
+    pub fn pipeline<R: Request>(
+        &mut self,
+        preferred: i16,
+        to: &Route,
+        requests: &[R],
+    ) -> Result<Vec<Result<R::Response, CallError>>, NotSent> {
+        let deadline = self.deadline;
+        let link = match self.choose_node(to)? {
+            Some(node) => self.link(node)?,
+            None => &mut self.bootstrap[0],
+        };
+        let encode = &|version| requests[0].encode(version);
+        let first = Outgoing { key: R::KEY, api: R::API, versions: R::VERSIONS, preferred, encode };
+        let version = link.prepare(&first, deadline)?;
+        let sent = Vec::from_iter(requests.iter().map(|one| link.post(R::API, version, &one.encode(version)?)));
+        let read = |frame: Result<Vec<u8>, NotSent>| {
+            Answered { version, body: link.response(R::API, version, &frame?, deadline)? }.decode::<R>()
+        };
+        Ok(sent.into_iter().map(read).collect())
+    }
+
+    /// Returns the node for the next request, or `None` if a bootstrap address will do.
+    fn choose_node(&mut self, to: &Route) -> Result<Option<i32>, NotSent> {
+        let node = self.node_for(to);
+        let only = self.listed.keys().next().copied().filter(|_| self.listed.len() == 1);
+        self.last_node = node.as_ref().ok().and_then(|node| node.or(only));
+        Ok(node.map_err(|error| NotSent::Before(error.into()))?.filter(|_| self.listed.len() > 1))
+    }
+
     fn link(&mut self, node: i32) -> Result<&mut Link, NotSent> {
         let address =
             self.listed.get(&node).ok_or_else(|| NotSent::Unreachable(node, "it is not listed".to_owned()))?;
@@ -132,11 +164,8 @@ impl Driver {
 
 impl Caller for Driver {
     fn send(&mut self, to: &Route, request: &Outgoing) -> Result<Answered, CallError> {
-        let (node, deadline) = (self.node_for(to), self.deadline);
-        let only = self.listed.keys().next().copied().filter(|_| self.listed.len() == 1);
-        self.last_node = node.as_ref().ok().and_then(|node| node.or(only));
-        let node = node.map_err(|error| NotSent::Before(error.into()))?;
-        let sent = match node.filter(|_| self.listed.len() > 1) {
+        let deadline = self.deadline;
+        let sent = match self.choose_node(to)? {
             Some(node) => self.link(node).map_err(CallError::from).and_then(|link| link.send(request, deadline)),
             None => self.send_to_any(request),
         };
@@ -174,8 +203,15 @@ impl Link {
     }
 
     fn send(&mut self, request: &Outgoing, deadline: Option<Instant>) -> Result<Answered, CallError> {
+        let version = self.prepare(request, deadline)?;
+        let body = (request.encode)(version).map_err(NotSent::from)?;
+        Ok(Answered { version, body: self.exchange(request.api, version, &body, deadline)? })
+    }
+
+    /// Waits until the node takes a request, and chooses its version.
+    fn prepare(&mut self, request: &Outgoing, deadline: Option<Instant>) -> Result<ApiVersion, NotSent> {
         if self.quiet_until > deadline.unwrap_or_else(|| Instant::now() + timeout_for(request.api)) {
-            return Err(NotSent::Throttled(request.api).into());
+            return Err(NotSent::Throttled(request.api));
         }
         pause(self.quiet_until.saturating_duration_since(Instant::now()));
         if !self.node.is_connected(Duration::ZERO) {
@@ -186,9 +222,7 @@ impl Link {
                 })?;
         }
         let advertised = self.advertised.api_keys.iter().rfind(|api| api.api_key == request.key.0);
-        let version = request.version(advertised.map(|api| (api.min_version, api.max_version)))?;
-        let body = (request.encode)(version).map_err(NotSent::from)?;
-        Ok(Answered { version, body: self.exchange(request.api, version, &body, deadline)? })
+        request.version(advertised.map(|api| (api.min_version, api.max_version)))
     }
 
     /// Asks a new connection for its versions. A restarted broker may have others.
@@ -208,20 +242,37 @@ impl Link {
         body: &[u8],
         deadline: Option<Instant>,
     ) -> Result<Vec<u8>, CallError> {
-        let protocol = definitions::bundled();
-        let spec = protocol.api(api, MessageKind::Response).expect("the structs are generated from these definitions");
-        let layout = protocol
-            .frame_layout(spec, version)
-            .map_err(|_| NotSent::from(codec::EncodeErrorKind::NoSuchVersion(version.0)))?;
+        let sent = self.post(api, version, body)?;
+        self.response(api, version, &sent, deadline)
+    }
+
+    /// Sends a request, and returns its frame.
+    fn post(&mut self, api: &str, version: ApiVersion, body: &[u8]) -> Result<Vec<u8>, NotSent> {
         self.correlation_id = self.correlation_id.wrapping_add(1);
-        let header =
-            Header { key: spec.api_key.expect("it is a response"), version, correlation_id: self.correlation_id };
+        let key = response_of(api).api_key.expect("it is a response");
+        let frame = Header { key, version, correlation_id: self.correlation_id }.request(body);
+        self.node.post(&frame, Urgency::Case).map(|()| frame)
+    }
+
+    fn response(
+        &mut self,
+        api: &str,
+        version: ApiVersion,
+        sent: &[u8],
+        deadline: Option<Instant>,
+    ) -> Result<Vec<u8>, CallError> {
+        let layout =
+            definitions::bundled().frame_layout(response_of(api), version).expect("the request has this version");
         let timeout = deadline.map_or_else(|| timeout_for(api), |deadline| Urgency::Case.left(deadline));
-        let frame = self.node.exchange((api, version), &header.request(body), timeout, Urgency::Case)?;
+        let frame = self.node.response((api, version), sent, timeout)?;
         // A refusal of ApiVersions is sound although it has another version.
         let decoded = decode_frame(&layout, &frame).map_err(|_| NotSent::Unsupported(ApiVersionsRequest::API))?;
         let throttle = decoded.body().get("ThrottleTimeMs").and_then(|time| time.integer()?.try_into().ok());
         self.quiet_until = Instant::now() + Duration::from_millis(throttle.unwrap_or(0));
         Ok(frame[decoded.body_start..].to_vec())
     }
+}
+
+fn response_of(api: &str) -> &'static Arc<MessageSpec> {
+    definitions::bundled().api(api, MessageKind::Response).expect("the structs are generated from these definitions")
 }

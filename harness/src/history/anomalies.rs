@@ -3,7 +3,9 @@
 //!
 //! They follow Jepsen's Kafka workload, with additions from Antithesis, Redpanda's kgo-verifier and Apache Kafka's system tests.
 
-use super::checks::{Checker, Found, copies, offsets, order, polls, progress, responses, transactions, visibility};
+use super::checks::{
+    Checker, Found, copies, offsets, order, owners, polls, progress, queues, responses, transactions, visibility,
+};
 use super::event::Part;
 use crate::rows::{Basis, CaseInfo, Class, Level, Role};
 
@@ -12,6 +14,8 @@ pub const API: &str = "Stress";
 
 /// Where the others are the fault of the protocol, and not of the broker.
 pub(super) const LATE_END: &str = "late-end-txn";
+
+pub(super) const TWO_OWNERS: &str = "two-owners";
 
 pub struct Anomaly {
     pub slug: &'static str,
@@ -35,9 +39,9 @@ impl Anomaly {
 
     /// Whether a peer in this role can cause it, in the work that it does.
     pub fn is_of(&self, role: Role) -> bool {
-        role == Role::Broker
-            || !["falling-epoch", "read-cycle", "wrong-copy", "changed-offset", "malformed-response"]
-                .contains(&self.slug)
+        let of_brokers =
+            ["falling-epoch", "read-cycle", "wrong-copy", "changed-offset", "malformed-response", TWO_OWNERS];
+        role == Role::Broker || !(of_brokers.contains(&self.slug) || self.needs == Part::ShareGroups)
     }
 
     /// Whether only idempotence rules it out.
@@ -132,6 +136,15 @@ pub const ANOMALIES: &[Anomaly] = anomalies! {
     "changed-offset", WrongValue, Groups, offsets::changed_offset, ["OffsetCommitRequest.Topics.Partitions.CommittedOffset"],
         "A coordinator returns the offset that was committed last.",
         "A consumer skips or repeats records after a rebalance.";
+    TWO_OWNERS, WrongValue, Groups, owners::two_owners, ["KIP-848"],
+        "No member of a consumer group gets a partition that another member has not released.",
+        "Two consumers process the same records, and overwrite each other's offsets.";
+    "accepted-twice", WrongValue, ShareGroups, queues::accepted_twice, ["KIP-932"],
+        "A share group does not get a record again after the broker has confirmed that a member accepted it.",
+        "An application repeats work that it has finished.";
+    "undelivered", WrongValue, ShareGroups, queues::undelivered, ["KIP-932"],
+        "A share group gets each committed record between two records that it gets.",
+        "A record is never processed, and nobody is told.";
     LATE_END, WrongValue, Transactions, |_| Found::default(), ["KAFKA-17754", "KIP-890"],
         "An EndTxn that arrives late does not end the next transaction; before EndTxn version 5, no broker can prevent that.",
         "Committed records are lost, aborted ones are read, and transactions are torn.";

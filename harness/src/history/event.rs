@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::format::Format;
 use crate::rows::{Peer, Run};
 
 /// Microseconds since the start. No two events have the same time, so it also identifies an operation.
@@ -30,12 +29,29 @@ pub enum Part {
     Copy,
     /// A group that rebalances, commits, and reads its commits back
     Groups,
+    /// An idempotent producer with up to five requests in flight
+    Pipeline,
+    /// A group in the protocol of KIP-848
+    ConsumerGroups,
+    /// A group whose members change between both protocols
+    MixedGroups,
+    /// A share group that accepts and releases records
+    ShareGroups,
+}
+
+impl Part {
+    /// The parts that a history of format 3 lacks.
+    pub const SINCE_FORMAT_4: [Part; 4] = [Part::Pipeline, Part::ConsumerGroups, Part::MixedGroups, Part::ShareGroups];
+
+    pub fn all() -> impl Iterator<Item = Part> {
+        <Part as clap::ValueEnum>::value_variants().iter().copied()
+    }
 }
 
 /// The first line.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Head {
-    pub format: Format,
+    pub format: u64,
     pub run: Run,
     pub peer: Peer,
     /// The arguments of `stress` that repeat the run.
@@ -185,6 +201,21 @@ pub enum Op {
         partition: Place,
         offset: i64,
         since: Time,
+    },
+    /// All partitions that a member now owns. It notes a gain after it was told, and a loss before it tells.
+    Owns {
+        partitions: Vec<Place>,
+    },
+    /// A fetch of the share group, which began after `since`, delivered the records from each first to each last offset.
+    /// Without `offsets`, its outcome is unknown.
+    Acquired {
+        partition: Place,
+        since: Time,
+        offsets: Option<Vec<(i64, i64)>>,
+    },
+    /// The broker has confirmed that the member accepts all that it acquired at `of`.
+    Accepted {
+        of: Time,
     },
     /// A fault begins.
     Fault {

@@ -1,6 +1,6 @@
 //! Judges a history file: one outcome for each anomaly.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::BufReader;
 use std::path::Path;
@@ -9,14 +9,14 @@ use std::time::Duration;
 use codec::ApiVersion;
 use show::text::counted;
 
-use super::anomalies::{ANOMALIES, API, Anomaly, LATE_END};
+use super::anomalies::{ANOMALIES, API, Anomaly, LATE_END, TWO_OWNERS};
 use super::checks::Tally;
 use super::event::{Head, Part, Phase, Place, TroubleKind};
 use super::load::History;
 use super::view::{Fate, View};
 use super::{story, timeline};
 use crate::judge::{Judgement, Subject, outcome_of};
-use crate::rows::{Level, Op, Outcome, Peer, Reason, Results, Role, Run, Story, Verdict};
+use crate::rows::{Level, Op, Outcome, Peer, Reason, Results, Role, Run, Story, Verdict, word};
 
 /// The most events that a finding shows.
 const EVENTS: usize = 20;
@@ -95,7 +95,19 @@ fn successes(head: &Head, view: &View, part: Part) -> usize {
         Part::Transactions => committed().count(),
         Part::Copy => committed().filter(|number| is_copy(*number)).count(),
         Part::Groups => view.got_offsets.iter().filter(|got| got.offset >= 0).count(),
+        Part::Pipeline => pipelined(view),
+        Part::ConsumerGroups | Part::MixedGroups => {
+            view.set_offsets.iter().filter(|set| set.of.0 == part && set.phase == Phase::Ok).count()
+        }
+        Part::ShareGroups => view.acquired.iter().filter(|fetch| fetch.accepted.is_some()).count(),
     }
+}
+
+/// The number of acknowledged writes that began before the last one of their producer had ended.
+fn pipelined(view: &View) -> usize {
+    let mut ends = BTreeMap::new();
+    let early = view.sends.iter().filter(|send| ends.insert(send.process, send.done).flatten() > Some(send.at));
+    early.filter(|send| send.phase == Phase::Ok).count()
 }
 
 fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judgement {
@@ -125,6 +137,9 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
     match (head.left_out.get(&anomaly.needs), successes(head, view, anomaly.needs)) {
         (Some(why), 0) => Judgement::of(Verdict::Unsupported, why.clone()),
         (_, 0) => Judgement::of(Verdict::NotRun, never_succeeded(view, anomaly.needs)),
+        _ if anomaly.slug == TWO_OWNERS && view.owns.is_empty() => {
+            Judgement::of(Verdict::Unsupported, "the history does not say who owned a partition")
+        }
         _ if view.finished.is_none() => Judgement::of(Verdict::NotRun, "the run ended before the final read"),
         _ if let Some(why) = unread(view) => Judgement::of(Verdict::NotRun, why),
         _ if anomaly.slug == LATE_END && !is_replayed => {
@@ -142,9 +157,12 @@ fn undone_work(head: &Head, view: &View, tallies: &[Tally]) -> Vec<String> {
     let has_delay = ANOMALIES.iter().zip(tallies).any(|(anomaly, tally)| anomaly.is_about_time() && tally.count > 0);
     let mut undone = Vec::from_iter(own_delay(view).filter(|_| has_delay));
     undone.extend(unread(view));
-    for part in [Part::Produce, Part::Transactions, Part::Copy, Part::Groups] {
-        let is_judged = ANOMALIES.iter().any(|anomaly| anomaly.needs == part && anomaly.is_of(head.peer.role));
-        if is_judged && !head.left_out.contains_key(&part) && successes(head, view, part) == 0 {
+    for part in Part::all() {
+        let is_judged = head.peer.role == Role::Broker
+            || ANOMALIES.iter().any(|anomaly| anomaly.needs == part && anomaly.is_of(head.peer.role));
+        // A share group needs seconds to start, and an internal topic that a small cluster cannot create by default.
+        let is_due = part != Part::ShareGroups || head.repeat.iter().any(|option| option.contains(&word(part)));
+        if is_judged && is_due && !head.left_out.contains_key(&part) && successes(head, view, part) == 0 {
             undone.push(never_succeeded(view, part));
         }
     }
@@ -179,6 +197,10 @@ fn never_succeeded(view: &View, part: Part) -> String {
         Part::Transactions => "no transaction committed",
         Part::Copy => "no copy committed",
         Part::Groups => "no committed offset was read back",
+        Part::Pipeline => "no pipelined write succeeded",
+        Part::ConsumerGroups => "no member of the KIP-848 group committed",
+        Part::MixedGroups => "no member of the mixed group committed",
+        Part::ShareGroups => "the share group accepted no record",
     };
     let why = view.troubles.get(&part).map_or("the run may be too short", String::as_str);
     format!("{what}: {why}")

@@ -88,6 +88,7 @@ pub struct Read {
 #[derive(Debug)]
 pub struct SetOffset {
     pub at: Time,
+    pub process: Process,
     pub of: (Part, Place),
     pub offset: i64,
     pub transaction: Option<usize>,
@@ -101,6 +102,24 @@ pub struct GotOffset {
     pub of: (Part, Place),
     pub offset: i64,
     pub since: Time,
+}
+
+#[derive(Debug)]
+pub struct Owns {
+    pub at: Time,
+    /// Each with the time since which the member has owned it.
+    pub partitions: BTreeMap<Place, Time>,
+}
+
+/// A fetch of the share group.
+#[derive(Debug)]
+pub struct Acquired {
+    pub at: Time,
+    pub since: Time,
+    pub partition: Place,
+    /// `None` if its outcome is unknown.
+    pub offsets: Option<Vec<Range<i64>>>,
+    pub accepted: Option<Time>,
 }
 
 #[derive(Debug)]
@@ -172,6 +191,8 @@ pub struct History {
     pub odd: Vec<Odd>,
     pub set_offsets: Vec<SetOffset>,
     pub got_offsets: Vec<GotOffset>,
+    pub owns: BTreeMap<Process, Vec<Owns>>,
+    pub acquired: Vec<Acquired>,
     pub replays: Vec<Replay>,
     pub faults: Vec<Fault>,
     /// The last trouble of each part.
@@ -221,11 +242,15 @@ impl History {
             match &mut loaded {
                 Some((_, history)) => history.add(serde_json::from_slice(line)?)?,
                 None => {
-                    let wrong = |error| {
-                        crate::format::newer_json(line)
-                            .unwrap_or_else(|| format!("not the start of a history: {error}"))
-                    };
-                    let head: Head = serde_json::from_slice(line).map_err(|error| anyhow!(wrong(error)))?;
+                    if let Some(why) = crate::format::newer_history(line) {
+                        bail!(why);
+                    }
+                    let mut head: Head =
+                        serde_json::from_slice(line).map_err(|error| anyhow!("not the start of a history: {error}"))?;
+                    if head.format < 4 {
+                        let why = "the release that wrote the history had no such work";
+                        head.left_out.extend(Part::SINCE_FORMAT_4.map(|part| (part, why.to_owned())));
+                    }
                     ensure!(head.partitions.len() <= Place::MAX.into(), "there are too many partitions");
                     loaded = Some((head.clone(), History::new(&head)));
                 }
@@ -292,7 +317,15 @@ impl History {
             Op::SetOffset { group, partition, offset, transaction } => {
                 let (of, transaction) = ((group, self.place(partition)?), self.transaction(transaction)?);
                 self.open.insert(at, Open::SetOffset(self.set_offsets.len()));
-                self.set_offsets.push(SetOffset { at, of, offset, transaction, done: None, phase: Phase::Unknown });
+                self.set_offsets.push(SetOffset {
+                    at,
+                    process,
+                    of,
+                    offset,
+                    transaction,
+                    done: None,
+                    phase: Phase::Unknown,
+                });
             }
             Op::Replay { process, .. } => {
                 self.open.insert(at, Open::Replay(self.replays.len()));
@@ -326,6 +359,22 @@ impl History {
             }
             Op::GotOffset { group, partition, offset, since } => {
                 self.got_offsets.push(GotOffset { at, of: (group, self.place(partition)?), offset, since });
+            }
+            Op::Owns { partitions } => {
+                let before = self.owns.get(&process).and_then(|all| all.last());
+                let since = |place| before.and_then(|before| before.partitions.get(&place).copied()).unwrap_or(at);
+                let owned = partitions.into_iter().map(|place| Ok((self.place(place)?, since(place))));
+                let partitions = owned.collect::<anyhow::Result<_>>()?;
+                self.owns.entry(process).or_default().push(Owns { at, partitions });
+            }
+            Op::Acquired { partition, since, offsets } => {
+                let range = |(first, last)| sane(first)..sane(last) + 1;
+                let offsets = offsets.map(|all| all.into_iter().map(range).filter(|one| !one.is_empty()).collect());
+                self.acquired.push(Acquired { at, since, partition: self.place(partition)?, offsets, accepted: None });
+            }
+            Op::Accepted { of } => {
+                let number = self.acquired.binary_search_by_key(&of, |one| one.at);
+                self.acquired[number.map_err(|_| anyhow!("nothing was acquired at {of}"))?].accepted = Some(at);
             }
             Op::Fault { what } => self.faults.push(Fault { what, node, at, healed: None }),
             Op::Healed { of } => {

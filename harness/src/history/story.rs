@@ -48,7 +48,12 @@ pub fn told(head: &Head, events: &[&Event], about: &str) -> Vec<Operation> {
     let within = |transaction: &Option<Time>| {
         transaction.map(|at| format!(" in the transaction of {}", time(at))).unwrap_or_default()
     };
-    let group = |group: &Part| if *group == Part::Copy { "the copiers" } else { "the group" };
+    let group = |group: &Part| match group {
+        Part::Copy => "the copiers",
+        Part::ConsumerGroups => "the KIP-848 group",
+        Part::MixedGroups => "the mixed group",
+        _ => "the group",
+    };
     let process = |number: u16| head.processes.get(usize::from(number)).cloned().unwrap_or_default();
     // A read may have hundreds of batches. Those near an offset or a value in the finding's sentence matter.
     let numbers: Vec<i64> =
@@ -119,6 +124,13 @@ pub fn told(head: &Head, events: &[&Event], about: &str) -> Vec<Operation> {
             Op::GotOffset { group: of, partition, offset, .. } => {
                 (format!("gets offset {offset} of {} for {}", name(partition), group(of)), "")
             }
+            Op::Owns { partitions } => (format!("owns {}", Vec::from_iter(partitions.iter().map(name)).join(", ")), ""),
+            Op::Acquired { partition, offsets, .. } => {
+                let offsets =
+                    Vec::from_iter(offsets.iter().flatten().map(|(first, last)| format!("{first} to {last}")));
+                (format!("acquires from {} the offsets {}", name(partition), offsets.join(", ")), "")
+            }
+            Op::Accepted { of } => (format!("has accepted what it acquired at {}", time(*of)), ""),
             Op::Finished { .. } => ("ends the final read".to_owned(), ""),
             Op::Trouble { what, .. } => (format!("gets an error: {what}"), ""),
             _ => ("takes part".to_owned(), ""),

@@ -16,7 +16,7 @@ const COPY: Place = 2;
 
 fn head() -> Head {
     Head {
-        format: crate::format::Format,
+        format: 3,
         run: Run::default(),
         peer: Peer::that_ran("some@1".to_owned(), Role::Broker),
         repeat: vec!["some".to_owned()],
@@ -145,6 +145,62 @@ fn a_write_is_lost_only_if_it_was_acknowledged_and_a_read_passed_it() {
     assert_eq!(new().write(0).write(1).read_in(None, 0, (1, 2), &[(1, 1)]).found(), NONE);
     assert_eq!(new().send(None, Phase::Ok, None).write(0).read(1, &[(0, 1)]).finish(&[0]).found(), ["lost-write"]);
     assert_eq!(new().write(0).write(1).read(1, &[(0, 0)]).finish(&[]).found(), ["unseen-write"]);
+}
+
+#[test]
+fn two_members_own_a_partition_only_if_both_commit() {
+    let found = |releases: bool, late_commit: Phase, other_group: Part| {
+        let mut script = new();
+        script.note(6, Op::Owns { partitions: vec![0] });
+        script.set_offset(1, Phase::Ok);
+        script.note(6, Op::Owns { partitions: if releases { vec![1] } else { vec![0, 1] } });
+        script.note(7, Op::Owns { partitions: vec![0] });
+        script.set_offset(2, late_commit);
+        let at = script.note(7, Op::SetOffset { group: other_group, partition: 0, offset: 2, transaction: None });
+        script.done(at, Phase::Ok, None);
+        script.found()
+    };
+    assert_eq!(found(false, Phase::Ok, Part::Groups), ["two-owners"]);
+    assert_eq!(found(true, Phase::Ok, Part::Groups), NONE);
+    assert_eq!(found(false, Phase::Failed, Part::Groups), NONE);
+    assert_eq!(found(false, Phase::Unknown, Part::Groups), NONE);
+    assert_eq!(found(false, Phase::Ok, Part::MixedGroups), NONE);
+}
+
+fn acquire(script: &mut Script, offsets: Option<(i64, i64)>) -> Time {
+    script.note(8, Op::Acquired { partition: 0, since: script.now, offsets: offsets.map(|one| vec![one]) })
+}
+
+#[test]
+fn a_share_group_accepts_a_record_once() {
+    let found = |second: (i64, i64), is_late: bool| {
+        let mut script = new();
+        let first = acquire(&mut script, Some((2, 4)));
+        let early = is_late.then(|| acquire(&mut script, Some(second)));
+        script.note(8, Op::Accepted { of: first });
+        let of = early.unwrap_or_else(|| acquire(&mut script, Some(second)));
+        assert_eq!(script.found(), NONE);
+        script.note(8, Op::Accepted { of });
+        script.found()
+    };
+    assert_eq!([found((4, 6), false), found((0, 2), false)], [["accepted-twice"]; 2]);
+    assert_eq!([found((5, 6), false), found((4, 6), true)], [NONE; 2]);
+}
+
+#[test]
+fn a_share_group_skips_no_record_unless_a_response_was_lost() {
+    let found = |fetches: &[Option<(i64, i64)>]| {
+        let mut script = new();
+        script.write(0).write(1).write(2).write(4).read(5, &[(0, 0), (1, 1), (2, 2), (4, 3)]);
+        for offsets in fetches {
+            acquire(&mut script, *offsets);
+        }
+        script.finish(&[0]).found()
+    };
+    assert_eq!(found(&[Some((0, 0)), Some((2, 2))]), ["undelivered"]);
+    assert_eq!(found(&[Some((0, 0)), Some((2, 2)), Some((1, 1))]), NONE);
+    assert_eq!(found(&[Some((0, 0)), None, Some((2, 2))]), NONE);
+    assert_eq!(found(&[Some((1, 2)), Some((4, 4))]), NONE);
 }
 
 #[test]

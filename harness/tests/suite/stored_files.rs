@@ -143,6 +143,18 @@ fn the_history_and_the_client_recording_of_the_third_release_pass_again() {
     }
 }
 
+#[test]
+fn a_history_of_format_4_has_the_groups_of_kafka_4() {
+    let folder = tempfile::tempdir().unwrap();
+    let sample = format!("{RELEASES}/history-4.jsonl");
+    let (code, printed, said) = suite(folder.path(), &["rejudge", &sample, "--out", "again"]);
+    assert_eq!(code, Some(0), "{printed}{said}");
+    let results = read(folder.path().join("again/results.jsonl"));
+    for slug in ["two-owners", "accepted-twice", "undelivered"] {
+        assert!(results.lines().any(|line| line.contains(slug) && line.contains(r#""verdict":"pass""#)), "{slug}");
+    }
+}
+
 /// Runs `certify broker` with a journal of a killed run. Returns what it said, and whether the journal is left.
 fn after_killed_run(journal: &str) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();

@@ -3,8 +3,10 @@
 pub mod copies;
 pub mod offsets;
 pub mod order;
+pub mod owners;
 pub mod polls;
 pub mod progress;
+pub mod queues;
 pub mod responses;
 pub mod transactions;
 pub mod visibility;

@@ -3,7 +3,9 @@
 mod client;
 mod group;
 mod payload;
+mod queue;
 mod readers;
+mod seat;
 mod setup;
 mod worker;
 mod writers;
@@ -21,7 +23,6 @@ use super::Log;
 use super::event::{Head, Op, Part, Place, Process, TroubleKind};
 use crate::driver::producer::Transactions;
 use crate::driver::{Driver, Partition};
-use crate::format::Format;
 use crate::interrupt::{interrupted, pause};
 use crate::parallel::{in_parts, locked};
 use crate::peer::session::Feature;
@@ -60,7 +61,7 @@ pub struct Settings {
 impl Settings {
     /// All parts, with the guarantees that Kafka offers.
     pub fn new(name: &str, seed: u64, rate: u64, patience: Duration) -> Settings {
-        let (name, parts) = (name.to_owned(), [Part::Produce, Part::Transactions, Part::Copy, Part::Groups].into());
+        let (name, parts) = (name.to_owned(), Part::all().collect());
         Settings {
             name,
             seed,
@@ -94,12 +95,17 @@ struct Job {
     work: fn(&mut Worker),
 }
 
-const JOBS: [Job; 5] = [
+const JOBS: [Job; 9] = [
     Job { part: Part::Produce, name: "producer", count: 4, work: writers::produce },
     Job { part: Part::Produce, name: "reader", count: 1, work: readers::follow },
     Job { part: Part::Transactions, name: "transactor", count: 2, work: writers::transact },
     Job { part: Part::Copy, name: "copier", count: 2, work: group::copy },
     Job { part: Part::Groups, name: "member", count: 3, work: group::consume },
+    Job { part: Part::Pipeline, name: "pipeliner", count: 1, work: writers::pipeline },
+    Job { part: Part::ConsumerGroups, name: "consumer", count: 3, work: group::consume },
+    Job { part: Part::MixedGroups, name: "mixed-member", count: 3, work: group::consume },
+    // With more members than partitions, they share each.
+    Job { part: Part::ShareGroups, name: "sharer", count: PARTITIONS as usize + 1, work: queue::consume },
 ];
 
 /// What a real client does, each with the feature that it takes. Without that, the suite's own client stands in.
@@ -243,7 +249,7 @@ impl Workload {
             |place: Place| format!("{}-{}", if place < PARTITIONS { "events" } else { "copies" }, place % PARTITIONS);
         let jobs = self.jobs().map(|(_, name)| name);
         Head {
-            format: Format,
+            format: crate::format::OF_HISTORY,
             run,
             peer,
             repeat,

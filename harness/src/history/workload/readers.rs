@@ -124,6 +124,16 @@ fn check(worker: &mut Worker, position: &Position, mut fetched: Encoded) -> Chec
     checked
 }
 
+/// Checks the bytes of these batches, and returns the offsets of their records, each run with its first and its last.
+pub fn offsets_in(worker: &mut Worker, place: Place, batches: Vec<u8>) -> Vec<(i64, i64)> {
+    let Checked { spans, defect, .. } =
+        check(worker, &Position::new(place, 0), Encoded { batches, ..Encoded::default() });
+    if let Some(defect) = defect {
+        worker.note(defect);
+    }
+    spans.iter().map(|Span(first, _, count, ..)| (*first, first.saturating_add(i64::from(*count) - 1))).collect()
+}
+
 /// Fetches once, and moves the position. Returns the values, each as the first and their number, or `None` if the position
 /// stays.
 pub fn read(

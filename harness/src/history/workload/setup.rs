@@ -10,8 +10,9 @@ use messages::owned::*;
 use records::Codec;
 
 use super::{PARTITIONS, Settings, Workload, client};
+use crate::driver::group::{Member, member_id};
 use crate::driver::producer::{Producer, Transactions};
-use crate::driver::{Caller, Driver, Error, Partition, Route, admin, cluster, retrying};
+use crate::driver::{Caller, Driver, Error, Partition, Route, admin, cluster, retrying, share};
 use crate::history::event::Part;
 use crate::peer::session::Feature;
 
@@ -47,6 +48,19 @@ const GROUPS: &[Need] = &[
 const COPY: &[Need] =
     &[need::<AddOffsetsToTxnRequest>(0), need::<TxnOffsetCommitRequest>(3), need::<OffsetFetchRequest>(7)];
 
+const CONSUMERS: &[Need] = &[
+    need::<FindCoordinatorRequest>(0),
+    need::<ConsumerGroupHeartbeatRequest>(0),
+    need::<OffsetCommitRequest>(9),
+    need::<OffsetFetchRequest>(1),
+];
+const SHARERS: &[Need] = &[
+    need::<FindCoordinatorRequest>(0),
+    need::<ShareGroupHeartbeatRequest>(1),
+    need::<ShareFetchRequest>(1),
+    need::<ShareAcknowledgeRequest>(1),
+];
+
 impl Workload {
     pub fn prepare(settings: Settings, driver: &mut Driver) -> anyhow::Result<Workload> {
         let caller: &mut dyn Caller = driver;
@@ -68,9 +82,16 @@ impl Workload {
             (Part::Transactions, &[TRANSACTIONS][..]),
             (Part::Copy, &[TRANSACTIONS, GROUPS, COPY]),
             (Part::Groups, &[GROUPS]),
+            (Part::Pipeline, &[]),
+            (Part::ConsumerGroups, &[CONSUMERS]),
+            (Part::MixedGroups, &[GROUPS, CONSUMERS]),
+            (Part::ShareGroups, &[SHARERS]),
         ] {
             let unchosen = (!settings.parts.contains(&part)).then(|| "--work does not list it".to_owned());
-            left_out.extend(unchosen.or_else(|| lack(needs)).map(|why| (part, why)));
+            let why = unchosen.or_else(|| lack(needs)).or_else(|| {
+                is_switched_off(caller, part, &settings.name).then(|| "the broker has switched them off".to_owned())
+            });
+            left_out.extend(why.map(|why| (part, why)));
         }
         left_out.extend(settings.client.iter().flat_map(client::left_out));
         let mut notes = Vec::new();
@@ -80,6 +101,7 @@ impl Workload {
             let why =
                 started.err().map_or_else(|| "the broker assigns no producer id".to_owned(), |error| error.to_string());
             notes.push(format!("the producers are not idempotent, and never retry a write in doubt: {why}"));
+            left_out.insert(Part::Pipeline, "only an idempotent producer keeps its order".to_owned());
         }
         let has = |feature| settings.client.as_ref().is_none_or(|client| client.has(feature));
         let is_idempotent = is_idempotent && has(Feature::Idempotent);
@@ -190,6 +212,18 @@ impl Workload {
             },
         )
     }
+}
+
+/// A broker advertises the APIs of a group protocol even if that is switched off. A stranger's heartbeat creates no group.
+fn is_switched_off(caller: &mut dyn Caller, part: Part, name: &str) -> bool {
+    let mut stranger = Member::new(name, vec![name.to_owned()]);
+    (stranger.id, stranger.generation) = (member_id(0), 1);
+    let heard = retrying(Instant::now() + READY, Error::is_transient, || match part {
+        Part::ConsumerGroups | Part::MixedGroups => stranger.report(caller, &[]),
+        Part::ShareGroups => share::heartbeat(caller, &mut stranger),
+        _ => Ok(None),
+    });
+    heard.is_err_and(|error| error.code() == Some(ErrorCode::UNSUPPORTED_VERSION))
 }
 
 /// Whether the cluster has switched to the protocol of KIP-890. Clients decide by this feature, not by versions alone.

@@ -4,11 +4,11 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use codec::properties::choices;
-use codec::{EncodeErrorKind, ErrorCode, hex};
+use codec::{ErrorCode, hex};
 use records::{BatchHeader, BatchWriter};
 
-use super::Stage;
 use super::payload::Payloads;
+use super::{Settings, Stage};
 use crate::driver::producer::{Producer, Transactions};
 use crate::driver::{CallError, Caller, Driver, Error, NotSent, Partition, Unknown};
 use crate::history::event::{Op, Part, Phase, Place, Process, Time, TroubleKind, Value};
@@ -46,6 +46,10 @@ pub fn is_in_doubt(error: &Error, refusals: &[ErrorCode]) -> bool {
     !matches!(error, Error::Call(CallError::NotSent(_))) && error.code().is_none_or(|code| !refusals.contains(&code))
 }
 
+fn may_have_appended(settings: &Settings, error: &Error) -> bool {
+    is_in_doubt(error, if settings.has_replays { &[] } else { &NOT_APPENDED })
+}
+
 pub fn phase<T>(result: &Result<T, Error>, was_in_doubt: bool) -> Phase {
     match result {
         Ok(_) => Phase::Ok,
@@ -74,6 +78,16 @@ pub struct Sent {
     pub offset: Option<i64>,
 }
 
+/// A batch that the history has, and whose send has not ended.
+struct Pending {
+    at: Time,
+    first: Value,
+    transaction: Option<Time>,
+    batch: Vec<u8>,
+    /// Whether an attempt may have taken effect.
+    is_in_doubt: bool,
+}
+
 pub struct Worker<'w> {
     pub stage: &'w Stage<'w>,
     pub process: Process,
@@ -82,7 +96,7 @@ pub struct Worker<'w> {
     pub payloads: Payloads,
     /// Whether it goes on after the others have ended.
     pub is_last: bool,
-    part: Part,
+    pub part: Part,
     choices: Box<dyn FnMut(u64) -> u64>,
     last_trouble: String,
     /// Since when no request has reached an external broker.
@@ -232,24 +246,80 @@ impl<'w> Worker<'w> {
         transaction: Option<Time>,
         copies: Vec<(Value, u32)>,
     ) -> Sent {
-        let (workload, to) = (self.stage.workload, self.partition(place));
+        let to = self.partition(place);
         self.stage.wait_for_turn(count);
-        let (at, first) = self.stage.log.send(self.process, place, count, transaction, copies);
-        let (mut batch, codec) = (Vec::new(), workload.codecs[self.choose(workload.codecs.len() as u64) as usize]);
-        let mut writer = BatchWriter::new(&mut batch, BatchHeader { codec, ..producer.header(to) });
-        self.payloads.write(&mut writer, first, count);
-        let (mut was_in_doubt, is_idempotent) = (false, producer.is_idempotent());
-        let refusals: &[ErrorCode] = if workload.settings.has_replays { &[] } else { &NOT_APPENDED };
-        let may_retry = |error: &Error| {
-            was_in_doubt |= is_in_doubt(error, refusals);
-            may_pass(error) && (is_idempotent || !was_in_doubt)
-        };
-        let time = if transaction.is_some() { STEP } else { workload.settings.patience };
-        let encoded = writer.finish().map_err(|what| NotSent::from(EncodeErrorKind::Text(what)).into());
-        let sent = encoded.and_then(|()| {
-            self.insist(time, may_retry, |caller| producer.send_encoded(caller, to, batch.clone(), count as i32))
+        let mut pending = self.begin_send(producer, place, count, transaction, copies);
+        let sent = self.insist_on(&mut pending, producer.is_idempotent(), |caller, batch| {
+            producer.send_encoded(caller, to, batch, count as i32)
         });
-        let (phase, offset) = (phase(&sent, was_in_doubt), sent.as_ref().ok().copied().filter(|offset| *offset >= 0));
+        self.end_send(pending, sent)
+    }
+
+    /// Sends batches of these sizes with all in flight at once, and then repeats those that failed, in order. Returns
+    /// whether all succeeded. If not, the idempotent producer cannot go on.
+    pub fn send_at_once(&mut self, producer: &mut Producer, place: Place, counts: &[u32]) -> bool {
+        let (to, mut window) = (self.partition(place), Vec::new());
+        self.stage.wait_for_turn(counts.iter().sum());
+        for count in counts {
+            window.push(self.begin_send(producer, place, *count, None, Vec::new()));
+            producer.advance(to, *count as i32);
+        }
+        self.driver.deadline = Some(Instant::now() + REQUEST);
+        let batches = window.iter().map(|pending| pending.batch.clone());
+        let mut attempts = producer.append_at_once(&mut self.driver, to, batches).unwrap_or_default().into_iter();
+        let mut goes_on = true;
+        for mut pending in window {
+            let attempt = attempts.next();
+            if let Some(Err(error)) = &attempt {
+                pending.is_in_doubt = may_have_appended(&self.stage.workload.settings, error);
+                self.after(error);
+            }
+            let sent = match attempt {
+                Some(Ok(offset)) => Ok(offset),
+                _ if goes_on => self.insist_on(&mut pending, true, |caller, batch| producer.append(caller, to, batch)),
+                failed => failed.unwrap_or(Err(CallError::Elsewhere.into())),
+            };
+            goes_on &= self.end_send(pending, sent).phase == Phase::Ok;
+        }
+        goes_on
+    }
+
+    fn begin_send(
+        &mut self,
+        producer: &Producer,
+        place: Place,
+        count: u32,
+        transaction: Option<Time>,
+        copies: Vec<(Value, u32)>,
+    ) -> Pending {
+        let (at, first) = self.stage.log.send(self.process, place, count, transaction, copies);
+        let codecs = &self.stage.workload.codecs;
+        let (mut batch, codec) = (Vec::new(), codecs[self.choose(codecs.len() as u64) as usize]);
+        let mut writer = BatchWriter::new(&mut batch, BatchHeader { codec, ..producer.header(self.partition(place)) });
+        self.payloads.write(&mut writer, first, count);
+        writer.finish().expect("a batch of the workload is small");
+        Pending { at, first, transaction, batch, is_in_doubt: false }
+    }
+
+    /// Repeats `write` for as long as that is safe and may succeed.
+    fn insist_on(
+        &mut self,
+        pending: &mut Pending,
+        is_idempotent: bool,
+        mut write: impl FnMut(&mut dyn Caller, Vec<u8>) -> Result<i64, Error>,
+    ) -> Result<i64, Error> {
+        let settings = &self.stage.workload.settings;
+        let may_retry = |error: &Error| {
+            pending.is_in_doubt |= may_have_appended(settings, error);
+            may_pass(error) && (is_idempotent || !pending.is_in_doubt)
+        };
+        let time = if pending.transaction.is_some() { STEP } else { settings.patience };
+        self.insist(time, may_retry, |caller| write(caller, pending.batch.clone()))
+    }
+
+    fn end_send(&mut self, pending: Pending, sent: Result<i64, Error>) -> Sent {
+        let Pending { at, first, transaction, batch, is_in_doubt } = pending;
+        let (phase, offset) = (phase(&sent, is_in_doubt), sent.as_ref().ok().copied().filter(|offset| *offset >= 0));
         let error = sent.as_ref().err().map(ToString::to_string).unwrap_or_default();
         self.note(Op::Done {
             of: at,

@@ -31,6 +31,24 @@ pub fn produce(worker: &mut Worker) {
     }
 }
 
+/// Like `produce`, with up to five requests in flight. A broker recognizes that many batches of a producer.
+pub fn pipeline(worker: &mut Worker) {
+    while worker.goes_on() {
+        let Some(mut producer) = worker.start_producer(None) else { continue };
+        // A partition that does not know a producer takes any sequence number, so the first batch goes alone.
+        let mut is_known = [false; PARTITIONS as usize];
+        while worker.goes_on() {
+            let place = next_batch(worker).0;
+            let in_flight =
+                if std::mem::replace(&mut is_known[usize::from(place)], true) { 2 + worker.choose(4) } else { 1 };
+            let counts = Vec::from_iter((0..in_flight).map(|_| next_batch(worker).1));
+            if !worker.send_at_once(&mut producer, place, &counts) {
+                break;
+            }
+        }
+    }
+}
+
 pub fn transact(worker: &mut Worker) {
     let id = worker.stage.workload.named(&worker.name);
     while worker.goes_on() {

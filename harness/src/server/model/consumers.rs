@@ -68,6 +68,13 @@ impl Model {
         require(member.ok_or(ErrorCode::UNKNOWN_MEMBER_ID)?.epoch == epoch, ErrorCode::STALE_MEMBER_EPOCH)
     }
 
+    /// The topic and the index of each partition that a group's members of this protocol hold.
+    pub(super) fn held_by_consumers(&self, group: &str) -> BTreeSet<(String, i32)> {
+        let held = self.consumers.iter().filter(|one| one.group == group).flat_map(|one| &one.held);
+        let name = |id: &TopicId| Some(self.topics.iter().find(|(_, topic)| topic.id == *id)?.0.clone());
+        held.filter_map(|(id, index)| Some((name(id)?, *index))).collect()
+    }
+
     /// Whether a member of either protocol may commit offsets.
     pub(super) fn check_member(&mut self, call: &Call, group: &str, member @ (id, _): Identity, epoch: i32) -> Done {
         self.coordinates(call, cluster::GROUP, group)?;
@@ -154,7 +161,8 @@ impl Model {
             let readers: Vec<_> = members().filter(|(_, one)| one.topics().any(|topic| *topic == name)).collect();
             let is_due = |index: &i32| {
                 let is_free = members().all(|(other, one)| other == at || !one.held.contains(&(topic.id, *index)));
-                is_free && readers[*index as usize % readers.len()].0 == at
+                let is_of_classic = self.groups.get(group).is_some_and(|classic| classic.has_assigned(&name, *index));
+                is_free && !is_of_classic && readers[*index as usize % readers.len()].0 == at
             };
             let partitions: Vec<i32> = (0..topic.logs.len() as i32).filter(is_due).collect();
             self.consumers[at].held.extend(partitions.iter().map(|index| (topic.id, *index)));

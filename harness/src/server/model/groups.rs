@@ -8,6 +8,7 @@ use messages::owned::{delete_groups_response::*, join_group_request::*, join_gro
 use messages::owned::{leave_group_response::*, *};
 
 use super::{Call, Done, Model, Place, access, cluster, default, each, millis, require};
+use crate::driver::group::{unversioned, versioned};
 
 /// An upper bound on the wait for other members.
 const WAITS: Duration = Duration::from_secs(1_800);
@@ -63,6 +64,13 @@ impl Member {
 impl Group {
     pub(super) fn is_empty(&self) -> bool {
         self.members.is_empty()
+    }
+
+    /// Whether a classic member has this partition.
+    pub(super) fn has_assigned(&self, topic: &str, index: i32) -> bool {
+        let all =
+            self.members.iter().filter_map(|member| unversioned::<ConsumerProtocolAssignment>(&member.assignment));
+        all.flat_map(|own| own.assigned_partitions).any(|one| one.topic == topic && one.partitions.contains(&index))
     }
 
     fn member(&mut self, id: &str) -> Done<&mut Member> {
@@ -207,6 +215,17 @@ impl Call {
     }
 }
 
+/// Removes these partitions from a classic member's assignment. In a mixed group, each stays with its first owner.
+fn without(assignment: &[u8], held: &BTreeSet<(String, i32)>) -> Vec<u8> {
+    let Some(mut own) = unversioned::<ConsumerProtocolAssignment>(assignment).filter(|_| !held.is_empty()) else {
+        return assignment.to_vec();
+    };
+    for one in &mut own.assigned_partitions {
+        one.partitions.retain(|index| !held.contains(&(one.topic.clone(), *index)));
+    }
+    versioned(&own)
+}
+
 impl Model {
     /// Returns a group, which may be new, if the called node coordinates it.
     pub(super) fn group(&mut self, call: &Call, id: &str) -> Done<&mut Group> {
@@ -272,6 +291,7 @@ impl Model {
 
     pub(super) fn sync_group(&mut self, call: &mut Call, asked: &SyncGroupRequest) -> SyncGroupResponse {
         let now = self.clock.now();
+        let held = self.held_by_consumers(&asked.group_id);
         let synced = self.named_group(call, &asked.group_id).and_then(|group| {
             group.check((&asked.member_id, &asked.group_instance_id), asked.generation_id, now)?;
             let has_type = asked.protocol_type.as_ref().is_none_or(|kind| *kind == group.protocol_type);
@@ -281,7 +301,7 @@ impl Model {
             if group.members[0].id == asked.member_id {
                 group.is_assigned = true;
                 for one in &asked.assignments {
-                    _ = group.member(&one.member_id).map(|member| member.assignment.clone_from(&one.assignment));
+                    _ = group.member(&one.member_id).map(|member| member.assignment = without(&one.assignment, &held));
                 }
             }
             call.waits = if group.is_assigned { Duration::ZERO } else { WAITS };

@@ -146,6 +146,13 @@ pub(crate) const RARE: &[Fault] = faults! {
                 asked.answer(model, call)
             });
     }
+    ConsumerGroupHeartbeatRequest {
+        "rare-early-handover": "after one heartbeat in 3, the partitions that a member still has to release count as free", []
+            => "stress/two-owners", Instead(|model, call, asked| {
+                let topic_partitions = if now_and_then(call, 3) { Some(Vec::new()) } else { asked.topic_partitions.clone() };
+                ConsumerGroupHeartbeatRequest { topic_partitions, ..asked.clone() }.answer(model, call)
+            });
+    }
     OffsetCommitRequest {
         "rare-ignored-commit": "one commit in 50 is acknowledged, but not stored", []
             => "stress/changed-offset", Instead(|model, call, asked| {

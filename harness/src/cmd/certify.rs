@@ -186,7 +186,11 @@ impl FileArgs {
             mark_known(&mut results, peer.peer.split('@').next().unwrap_or_default(), &earlier, false);
         }
         let fails = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::Fail);
-        let mut known: Vec<Known> = findings::among(fails).iter().filter_map(entry).collect();
+        // An entry has one class, and a finding may have several.
+        let classes = BTreeSet::from_iter(fails.clone().map(|outcome| outcome.class));
+        let of_class = |class| findings::among(fails.clone().filter(move |outcome| outcome.class == class));
+        let mut known: Vec<Known> =
+            Vec::from_iter(classes.into_iter().flat_map(of_class)).iter().filter_map(entry).collect();
         known.sort_by(|one, other| one.cases.cmp(&other.cases));
         let text = match earlier_text {
             Some(_) if known.is_empty() => return Ok(()),

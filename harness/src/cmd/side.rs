@@ -31,8 +31,9 @@ pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result
 
 /// Finds the one peer in a role that `text` names, and builds it.
 pub(super) fn built(text: &str, role: Role, adapters: &Adapters) -> Result<PeerVersion, Failure> {
-    let peers: Vec<PeerVersion> = adapters
-        .candidates()?
+    let candidates = adapters.candidates()?;
+    let of_product = Vec::from_iter(candidates.iter().filter(|one| one.is_product(text)).map(Candidate::name));
+    let peers: Vec<PeerVersion> = candidates
         .into_iter()
         .filter_map(|candidate| match candidate {
             Candidate::Manifest(peer, of) if of == role => Some(peer),
@@ -41,7 +42,10 @@ pub(super) fn built(text: &str, role: Role, adapters: &Adapters) -> Result<PeerV
         .collect();
     let names: Vec<String> = peers.iter().map(PeerVersion::name).collect();
     let meant = globs(&[text.to_owned()])?;
-    let named: Vec<&PeerVersion> = peers.iter().filter(|peer| meant.matches(&peer.name())).collect();
+    let mut named: Vec<&PeerVersion> = peers.iter().filter(|peer| meant.matches(&peer.name())).collect();
+    if named.is_empty() {
+        named.extend(peers.iter().filter(|peer| of_product.contains(&peer.name())));
+    }
     let [peer] = named.as_slice() else {
         return Err(match named.is_empty() {
             true => Failure::unknown(role.name(), text, names.iter().map(String::as_str)),

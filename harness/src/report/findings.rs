@@ -8,7 +8,7 @@ use super::matrix::Row;
 use super::words::{self, deviates, rank};
 use super::{advice, title};
 use crate::case::input::Input;
-use crate::rows::{Class, Op, Outcome, Role, Verdict, kept};
+use crate::rows::{Class, Op, Outcome, Reason, Role, UNREADABLE, Verdict, kept};
 use cases::kebab;
 use show::text::{counted, visible_line};
 
@@ -35,11 +35,15 @@ pub fn of<'a>(row: &Row<'a>) -> Vec<Finding<'a>> {
 pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>> {
     let deviations: Vec<&Outcome> = outcomes.filter(|outcome| deviates(outcome.verdict)).collect();
     let framing = faults_of_framing(&deviations);
+    let layouts = wrong_layouts(&deviations);
     let mut causes: BTreeMap<_, Vec<&Outcome>> = BTreeMap::new();
     for outcome in deviations {
         // One fault may break a `must` in one case and a `should` in another.
         let verdict = if outcome.verdict == Verdict::Differs { Verdict::Fail } else { outcome.verdict };
-        causes.entry((verdict, outcome.class, cause(outcome, &framing))).or_default().push(outcome);
+        // A crash or a stall is a fault of its own, whatever bytes cause it.
+        let may_follow = verdict == Verdict::Fail && !matches!(Harm::of(outcome), Harm::Crash | Harm::Stall);
+        let root = layouts.get(&(&*outcome.message, outcome.version)).filter(|_| may_follow).unwrap_or(&outcome);
+        causes.entry((verdict, root.class, cause(root, &framing))).or_default().push(outcome);
     }
     let mut findings: Vec<_> = causes.into_iter().map(|((.., cause), outcomes)| Finding { cause, outcomes }).collect();
     for finding in &mut findings {
@@ -49,9 +53,28 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
         let one = finding.one();
         let group = (!finding.is_new(), if finding.is_fault() { 0 } else { rank(one.verdict) });
         let is_silent = matches!(one.class, Some(Class::ErrorHidden | Class::WrongValue | Class::InventedValue));
-        (group, Harm::of(one), one.invalid_input().is_some(), !is_silent, Reverse(finding.outcomes.len()))
+        // No rule stands behind the oracle.
+        (
+            group,
+            one.case.contains("/oracle-"),
+            Harm::of(one),
+            one.invalid_input().is_some(),
+            !is_silent,
+            Reverse(finding.outcomes.len()),
+        )
     });
     findings
+}
+
+/// The versions of messages whose plainest value a codec encodes so that nobody can read it, each with such a check. The
+/// codec has another layout for them, and that spoils all their other checks.
+fn wrong_layouts<'a>(deviations: &[&'a Outcome]) -> BTreeMap<(&'a str, i16), &'a Outcome> {
+    let is_plainest = |outcome: &Outcome| ["/smallest", "/each-field"].iter().any(|slug| outcome.case.contains(slug));
+    let is_unreadable =
+        |outcome: &Outcome| outcome.op == Op::Encode && outcome.reason() == Some(Reason::MalformedOutput);
+    let failures = deviations.iter().copied().filter(|outcome| outcome.verdict == Verdict::Fail);
+    let shown = failures.filter(|outcome| is_plainest(outcome) && is_unreadable(outcome));
+    shown.map(|outcome| ((&*outcome.message, outcome.version), outcome)).collect()
 }
 
 /// The symptoms with which a broker breaks the protocol in many APIs.
@@ -140,6 +163,7 @@ impl<'a> Finding<'a> {
             let is_aside = (outcome.failed_api() != outcome.api, outcome.failed_step(), !is_about_its_place(outcome));
             (
                 is_mild,
+                self.cause == UNREADABLE && outcome.reason() != Some(Reason::MalformedOutput),
                 is_aside,
                 outcome.op != Op::Encode,
                 outcome.op == Op::Recode,

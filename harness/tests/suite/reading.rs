@@ -157,6 +157,18 @@ fn a_fault_of_framing_is_one_finding() {
 }
 
 #[test]
+fn a_field_that_a_codec_lacks_is_one_finding() {
+    for (fault, field) in [("config-type-missing", "ConfigType"), ("synonyms-missing", "Synonyms")] {
+        let line = format!(
+            "certify codec --case codec/describe-configs-response/v{{3,4}}/* -- SUITE fake codec --fault {fault}"
+        );
+        let screen = run(&line).screen;
+        let verdict = screen.lines().find(|line| line.starts_with("verdict: ")).unwrap();
+        assert!(verdict.contains("has 1 fault") && verdict.contains(field), "{screen}");
+    }
+}
+
+#[test]
 fn a_read_only_run_names_the_clients_that_cannot_join_a_group() {
     let report = certify(json!({ "caps": { "FindCoordinator": "3" } }), "");
     let line = report.screen.lines().find(|line| line.contains("librdkafka 2.16.0")).unwrap();

@@ -1,6 +1,6 @@
 //! Loads the cases of all three roles, both bundled and from external folders.
 
-use crate::brokers::{self, generated_cases, releases, tables};
+use crate::brokers::{self, generated_cases, oracle, releases, tables};
 use crate::case::bundled::{text, texts};
 use crate::case::{Lint, cite, file, repeated_keys};
 use crate::clients::{self, ClientCase, derived, sessions};
@@ -150,14 +150,16 @@ impl<'t> Texts<'t> {
         self
     }
 
-    /// Adds the cells of the broker tables that match `patterns`. Loading all of them takes a second.
+    /// Adds the cells of the broker tables and the sequences of the oracle that match `patterns`. Loading all of them takes
+    /// a second.
     fn with_cells(mut self, patterns: &[String]) -> Texts<'t> {
+        let matches = |pattern: &String, id: &str| {
+            id.starts_with(literal_start(pattern)) && (!is_glob(pattern) || crate::pattern::matches(pattern, id))
+        };
+        let select = |id: &str| patterns.is_empty() || patterns.iter().any(|pattern| matches(pattern, id));
         if tables::apis().any(|api| may_match(patterns, &format!("broker/{}/", kebab(api)))) {
-            let matches = |pattern: &String, id: &str| {
-                id.starts_with(literal_start(pattern)) && (!is_glob(pattern) || crate::pattern::matches(pattern, id))
-            };
-            self.broker
-                .extend(tables::files(|id| patterns.is_empty() || patterns.iter().any(|pattern| matches(pattern, id))));
+            self.broker.extend(tables::files(select));
+            self.broker.extend(oracle::files(select));
         }
         self
     }
@@ -231,6 +233,7 @@ impl<'t> Texts<'t> {
             contents.append(&mut codecs::rule_contents(self.rules)?);
             contents.append(&mut file::contents("broker", &self.broker)?);
             contents.append(&mut file::contents("broker", &tables::files(|_| true))?);
+            contents.append(&mut file::contents("broker", &oracle::files(|_| true))?);
             contents.append(&mut file::contents("client", &self.client)?);
             contents.append(&mut sessions::contents());
             // Their checkers are code, so only the ids are recorded.
@@ -395,7 +398,8 @@ impl Cases {
 
     /// The JSON source of a broker or client case.
     pub fn raw(&self, case: &Listed) -> Option<Json> {
-        let texts = Texts::bundled().with_ids_like(std::slice::from_ref(&case.id));
+        let id = std::slice::from_ref(&case.id);
+        let texts = Texts::bundled().with_ids_like(id).with_cells(id);
         let texts = if case.role == Role::Broker { texts.broker } else { texts.client };
         let slug = case.id.rsplit('/').next()?;
         texts.into_iter().find_map(|(_, text)| {

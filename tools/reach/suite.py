@@ -17,6 +17,7 @@ from .command import output_of
 
 # The verdict of each case, by its id.
 Verdicts = dict[str, str]
+LOGIN = ["--sasl", OWNER["mechanism"], "--user", OWNER["user"], "--guest", GUEST["user"]]
 POLL_SECONDS = 2
 CLEANUP_SECONDS = 15
 
@@ -42,14 +43,8 @@ class Suite:
         """Runs the cases until they end, or until `stop_if` holds for the verdicts so far."""
         shutil.rmtree(out, ignore_errors=True)
         command = [str(self.binary), "certify", "broker", broker.address, "--out", str(out), *self._consents]
-        command += ["--sasl", OWNER["mechanism"], "--user", OWNER["user"], "--guest", GUEST["user"]]
-        command += [*self._vector_options, *(f"--case={case}" for case in cases)]
-        environment = os.environ | {
-            "KAFKA_CONFORM_PASSWORD": OWNER["secret"],
-            "KAFKA_CONFORM_GUEST_PASSWORD": GUEST["secret"],
-            # What the suite notes about this broker must go away with it.
-            "XDG_STATE_HOME": str(broker.data),
-        }
+        command += [*LOGIN, *self._vector_options, *(f"--case={case}" for case in cases)]
+        environment = environment_for(broker)
         log = out.with_suffix(".log")
         with log.open("wb") as output, subprocess.Popen(command, env=environment, stdout=output, stderr=output) as process:
             try:
@@ -61,6 +56,14 @@ class Suite:
             finally:
                 process.kill()
         return Run(read_verdicts(out), was_stopped=False, log=log)
+
+    def compare(self, reference: Broker, other: Broker, options: list[str]) -> None:
+        """Runs `diff-brokers`, which prints what it finds."""
+        command = [str(self.binary), "diff-brokers", reference.address, other.address, "--allow-writes", *LOGIN, *options]
+        code = subprocess.run(command, env=environment_for(reference), check=False).returncode
+        # 1 means a difference.
+        if code not in (0, 1):
+            raise RuntimeError(f"diff-brokers exited with {code}")
 
     @cached_property
     def cases_by_api(self) -> dict[str, list[str]]:
@@ -93,6 +96,15 @@ class Suite:
     @property
     def _vector_options(self) -> list[str]:
         return [f"--vectors={folder}" for folder in self.vectors]
+
+
+def environment_for(broker: Broker) -> dict[str, str]:
+    return os.environ | {
+        "KAFKA_CONFORM_PASSWORD": OWNER["secret"],
+        "KAFKA_CONFORM_GUEST_PASSWORD": GUEST["secret"],
+        # What the suite notes about this broker must go away with it.
+        "XDG_STATE_HOME": str(broker.data),
+    }
 
 
 def tally(words: Iterable[str]) -> str:

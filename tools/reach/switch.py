@@ -52,6 +52,7 @@ class Mutant:
 
 class Switch:
     def __init__(self, file: Path, conditions: int) -> None:
+        self.file = file
         self.jvm_option = f"-Dreach.switch={file}"
         file.write_bytes(bytes(PAIR.size * (conditions + 1)))
         with file.open("r+b") as opened:

@@ -14,10 +14,13 @@ from .settings import Setup
 ROOT = Path(__file__).resolve().parents[2]
 VERSION = "4.4.0"
 JAVA = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.level=WARN"]
-JAVA += ["-cp", str(ROOT / "target/peers/apache-kafka" / VERSION / "jars/*")]
 START_SECONDS = 240
 # ApiVersions version 0.
 PROBE = bytes.fromhex("0000000a 0012 0000 00000001 ffff")
+
+
+def java(release: str) -> list[str]:
+    return [*JAVA, "-cp", str(ROOT / "target/peers/apache-kafka" / release / "jars/*")]
 
 
 def listening() -> socket.socket:
@@ -62,7 +65,7 @@ def wait_until_serving(port: int, process: subprocess.Popen[bytes], log: Path) -
 
 
 @contextmanager
-def running(setup: Setup, folder: Path) -> Iterator[list[str]]:
+def running(setup: Setup, folder: Path, release: str = VERSION) -> Iterator[list[str]]:
     """Yields the address of each node."""
     with ExitStack() as stack:
         is_relayed = setup.round_trip_ms > 0 or setup.produce_delay_ms > 0
@@ -76,13 +79,13 @@ def running(setup: Setup, folder: Path) -> Iterator[list[str]]:
         for node, file in enumerate(files):
             file.write_text(properties(setup, node, ports, controllers, advertised[node], folder / f"logs-{node}"))
             tool = ["kafka.tools.StorageTool", "format", "-t", "abcdefghijklmnopqrstuv", "-c", str(file)]
-            formatted = subprocess.run(JAVA + tool, check=False, capture_output=True, text=True)
+            formatted = subprocess.run(java(release) + tool, check=False, capture_output=True, text=True)
             if formatted.returncode != 0:
                 raise RuntimeError(f"Apache Kafka rejects the setup:\n{formatted.stdout}{formatted.stderr}")
         processes = []
         for file in files:
             log = stack.enter_context(file.with_suffix(".log").open("wb"))
-            process = stack.enter_context(subprocess.Popen(JAVA + ["kafka.Kafka", str(file)], stdout=log, stderr=log))
+            process = stack.enter_context(subprocess.Popen(java(release) + ["kafka.Kafka", str(file)], stdout=log, stderr=log))
             stack.callback(process.kill)
             processes.append(process)
         for port, process, file in zip(ports, processes, files):
@@ -94,7 +97,7 @@ class Owner:
     """Runs Owner.java, which uses the broker through Apache Kafka's own clients."""
 
     def __init__(self, address: str, setup: Setup) -> None:
-        command = JAVA + [str(Path(__file__).with_name("Owner.java")), address, str(setup.owner)]
+        command = java(VERSION) + [str(Path(__file__).with_name("Owner.java")), address, str(setup.owner)]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def __enter__(self) -> Self:

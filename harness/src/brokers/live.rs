@@ -322,7 +322,7 @@ impl<'p> LiveBroker<'p> {
     }
 
     /// Returns the address and access settings for the guest, or the verdict and reason for skipping the case.
-    fn way_for_guest(&self) -> Result<(SocketAddr, Access), (Verdict, String)> {
+    pub(super) fn way_for_guest(&self) -> Result<(SocketAddr, Access), (Verdict, String)> {
         self.target.access.of_guest(self.address).ok_or_else(|| match self.is_external() {
             true => (Verdict::NotRun, NO_GUEST.to_owned()),
             false => (Verdict::Unsupported, "the broker was started without ACLs".to_owned()),

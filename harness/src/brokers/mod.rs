@@ -1,6 +1,7 @@
 //! Broker cases: scripted conversations with a broker, stored in `vectors/broker/*.json`. This module loads and lints
 //! them, and [`live`] runs them.
 
+mod catalogue;
 mod checks;
 mod cluster;
 pub(crate) mod consent;
@@ -14,6 +15,7 @@ pub mod live;
 pub(crate) mod message;
 mod mismatch;
 mod negotiation;
+pub(crate) mod oracle;
 pub(crate) mod reach;
 pub mod releases;
 mod results;

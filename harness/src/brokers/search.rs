@@ -4,6 +4,7 @@ pub mod difference;
 mod duel;
 pub(super) mod fuzz;
 mod generated;
+pub(crate) mod harvest;
 pub(crate) mod hunt;
 pub(super) mod pair;
 pub(crate) mod sequences;

@@ -4,6 +4,7 @@
 //! docs/broker-tables.md lists the tables, and what they leave out.
 
 mod acl_sets;
+mod aged;
 mod cell;
 mod fences;
 mod group_states;
@@ -54,6 +55,9 @@ pub(crate) fn files<'t>(select: impl Fn(&str) -> bool) -> Vec<(&'t str, &'t str)
     let mut by_api: BTreeMap<&str, Vec<Json>> = BTreeMap::new();
     for cell in TABLES.iter().flat_map(|table| table()).filter(|cell| select(&cell.id)) {
         by_api.entry(cell.api).or_default().push(cell.into_case());
+    }
+    for (api, _, case) in aged::cases().into_iter().filter(|(_, id, _)| select(id)) {
+        by_api.entry(api).or_default().push(case);
     }
     // Leaking is harmless: a command loads its cases once and uses them until it exits.
     let file = |(api, cases)| (api, &*format!(r#"{{"api":"{api}","cases":{}}}"#, Json::Array(cases)).leak());

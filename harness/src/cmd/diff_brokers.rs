@@ -15,6 +15,7 @@ use crate::brokers::live::{LiveBroker, Pair, Settings, new_run_id, persistent};
 use crate::brokers::message::Request;
 use crate::brokers::releases::{self, Change};
 use crate::brokers::search::difference::{Difference, Found, advertised, in_case, of_versions};
+use crate::brokers::search::harvest::read_counters;
 use crate::brokers::transcript::{Facts, Transcript};
 use crate::brokers::{Case, Consent};
 use crate::interrupt::{self, interrupted};
@@ -75,6 +76,9 @@ pub struct Args {
     /// The folder for the cases that --sequences finds
     #[arg(long, value_name = "DIR", default_value = "conform-cases", requires = "sequences")]
     out: PathBuf,
+    /// Save the sequences that raise a counter in this file from zero, and report no differences (docs/oracle.md)
+    #[arg(long, value_name = "FILE", requires = "sequences")]
+    counters: Option<PathBuf>,
     /// Allow the suite to create, use and delete scratch topics and groups on brokers that it did not start
     #[arg(long)]
     allow_writes: bool,
@@ -133,6 +137,9 @@ pub fn run(args: Args) -> CommandResult {
             )));
         }
     }
+    if let Some(Err(why)) = args.counters.as_deref().map(read_counters) {
+        return Err(Failure::usage(format!("--counters: {why:#}")));
+    }
     if folders.iter().any(|folder| folder.is_dir()) {
         return compare_with_record(&args, &cases.brokers, &selected);
     }
@@ -181,6 +188,9 @@ pub fn run(args: Args) -> CommandResult {
     let known = Known::new(names, [brokers[0].facts(), brokers[1].facts()], &blanked);
     known.tell_versions(protocol)?;
     let done = match args.sequences {
+        Some(count) if let Some(counters) = &args.counters => {
+            sequences::harvest(&sides, &settings, count, counters, &args.out, &known).map(Some)
+        }
         Some(count) => sequences::run(&mut sides, &settings, count, &args.out, &known).map(Some),
         None => Ok(requests_and_cases(&args, brokers, &settings, &cases.brokers, &selected, &known)?),
     };

@@ -9,7 +9,9 @@ use serde_json::Value as Json;
 use super::difference::{Difference, Found, in_views};
 use super::sequences::saved::{TIMES, WHEN};
 use super::sequences::view::{Names, level};
-use super::sequences::{AT_ONCE_MS, CLEANER, Common, DEADLINE_MS, Move, Sequence, Timing, VERSION};
+use super::sequences::{
+    ASSIGNMENT_INTERVAL, AT_ONCE_MS, CLEANER, Common, DEADLINE_MS, GUEST, Move, Sequence, Timing, VERSION,
+};
 use crate::api::{self, Waiter};
 use crate::brokers::Case;
 use crate::brokers::live::LiveBroker;
@@ -41,8 +43,14 @@ pub(super) struct Played {
 /// One broker's side of a sequence.
 struct Player<'r, 'p> {
     run: CaseRun<'r, 'p>,
-    connections: [Option<Connection>; 2],
+    connections: [Option<Connection>; GUEST + 1],
     names: Names,
+}
+
+/// A broker advertises KIP-848 even if that is switched off.
+fn is_usable(broker: &LiveBroker, api: &str) -> bool {
+    let is_on = || broker.config("group.coordinator.rebalance.protocols").is_none_or(|all| all.contains("consumer"));
+    !api.starts_with("ConsumerGroup") || is_on() && broker.config(ASSIGNMENT_INTERVAL).is_none_or(|time| time == "0")
 }
 
 impl Common {
@@ -50,7 +58,7 @@ impl Common {
         let versions = |facts: &api::ApiFacts| {
             let defined = brokers[0].protocol.api(&facts.name, codec::MessageKind::Request)?.valid_versions;
             let both = brokers.iter().fold(defined, |range, broker| range.intersect(broker.advertised(&facts.name)));
-            Some((facts.name.clone(), both))
+            brokers.iter().all(|broker| is_usable(broker, &facts.name)).then(|| (facts.name.clone(), both))
         };
         let cleans = |broker: &LiveBroker| {
             let pause = broker.config(CLEANER.0).and_then(|pause| pause.parse::<u64>().ok());
@@ -60,6 +68,9 @@ impl Common {
             versions: api::all().iter().filter_map(versions).collect(),
             compacts: brokers.into_iter().all(cleans),
             may_be_hostile: brokers.iter().all(|broker| broker.settings.consents.contains(&Consent::Hostile)),
+            has_guest: brokers.iter().all(|broker| broker.way_for_guest().is_ok()),
+            are_ours: brokers.iter().all(|broker| broker.target.run_id.is_none()),
+            releases: brokers.iter().filter_map(|broker| broker.facts().release.clone()).collect(),
         }
     }
 }
@@ -73,11 +84,10 @@ pub(super) fn play(
 ) -> anyhow::Result<Played> {
     let mut players = brokers.map(|broker| Player {
         run: CaseRun::new(broker, case, VERSION),
-        connections: [None, None],
+        connections: Default::default(),
         names: Names::default(),
     });
-    let played =
-        players.iter_mut().try_for_each(Player::set_up).and_then(|()| steps(&mut players, &sequence.moves, pace_ms));
+    let played = players.iter_mut().try_for_each(Player::set_up).and_then(|()| steps(&mut players, sequence, pace_ms));
     if played.is_err() {
         // Later sequences then fail at once, and do not wait for timeouts.
         for broker in brokers {
@@ -92,11 +102,11 @@ pub(super) fn play(
     played
 }
 
-fn steps(players: &mut [Player; 2], moves: &[Move], pace_ms: u64) -> anyhow::Result<Played> {
+fn steps(players: &mut [Player; 2], sequence: &Sequence, pace_ms: u64) -> anyhow::Result<Played> {
+    let moves = &sequence.moves;
     let mut played = Played::default();
     'sequence: while played.views.len() < moves.len() {
-        let first = played.views.len();
-        let together = first..moves.len().min(first + 1 + usize::from(moves[first].timing == Timing::Blocks));
+        let together = sequence.sent_with(played.views.len());
         let mut sent = Vec::new();
         for index in together.clone() {
             pause(Duration::from_millis(moves[..index].last().map_or(0, |before| before.pause_ms(pace_ms))));
@@ -224,10 +234,14 @@ impl Player<'_, '_> {
 
     fn send(&mut self, index: usize, request: &Request) -> anyhow::Result<()> {
         let broker = self.run.broker;
-        let connection = &mut self.connections[self.run.case.steps[index].connection];
-        let open =
-            || broker.open(Urgency::Case).map_err(|error| anyhow!("{}: no connection: {error}", broker.target.peer));
-        let opened = connection.take().map_or_else(open, Ok)?;
+        let number = self.step(index).connection;
+        let open = || match broker.way_for_guest() {
+            Ok((address, access)) if number == GUEST => access.connect(broker.protocol, address, Urgency::Case),
+            _ => broker.open(Urgency::Case),
+        };
+        let connection = &mut self.connections[number];
+        let opened = connection.take().map_or_else(open, Ok);
+        let opened = opened.map_err(|error| anyhow!("{}: no connection: {error}", broker.target.peer))?;
         connection.insert(opened).send_as(&request.frame, &[]);
         Ok(())
     }
@@ -248,7 +262,12 @@ impl Player<'_, '_> {
             Answer::read(protocol, request, frame)
                 .is_ok_and(|answer| crate::brokers::judge::codes(asked.api, &answer).any(is_waited))
         };
-        while is_not_yet(&received) && began.elapsed() < PATIENCE && !interrupted() && self.send(index, request).is_ok()
+        // The response to a repeated request would come after those that are in flight.
+        while asked.timing != Timing::Pipelined
+            && is_not_yet(&received)
+            && began.elapsed() < PATIENCE
+            && !interrupted()
+            && self.send(index, request).is_ok()
         {
             received = self.receive(index, Instant::now() + Duration::from_millis(DEADLINE_MS));
             pause(Duration::from_millis(10));

@@ -22,7 +22,7 @@ use crate::parallel::locked;
 use crate::rows::{Level, Verdict};
 
 /// The pause after a change while searching, while shrinking, and in the runs that confirm a difference.
-const SEARCHING_MS: u64 = 25;
+pub(super) const SEARCHING_MS: u64 = 25;
 /// A race costs a second run, and a pause costs a broker nothing. So each race adds this to the pause of the search, and
 /// each sequence takes a millisecond off.
 const PER_RACE_MS: u64 = 25;
@@ -35,7 +35,7 @@ const FAILURES: u64 = 30;
 /// The most times that a search goes on after a broker has stopped.
 const RESTARTS: usize = 10;
 /// More seeds than any sequence uses.
-const SEEDS: usize = 200;
+pub(super) const SEEDS: usize = 200;
 
 /// A search.
 pub(crate) struct Hunt<'h> {
@@ -175,9 +175,14 @@ impl Hunt<'_> {
         }
     }
 
-    fn connect(&self, side: usize) -> anyhow::Result<LiveBroker<'static>> {
+    pub(super) fn connect(&self, side: usize) -> anyhow::Result<LiveBroker<'static>> {
         let settings = Settings { level: Level::Observed, ..self.settings.clone() };
         Ok(LiveBroker::connect(self.targets[side].clone(), definitions::bundled(), settings)?)
+    }
+
+    /// The random numbers for the nth sequence.
+    pub(super) fn choices(&self, number: u64) -> impl FnMut(u64) -> u64 + use<> {
+        choices((self.settings.seed << 32 ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15))
     }
 
     /// Lets the workers search until all sequences have run, or none can.
@@ -271,7 +276,7 @@ impl Worker<'_> {
 
     /// Every second sequence starts like one that reached something new, and ends differently.
     fn seeds(&self, number: u64) -> Vec<u64> {
-        let mut choose = choices((self.hunt.settings.seed << 32 ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let mut choose = self.hunt.choices(number);
         let mut seeds = Vec::from_iter((0..SEEDS).map(|_| choose(u64::MAX)));
         let corpus = &locked(&self.shared.memory).corpus;
         // The later entries reached what is rare.

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::cell::{Cell, Table};
 use super::requests::configs::{Resource, TOPIC};
-use super::requests::{access::*, groups::*, logs::*, transactions::*};
+use super::requests::{PATIENT_MS, access::*, groups::*, logs::*, transactions::*};
 use super::step::{Step, send};
 
 const ITEMS: Table = Table {
@@ -40,7 +40,8 @@ struct Row {
     request: Step,
     /// The field of the request that holds the items.
     list: &'static str,
-    /// The path of an item's error code. `KEY` stands for its selector, and `INDEX` for its position.
+    /// The path of an item's error code. `KEY` stands for its selector, and `INDEX` for its position. If neither
+    /// identifies a result, the path selects all.
     code: &'static str,
     /// The bad one is the last.
     items: [Item; 3],
@@ -74,7 +75,14 @@ impl Row {
             items[position..].rotate_right(1);
             let mut request = request.with(list, Vec::from_iter(items.iter().map(|item| item.0.clone()))).whatever();
             for (index, Item(_, key, due)) in items.iter().enumerate() {
-                request = request.shows(&code.replace("KEY", key).replace("INDEX", &index.to_string()), due.0);
+                // A broker may answer once or twice for a name that is listed twice.
+                let is_repeated = !key.is_empty() && items.iter().filter(|item| item.1 == *key).count() > 1;
+                let due = match is_repeated {
+                    true => json!({ "includes": [due.0] }),
+                    false if code.ends_with("[].ErrorCode") => items.iter().map(|item| item.2.0).collect(),
+                    false => json!(due.0),
+                };
+                request = request.shows(&code.replace("KEY", key).replace("INDEX", &index.to_string()), due);
             }
             let requires = format!(
                 "If the {word} of three items differs ({fault}), each has its own result, and the state agrees with it."
@@ -90,10 +98,20 @@ impl Row {
 }
 
 pub(super) fn cells() -> Vec<Cell> {
-    let rows = [of_writes(), of_reads(), of_commits(), of_groups(), of_topics(), of_configs(), of_access()];
+    let rows = [
+        of_writes(),
+        of_reads(),
+        of_commits(),
+        of_groups(),
+        of_several_groups(),
+        of_placement(),
+        of_topics(),
+        of_configs(),
+        of_access(),
+    ];
     let too_large = writes("batch too large", 2, batch_with_value_of(2000), ErrorCode::MESSAGE_TOO_LARGE).cells();
     let too_large = too_large.map(|cell| cell.given("topic", json!({ "max.message.bytes": "1000" })));
-    let of_users = of_users().cells().map(Cell::alters_broker);
+    let of_users = of_users().into_iter().flat_map(Row::cells).map(Cell::alters_broker);
     rows.into_iter().flatten().flat_map(Row::cells).chain(too_large).chain(of_users).collect()
 }
 
@@ -221,6 +239,52 @@ fn of_groups() -> Vec<Row> {
     ]
 }
 
+/// Here the odd one is the only group or transactional id that exists.
+fn of_several_groups() -> Vec<Row> {
+    // The node may not coordinate any other name.
+    let names = |own: &str, other: &str, code| {
+        [bad(other.into(), other, code), bad(other.into(), other, code), good(own.into(), own)]
+    };
+    let transactions = names("$transaction", "$other_transaction", ErrorCode::TRANSACTIONAL_ID_NOT_FOUND);
+    let groups = || names("$group", "$other_group", ErrorCode::GROUP_ID_NOT_FOUND);
+    let described = |protocol: Protocol| {
+        Row::new("only known group", protocol.describe(), "GroupIds", "Groups[GroupId=KEY].ErrorCode", groups())
+            .after([protocol.is_on(), protocol.join(FIRST)])
+            .finally([protocol.leave(FIRST)])
+    };
+    let mut rows = vec![
+        Row::new("only known group", delete_group(), "GroupsNames", "Results[GroupId=KEY].ErrorCode", groups())
+            .after([commit(7)])
+            .then([has_offset(0, -1)]),
+        Row::new(
+            "only known id",
+            describe_transaction(),
+            "TransactionalIds",
+            "TransactionStates[TransactionalId=KEY].ErrorCode",
+            transactions,
+        )
+        .after([start()]),
+    ];
+    rows.extend(Protocol::ALL.map(described));
+    rows
+}
+
+fn of_placement() -> Vec<Row> {
+    let led = |partition: i32| bad(partition.into(), partition, ErrorCode::ELECTION_NOT_NEEDED);
+    let elected = [led(0), led(1), bad(NO_PARTITION.into(), NO_PARTITION, UNKNOWN)];
+    let elect = send("ElectLeaders", json!({ "TopicPartitions": [{ "Topic": "$topic" }], "TimeoutMs": PATIENT_MS }));
+    let of_election = "ReplicaElectionResults[].PartitionResult[PartitionId=KEY].ErrorCode";
+    let moved = partitions(|partition| json!({ "PartitionIndex": partition, "StartOffset": 1 }));
+    let of_start = "Responses[].Partitions[PartitionIndex=KEY].ErrorCode";
+    vec![
+        Row::new("unknown partition", elect, "TopicPartitions/0/Partitions", of_election, elected).after(grow_to(2)),
+        Row::new("unknown partition", alter_share_offsets(), PARTITIONS, of_start, moved)
+            .after([Protocol::Share.is_on()])
+            .after(filled())
+            .then([describe_share_offsets().shows("Groups[0].Topics[0].Partitions[0].StartOffset", 1).soon()]),
+    ]
+}
+
 /// Items for `$topic` and a second topic, and for one that does not exist.
 fn of_two_topics(request: Step, list: &'static str, code: &'static str, item: impl Fn(&str) -> Json) -> Row {
     let items = [good(item("$topic"), "$topic"), good(item(NEW), NEW), bad(item(MISSING), MISSING, UNKNOWN)];
@@ -293,11 +357,42 @@ fn of_access() -> Vec<Row> {
     ]
 }
 
-fn of_users() -> Row {
+fn of_users() -> [Row; 3] {
     let [one, two, wrong] = THREE_NAMES;
     let weak = bad(credential(wrong, 1), wrong, ErrorCode::UNACCEPTABLE_CREDENTIAL);
     let items = [good(credential(one, ITERATIONS), one), good(credential(two, ITERATIONS), two), weak];
-    Row::new("too few iterations", create_user(one, ITERATIONS), "Upsertions", "Results[User=KEY].ErrorCode", items)
+    let described = |name: &str, code| bad(json!({ "Name": name }), name, code);
+    let described = [
+        described(one, ErrorCode::NONE),
+        described(two, ErrorCode::NONE),
+        described(wrong, ErrorCode::RESOURCE_NOT_FOUND),
+    ];
+    let of_client = |name, rate| quota(&[("client-id", name)], rate);
+    let mut unknown = of_client(wrong, Some(RATE));
+    unknown["Ops"][0]["Key"] = "conform_none".into();
+    let quotas = [
+        good(of_client(one, Some(RATE)), ""),
+        good(of_client(two, Some(RATE)), ""),
+        bad(unknown, "", ErrorCode::INVALID_REQUEST),
+    ];
+    [
+        Row::new(
+            "too few iterations",
+            create_user(one, ITERATIONS),
+            "Upsertions",
+            "Results[User=KEY].ErrorCode",
+            items,
+        )
         .then([has_user(one, ITERATIONS), has_user(two, ITERATIONS), lacks_user(wrong)])
-        .finally(THREE_NAMES.map(delete_user))
+        .finally(THREE_NAMES.map(delete_user)),
+        Row::new("unknown user", describe_user(one), "Users", "Results[User=KEY].ErrorCode", described)
+            .after([one, two].into_iter().flat_map(|name| [create_user(name, ITERATIONS), has_user(name, ITERATIONS)]))
+            .finally([one, two].map(delete_user)),
+        Row::new("unknown key", alter_quotas([]), "Entries", "Entries[].ErrorCode", quotas)
+            .then(
+                [(one, Some(RATE)), (two, Some(RATE)), (wrong, None)]
+                    .map(|(name, rate)| has_quota("client-id", name, rate)),
+            )
+            .finally([alter_quotas(THREE_NAMES.map(|name| of_client(name, None)))]),
+    ]
 }

@@ -1,14 +1,11 @@
 //! Every config key, by both APIs that alter configs, with each operation, and with values at and beyond its bounds.
 
-use std::collections::BTreeMap;
-
 use codec::ErrorCode;
-use serde::Deserialize;
 
 use super::cell::{Cell, Table};
 use super::requests::configs::{CLUSTER, GROUP, METRICS, NODE, Operation, Resource, TOPIC};
 use super::step::Step;
-use crate::case::bundled;
+use crate::brokers::catalogue::{CATALOGUE, Key, Type};
 
 const KEYS: Table = Table {
     name: "keys",
@@ -17,85 +14,6 @@ const KEYS: Table = Table {
     ),
     cite: &["KIP-133", "KIP-226", "KIP-339", "redpanda-data/redpanda#8525"],
 };
-
-/// `vectors/configs.toml`, which explains the fields.
-#[derive(Deserialize)]
-struct Catalogue {
-    topic: BTreeMap<String, Key>,
-    group: BTreeMap<String, Key>,
-    metrics: BTreeMap<String, Key>,
-    node: BTreeMap<String, Key>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Key {
-    r#type: Type,
-    #[serde(default = "booleans")]
-    values: Vec<String>,
-    least: Option<i64>,
-    most: Option<i64>,
-    #[serde(default)]
-    bounded_by: Vec<String>,
-    #[serde(default)]
-    tied: bool,
-    #[serde(default)]
-    invalid: Vec<String>,
-    lenient: Option<String>,
-    inherits: Option<String>,
-    #[serde(default)]
-    wider_at_node: bool,
-}
-
-fn booleans() -> Vec<String> {
-    vec!["true".to_owned(), "false".to_owned()]
-}
-
-#[derive(Clone, Copy, PartialEq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Type {
-    Boolean,
-    Int,
-    Long,
-    Double,
-    String,
-    List,
-}
-
-impl Key {
-    /// The least and the greatest value of a number.
-    fn bounds(&self) -> Option<[i128; 2]> {
-        let (least, most) = match self.r#type {
-            Type::Int => (i32::MIN.into(), i32::MAX.into()),
-            Type::Long => (i64::MIN, i64::MAX),
-            _ => self.least.zip(self.most)?,
-        };
-        Some([self.least.unwrap_or(least).into(), self.most.unwrap_or(most).into()])
-    }
-
-    fn at_bounds(&self) -> Vec<String> {
-        let fraction = if self.r#type == Type::Double { ".0" } else { "" };
-        self.bounds().filter(|_| !self.tied).into_iter().flatten().map(|bound| format!("{bound}{fraction}")).collect()
-    }
-
-    fn beyond_bounds(&self) -> Vec<String> {
-        self.bounds()
-            .into_iter()
-            .flat_map(|[least, most]| [most + 1, least - 1])
-            .map(|value| value.to_string())
-            .collect()
-    }
-
-    fn invalid(&self) -> impl Iterator<Item = &str> {
-        let of_other_type: &[&str] = match self.r#type {
-            Type::Boolean => &["1"],
-            Type::Int | Type::Long => &["1.5"],
-            Type::Double => &["half"],
-            Type::String | Type::List => &[],
-        };
-        self.invalid.iter().map(String::as_str).chain(of_other_type.iter().copied())
-    }
-}
 
 /// The two APIs that alter configs.
 #[derive(Clone, Copy, PartialEq)]
@@ -121,7 +39,7 @@ impl Api {
 }
 
 pub(super) fn cells() -> Vec<Cell> {
-    let all: Catalogue = toml::from_str(bundled::text("configs.toml")).expect("vectors/configs.toml is valid");
+    let all = &*CATALOGUE;
     let mut cells = Vec::new();
     for api in [Api::Incremental, Api::Replacing] {
         for (kind, resource, keys) in

@@ -1,11 +1,11 @@
-//! Every config whose effect a producer sees, after changes at the levels of topic, node and cluster.
+//! Every config whose effect shows in a log, after changes at the levels of topic, node and cluster.
 
 use codec::ErrorCode;
 use serde_json::{Value as Json, json};
 
 use super::cell::{Cell, Table};
 use super::requests::configs::{CLUSTER, NODE, Resource, TOPIC};
-use super::requests::logs::{BASE_OFFSET, batch_with_value_of, fetch, produce};
+use super::requests::logs::{BASE_OFFSET, batch_with_value_of, fetch, produce, starts_at};
 use super::step::{Step, variable};
 
 const LEVELS: Table = Table {
@@ -112,7 +112,40 @@ impl Probe {
 }
 
 pub(super) fn cells() -> Vec<Cell> {
-    probes().iter().flat_map(|probe| [of_topic(probe), beside_changes_above(probe), inherited(probe)]).collect()
+    let of_writes =
+        probes().into_iter().flat_map(|probe| [of_topic(&probe), beside_changes_above(&probe), inherited(&probe)]);
+    // The records of the tables are years old.
+    let limits = [("retention.ms", "2592000000"), ("retention.bytes", "0")];
+    of_writes
+        .chain(
+            limits
+                .into_iter()
+                .flat_map(|limit| [("node", NODE), ("cluster", CLUSTER)].map(|level| retention(limit, level))),
+        )
+        .collect()
+}
+
+/// A limit at a higher level spares a topic that has its own, and deletes its records once it inherits the limit.
+fn retention((key, limit): (&str, &str), (word, level): (&str, Resource)) -> Cell {
+    const CHECK_MS: u64 = 500;
+    let above = &format!("log.{key}");
+    let requires = format!("The {above} of the {word} deletes records only of topics that are described with it.");
+    LEVELS
+        .cell(&TOPIC.delete(key), &format!("{key} of the {word}"), requires)
+        .given("topic", json!({ key: "-1" }))
+        .needs("log.retention.check.interval.ms", json!({ "at_most": CHECK_MS }))
+        .after([NODE.offers(above), produce(0, batch_with_value_of(100))])
+        .after(change(level, above, Some(limit), NODE))
+        .then([starts_at(0, 0).after_ms(2 * CHECK_MS)])
+        .after(change(level, above, Some("-1"), NODE))
+        .after([TOPIC.delete(key), TOPIC.has_from(level, key, "-1")])
+        .then([starts_at(0, 0).after_ms(2 * CHECK_MS)])
+        .after([level.set(above, limit), TOPIC.has(key, limit)])
+        // No definition says when a broker deletes.
+        .then([starts_at(0, 1).soon().should()])
+        // A faulty broker keeps the last value, which must not disturb later cases.
+        .finally([level.set(above, "-1"), level.delete(above)])
+        .disruptive()
 }
 
 fn of_topic(probe: &Probe) -> Cell {

@@ -4,10 +4,12 @@ use codec::ErrorCode;
 use serde_json::{Value as Json, json};
 
 use super::cell::{Cell, Table};
+use super::requests::groups::{FIRST, Protocol::Share, SECOND, share_fetch};
 use super::requests::{PATIENT_MS, logs::*};
 use super::step::{Step, variable};
 
 const WAITS: Table = Table { name: "no wait", harm: None, cite: &["FetchRequest.MaxWaitMs"] };
+const SHARE_WAITS: Table = Table { cite: &["ShareFetchRequest.MaxWaitMs"], ..WAITS };
 const TURNS: Table = Table {
     name: "turns",
     harm: Some("A consumer never gets the records of one partition while another has a backlog."),
@@ -16,7 +18,7 @@ const TURNS: Table = Table {
 
 pub(super) fn cells() -> Vec<Cell> {
     let turns = [2, 3].into_iter().flat_map(|count| [in_session(count), without_session(count)]);
-    errors().into_iter().chain(turns).collect()
+    errors().into_iter().chain(errors_of_queues()).chain(turns).collect()
 }
 
 /// Each error of a partition that one node can show: alone, in a new session, and beside a partition that would wait.
@@ -71,6 +73,29 @@ fn errors() -> Vec<Cell> {
             .then(steps)
     };
     requests.into_iter().map(cell).collect()
+}
+
+/// The same for a member of a share group.
+fn errors_of_queues() -> [Cell; 5] {
+    let patient = |member, epoch| share_fetch(member, epoch).with("MaxWaitMs", PATIENT_MS);
+    let of_partition = || patient(SECOND, 0).code_at("Responses[0].Partitions[0].ErrorCode");
+    let errors = [
+        ("an unknown session", patient(SECOND, 1).gets(ErrorCode::SHARE_SESSION_NOT_FOUND)),
+        ("a wrong session epoch", patient(FIRST, 9).gets(ErrorCode::INVALID_SHARE_SESSION_EPOCH)),
+        ("an unknown topic id", of_partition().with("Topics/0/TopicId", MISSING_ID).whatever()),
+        (
+            "an unknown partition",
+            of_partition().with("Topics/0/Partitions/0/PartitionIndex", 9).gets_not(ErrorCode::NONE),
+        ),
+        ("a user without rights", patient(SECOND, 0).by_guest().gets(ErrorCode::GROUP_AUTHORIZATION_FAILED)),
+    ];
+    errors.map(|(error, fetch)| {
+        SHARE_WAITS
+            .cell(&fetch, &format!("for {error}"), format!("A broker does not let a share fetch wait for {error}."))
+            .after([Share.is_on(), Share.join_for(FIRST, &[0]), share_fetch(FIRST, 0)])
+            .then([fetch])
+            .finally([Share.leave(FIRST)])
+    })
 }
 
 /// A broker may decline to open a session.

@@ -77,6 +77,11 @@ pub(crate) fn apis() -> impl Iterator<Item = &'static str> {
     APIS.iter().map(|(api, ..)| *api)
 }
 
+/// The name of an API, and the version that the tables use.
+pub(super) fn version_of(api: &str) -> Option<(&'static str, i16)> {
+    APIS.iter().find(|(name, ..)| *name == api).map(|(name, version, _)| (*name, *version))
+}
+
 #[derive(Clone)]
 pub(super) struct Step {
     pub api: &'static str,

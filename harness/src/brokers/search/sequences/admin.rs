@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 
 use super::scene::{Acts, NO_SUCH_ID, Scene, Topic};
 use super::twist::NO_SUCH_TOPIC;
-use super::{Sequence, Timing};
+use super::{Sequence, Timing, configs};
 
 pub(super) const ACTS: Acts = &[
     (3, create),
@@ -16,6 +16,7 @@ pub(super) const ACTS: Acts = &[
     (4, alter),
     (3, describe_configs),
     (4, acls),
+    (5, configs::tune),
 ];
 
 /// A topic without records, whose configs can be anything.
@@ -38,7 +39,7 @@ const SETTINGS: [(&str, &str); 9] = [
     ("no.such.config", "1"),
 ];
 
-fn new_topic(name: &str, partitions: usize, configs: &[(&str, &str)]) -> Json {
+pub(super) fn new_topic(name: &str, partitions: usize, configs: &[(&str, &str)]) -> Json {
     let configs = Json::from_iter(configs.iter().map(|(name, value)| json!({ "Name": name, "Value": value })));
     json!({ "Name": name, "NumPartitions": partitions, "ReplicationFactor": 1, "Assignments": [], "Configs": configs })
 }
@@ -61,7 +62,7 @@ fn create(scene: &mut Scene) -> Option<()> {
     Some(())
 }
 
-fn grow(scene: &mut Scene) -> Option<()> {
+pub(super) fn grow(scene: &mut Scene) -> Option<()> {
     let (number, count) = (scene.place().0, 2 + scene.choose(2));
     let topic = &mut scene.state.topics[number];
     // In a cluster, the suite can place new partitions only if the topic had one.
@@ -200,12 +201,12 @@ fn acls(scene: &mut Scene) -> Option<()> {
 
 /// Deletes the further topics and the ACLs.
 pub(super) fn clean_up(scene: &mut Scene, sequence: &Sequence) {
-    let names = [scene.state.topics[1].name, PLAIN, OTHER_PLAIN, "$longest_name", NO_SUCH_TOPIC];
+    let names = [scene.state.topics[1].name, PLAIN, OTHER_PLAIN, configs::TOPIC.1, "$longest_name", NO_SUCH_TOPIC];
     let names = Vec::from_iter(names.into_iter().filter(|name| sequence.names(name)));
     if !names.is_empty() {
         scene.say::<DeleteTopicsRequest>(..=5, json!({ "TopicNames": names, "TimeoutMs": 5000 }));
     }
-    if sequence.moves.iter().any(|one| one.api == CreateAclsRequest::API) {
+    if sequence.sends(CreateAclsRequest::API) {
         scene.say::<DeleteAclsRequest>(1.., json!({ "Filters": [filter(1, 1, 1)] }));
     }
 }

@@ -3,7 +3,7 @@
 use messages::owned::*;
 use serde_json::{Value as Json, json};
 
-use super::scene::{Acts, Scene};
+use super::scene::{Acts, Group, MEMBERS, Scene};
 use super::{Sequence, Timing};
 
 pub(super) const NAMES: [&str; 2] = ["$group", "$other_group"];
@@ -20,12 +20,10 @@ pub(super) const ACTS: Acts = &[
 ];
 
 /// No member times out while a sequence runs.
-const TIMEOUT_MS: i32 = 45_000;
-/// A subscription to no topic, in version 0 of the consumer protocol.
-const SUBSCRIPTION: &str = "000000000000ffffffff";
-const INSTANCES: [&str; 2] = ["one", "two"];
+pub(super) const TIMEOUT_MS: i32 = 45_000;
+pub(super) const INSTANCES: [&str; 2] = ["one", "two"];
 
-fn group(scene: &mut Scene) -> usize {
+pub(super) fn group(scene: &mut Scene) -> usize {
     scene.pick(&[0, 0, 0, 1])
 }
 
@@ -33,8 +31,9 @@ fn ask_to_join(scene: &mut Scene, group: usize, version: i16, (id, instance): (&
     // Members never tie in their vote, because a broker may break a tie in any way.
     let own = format!("own-{}", scene.moves.len());
     let names = scene.pick(&[&["range"][..], &["range", "sticky"], &[&own, "range"]]).to_vec();
-    let protocols =
-        Json::from_iter(names.iter().map(|name| json!({ "Name": name, "Metadata": { "hex": SUBSCRIPTION } })));
+    // In a mixed group, the broker assigns partitions in the order of ids, and it draws those of dynamic members.
+    let metadata = json!({ "subscription": Vec::from_iter(instance.map(|_| "$topic")) });
+    let protocols = Json::from_iter(names.iter().map(|name| json!({ "Name": name, "Metadata": metadata })));
     let body = json!({
         "GroupId": NAMES[group], "SessionTimeoutMs": TIMEOUT_MS, "RebalanceTimeoutMs": TIMEOUT_MS, "MemberId": id,
         "GroupInstanceId": instance, "ProtocolType": "consumer", "Protocols": protocols,
@@ -145,9 +144,11 @@ pub(super) fn commit_of(scene: &mut Scene, group: usize) -> Json {
         let (offset, note) = (scene.moves.len(), scene.pick(&[json!(""), json!("note"), Json::Null]));
         json!({ "PartitionIndex": place.1, "CommittedOffset": offset, "CommittedMetadata": note })
     });
-    let member = scene.any(&scene.state.groups[group].members.clone()).filter(|_| !scene.one_in(6));
-    let generation = if member.is_some() { json!(scene.state.groups[group].generation) } else { json!(-1) };
-    let (id, instance) = member.unwrap_or_default();
+    let Group { members, generation, consumers } = scene.state.groups[group].clone();
+    let classic = members.into_iter().map(|(id, instance)| (id, instance, json!(generation)));
+    let others = consumers.into_iter().map(|(number, epoch)| (MEMBERS[number].to_owned(), None, json!(epoch)));
+    let member = scene.any(&Vec::from_iter(classic.chain(others))).filter(|_| !scene.one_in(6));
+    let (id, instance, generation) = member.unwrap_or((String::new(), None, json!(-1)));
     json!({
         "GroupId": NAMES[group], "GenerationIdOrMemberEpoch": generation, "MemberId": id, "GroupInstanceId": instance, "Topics": topics,
     })

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use messages::owned::*;
 use serde_json::{Value as Json, json};
 
-use super::scene::{Acts, Place, Scene};
+use super::scene::{Act, Acts, Place, Scene};
 use super::{LONG_WAIT_MS, Sequence, Timing};
 
 /// The acts of every sequence, because the others show in the logs.
@@ -14,6 +14,7 @@ pub(super) const ACTS: Acts = &[
     (5, produce),
     (3, list_offsets),
     (1, wait),
+    (2, |scene| pipelined(scene, produce)),
     (4, in_session),
     (2, delete_records),
     (1, end_of_epoch),
@@ -93,6 +94,17 @@ fn produce(scene: &mut Scene) -> Option<()> {
     Some(())
 }
 
+/// Plays an act that writes two to five times, with all its requests in flight at once.
+pub(super) fn pipelined(scene: &mut Scene, write: Act) -> Option<()> {
+    let first = scene.moves.len();
+    (0..2 + scene.choose(4)).try_for_each(|_| write(scene))?;
+    let (_, earlier) = scene.moves[first..].split_last_mut()?;
+    for one in earlier.iter_mut().filter(|one| one.api == ProduceRequest::API && one.timing == Timing::Plain) {
+        one.timing = Timing::Pipelined;
+    }
+    Some(())
+}
+
 /// The body of a Fetch request from the offsets that `offset` chooses.
 fn read(scene: &mut Scene, wait_ms: u64, offset: fn(&mut Scene, Place) -> i64) -> Json {
     let topics = scene.some_topics(["Topic", "Partitions"], |scene, place| {
@@ -151,7 +163,7 @@ fn list_offsets(scene: &mut Scene) -> Option<()> {
     scene.say::<ListOffsetsRequest>(version..=version, body).map(drop)
 }
 
-fn delete_records(scene: &mut Scene) -> Option<()> {
+pub(super) fn delete_records(scene: &mut Scene) -> Option<()> {
     let topics = scene.some_topics(
         ["Name", "Partitions"],
         |scene, place| json!({ "PartitionIndex": place.1, "Offset": scene.offset(place) }),

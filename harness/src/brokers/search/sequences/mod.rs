@@ -2,8 +2,13 @@
 //! This module makes sequences and compares their responses, and `live` plays them.
 
 mod admin;
+mod configs;
+mod consumers;
 mod groups;
+mod guest;
 mod logs;
+mod queues;
+pub(super) mod recorded;
 pub(super) mod saved;
 mod scene;
 mod shrink;
@@ -14,13 +19,14 @@ mod twist;
 pub(super) mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use anyhow::anyhow;
 use codec::{ApiVersion, Protocol, VersionRange};
-use messages::owned::{ApiVersionsRequest, Request as _};
+use messages::owned::{ApiVersionsRequest, ConsumerGroupHeartbeatRequest, Request as _, ShareGroupHeartbeatRequest};
 use serde_json::{Map, Value as Json, json};
 
-use self::scene::{Act, Scene};
+use self::scene::{Acts, Scene};
 use crate::brokers::Case;
 use crate::brokers::template::texts_in;
 
@@ -34,6 +40,11 @@ pub(super) const AT_ONCE_MS: u64 = 600;
 /// How long a broker may pause between two runs of its log cleaner, if sequences are to compact.
 pub(super) const CLEANER: (&str, u64) = ("log.cleaner.backoff.ms", 500);
 
+/// With another value than 0, what a heartbeat gets depends on the clock.
+pub(super) const ASSIGNMENT_INTERVAL: &str = "group.consumer.assignment.interval.ms";
+/// The number of the guest's connection. Connection 1 is for requests that block.
+pub(super) const GUEST: usize = 2;
+
 /// What both brokers offer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Common {
@@ -43,6 +54,12 @@ pub(crate) struct Common {
     pub compacts: bool,
     /// Whether a batch may contradict itself, and an enum may have an undefined value.
     pub may_be_hostile: bool,
+    /// Whether both have a user without rights.
+    pub has_guest: bool,
+    /// Whether the suite has started both. The configs of a group would outlive a killed run.
+    pub are_ours: bool,
+    /// The releases of those that are Apache Kafka.
+    pub releases: Vec<String>,
 }
 
 /// One request of a sequence. Strings of its body may contain variables.
@@ -60,6 +77,8 @@ pub(crate) struct Move {
     /// A summary of the state that it is meant to meet.
     pub state: u8,
     pub timing: Timing,
+    /// Whether the guest sends it.
+    pub is_of_guest: bool,
     /// Whether varying it would make later responses depend on the clock.
     is_fixed: bool,
 }
@@ -77,6 +96,8 @@ pub(crate) enum Timing {
     Unanswered,
     /// Its response may wait for the next request, so it has a connection of its own.
     Blocks,
+    /// The next request follows on its connection before the response is read.
+    Pipelined,
     /// Whether its response comes at once is compared too.
     MayWait,
 }
@@ -90,10 +111,15 @@ impl Move {
     /// The pause before the next request, if brokers are given `pace_ms` for a change to take effect.
     pub fn pause_ms(&self, pace_ms: u64) -> u64 {
         match self.timing {
-            Timing::Plain | Timing::MayWait => 0,
+            Timing::Plain | Timing::Pipelined | Timing::MayWait => 0,
             Timing::Lags | Timing::Unanswered | Timing::Blocks => pace_ms,
             Timing::Compacts => 2 * (CLEANER.1 + pace_ms),
         }
+    }
+
+    /// Whether the next request is sent before its response is read.
+    fn is_open(&self) -> bool {
+        matches!(self.timing, Timing::Blocks | Timing::Pipelined)
     }
 
     fn uses(&self, variable: &str) -> bool {
@@ -104,9 +130,9 @@ impl Move {
     fn to_json(&self) -> Map<String, Json> {
         let mut step = Map::from_iter([("api", json!(self.api)), ("version", json!(self.version))].map(owned));
         step.insert("send".to_owned(), self.body.clone());
-        if self.timing == Timing::Blocks {
-            step.extend([("connection", json!(1)), ("pipelined", json!(true))].map(owned));
-        }
+        let connection = if self.is_of_guest { GUEST } else { usize::from(self.timing == Timing::Blocks) };
+        step.extend((connection > 0).then(|| owned(("connection", connection.into()))));
+        step.extend(self.is_open().then(|| owned(("pipelined", true.into()))));
         if !self.keep.is_empty() {
             step.insert("keep".to_owned(), self.keep.iter().cloned().collect());
         }
@@ -133,11 +159,9 @@ impl Sequence {
         let mut scene = Scene::new(protocol, common, seeds[0]);
         let configs = logs::configs(&mut scene);
         // Leaving out whole families lets the others go deeper.
-        let families = [logs::ACTS, transactions::ACTS, groups::ACTS, admin::ACTS];
-        let chosen = 1 + scene.choose((1 << families.len()) - 1);
-        let families = families.into_iter().enumerate().filter(|(number, _)| chosen >> number & 1 == 1);
-        let acts = families.flat_map(|(_, acts)| acts).chain(logs::ALWAYS);
-        let acts: Vec<Act> = acts.flat_map(|(weight, act)| std::iter::repeat_n(*act, *weight)).collect();
+        let offered = common.families();
+        let families = Vec::from_iter((0..=scene.choose(3)).map(|_| scene.pick(&offered)));
+        let acts = scene::weighted(families.into_iter().flatten().chain(logs::ALWAYS));
         let mut used = 1;
         while used < seeds.len() && scene.moves.len() < STEPS && !scene.is_over {
             let first = scene.moves.len();
@@ -155,14 +179,28 @@ impl Sequence {
 
     /// Returns the start that ends with this step. A blocked request keeps the one that releases it.
     pub fn up_to(&self, last: usize) -> Sequence {
-        let end = last + 1 + usize::from(self.moves[last].timing == Timing::Blocks);
-        Sequence { configs: self.configs.clone(), moves: self.moves.iter().take(end).cloned().collect() }
+        Sequence { configs: self.configs.clone(), moves: self.moves[..self.sent_with(last).end].to_vec() }
+    }
+
+    /// This step, and those that are sent before its response is read.
+    pub fn sent_with(&self, first: usize) -> Range<usize> {
+        let open = self.moves[first..].iter().take_while(|one| one.is_open()).count();
+        first..self.moves.len().min(first + open + 1)
     }
 
     /// The requests that remove what it may have created, apart from `$topic`.
     fn cleanup(&self, protocol: &Protocol, common: &Common) -> Vec<Move> {
         let mut scene = Scene::new(protocol, common, 0);
-        for clean_up in [logs::clean_up, transactions::clean_up, groups::clean_up, admin::clean_up] {
+        for clean_up in [
+            guest::clean_up,
+            logs::clean_up,
+            transactions::clean_up,
+            consumers::clean_up,
+            queues::clean_up,
+            groups::clean_up,
+            configs::clean_up,
+            admin::clean_up,
+        ] {
             clean_up(&mut scene, self);
         }
         scene.moves
@@ -171,6 +209,10 @@ impl Sequence {
     /// Whether a step contains this text.
     fn names(&self, text: &str) -> bool {
         self.moves.iter().any(|one| texts_in(&one.body).contains(&text))
+    }
+
+    fn sends(&self, api: &str) -> bool {
+        self.moves.iter().any(|one| one.api == api)
     }
 
     /// The variables that hold this kind of value.
@@ -186,6 +228,9 @@ impl Sequence {
             if names.iter().any(|name| self.names(name)) {
                 given[key] = true.into();
             }
+        }
+        if self.names(guest::PRINCIPAL) || self.moves.iter().any(|one| one.is_of_guest) {
+            given["guest"] = GUEST.into();
         }
         head["given"] = given;
         head["steps"] = steps.into();
@@ -203,11 +248,21 @@ impl Sequence {
 }
 
 impl Common {
+    /// The families of acts that both brokers allow.
+    fn families(&self) -> Vec<Acts> {
+        let has = |api: &str| self.versions.get(api).is_some_and(|versions| !versions.is_none());
+        let mut families = vec![logs::ACTS, transactions::ACTS, groups::ACTS, admin::ACTS];
+        families.extend(has(ConsumerGroupHeartbeatRequest::API).then_some(consumers::ACTS));
+        families.extend(has(ShareGroupHeartbeatRequest::API).then_some(queues::ACTS));
+        families.extend(self.has_guest.then_some(guest::ACTS));
+        families
+    }
+
     /// That of two brokers which offer everything.
     fn all(protocol: &Protocol) -> Common {
         let requests = protocol.messages().filter(|spec| spec.kind == codec::MessageKind::Request);
         let versions = requests.map(|spec| (spec.api_name().to_owned(), spec.valid_versions)).collect();
-        Common { versions, compacts: true, may_be_hostile: true }
+        Common { versions, compacts: true, may_be_hostile: true, has_guest: true, are_ours: true, releases: Vec::new() }
     }
 }
 

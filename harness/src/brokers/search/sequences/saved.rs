@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use codec::Protocol;
+use messages::owned::{ConsumerGroupHeartbeatRequest, Request as _};
 use serde_json::{Map, Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
 use super::view::STAND_INS;
-use super::{AT_ONCE_MS, CLEANER, Common, Sequence, Timing};
+use super::{ASSIGNMENT_INTERVAL, AT_ONCE_MS, CLEANER, Common, Move, Sequence, Timing};
 use crate::api;
 use crate::brokers::search::difference::Difference;
 use crate::brokers::template::texts_in;
@@ -18,7 +19,7 @@ use crate::case::expect::Datum;
 pub(crate) const WHEN: &str = "the time of the response";
 pub(crate) const TIMES: [&str; 2] = ["at once", "after the wait"];
 /// The pause that a saved case gives a change to take effect.
-const PACE_MS: u64 = 300;
+pub(crate) const PACE_MS: u64 = 300;
 
 /// A shrunk sequence, and what two brokers answered.
 pub(crate) struct Witness<'w> {
@@ -91,52 +92,74 @@ impl Witness<'_> {
         expected.into_iter().map(|(path, value)| json!({ "expect": { path: value } })).collect()
     }
 
-    /// Expects the error codes that the first broker returned.
     fn codes(&self, step: usize) -> Json {
-        let (asked, view) = (&self.sequence.moves[step], &self.views[step][0]);
-        if asked.timing == Timing::Unanswered {
-            return "nothing".into();
-        }
-        if !view.is_object() {
-            return view.clone();
-        }
-        let paths = api::named(asked.api).into_iter().flat_map(|facts| &facts.error_codes);
-        let expected = paths.filter_map(|path| {
-            let (text, codes) = (path.to_string(), Vec::from_iter(path.find(view).map(Datum::json)));
-            let first = codes.first()?.clone();
-            let value = match text.contains("[]") {
-                true if codes.iter().all(|code| *code == first) => json!({ "all": first }),
-                true => codes.into(),
-                false => first,
-            };
-            Some((text, value))
-        });
-        Json::Object(expected.collect())
+        codes(&self.sequence.moves[step], &self.views[step][0])
     }
 
     fn case(&self, protocol: &Protocol, common: &Common, ending: Json) -> anyhow::Result<(Json, Case)> {
-        let (moves, last) = (&self.sequence.moves, &self.sequence.moves[self.step]);
-        let mut steps: Vec<Map<String, Json>> = moves.iter().map(super::Move::to_json).collect();
+        let mut expected =
+            Vec::from_iter((0..self.sequence.moves.len()).map(|step| json!({ "expect": self.codes(step) })));
+        expected[self.step] = ending;
+        let path = &self.difference.path;
+        let what = if path.is_empty() { "the response".to_owned() } else { without_selectors(path) };
+        let requires = format!("After these steps, {what} is as on {}.", self.reference);
+        Draft { sequence: self.sequence, about: self.step, expected, requires }.case(protocol, common)
+    }
+}
+
+/// Expects the error codes in the view of a response.
+pub(super) fn codes(asked: &Move, view: &Json) -> Json {
+    if asked.timing == Timing::Unanswered {
+        return "nothing".into();
+    }
+    if !view.is_object() {
+        return view.clone();
+    }
+    let paths = api::named(asked.api).into_iter().flat_map(|facts| &facts.error_codes);
+    let expected = paths.filter_map(|path| {
+        let (text, codes) = (path.to_string(), Vec::from_iter(path.find(view).map(Datum::json)));
+        let first = codes.first()?.clone();
+        let value = match text.contains("[]") {
+            true if codes.iter().all(|code| *code == first) => json!({ "all": first }),
+            true => codes.into(),
+            false => first,
+        };
+        Some((text, value))
+    });
+    Json::Object(expected.collect())
+}
+
+/// A sequence with expectations.
+pub(super) struct Draft<'d> {
+    pub sequence: &'d Sequence,
+    /// The step that gives the case its API and its version.
+    pub about: usize,
+    /// More keys for each step.
+    pub expected: Vec<Json>,
+    pub requires: String,
+}
+
+impl Draft<'_> {
+    /// Returns a case file, and its case.
+    pub fn case(self, protocol: &Protocol, common: &Common) -> anyhow::Result<(Json, Case)> {
+        let (moves, last) = (&self.sequence.moves, &self.sequence.moves[self.about]);
+        let mut steps: Vec<Map<String, Json>> = moves.iter().map(Move::to_json).collect();
         for (index, step) in steps.iter_mut().enumerate() {
             let pause = moves[..index].last().map_or(0, |before| before.pause_ms(PACE_MS));
             step.extend((pause > 0).then(|| ("after_ms".to_owned(), pause.into())));
-            step.insert("expect".to_owned(), self.codes(index));
+            step.extend(self.expected[index].as_object().cloned().unwrap_or_default());
         }
-        steps[self.step].extend(ending.as_object().cloned().unwrap_or_default());
         let text = json!([steps, self.sequence.configs]).to_string();
         let id = format!("sequence-{}", codec::hex(&Sha256::digest(text)[..4]));
-        let what = if self.difference.path.is_empty() {
-            "the response".to_owned()
-        } else {
-            without_selectors(&self.difference.path)
-        };
         let mut head = json!({
             "id": id, "versions": last.version.to_string(), "level": "observed", "consent": "hostile",
-            "cite": [format!("{}Response", last.api)],
-            "requires": format!("After these steps, {what} is as on {}.", self.reference),
+            "cite": [format!("{}Response", last.api)], "requires": self.requires,
         });
         if moves.iter().any(|one| one.timing == Timing::Compacts) {
-            head["needs"] = json!({ CLEANER.0: { "at_most": CLEANER.1 } });
+            head["needs"][CLEANER.0] = json!({ "at_most": CLEANER.1 });
+        }
+        if self.sequence.sends(ConsumerGroupHeartbeatRequest::API) {
+            head["needs"][ASSIGNMENT_INTERVAL] = json!({ "at_most": 0 });
         }
         let mut file =
             self.sequence.file(protocol, common, last.api, head, steps.into_iter().map(Json::from).collect());
@@ -161,7 +184,7 @@ fn forget_unused(file: &mut Json) {
 }
 
 /// Whether a case can expect this value as it is.
-fn is_plain(value: &Json) -> bool {
+pub(super) fn is_plain(value: &Json) -> bool {
     !value.is_object() && !value.is_array() && !STAND_INS.iter().any(|text| value == text)
 }
 
@@ -172,7 +195,7 @@ pub(crate) fn without_selectors(path: &str) -> String {
 }
 
 /// The sorted values at each path without selectors.
-fn columns(view: &Json) -> BTreeMap<String, Vec<Json>> {
+pub(super) fn columns(view: &Json) -> BTreeMap<String, Vec<Json>> {
     fn collect(path: &str, value: &Json, all: &mut BTreeMap<String, Vec<Json>>) {
         match value {
             Json::Object(fields) if !fields.contains_key("hex") => {

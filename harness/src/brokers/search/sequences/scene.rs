@@ -14,10 +14,18 @@ use super::{Common, Move};
 /// A topic id that no broker has assigned.
 pub(super) const NO_SUCH_ID: &str = "6b61666b-612d-436f-ae66-6f726d2d3030";
 
+/// The ids of members that choose their own. They sort before any id that a broker chooses.
+pub(super) const MEMBERS: [&str; 3] = ["-AAAAAAAAAAAAAAAAAAAAQ", "-AAAAAAAAAAAAAAAAAAAAg", "-AAAAAAAAAAAAAAAAAAAAw"];
+
 /// Adds a few steps to a scene. Returns `None` if the state or the brokers do not allow that.
 pub(super) type Act = fn(&mut Scene) -> Option<()>;
 /// Acts, each with how often it is chosen.
 pub(super) type Acts = &'static [(usize, Act)];
+
+/// Repeats each act by its weight.
+pub(super) fn weighted<'a>(acts: impl IntoIterator<Item = &'a (usize, Act)>) -> Vec<Act> {
+    acts.into_iter().flat_map(|(weight, act)| std::iter::repeat_n(*act, *weight)).collect()
+}
 
 /// A topic that holds records.
 #[derive(Clone, Debug, Default)]
@@ -52,6 +60,17 @@ pub(super) struct Group {
     pub members: Vec<(String, Option<&'static str>)>,
     /// The variable with the generation.
     pub generation: String,
+    /// The variable with the epoch of each member of KIP-848, by its index in [`MEMBERS`].
+    pub consumers: BTreeMap<usize, String>,
+}
+
+/// A member of the share group.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Sharer {
+    /// The variable with its epoch.
+    pub epoch: String,
+    /// The next epoch of its session.
+    pub session: i32,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -60,6 +79,8 @@ pub(super) struct State {
     /// Two with a transactional id, and one without.
     pub producers: [Option<Producer>; 3],
     pub groups: [Group; 2],
+    /// By their index in [`MEMBERS`].
+    pub sharers: BTreeMap<usize, Sharer>,
     /// The variable with the id of the fetch session, its next epoch and its version.
     pub session: Option<(String, i32, i16)>,
     /// The latest timestamp of a record.
@@ -101,6 +122,11 @@ impl<'s> Scene<'s> {
             (self.state, self.is_over) = (state, false);
             self.moves.truncate(count);
         }
+    }
+
+    /// Plays one of these acts as a part of another.
+    pub fn one_of(&mut self, acts: Acts) -> Option<()> {
+        self.pick(&weighted(acts))(self)
     }
 
     /// Returns a number below `bound`.
@@ -209,6 +235,9 @@ impl State {
             self.producers.iter().flatten().any(|producer| producer.is_open),
             self.groups.iter().any(|group| !group.members.is_empty()),
             self.groups.iter().any(|group| group.members.len() > 1),
+            self.groups.iter().any(|group| !group.consumers.is_empty()),
+            self.groups.iter().any(|group| group.consumers.len() > 1),
+            !self.sharers.is_empty(),
         ];
         facts.into_iter().fold(0, |bits, fact| bits << 1 | u8::from(fact))
     }

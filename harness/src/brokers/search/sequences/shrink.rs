@@ -55,7 +55,7 @@ impl Sequence {
                 return None;
             } else {
                 lost.extend(one.keep.iter().map(|(name, _)| &**name));
-                let blocked = moves.last_mut().filter(|before| is_after_kept && before.timing == Timing::Blocks);
+                let blocked = moves.last_mut().filter(|before| is_after_kept && before.is_open());
                 blocked.into_iter().for_each(|before| before.timing = Timing::Plain);
             }
             is_after_kept = stays;

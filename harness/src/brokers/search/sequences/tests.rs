@@ -52,6 +52,19 @@ fn without_the_consent_no_batch_is_broken() {
 }
 
 #[test]
+fn sequences_reach_each_protocol_the_guest_and_each_config() {
+    let all = Vec::from_iter(samples(definitions::bundled(), 1500));
+    let moves = || all.iter().flat_map(|sequence| &sequence.moves);
+    assert!(all.iter().any(|sequence| sequence.sends("JoinGroup") && sequence.sends("ConsumerGroupHeartbeat")));
+    assert!(moves().any(|one| one.api == "ShareAcknowledge" && one.is_of_guest));
+    assert!(moves().any(|one| one.timing == Timing::Pipelined));
+    let configs = moves().filter_map(|one| one.body["Resources"][0]["Configs"].as_array()).flatten();
+    let sent = BTreeSet::from_iter(configs.filter_map(|config| config["Name"].as_str()));
+    let catalogue = &crate::brokers::catalogue::CATALOGUE;
+    assert_eq!(catalogue.topic.keys().chain(catalogue.group.keys()).find(|key| !sent.contains(key.as_str())), None);
+}
+
+#[test]
 fn seeds_with_the_same_start_give_the_same_first_steps() {
     let protocol = definitions::bundled();
     let bodies = |seeds: &[u64]| {

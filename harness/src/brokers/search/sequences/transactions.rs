@@ -4,11 +4,20 @@ use messages::owned::*;
 use serde_json::{Value as Json, json};
 
 use super::scene::{Acts, Producer, Scene};
-use super::{Sequence, Timing, groups, logs};
+use super::{Move, Sequence, Timing, groups, logs};
 
 pub(super) const NAMES: [&str; 2] = ["$transaction", "$other_transaction"];
-pub(super) const ACTS: Acts = &[(1, restart), (10, write), (2, commit_offsets), (6, end), (4, describe)];
+pub(super) const ACTS: Acts = &[
+    (1, restart),
+    (10, write),
+    (2, |scene| logs::pipelined(scene, |scene| write_as(scene, IDEMPOTENT))),
+    (2, commit_offsets),
+    (6, end),
+    (4, describe),
+];
 
+/// The number of the producer without a transactional id.
+const IDEMPOTENT: usize = 2;
 /// The first versions of Produce, TxnOffsetCommit and EndTxn with the protocol of KIP-890.
 const MODERN: (i16, i16, i16) = (12, 5, 5);
 
@@ -45,7 +54,12 @@ fn take(scene: &mut Scene, number: usize) -> Option<Producer> {
 }
 
 fn write(scene: &mut Scene) -> Option<()> {
-    let (number, place) = (scene.pick(&[0, 0, 1, 2]), scene.place());
+    let number = scene.pick(&[0, 0, 1, IDEMPOTENT]);
+    write_as(scene, number)
+}
+
+fn write_as(scene: &mut Scene, number: usize) -> Option<()> {
+    let place = scene.place();
     let mut producer = take(scene, number)?;
     let Producer { id, epoch, transaction, .. } = producer.clone();
     if transaction.is_some() && producer.added.insert(place) && !producer.is_modern {
@@ -65,9 +79,11 @@ fn write(scene: &mut Scene) -> Option<()> {
     let body = logs::write(scene, place, &batch, transaction);
     scene.say::<ProduceRequest>(versions, body)?.oddity = "of a producer".to_owned();
     // A retry may come after later batches.
-    let earlier = scene.moves.iter().filter(|one| one.api == ProduceRequest::API && one.uses(&id[1..]));
+    let earlier =
+        scene.moves.iter().filter(|one| one.api == ProduceRequest::API && !one.is_of_guest && one.uses(&id[1..]));
     if let Some(again) = scene.any(&Vec::from_iter(earlier.cloned())).filter(|_| scene.one_in(5)) {
-        scene.moves.push(again);
+        let timing = if again.is_open() { Timing::Plain } else { again.timing };
+        scene.moves.push(Move { timing, ..again });
     }
     scene.state.append(place, count);
     scene.state.producers[number] = Some(producer);

@@ -1,7 +1,9 @@
 //! Makes a valid request nearly valid: it varies one field, which it chooses from the request's definition.
 
 use codec::{ApiVersion, FieldSpec, FieldType, MessageKind, MessageSpec};
-use messages::owned::{DescribeTopicPartitionsRequest, MetadataRequest, Request as _};
+use messages::owned::{
+    ConsumerGroupHeartbeatRequest, DescribeTopicPartitionsRequest, MetadataRequest, Request as _, ShareFetchRequest,
+};
 use serde_json::{Value as Json, json};
 
 use super::scene::{NO_SUCH_ID, Scene, kind_of};
@@ -15,7 +17,10 @@ pub(super) const NO_SUCH_TOPIC: &str = "$prefix-none";
 const FAR_AHEAD: i64 = 4_102_444_800_000;
 
 /// Fields that keep their value. Another would reach beyond the scratch resources, or leave something open for ever.
-const FIXED: [&str; 15] = [
+const FIXED: [&str; 17] = [
+    // A pattern could match the topics of others, and another assignor has no single right result.
+    "SubscribedTopicRegex",
+    "ServerAssignor",
     "ReplicaId",
     "ReplicaState",
     "BrokerIds",
@@ -89,6 +94,10 @@ fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
     let mut spots = search.spots;
     // A request whose time counts keeps its wait.
     spots.retain(|spot| plain.timing != Timing::MayWait || spot.name != "MaxWaitMs");
+    // Without a wait, a share fetch races with the loading of its partition.
+    spots.retain(|spot| plain.api != ShareFetchRequest::API || spot.name != "MaxWaitMs");
+    // The broker would draw an id for this member, and no later step could remove it.
+    spots.retain(|spot| plain.api != ConsumerGroupHeartbeatRequest::API || spot.name != "MemberId");
     // Without topics it lists those of others, and its limit would cut the list anywhere.
     spots.retain(|spot| plain.api != DescribeTopicPartitionsRequest::API || spot.name != "Topics");
     let Spot { parent, key, name, values } = spots.get(scene.choose(spots.len()))?;
@@ -99,7 +108,12 @@ fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
     }
     let oddity = format!("{} varying {name}", plain.oddity).trim_start().to_owned();
     // With acks 1, consumers see the records only after the followers have them. Asking for a topic may create it.
-    let timing = if name == "Acks" || plain.api == MetadataRequest::API { Timing::Lags } else { plain.timing };
+    // The end of a share session releases its records later.
+    let timing = if name == "Acks" || name == "ShareSessionEpoch" || plain.api == MetadataRequest::API {
+        Timing::Lags
+    } else {
+        plain.timing
+    };
     Some(Move { body, oddity, timing, plain: Some(plain.body.clone()), ..plain.clone() })
 }
 

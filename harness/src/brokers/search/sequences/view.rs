@@ -7,8 +7,9 @@ use messages::owned::{FetchRequest, ListGroupsRequest, ListTransactionsRequest, 
 use serde_json::{Map, Value as Json};
 
 use super::Move;
+use super::configs::{OWN, OWN_SOURCES};
 use super::logs::COMPACTED;
-use super::scene::{NO_SUCH_ID, kind_of};
+use super::scene::{MEMBERS, NO_SUCH_ID, kind_of};
 use crate::case::expect::Path;
 
 /// Stand-ins for values that a broker chooses, and that no variable holds.
@@ -20,8 +21,11 @@ const OWN_PORT: &str = "(its port)";
 const NOW: &str = "(about now)";
 const A_TEXT: &str = "(a text)";
 
-/// Fields that depend on the machine, on the size of the cluster or on the compressor, or that are meant for humans.
-const IGNORED: [&str; 11] = [
+/// Fields that depend on the machine, on a setting, on the size of the cluster or on the compressor, or that are meant
+/// for humans.
+const IGNORED: [&str; 13] = [
+    "HeartbeatIntervalMs",
+    "AcquisitionLockTimeoutMs",
     "Brokers",
     "NodeEndpoints",
     "ClusterId",
@@ -76,17 +80,37 @@ pub(crate) struct Names {
     pub now: i64,
 }
 
+impl Move {
+    /// If it lists all resources of a kind, the field with the name of each.
+    pub(super) fn listed_by(&self) -> Option<&'static str> {
+        let is_all = |topics: &Json| topics.is_null() || self.version == 0 && topics.get(0).is_none();
+        match self.api {
+            MetadataRequest::API if self.body.get("Topics").is_some_and(is_all) => Some("Name"),
+            ListGroupsRequest::API => Some("GroupId"),
+            ListTransactionsRequest::API => Some("TransactionalId"),
+            _ => None,
+        }
+    }
+}
+
 impl Names {
     /// Rewrites the body of the response to a move.
     pub fn view(&self, asked: &Move, body: Json) -> Json {
         let mut view = self.value("", body);
-        let is_all = |topics: &Json| topics.is_null() || asked.version == 0 && topics.get(0).is_none();
-        let key = match asked.api {
-            MetadataRequest::API if asked.body.get("Topics").is_some_and(is_all) => "Name",
-            ListGroupsRequest::API => "GroupId",
-            ListTransactionsRequest::API => "TransactionalId",
-            _ => return view,
-        };
+        if asked.is_of_guest {
+            // It may have a listener of its own.
+            forget(&mut view, &["Port"]);
+        }
+        if asked.api.starts_with("ShareGroup") {
+            // The coordinator assigns partitions in any way, and when their state is ready.
+            forget(&mut view, &["Assignment", "MemberEpoch", "GroupEpoch", "AssignmentEpoch"]);
+        }
+        if asked.oddity.starts_with(OWN)
+            && let Some(Json::Array(configs)) = view.pointer_mut("/Results/0/Configs")
+        {
+            configs.retain(|config| OWN_SOURCES.iter().any(|source| config["ConfigSource"] == *source));
+        }
+        let Some(key) = asked.listed_by() else { return view };
         // A listing also has what belongs to other users and other sequences.
         let is_foreign = |entry: &Json| entry[key].as_str().is_some_and(|name| !name.starts_with('$'));
         for list in
@@ -137,6 +161,9 @@ impl Names {
                 Json::String(id) if id == NO_SUCH_ID => id.into(),
                 _ => self.id(&["topic", "id"], &value),
             },
+            ("MemberId", Json::String(id)) if MEMBERS.contains(&&*id) => id.into(),
+            // A subscription or an assignment has the name of a topic.
+            ("hex", Json::String(hex)) => hex.replace(&codec::hex(self.prefix.as_bytes()), "($prefix)").into(),
             ("MemberId" | "Leader", Json::String(id)) if !id.is_empty() && id != format!("{}-other", self.prefix) => {
                 self.id(&["member"], &id.into())
             }
@@ -165,6 +192,18 @@ impl Names {
         let holds =
             |(name, own): &&(String, Json)| own == value && kind_of(name).is_some_and(|kind| kinds.contains(&kind));
         self.ids.iter().find(holds).map_or(AN_ID, |(name, _)| name).into()
+    }
+}
+
+/// Removes these fields at any depth.
+fn forget(view: &mut Json, names: &[&str]) {
+    match view {
+        Json::Array(elements) => elements.iter_mut().for_each(|element| forget(element, names)),
+        Json::Object(fields) => {
+            fields.retain(|name, _| !names.contains(&&**name));
+            fields.values_mut().for_each(|value| forget(value, names));
+        }
+        _ => {}
     }
 }
 

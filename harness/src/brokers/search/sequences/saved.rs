@@ -144,8 +144,10 @@ impl Draft<'_> {
     pub fn case(self, protocol: &Protocol, common: &Common) -> anyhow::Result<(Json, Case)> {
         let (moves, last) = (&self.sequence.moves, &self.sequence.moves[self.about]);
         let mut steps: Vec<Map<String, Json>> = moves.iter().map(Move::to_json).collect();
+        // A coordinator learns of the new topic a little later than its leader.
+        let first_pause = if moves.iter().any(|one| one.api.contains("Group")) { PACE_MS } else { 0 };
         for (index, step) in steps.iter_mut().enumerate() {
-            let pause = moves[..index].last().map_or(0, |before| before.pause_ms(PACE_MS));
+            let pause = moves[..index].last().map_or(first_pause, |before| before.pause_ms(PACE_MS));
             step.extend((pause > 0).then(|| ("after_ms".to_owned(), pause.into())));
             step.extend(self.expected[index].as_object().cloned().unwrap_or_default());
         }

@@ -192,6 +192,17 @@ def other_connection():
     print("Heartbeat, OffsetCommit and OffsetFetch: errors", same, "on the connection that joined,", other, "on another")
 
 
+def offsets_of_created_topic() -> None:
+    connection, _ = stable_group()
+
+    def outcome(topic: str) -> str:
+        request = f"{text('g')} 00000001 {text(topic)} 00000001 00000000"
+        return "no answer" if unanswered(lambda: connection.ask(9, 1, request)) else "answered"
+
+    print("OffsetFetch of a configured topic:", outcome("configured"))
+    print("OffsetFetch of a created topic:", outcome("t"))
+
+
 def join_as(member, protocol):
     body = f"{text('g')} 00002710 {text(member)} {text('consumer')} 00000001 {text(protocol)} 00000000"
     return Connection(port, patience=30).ask(11, 0, body)
@@ -324,7 +335,7 @@ with socket.create_server(("127.0.0.1", 0)) as free:
 data = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
 with open(os.path.join(here, "cluster.yaml"), encoding="utf-8") as template:
     configuration = template.read().replace("{port}", str(port))
-if fault == "other-connection":
+if fault in ("other-connection", "offsets-of-created-topic"):
     # Mokapi cannot commit offsets for a topic from CreateTopics.
     configuration += "channels: { configured: {} }\n"
 with open(os.path.join(data.name, "cluster.yaml"), "w", encoding="utf-8") as file:

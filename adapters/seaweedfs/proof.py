@@ -49,10 +49,10 @@ def fetch(version, topic, offset):
                            f"00000000 {offset:016x} 00100000")[10 + len(topic):]
 
 
-def join(connection, group, version=3, protocols=("range",)):
-    """Joins a group as a new member. Returns the error code, the generation and the member's id."""
+def join(connection, group, version=3, protocols=("range",), member="", instance=""):
+    """Joins a group. Version 5 needs `instance`, as hex. Returns the error code, the generation and the member's id."""
     listed = f"{len(protocols):08x}" + "".join(f"{text(name)} 00000000" for name in protocols)
-    answer = connection.ask(11, version, f"{text(group)} 00002710 00002710 0000 {text('consumer')} {listed}")
+    answer = connection.ask(11, version, f"{text(group)} 00002710 00002710 {text(member)} {instance} {text('consumer')} {listed}")
     at = 10
     for _ in range(2):
         at += 2 + number(answer, at)
@@ -169,6 +169,19 @@ def fetch_version_4():
 def same_client_id():
     one, two = connect(), connect()
     print("Two members with one client id have one member id:", join(one, "g")[2] == join(two, "g")[2])
+
+
+def replaced_member() -> None:
+    """Two members have the same instance id, but different client ids."""
+    old, instance = connect("old"), text("instance")
+    _, generation, member = join(old, "g", 5, instance=instance)
+    head = f"{text('g')} {generation:08x} {text(member)} {instance}"
+    sync = f"{head} 00000001 {text(member)} 0000000a 0000 00000000 ffffffff"
+    old.ask(14, 3, sync)
+    same = join(connect("new"), "g", 5, instance=instance)[2] == member
+    errors = [number(old.ask(key, 3, body), 4) for key, body in ((14, sync), (12, head))]
+    errors.append(join(old, "g", 5, member=member, instance=instance)[0])
+    print(f"The same member id: {same}, and SyncGroup, Heartbeat and JoinGroup of the old one: errors", *errors)
 
 
 def protocols():

@@ -49,6 +49,15 @@ def scram(bits, logins):
     print(f"SCRAM-SHA-{bits}, login {logins}: Apache Kafka {answers[0]}, Shotover {answers[1]}")
 
 
+def describe_transaction(port: int, user: str) -> str:
+    """Says how a SASL listener answers this user's DescribeTransactions. Each user asks about an id of its own."""
+    connection = Connection(port, patience=60)
+    for request in (18, 0), (17, 1, text("PLAIN")), (36, 0, "0000" + text(f"\0{user}\0login-never-shown")):
+        connection.ask(*request)
+    answer = connection.ask(65, 0, f"00 02 {len(user) + 1:02x} {user.encode().hex()} 00")
+    return "closes" if answer is None else f"returns error {answer[7]}"
+
+
 free = [socket.create_server(("127.0.0.1", 0)) for _ in range(9)]
 kafka, port2, sasl, tls, proxy, proxy2, proxy_sasl, proxy_scram, proxy_tls = (each.getsockname()[1] for each in free)
 for each in free:
@@ -131,6 +140,10 @@ try:
         scram(256, logins=1)
         scram(256, logins=2)
         scram(512, logins=1)
+    elif fault == "denied-transaction":
+        for name in "conform", "guest":
+            direct, proxied = (describe_transaction(port, name) for port in (sasl, proxy_sasl))
+            print(f"DescribeTransactions of {name}: Apache Kafka {direct}, Shotover {proxied}")
     elif fault == "busy-loop":
         user = Connection(proxy_sasl)
         token = "0000" + text("\0conform\0login-never-shown")

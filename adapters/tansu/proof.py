@@ -40,6 +40,12 @@ def member_of_group():
     return member
 
 
+def commit_without_member(group: str) -> str:
+    """Commits offset 7 of the topic "t", and says how that ended."""
+    answer = ask(8, 5, f"{text(group)} ffffffff 0000 00000001 000174 00000001 00000000 0000000000000007 0000")
+    return "the connection is closed" if answer is None else f"error {answer[-1]}"
+
+
 def describe(version, kind, name, keys="ffffffff"):
     more = "00" if version > 0 else ""
     return ask(32, version, f"00000001 {kind:02x} {len(name):04x} {name.encode().hex()} {keys} {more}")
@@ -325,6 +331,32 @@ try:
         produce(8, -1)
         answer = ask(1, 4, f"{FETCH} 000174 00000001 00000000 0000000000000001 00100000")
         print("Fetch at offset 1: the first batch starts at offset", int.from_bytes(answer[45:53], "big"))
+    elif fault == "commit-after-deletion":
+        first = commit_without_member("g")
+        deleted = ask(42, 0, "00000001 0001 67")[-1]
+        print(f"OffsetCommit: {first}. DeleteGroups: error {deleted}. OffsetCommit:", commit_without_member("g"))
+    elif fault == "group-names":
+        for group in ("a*b", "c/d"):
+            assert commit_without_member(group) == "error 0"
+        # After the error code and the count, each group has its id and its protocol type.
+        groups = ask(16, 0, "")[6:].split(bytes.fromhex(text("consumer")))[:-1]
+        print("ListGroups has the groups a*b and c/d as", *sorted(group[2:].decode() for group in groups))
+    elif fault == "replaced-member":
+        # The instance "i" starts twice. Its first process then goes on with its generation and member id.
+        request = "0001 67 00007530 00007530 {} 0001 69 0001 63 00000001 0001 72 00000001 00"
+        joined = ask(11, 5, request.format("0000"))
+        member = joined[13:15 + int.from_bytes(joined[13:15], "big")].hex()
+        sender = f"0001 67 {joined[6:10].hex()} {member} 0001 69"
+        sync = f"{sender} 00000001 {member} 00000001 00"
+        assert ask(14, 3, sync)[5] == 0
+        assert ask(11, 5, request.format("0000"))[5] == 0
+        errors = (
+            ask(12, 3, sender)[5],
+            ask(14, 3, sync)[5],
+            ask(8, 7, f"{sender} 00000001 000174 00000001 00000000 0000000000000007 ffffffff 0000")[-1],
+            ask(11, 5, request.format(member))[5],
+        )
+        print("Heartbeat, SyncGroup, OffsetCommit and JoinGroup of a replaced member: errors", *errors)
 finally:
     os.killpg(broker.pid, signal.SIGKILL)
     broker.wait()

@@ -260,16 +260,15 @@ pub fn withhold(results: &mut Results, manifest: &Manifest) {
         let Some((_, version)) = outcome.peer.split_once('@').filter(|(name, _)| *name == manifest.name) else {
             continue;
         };
+        // A flaky outcome has the bytes of its first attempt.
+        let classes = [outcome.class, outcome.first.as_ref().and_then(|first| first.class)];
         let lists = |entry: &&Known| {
             let matches = || Globs::new(&entry.cases).is_ok_and(|globs| globs.matches(&outcome.case));
-            entry.is_for(version) && entry.is_of(outcome.class) && matches()
+            classes.iter().any(|class| entry.is_of(*class)) && entry.is_for(version) && matches()
         };
         let listed = || manifest.known.iter().filter(lists);
-        let ended_first =
-            outcome.first.as_ref().and_then(|first| first.class).is_some_and(|class| class.severity() == 1);
         let may_end_it = outcome.severity == Some(1)
-            || ended_first
-            || outcome.class == Some(Class::Panic)
+            || classes.into_iter().flatten().any(can_end_peer)
             || listed().any(|entry| entry.severe || entry.class.severity() == 1);
         // An entry of another class or cause may describe another fault.
         let is_reported = listed()
@@ -323,7 +322,7 @@ mod tests {
 
     #[test]
     fn bytes_are_withheld_after_a_crash_that_did_not_recur() {
-        let manifest = crate::peer::manifests(&[]).unwrap().into_iter().find(|one| one.name == "kadm").unwrap();
+        let mut manifest = crate::peer::manifests(&[]).unwrap().into_iter().find(|one| one.name == "kadm").unwrap();
         let flaky = |class| {
             let first = outcome("client/x", Verdict::Fail, Some(class));
             Outcome { peer: "kadm@1".to_owned(), ..first.repeated(outcome("client/x", Verdict::Pass, None)) }
@@ -333,6 +332,10 @@ mod tests {
         let shown =
             |one: &Outcome| [one.sent.is_some(), !one.frames.is_empty(), one.first.as_ref().unwrap().detail.is_some()];
         assert_eq!(Vec::from_iter(results.outcomes.iter().map(shown)), [[false; 3], [true; 3]]);
+        // A listed hang may show as a late answer.
+        std::sync::Arc::get_mut(&mut manifest).unwrap().known = vec![known(&["client/x"], 1, "hang", "never")];
+        withhold(&mut results, &manifest);
+        assert_eq!(shown(&results.outcomes[1]), [false; 3]);
     }
 
     fn known(cases: &[&str], count: usize, class: &str, reported: &str) -> Known {

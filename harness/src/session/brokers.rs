@@ -216,9 +216,12 @@ impl<'s> Schedule<'s> {
         }
         let (mut parallel, rest): (Queue, Queue) = serial.drain(..).partition(can);
         *serial = rest;
-        // Start the cases that sleep early, so that the phase does not end with idle threads.
+        // Start the cases that sleep early, so that the phase does not end with idle threads. The oracle comes last: its
+        // pauses are too short while a new broker creates its internal topics.
         let seconds = |case: &Case| case.steps.iter().map(|step| step.after_ms).sum::<u64>() / 1000;
-        parallel.make_contiguous().sort_by_cached_key(|check| (check.case.consent, Reverse(seconds(check.case))));
+        parallel
+            .make_contiguous()
+            .sort_by_cached_key(|check| (check.case.consent, check.case.is_of_oracle(), Reverse(seconds(check.case))));
         parallel
     }
 

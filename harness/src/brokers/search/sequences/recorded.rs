@@ -1,5 +1,6 @@
 //! Turns a sequence into a case that expects all the answers of a broker that an application would act on.
 
+use anyhow::ensure;
 use codec::Protocol;
 use serde_json::{Value as Json, json};
 
@@ -66,6 +67,8 @@ impl Sequence {
         views: &[[Json; 2]],
         reference: &str,
     ) -> anyhow::Result<(Json, Case)> {
+        let fails = |(asked, [view, _]): (&Move, &[Json; 2])| api::codes(asked.api, view.into()).any(|code| code < 0);
+        ensure!(!self.moves.iter().zip(views).any(fails), "UNKNOWN_SERVER_ERROR is an accident, and no answer to copy");
         let expected =
             self.moves.iter().zip(views).map(|(asked, [view, _])| json!({ "expect": expectation(asked, view) }));
         let about = self.moves.len() - 1;

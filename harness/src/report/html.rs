@@ -33,6 +33,10 @@ use show::text;
 /// Roughly how much evidence the page holds, in characters of HTML.
 const EVIDENCE_BUDGET: usize = 2_500_000;
 
+/// With more peers, the page names only the checks that deviate, with one detail for each cause. All bundled peers then fit
+/// into 3 MB.
+const PEERS_IN_FULL: usize = 20;
+
 /// How many findings are listed per peer.
 const FINDINGS: usize = 10;
 
@@ -41,7 +45,8 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
     let evident = evident(matrix);
     let (ran, not_run) = matrix.ran_and_not_run();
     let outcomes = matrix.rows().flat_map(Row::outcomes);
-    let mut roles: Vec<RolePart> = matrix.roles.iter().map(|role| role_part(role, cases, &evident)).collect();
+    let is_brief = ran > PEERS_IN_FULL;
+    let mut roles: Vec<RolePart> = matrix.roles.iter().map(|role| role_part(role, cases, &evident, is_brief)).collect();
     let mut catalogue = rendered(&Catalogue { catalogue: catalogue(matrix, cases) });
     packed::pack(
         roles.iter_mut().flat_map(|role| &mut role.peers).map(|peer| &mut peer.body).chain([&mut catalogue]).collect(),
@@ -184,6 +189,8 @@ struct Source<'s, 'a> {
     success: &'s Success,
     cases: &'a BTreeMap<String, CaseInfo>,
     evident: &'s Evident,
+    /// See [`PEERS_IN_FULL`].
+    is_brief: bool,
     advised: Advised,
 }
 
@@ -355,7 +362,12 @@ fn faults<'a>(matrix: &'a Matrix) -> Vec<FaultLine<'a>> {
     classes.into_iter().map(line).collect()
 }
 
-fn role_part<'a>(role: &'a RoleMatrix<'a>, cases: &'a BTreeMap<String, CaseInfo>, evident: &Evident) -> RolePart<'a> {
+fn role_part<'a>(
+    role: &'a RoleMatrix<'a>,
+    cases: &'a BTreeMap<String, CaseInfo>,
+    evident: &Evident,
+    is_brief: bool,
+) -> RolePart<'a> {
     let mut lists = Lists::new();
     let peer = |row: &'a Row<'a>| {
         let counts = Counts::of(row.outcomes());
@@ -363,7 +375,7 @@ fn role_part<'a>(role: &'a RoleMatrix<'a>, cases: &'a BTreeMap<String, CaseInfo>
         let listed = findings::listed(&findings, FINDINGS);
         let success = success::of_peer(row);
         let worst = counts.worst().map(|worst| shown(&success, worst));
-        let source = Source { row, success: &success, cases, evident, advised: findings::advised(&findings) };
+        let source = Source { row, success: &success, cases, evident, is_brief, advised: findings::advised(&findings) };
         let details = PeerDetails {
             peer: &row.peer.peer,
             internal: row.peer.internal,
@@ -428,7 +440,7 @@ fn groups<'a>(source: &Source<'_, 'a>, role: &RoleMatrix, lists: &mut Lists<'a>)
 }
 
 fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut Lists<'a>) -> CellPart<'a> {
-    let Source { row, success, evident, .. } = *source;
+    let Source { row, success, evident, is_brief, .. } = *source;
     let (api, version) = outcomes[0].column();
     let counts = Counts::of(outcomes.iter().copied());
     let worst = shown(success, counts.worst().expect("a cell is made by its first outcome"));
@@ -436,14 +448,18 @@ fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut 
     let mut deviating: BTreeMap<&str, Vec<&'a Outcome>> = BTreeMap::new();
     let mut notes: BTreeMap<(usize, Option<Class>, &str), Vec<&Outcome>> = BTreeMap::new();
     let mut passing: BTreeMap<&str, Vec<&Outcome>> = BTreeMap::new();
+    let mut examples = BTreeMap::new();
     for &outcome in outcomes {
         match outcome.verdict {
+            Verdict::Pass if is_brief => {}
             Verdict::Pass => passing.entry(&outcome.message).or_default().push(outcome),
             _ if evident.contains(&std::ptr::from_ref(outcome)) => {
                 deviating.entry(&outcome.case).or_default().push(outcome);
             }
             verdict => {
-                let detail = outcome.detail.as_deref().unwrap_or("no detail");
+                let example =
+                    if is_brief { *examples.entry((verdict, outcome.cause())).or_insert(outcome) } else { outcome };
+                let detail = example.detail.as_deref().unwrap_or("no detail");
                 notes.entry((words::rank(verdict), outcome.class, detail)).or_default().push(outcome);
             }
         }
@@ -453,7 +469,7 @@ fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut 
         sign: sign(words::WORST_FIRST[rank]),
         detail: class.map_or(String::new(), |class| word(class) + ": ") + detail,
         count: outcomes.len(),
-        cases: names(&outcomes),
+        cases: if is_brief && !deviates(outcomes[0].verdict) { String::new() } else { names(&outcomes) },
         advice: outcomes.iter().filter_map(|&one| source.advised.get(&std::ptr::from_ref(one))).cloned().collect(),
         short: deviates(words::WORST_FIRST[rank]),
     };

@@ -94,7 +94,10 @@ fn successes(head: &Head, view: &View, part: Part) -> usize {
         Part::Produce => view.sends.iter().filter(|send| send.phase == Phase::Ok && Some(send.process) != last).count(),
         Part::Transactions => committed().count(),
         Part::Copy => committed().filter(|number| is_copy(*number)).count(),
-        Part::Groups => view.got_offsets.iter().filter(|got| got.offset >= 0).count(),
+        Part::Groups => {
+            let classic = view.got_offsets.iter().filter(|got| matches!(got.of.0, Part::Groups | Part::Copy));
+            classic.filter(|got| got.offset >= 0).count()
+        }
         Part::Pipeline => pipelined(view),
         Part::ConsumerGroups | Part::MixedGroups => {
             view.set_offsets.iter().filter(|set| set.of.0 == part && set.phase == Phase::Ok).count()

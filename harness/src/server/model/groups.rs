@@ -167,7 +167,9 @@ impl Group {
         self.check_instance((&asked.member_id, &asked.group_instance_id))?;
         (self.protocol_type, self.is_of_kip_848) = (asked.protocol_type.clone(), false);
         let (new, instance) = (call.member_id(), &asked.group_instance_id);
-        if let Some(member) = self.members.iter_mut().find(|member| member.is_instance(instance)) {
+        if asked.member_id.is_empty()
+            && let Some(member) = self.members.iter_mut().find(|member| member.is_instance(instance))
+        {
             // A restarted static member keeps its partitions.
             (member.id, member.joined) = (new.clone(), Some(call.number));
             return Ok(new);

@@ -39,7 +39,7 @@ const SETTINGS: [(&str, &str); 9] = [
     ("no.such.config", "1"),
 ];
 
-pub(super) fn new_topic(name: &str, partitions: usize, configs: &[(&str, &str)]) -> Json {
+fn new_topic(name: &str, partitions: usize, configs: &[(&str, &str)]) -> Json {
     let configs = Json::from_iter(configs.iter().map(|(name, value)| json!({ "Name": name, "Value": value })));
     json!({ "Name": name, "NumPartitions": partitions, "ReplicationFactor": 1, "Assignments": [], "Configs": configs })
 }

@@ -6,7 +6,7 @@ use messages::owned::*;
 use serde_json::{Value as Json, json};
 
 use super::scene::Scene;
-use super::{Sequence, Timing, admin};
+use super::{Sequence, Timing};
 use crate::brokers::catalogue::{CATALOGUE, Key};
 use crate::brokers::{Releases, numbers};
 
@@ -42,7 +42,8 @@ pub(super) fn tune(scene: &mut Scene) -> Option<()> {
     let is_of_group = scene.common.are_ours && scene.one_in(3);
     let ((kind, name), keys) = if is_of_group { (GROUP, &CATALOGUE.group) } else { (TOPIC, &CATALOGUE.topic) };
     if !is_of_group && scene.moves.iter().all(|one| one.body["Topics"][0]["Name"] != name) {
-        let body = json!({ "Topics": [admin::new_topic(name, 1, &[])], "timeoutMs": 5000 });
+        let topic = json!({ "Name": name, "NumPartitions": 1, "ReplicationFactor": 1 });
+        let body = json!({ "Topics": [topic], "timeoutMs": 5000 });
         let said = scene.say::<CreateTopicsRequest>(..=4, body)?;
         (said.timing, said.is_fixed) = (Timing::Lags, true);
     }

@@ -32,8 +32,9 @@ fn ask_to_join(scene: &mut Scene, group: usize, version: i16, (id, instance): (&
     let own = format!("own-{}", scene.moves.len());
     let names = scene.pick(&[&["range"][..], &["range", "sticky"], &[&own, "range"]]).to_vec();
     // In a mixed group, the broker assigns partitions in the order of ids, and it draws those of dynamic members.
-    let metadata = json!({ "subscription": Vec::from_iter(instance.map(|_| "$topic")) });
-    let protocols = Json::from_iter(names.iter().map(|name| json!({ "Name": name, "Metadata": metadata })));
+    let topics = Vec::from_iter(instance.map(|_| "$topic"));
+    let protocols =
+        Json::from_iter(names.iter().map(|name| json!({ "Name": name, "Metadata": { "subscription": topics } })));
     let body = json!({
         "GroupId": NAMES[group], "SessionTimeoutMs": TIMEOUT_MS, "RebalanceTimeoutMs": TIMEOUT_MS, "MemberId": id,
         "GroupInstanceId": instance, "ProtocolType": "consumer", "Protocols": protocols,

@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 use codec::Protocol;
+use messages::owned::{ConsumerGroupHeartbeatRequest, Request as _, ShareFetchRequest};
 use serde_json::{Value as Json, json};
 
 use super::configs::OWN;
@@ -27,8 +28,8 @@ const ANSWERS: [&str; 12] = [
 ];
 /// The lists in which a member gets something. That one is empty is an answer too.
 const GIFTS: [(&str, &str); 2] = [
-    ("ConsumerGroupHeartbeat", "Assignment.TopicPartitions[].Partitions[]"),
-    ("ShareFetch", "Responses[].Partitions[].AcquiredRecords[].FirstOffset"),
+    (ConsumerGroupHeartbeatRequest::API, "Assignment.TopicPartitions[].Partitions[]"),
+    (ShareFetchRequest::API, "Responses[].Partitions[].AcquiredRecords[].FirstOffset"),
 ];
 
 fn expectation(asked: &Move, view: &Json) -> Json {

@@ -10,6 +10,7 @@ type Shows<'s> = &'s mut dyn FnMut(&Sequence) -> Option<usize>;
 impl Sequence {
     /// Removes steps, in ever smaller groups, then configs, and then the variations of fields.
     pub fn shrunk(mut self, shows: Shows) -> Sequence {
+        self.adopt(self.reading_from_start(), shows);
         let mut size = self.moves.len();
         while size > 1 {
             size = size.div_ceil(2);
@@ -40,6 +41,17 @@ impl Sequence {
         {
             *self = smaller.up_to(step);
         }
+    }
+
+    /// Lets a last Fetch read from offset 0, so that it needs no writes that only move the offsets.
+    fn reading_from_start(&self) -> Option<Sequence> {
+        let mut simpler = self.clone();
+        for topic in simpler.moves.last_mut()?.body.get_mut("Topics")?.as_array_mut()? {
+            for partition in topic.get_mut("Partitions")?.as_array_mut()? {
+                *partition.get_mut("FetchOffset")? = 0.into();
+            }
+        }
+        Some(simpler)
     }
 
     /// Returns it without these steps, and without those that need their variables. Returns `None` if the last step is

@@ -1,4 +1,7 @@
-use messages::owned::{CreateAclsRequest, DeleteAclsRequest, FetchRequest, MetadataRequest, ProduceRequest};
+use messages::owned::{
+    CreateAclsRequest, DeleteAclsRequest, FetchRequest, JoinGroupRequest, MetadataRequest, ProduceRequest,
+    ShareAcknowledgeRequest,
+};
 
 use super::view::Names;
 use super::*;
@@ -55,8 +58,8 @@ fn without_the_consent_no_batch_is_broken() {
 fn sequences_reach_each_protocol_the_guest_and_each_config() {
     let all = Vec::from_iter(samples(definitions::bundled(), 1500));
     let moves = || all.iter().flat_map(|sequence| &sequence.moves);
-    assert!(all.iter().any(|sequence| sequence.sends("JoinGroup") && sequence.sends("ConsumerGroupHeartbeat")));
-    assert!(moves().any(|one| one.api == "ShareAcknowledge" && one.is_of_guest));
+    assert!(all.iter().any(|sequence| sequence.sends(JoinGroupRequest::API) && sequence.sends(ConsumerGroupHeartbeatRequest::API)));
+    assert!(moves().any(|one| one.api == ShareAcknowledgeRequest::API && one.is_of_guest));
     assert!(moves().any(|one| one.timing == Timing::Pipelined));
     let configs = moves().filter_map(|one| one.body["Resources"][0]["Configs"].as_array()).flatten();
     let sent = BTreeSet::from_iter(configs.filter_map(|config| config["Name"].as_str()));

@@ -2,7 +2,8 @@
 
 use codec::{ApiVersion, FieldSpec, FieldType, MessageKind, MessageSpec};
 use messages::owned::{
-    ConsumerGroupHeartbeatRequest, DescribeTopicPartitionsRequest, MetadataRequest, Request as _, ShareFetchRequest,
+    ConsumerGroupHeartbeatRequest, DescribeTopicPartitionsRequest, JoinGroupRequest, MetadataRequest, Request as _,
+    ShareFetchRequest,
 };
 use serde_json::{Value as Json, json};
 
@@ -100,6 +101,9 @@ fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
     spots.retain(|spot| plain.api != ConsumerGroupHeartbeatRequest::API || spot.name != "MemberId");
     // Without topics it lists those of others, and its limit would cut the list anywhere.
     spots.retain(|spot| plain.api != DescribeTopicPartitionsRequest::API || spot.name != "Topics");
+    for spot in spots.iter_mut().filter(|spot| plain.api == JoinGroupRequest::API && spot.name == "MemberId") {
+        spot.values.retain(|id| id != "");
+    }
     let Spot { parent, key, name, values } = spots.get(scene.choose(spots.len()))?;
     let (mut body, value) = (plain.body.clone(), scene.pick(values));
     match body.pointer_mut(parent)? {

@@ -10,7 +10,7 @@ use messages::owned::fetch_response::{
 use messages::owned::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use messages::owned::{fetch_request::*, list_offsets_response::*, *};
 
-use super::catalog::TOPIC;
+use super::catalog::{BROKER, TOPIC};
 use super::{Call, Done, Model, TopicId, default, each, millis, require};
 
 const READ_COMMITTED: i8 = 1;
@@ -65,9 +65,16 @@ impl Session {
 impl Model {
     /// Applies retention and compaction to all topics.
     fn tidy(&mut self) {
+        // The cluster has the empty name, so a node's value comes later and replaces its value.
+        let above = self.settings.iter().filter(|((kind, _), _)| *kind == BROKER).flat_map(|(_, settings)| settings);
+        let limits = above.filter_map(|(key, value)| {
+            Some((format!("retention.{}", key.strip_prefix("log.retention.")?), value.clone()))
+        });
+        let inherited = Vec::from_iter(limits);
         for (name, topic) in &mut self.topics {
-            let Some(settings) = self.settings.get(&(TOPIC, name.clone())) else { continue };
-            topic.logs.iter_mut().for_each(|log| log.tidy(settings, self.clock.unix_ms()));
+            let own = self.settings.get(&(TOPIC, name.clone())).cloned().unwrap_or_default();
+            let settings = inherited.iter().cloned().chain(own).collect();
+            topic.logs.iter_mut().for_each(|log| log.tidy(&settings, self.clock.unix_ms()));
         }
     }
 

@@ -250,7 +250,9 @@ impl Log {
             let kept = self.batches.iter().find(|(batch, _)| batch.max_timestamp >= now.saturating_sub(age));
             self.start = self.start.max(kept.map_or(self.end, |(batch, _)| batch.base_offset));
         }
-        if let Some(most) = set("retention.bytes") {
+        if set("retention.bytes") == Some(0) {
+            self.start = self.end;
+        } else if let Some(most) = set("retention.bytes") {
             let mut left: usize = self.batches.iter().map(|(_, bytes)| bytes.len()).sum();
             for [(_, bytes), (next, _)] in self.batches.array_windows() {
                 left -= bytes.len();

@@ -10,7 +10,6 @@ type Shows<'s> = &'s mut dyn FnMut(&Sequence) -> Option<usize>;
 impl Sequence {
     /// Removes steps, in ever smaller groups, then configs, and then the variations of fields.
     pub fn shrunk(mut self, shows: Shows) -> Sequence {
-        self.adopt(self.reading_from_start(), shows);
         let mut size = self.moves.len();
         while size > 1 {
             size = size.div_ceil(2);
@@ -32,7 +31,10 @@ impl Sequence {
             let plain = smaller.moves.get_mut(index).and_then(Move::untwist);
             self.adopt(plain.map(|()| smaller), shows);
         }
-        self
+        match self.reading_from_start().and_then(|simpler| Some(simpler.up_to(shows(&simpler)?))) {
+            Some(simpler) => simpler.shrunk(shows),
+            None => self,
+        }
     }
 
     fn adopt(&mut self, smaller: Option<Sequence>, shows: Shows) {
@@ -51,7 +53,8 @@ impl Sequence {
                 *partition.get_mut("FetchOffset")? = 0.into();
             }
         }
-        Some(simpler)
+        simpler.moves.last_mut()?.plain = None;
+        (simpler.moves.last()?.body != self.moves.last()?.body).then_some(simpler)
     }
 
     /// Returns it without these steps, and without those that need their variables. Returns `None` if the last step is

@@ -485,7 +485,9 @@ impl Outcome {
             left -= frame.bytes.len();
             taken += frame.bytes.len();
         }
-        (Outcome { at, given, want, got, detail, first, frames, ..self }, taken)
+        // The start of a message alone would read as a malformed one.
+        let sent = self.sent.filter(|hex| hex.len() <= 4 << 20);
+        (Outcome { sent, at, given, want, got, detail, first, frames, ..self }, taken)
     }
 
     /// The sort key, which is unique within a run.
@@ -605,6 +607,12 @@ mod tests {
         let long = Outcome { given: given.clone(), ..outcome(json!("x".repeat(EVIDENCE_KEPT)), String::new()) };
         let (cut, taken) = long.bounded(SENTENCE_KEPT);
         assert!(cut.given == given && taken < 2 * SENTENCE_KEPT, "{taken}");
+    }
+
+    #[test]
+    fn a_huge_response_of_the_suite_stays_out_of_its_row() {
+        let huge = Outcome { sent: Some("00".repeat(20_000_000)), ..outcome(json!(1), String::new()) };
+        assert_eq!(huge.bounded(EVIDENCE_KEPT).0.sent, None);
     }
 
     #[test]

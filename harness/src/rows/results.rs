@@ -7,8 +7,8 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 use std::io::{BufRead, Read as _};
 
-/// The size limit for a row of `results.jsonl`, in bytes. All evidence of an outcome stays far below it.
-const ROW_LIMIT: u64 = 8 << 20;
+/// The size limit for a row of `results.jsonl`, in bytes. Stored results of clients have rows of 40 MB.
+const ROW_LIMIT: u64 = 48 << 20;
 /// The maximum number of JSON values in a row. Evidence with too many values is stored as a string.
 const ROW_VALUES: usize = 1 << 17;
 

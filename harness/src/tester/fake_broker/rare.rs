@@ -10,6 +10,7 @@ use records::{Budget, OwnedBatch};
 
 use super::fault::{Fault, Wrong};
 use crate::brokers::live::Target;
+use crate::history::event::Part;
 use crate::history::workload::Settings;
 use crate::history::{self, FILE};
 use crate::rows::{Peer, Role, Run, Verdict};
@@ -177,8 +178,12 @@ fn caught_by_stress(fault: Option<&'static Fault>, seed: u64, time: Duration) ->
     const PATIENCE: Duration = Duration::from_secs(15);
     let (server, folder) =
         (Server::model(&ScriptFile::of_nodes(3), 0, fault.map(|fault| fault.hook))?, tempfile::tempdir()?);
-    let (target, settings) =
+    let (target, mut settings) =
         (&Target::new(vec![server.address()], "fake"), Settings::new("stress", seed, RATE, PATIENCE));
+    // All faulty brokers run at once, and two more groups for each would take the time that its fault needs.
+    if fault.is_some_and(|fault| !fault.case.ends_with("two-owners")) {
+        settings.parts.retain(|part| !matches!(part, Part::ConsumerGroups | Part::MixedGroups));
+    }
     let plan = Plan {
         target,
         entry: &Entry::of(target)?,

@@ -16,6 +16,8 @@ const ASSIGNOR: &str = "range";
 /// The member epochs with which a member joins and leaves (KIP-848, KIP-932).
 pub const JOINS: i32 = 0;
 pub const LEAVES: i32 = -1;
+/// The member epoch with which a static member leaves for a while.
+pub const PAUSES: i32 = -2;
 
 /// A member, before or after it has joined.
 #[derive(Clone, Debug, Default)]

@@ -11,7 +11,7 @@ use super::group::{JOINS, Member};
 
 /// The session epochs that open and close a session.
 const OPENS: i32 = 0;
-const CLOSES: i32 = -1;
+pub const CLOSES: i32 = -1;
 /// The most records that a fetch asks for. The Java client has the same default.
 const RECORDS: i32 = 500;
 

@@ -7,6 +7,7 @@ use super::cell::{Cell, Table};
 use super::requests::groups::Protocol::{Consumer, Streams};
 use super::requests::{groups::*, logs::*, transactions::*};
 use super::step::{Step, send};
+use crate::driver::group::PAUSES;
 
 const FENCES: Table = Table {
     name: "fences",
@@ -47,7 +48,6 @@ fn classic_is_replaced() -> Loss {
 }
 
 fn of_newer(protocol: Protocol) -> [Loss; 2] {
-    const PAUSES: i32 = -2;
     let loss = |how: &str, steps: Vec<Step>, heartbeat| Loss {
         name: format!("{how} {} member", protocol.name()),
         steps: [vec![protocol.is_on()], grow_to(2), steps].concat(),

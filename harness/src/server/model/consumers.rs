@@ -10,11 +10,8 @@ use regex_lite::Regex;
 
 use super::groups::Identity;
 use super::{Call, Done, Model, TopicId, access, cluster, default, message, millis, require};
+use crate::driver::group::{JOINS, LEAVES, PAUSES};
 
-/// The member epochs with which a member joins and leaves, and with which a static one leaves for a while.
-const JOINS: i32 = 0;
-const LEAVES: i32 = -1;
-const PAUSES: i32 = -2;
 /// The default of `group.consumer.session.timeout.ms`.
 const SESSION: Duration = Duration::from_secs(45);
 

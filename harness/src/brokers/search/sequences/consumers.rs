@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use super::groups::{self, INSTANCES, NAMES, TIMEOUT_MS, group};
 use super::scene::{Acts, MEMBERS, Scene};
 use super::{Sequence, admin};
-use crate::driver::group::{JOINS, LEAVES};
+use crate::driver::group::{JOINS, LEAVES, PAUSES};
 
 pub(super) const ACTS: Acts = &[
     (8, join),
@@ -18,9 +18,6 @@ pub(super) const ACTS: Acts = &[
     (2, admin::grow),
     (14, |scene| scene.one_of(groups::ACTS)),
 ];
-
-/// The epoch with which a static member leaves for a while.
-const PAUSES: i32 = -2;
 
 fn from(group: usize, member: usize, epoch: impl Into<Json>) -> Json {
     json!({ "GroupId": NAMES[group], "MemberId": MEMBERS[member], "MemberEpoch": epoch.into() })

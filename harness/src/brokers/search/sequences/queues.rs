@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 use super::scene::{Acts, MEMBERS, Scene, Sharer};
 use super::{Sequence, Timing, consumers, groups, logs};
 use crate::driver::group::{JOINS, LEAVES};
+use crate::driver::share::CLOSES;
 
 pub(super) const ACTS: Acts = &[
     (5, join),
@@ -20,7 +21,6 @@ pub(super) const ACTS: Acts = &[
 ];
 
 const GROUP: &str = groups::NAMES[1];
-const CLOSES: i32 = -1;
 /// Long enough for a broker to load the state of a partition.
 const WAIT_MS: u64 = 1000;
 

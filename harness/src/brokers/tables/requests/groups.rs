@@ -4,6 +4,7 @@ use codec::ErrorCode;
 use serde_json::{Value as Json, json};
 
 use crate::brokers::tables::step::{Step, send};
+pub use crate::driver::group::LEAVES;
 
 /// Member ids for the protocols in which a member chooses its own.
 pub const FIRST: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
@@ -11,8 +12,6 @@ pub const SECOND: &str = "AAAAAAAAAAAAAAAAAAAAAg";
 pub const THIRD: &str = "AAAAAAAAAAAAAAAAAAAAAw";
 /// The id of a member that never joined.
 pub const STRANGER: &str = "AAAAAAAAAAAAAAAAAAAAZw";
-/// The epoch with which a member leaves.
-pub const LEAVES: i32 = -1;
 /// The partitions in the response to a heartbeat.
 pub const ASSIGNED: &str = "Assignment.TopicPartitions[].Partitions[]";
 /// The time in which a coordinator gives a member its partitions.

@@ -111,6 +111,11 @@ class Case:
         return (self.trouble, self.harm) == ("expiry-timed-out", "duplicates")
 
     @property
+    def has_fetch_under_way(self) -> bool:
+        """Whether the coordinator closes the connection of a heartbeat while it still owes the response to a fetch."""
+        return (self.api, self.trouble, self.is_long) == ("heartbeat", "closed", True)
+
+    @property
     def mechanism(self) -> str | None:
         """The login that the trouble is about."""
         found = re.fullmatch("(plain|scram-sha-256|scram-sha-512)-closed", self.trouble)

@@ -52,6 +52,8 @@ class Fault:
         # The node that has closed a connection to cause a retry.
         self.retried_at: int | None = None
         self.is_answered = asyncio.Event()
+        self.is_closed = asyncio.Event()
+        self.holds_fetch = False
 
     def is_live(self) -> bool:
         if not self.strikes or self.effect == "slow":
@@ -69,6 +71,8 @@ class Fault:
             return None
         # A request to another leader is not the retry.
         if not self.strikes and self.retried_at not in (None, node):
+            return None
+        if self.case.has_fetch_under_way and not self.holds_fetch:
             return None
         if self.is_live():
             return self.effect
@@ -95,7 +99,16 @@ class Fault:
         elif deadline - 1.3 < passed < deadline:
             self.seen.pause(deadline + 0.1 - passed)
 
+    async def outlast_heartbeat(self, answer: Message) -> Message:
+        """Keeps the response to a fetch back until the client has seen that the connection of its heartbeat is closed."""
+        self.holds_fetch = True
+        await self.is_closed.wait()
+        return await asyncio.sleep(LATE, answer)
+
     async def __call__(self, node: int, asked: Message, forward: Forward) -> Message:
+        is_before_strike = self.is_armed and not self.strikes
+        if self.case.has_fetch_under_way and is_before_strike and (asked.api, node) == ("fetch", self.relay.coordinator):
+            return await self.outlast_heartbeat(await forward(asked))
         what = self.next_effect(node, asked)
         if what is None:
             return await forward(asked)
@@ -119,4 +132,5 @@ class Fault:
             await forward(asked)
         if what == "unanswered":
             await asyncio.Event().wait()
+        self.is_closed.set()
         raise ConnectionAbortedError

@@ -104,6 +104,8 @@ class Trial:
             # As in the case, the next records come right after the error.
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self.fault.is_answered.wait(), LIMIT)
+        elif self.case.has_fetch_under_way:
+            await self.until(self.fault.is_closed.is_set)
         for _ in range(3):
             await self.progress()
             await asyncio.sleep(0.3)

@@ -527,7 +527,7 @@ def main():
     with concurrent.futures.ThreadPoolExecutor(4) as pool, contextlib.redirect_stdout(None):
         ended = [(died, stopped) for _, died, stopped in pool.map(lambda body: drive(command, api, body, asked), spoiled)]
     died, stopped = (sum(one) for one in zip(*ended))
-    print(f"of {len(ended)} processes {died} die" if died else "none dies", f"and {stopped} hang" if stopped else "and none hangs")
+    print(f"of {len(ended)} processes {died} die" if died else "none dies", f"and {stopped} hang" if stopped else "and none is stuck")
 
 
 main()

@@ -113,7 +113,7 @@ class Case:
     @property
     def has_fetch_under_way(self) -> bool:
         """Whether the coordinator closes the connection of a heartbeat while it still owes the response to a fetch."""
-        return (self.api, self.trouble, self.is_long) == ("heartbeat", "closed", True)
+        return self.api == "heartbeat" and self.trouble.endswith("closed") and self.is_long
 
     @property
     def mechanism(self) -> str | None:

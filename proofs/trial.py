@@ -41,6 +41,9 @@ class Trial:
     def __init__(self, case: Case, command: list[str], name: str, broker: Broker, replica: Broker) -> None:
         self.case, self.command, self.name, self.broker, self.replica = case, command, name, broker, replica
         self.relay = Relay(case, name, broker)
+        if case.has_fetch_under_way:
+            # KafkaJS also sends heartbeats for a node without partitions, which would hide the race.
+            self.relay.nodes.remove(3)
         self.seen = Seen()
         self.relay.fault = self.fault = Fault(case, self.relay, self.seen)
         self.partitions = 1 if case.trouble == "idle-member" else 2

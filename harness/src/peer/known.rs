@@ -254,7 +254,7 @@ pub fn mark_known(results: &mut Results, name: &str, known: &[Known], whole: boo
 }
 
 /// The detail of an outcome whose bytes were left out.
-pub(crate) const WITHHELD: &str = "The report omits the bytes until the maintainers have them. `replay` shows them.";
+const WITHHELD: &str = "The report omits the bytes until the maintainers have them. `replay` shows them.";
 
 /// Leaves out the bytes of faults that can end a peer (crash, hang, memory, panic, and those listed as severe), unless its
 /// manifest says that they were reported.
@@ -271,18 +271,25 @@ pub(crate) fn withhold_all(results: &mut Results) {
     results.outcomes.iter_mut().for_each(|outcome| withhold_one(outcome, &[]));
 }
 
+/// Whether the bytes of an outcome may end the peer, as far as its row shows. A known deviation may say so of others.
+pub(crate) fn is_severe(outcome: &Outcome) -> bool {
+    let can_end_it = outcome.severity == Some(1) || classes(outcome).into_iter().flatten().any(can_end_peer);
+    can_end_it || outcome.detail.as_deref() == Some(WITHHELD)
+}
+
+/// A flaky outcome has the bytes of its first attempt.
+fn classes(outcome: &Outcome) -> [Option<Class>; 2] {
+    [outcome.class, outcome.first.as_ref().and_then(|first| first.class)]
+}
+
 fn withhold_one(outcome: &mut Outcome, known: &[Known]) {
     let (_, version) = outcome.peer.split_once('@').unwrap_or_default();
-    // A flaky outcome has the bytes of its first attempt.
-    let classes = [outcome.class, outcome.first.as_ref().and_then(|first| first.class)];
     let lists = |entry: &&Known| {
         let matches = || Globs::new(&entry.cases).is_ok_and(|globs| globs.matches(&outcome.case));
-        classes.iter().any(|class| entry.is_of(*class)) && entry.is_for(version) && matches()
+        classes(outcome).iter().any(|class| entry.is_of(*class)) && entry.is_for(version) && matches()
     };
     let listed = || known.iter().filter(lists);
-    let may_end_it = outcome.severity == Some(1)
-        || classes.into_iter().flatten().any(can_end_peer)
-        || listed().any(|entry| entry.severe || entry.class.severity() == 1);
+    let may_end_it = is_severe(outcome) || listed().any(|entry| entry.severe || entry.class.severity() == 1);
     // An entry of another class or cause may describe another fault.
     let is_reported = listed()
         .any(|entry| Some(entry.class) == outcome.class && entry.reported != "never" && entry.explains(outcome));

@@ -191,10 +191,7 @@ impl<'a> Finding<'a> {
 
     /// Whether its bytes may end the peer, so that a public page must not lead to them.
     pub(crate) fn is_withheld(&self) -> bool {
-        self.outcomes.iter().any(|outcome| {
-            let may_end_it = outcome.severity == Some(1) || outcome.class == Some(Class::Panic);
-            may_end_it || outcome.detail.as_deref() == Some(crate::peer::WITHHELD)
-        })
+        self.outcomes.iter().any(|outcome| crate::peer::is_severe(outcome))
     }
 
     /// Whether it fails the run.

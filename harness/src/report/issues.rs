@@ -57,8 +57,7 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
         .filter(|entry| Some(&entry.why) == one.known.as_ref())
         .collect();
     let here = listed.iter().find(|entry| entry.is_for(version));
-    let may_end_it =
-        severity(finding) == 1 || one.class == Some(Class::Panic) || here.is_some_and(|entry| entry.severe);
+    let may_end_it = finding.is_withheld() || here.is_some_and(|entry| entry.severe);
     // A title may quote the input.
     let plain = one.known.as_ref().or(one.detail.as_ref().filter(|_| may_end_it));
     let what = &plain.cloned().unwrap_or_else(|| finding.title());

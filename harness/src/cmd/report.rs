@@ -109,6 +109,8 @@ fn submitted(file: &Path) -> Result<Results, Failure> {
 fn write(out: &Path, mut results: Results) -> CommandResult {
     let cases = cases_of(&results)?;
     cases.add_aspects(&mut results);
+    // The writer would otherwise sort a copy.
+    results.sort();
     report::write(out, &results, &infos_of(&results, &cases))?;
     tell_changes(&results);
     let success = success_of(&results);

@@ -5,6 +5,7 @@ use crate::format;
 use anyhow::{Context as _, anyhow};
 use std::borrow::Cow;
 use std::collections::HashSet;
+use std::hash::{BuildHasher as _, RandomState};
 use std::io::{BufRead, Read as _};
 
 /// The size limit for a row of `results.jsonl`, in bytes. Stored results of clients have rows of 40 MB.
@@ -67,6 +68,7 @@ impl Results {
         let mut run = None;
         let (mut peers, mut outcomes): (Vec<Peer>, Vec<Outcome>) = (Vec::new(), Vec::new());
         let (mut seen_peers, mut seen_outcomes, mut cut) = (HashSet::new(), HashSet::new(), false);
+        let hasher = RandomState::new();
         let mut line = Vec::new();
         for number in 1.. {
             let here = |what: String| anyhow!("line {number}: {what}");
@@ -101,9 +103,13 @@ impl Results {
                     peers.push(row);
                 }
                 Ok(Row::Outcome(row)) => {
-                    let (role, peer, case, version, op) = row.key();
-                    if !seen_outcomes.insert((role, peer.to_owned(), case.to_owned(), version, op)) {
-                        return Err(here(format!("duplicate outcome of {case:?} for {peer:?}")));
+                    // Outcomes are most of a report's memory, so neither their keys nor their room is doubled.
+                    let is_hash_new = seen_outcomes.insert(hasher.hash_one(row.key()));
+                    if !is_hash_new && outcomes.iter().any(|earlier| earlier.key() == row.key()) {
+                        return Err(here(format!("duplicate outcome of {:?} for {:?}", row.case, row.peer)));
+                    }
+                    if outcomes.len() == outcomes.capacity() {
+                        outcomes.reserve_exact(outcomes.len() / 8 + 1024);
                     }
                     outcomes.push(row);
                 }

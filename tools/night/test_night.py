@@ -125,6 +125,13 @@ class Memory(unittest.TestCase):
         text = page.render(night([], 1, [run("c@1")], run("c@2", STALLS)), [Ending("x<", "failed", 1, "<i>")], {})
         self.assertTrue("It stalls &lt;b&gt;" in text and "x&lt;" in text and "<b>" not in text and "<i>" not in text)
 
+    def test_a_stored_file_of_format_1_is_shown_and_continued(self):
+        nights = memory.load(ROOT / "harness/tests/releases/nights-1.json")
+        self.assertEqual(memory.often_flaky(nights), [("c@1", "client/a/v1/x", ["2027-01-01", "2027-01-02"])])
+        nights = night(nights, 4, [run("c@1")], run("c@2", STALLS))
+        self.assertEqual([(one["kind"], one["subject"]) for one in nights[-1]["news"]], [("fixed", "c@1"), ("shard", "tests")])
+        self.assertIn("It stalls &lt;b&gt;", page.render(nights, [], {}))
+
     def test_a_file_that_cannot_be_read_is_refused(self):
         with tempfile.TemporaryDirectory() as name:
             file = Path(name, "nights.json")

@@ -17,23 +17,25 @@ const LISTEN: &str = "0A";
 
 /// Whether a process listens on `port`. `None` if there is no `/proc`.
 pub fn listens(pid: i32, port: u16) -> Option<bool> {
-    has_socket(pid, port, LISTEN)
+    has_socket(pid, "/proc/net", |line| inode(line, Some(port), LISTEN))
+}
+
+/// Whether a process listens on any port, also inside a container. `None` if we may not look.
+pub(crate) fn is_server(pid: i32) -> Option<bool> {
+    has_socket(pid, &format!("/proc/{pid}/net"), |line| inode(line, None, LISTEN))
 }
 
 /// Whether a process is known to have a connection from its local `port`.
 pub fn has_connection(pid: i32, port: u16) -> bool {
-    has_socket(pid, port, ESTABLISHED) == Some(true)
+    has_socket(pid, "/proc/net", |line| inode(line, Some(port), ESTABLISHED)) == Some(true)
 }
 
-/// The socket's inode must be in `/proc/net/tcp` or `tcp6`, and among the process's descriptors.
-fn has_socket(pid: i32, port: u16, state: &str) -> Option<bool> {
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].iter().filter_map(|table| std::fs::read_to_string(table).ok());
+/// The socket's inode must be in the table `tcp` or `tcp6` of the folder `net`, and among the process's descriptors.
+fn has_socket(pid: i32, net: &str, inode_of: impl Fn(&str) -> Option<&str>) -> Option<bool> {
+    let tables = ["tcp", "tcp6"].iter().filter_map(|table| std::fs::read_to_string(format!("{net}/{table}")).ok());
     let tables = tables.reduce(|all, next| all + &next)?;
-    let sockets: Vec<std::path::PathBuf> = tables
-        .lines()
-        .filter_map(|line| inode(line, port, state))
-        .map(|inode| format!("socket:[{inode}]").into())
-        .collect();
+    let sockets: Vec<std::path::PathBuf> =
+        tables.lines().filter_map(inode_of).map(|inode| format!("socket:[{inode}]").into()).collect();
     let descriptors = std::fs::read_dir(format!("/proc/{pid}/fd")).ok()?;
     Some(
         descriptors
@@ -44,10 +46,10 @@ fn has_socket(pid: i32, port: u16, state: &str) -> Option<bool> {
 
 /// The inode of one line of `/proc/net/tcp`, if the socket has this local port and state. Columns: number, local
 /// address:port in hex, remote, state, queues, timer, retransmits, uid, timeout, inode.
-fn inode<'l>(line: &'l str, port: u16, state: &str) -> Option<&'l str> {
+fn inode<'l>(line: &'l str, port: Option<u16>, state: &str) -> Option<&'l str> {
     let columns: Vec<&str> = line.split_whitespace().collect();
     let (_, local_port) = columns.get(1)?.rsplit_once(':')?;
-    let is_it = *columns.get(3)? == state && u16::from_str_radix(local_port, 16) == Ok(port);
+    let is_it = *columns.get(3)? == state && port.is_none_or(|port| u16::from_str_radix(local_port, 16) == Ok(port));
     is_it.then_some(*columns.get(9)?)
 }
 
@@ -59,9 +61,9 @@ mod tests {
     fn an_inode_needs_its_state_and_port() {
         let line =
             "   0: 0100007F:A3B1 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 31337 1 0";
-        assert_eq!(inode(line, 0xa3b1, LISTEN), Some("31337"));
-        assert_eq!(inode(line, 0xa3b2, LISTEN), None);
-        assert_eq!(inode(line, 0xa3b1, ESTABLISHED), None);
+        assert_eq!(inode(line, Some(0xa3b1), LISTEN), Some("31337"));
+        assert_eq!(inode(line, Some(0xa3b2), LISTEN), None);
+        assert_eq!(inode(line, Some(0xa3b1), ESTABLISHED), None);
     }
 
     #[cfg(target_os = "linux")]

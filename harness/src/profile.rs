@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail, ensure};
 use codec::VersionRange;
 use serde::Deserialize;
 
-pub(crate) use self::standing::{Conformance, Standing};
+pub(crate) use self::standing::{Conformance, Standing, is_violation};
 use crate::case::bundled;
 use crate::pattern::matches;
 use crate::rows::{Role, Run};
@@ -33,12 +33,15 @@ pub(crate) struct Edition {
     pub errata: Vec<Erratum>,
 }
 
-/// Withdraws cases that turned out to be wrong.
+/// Corrects an edition. Most withdraw cases that turned out to be wrong.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Erratum {
     /// Globs of ids.
     cases: Vec<String>,
+    /// The profiles of brokers that have a rule about memory. Only a run with the broker's process id measures it.
+    #[serde(default)]
+    needs_pid: Vec<String>,
     pub date: String,
     pub why: String,
 }
@@ -106,6 +109,11 @@ impl Edition {
         self.profiles.iter().filter(move |profile| profile.role == role)
     }
 
+    /// The ids of the checks in all profiles of a role.
+    pub fn ids(&self, role: Role) -> impl Iterator<Item = &str> {
+        self.of_role(role).flat_map(Profile::checks).map(|check| &*check.id)
+    }
+
     fn withdraws(&self, id: &str) -> bool {
         self.errata.iter().flat_map(|erratum| &erratum.cases).any(|glob| matches(glob, id))
     }
@@ -115,10 +123,18 @@ impl Profile {
     /// Its checks, without those that an erratum has withdrawn.
     pub fn checks(&self) -> &[Check] {
         self.checks.get_or_init(|| {
-            let edition = Edition::named(self.edition).expect("a profile belongs to a bundled edition");
             let file = format!("profiles/{}/{}-{}.txt", self.edition, self.role.name(), self.name);
-            parse(self.role, bundled::text(&file), edition).unwrap_or_else(|error| unreachable!("{file}: {error}"))
+            parse(self.role, bundled::text(&file), self.own_edition())
+                .unwrap_or_else(|error| unreachable!("{file}: {error}"))
         })
+    }
+
+    fn own_edition(&self) -> &'static Edition {
+        Edition::named(self.edition).expect("a profile belongs to a bundled edition")
+    }
+
+    fn needs_pid(&self) -> bool {
+        self.role == Role::Broker && self.own_edition().errata.iter().any(|one| one.needs_pid.contains(&self.name))
     }
 
     /// `core 2027.1`.
@@ -186,6 +202,10 @@ impl Claim {
 
     pub fn ids(&self) -> impl Iterator<Item = &'static str> {
         self.profiles.iter().flat_map(|(profile, _)| profile.checks()).map(|check| &*check.id)
+    }
+
+    pub fn needs_pid(&self) -> bool {
+        self.profiles.iter().any(|(profile, _)| profile.needs_pid())
     }
 
     /// The workload that one of the profiles needs.

@@ -19,7 +19,7 @@ use crate::report::success::{self, is_judged};
 use crate::report::{findings, verdict};
 use crate::rows::{Results, Role, Verdict};
 use crate::session::{Leeway, Plan, Session};
-use crate::{api, files, output, report};
+use crate::{api, files, output, procfs, report};
 use anyhow::{Context as _, anyhow, bail};
 use cases::HowMany;
 use serde::{Deserialize, Serialize};
@@ -338,6 +338,11 @@ fn broker(args: BrokerArgs) -> CommandResult {
     let (host, addresses) = resolved(&args.address)?;
     let access = Access::new(args.access.options()?, &host).map_err(Failure::usage)?;
     let terms = Terms::read(Role::Broker, &args.select, &args.files)?;
+    let is_no_server = |pid: &u32| i32::try_from(*pid).ok().and_then(procfs::is_server) == Some(false);
+    if let Some(pid) = args.pid.filter(is_no_server).filter(|_| terms.claim.as_ref().is_some_and(Claim::needs_pid)) {
+        let hint = "name the broker itself, not a script that started it";
+        return Err(Failure::usage(format!("--pid {pid}: this process listens on no port: {hint}")));
+    }
     let cases = args.select.cases(&[Role::Broker])?;
     let selected = terms.narrowed(select_cases(&cases, &[Role::Broker], &args.select)?);
     let allowed = [

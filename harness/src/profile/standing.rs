@@ -83,7 +83,7 @@ impl<'o> Standing<'o> {
             violations: Vec::new(),
             lacks: BTreeSet::new(),
             gaps: BTreeMap::new(),
-            doubt: peer.why.clone().or_else(interrupted).or_else(|| too_light(profile.load?, peer)),
+            doubt: peer.why.clone().or_else(interrupted).or_else(|| too_little(profile, peer)),
             passed: Vec::new(),
             tolerated: 0,
             inapplicable: 0,
@@ -121,7 +121,7 @@ impl<'o> Standing<'o> {
         let detail = outcome.detail.as_deref().unwrap_or("no reason is given");
         match (outcome.verdict, outcome.reason()) {
             _ if passes(outcome) => self.passed.push(outcome),
-            (Verdict::Fail | Verdict::Known, _) if outcome.level == Level::Must => self.violations.push(outcome),
+            _ if is_violation(outcome) => self.violations.push(outcome),
             // A loss under load only differs if the topic's settings allow it, and those prove nothing.
             (Verdict::Fail | Verdict::Known | Verdict::Differs, _) if self.profile.load.is_none() => {
                 self.tolerated += 1
@@ -187,11 +187,26 @@ fn passes(outcome: &Outcome) -> bool {
     matches!(outcome.verdict, Verdict::Pass | Verdict::Variant | Verdict::UnexpectedPass)
 }
 
+/// Whether the outcome makes a peer not conformant to each profile that has its check.
+pub(crate) fn is_violation(outcome: &Outcome) -> bool {
+    matches!(outcome.verdict, Verdict::Fail | Verdict::Known) && outcome.level == Level::Must
+}
+
 /// The reason why the peer supports none of these checks. Some versions are always unsupported, so another reason says more.
 fn why_unsupported<'o>(outcomes: &[&'o Outcome]) -> Option<&'o str> {
     let most_telling = outcomes.iter().min_by_key(|one| one.reason() == Some(Reason::LacksVersion))?;
     let has_none = outcomes.iter().all(|one| one.verdict == Verdict::Unsupported);
     has_none.then(|| most_telling.detail.as_deref().unwrap_or("no reason is given"))
+}
+
+/// Says why the run could not have shown a fault, although it has each check.
+fn too_little(profile: &Profile, peer: &Peer) -> Option<String> {
+    // The suite knows the process of each broker that it starts.
+    let has_pid = !peer.certified || peer.options.iter().any(|option| option.starts_with("--pid "));
+    if profile.needs_pid() && !has_pid {
+        return Some("the broker's memory was not measured: run on its machine, and add --pid".to_owned());
+    }
+    too_light(profile.load?, peer)
 }
 
 /// Says why a run of `stress` is too small to count.
@@ -213,6 +228,10 @@ mod tests {
 
     /// Judges a broker that passes each check of a profile, after `change` has had each outcome. `false` drops one.
     fn conformance(name: &str, change: impl Fn(&mut Outcome) -> bool) -> Conformance {
+        conformance_of(&Peer::that_ran("p@1".to_owned(), Role::Broker), name, change)
+    }
+
+    fn conformance_of(peer: &Peer, name: &str, change: impl Fn(&mut Outcome) -> bool) -> Conformance {
         let profile = Edition::latest().of_role(Role::Broker).find(|profile| profile.name == name).unwrap();
         let outcome = |check: &Check| {
             let version: i16 = check.id.split('/').nth(2).unwrap()[1..].parse().unwrap();
@@ -223,8 +242,7 @@ mod tests {
         };
         let mut outcomes: Vec<Outcome> = profile.checks().iter().map(outcome).collect();
         outcomes.retain_mut(|outcome| change(outcome));
-        let peer = Peer::that_ran("p@1".to_owned(), Role::Broker);
-        Standing::in_each([profile].into_iter(), (&Run::default(), &peer), outcomes.iter())[0].conformance()
+        Standing::in_each([profile].into_iter(), (&Run::default(), peer), outcomes.iter())[0].conformance()
     }
 
     fn with(glob: &str, verdict: Verdict, reason: Option<Reason>) -> impl Fn(&mut Outcome) -> bool {
@@ -271,6 +289,18 @@ mod tests {
         assert_eq!(lacks("broker/find-coordinator/v{0,1,3}/*"), Conformance::Conformant);
         assert_eq!(lacks("broker/find-coordinator/v{0,1,2}/*"), Conformance::NotConformant);
         assert_eq!(lacks("broker/**"), Conformance::NotConformant);
+    }
+
+    #[test]
+    fn robustness_needs_a_run_that_measures_the_memory() {
+        let certified = |options: &[&str]| Peer {
+            certified: true,
+            options: options.iter().map(|option| (*option).to_owned()).collect(),
+            ..Peer::that_ran("p@1".to_owned(), Role::Broker)
+        };
+        assert_eq!(conformance_of(&certified(&["--pid 7"]), "robustness", |_| true), Conformance::Conformant);
+        assert_eq!(conformance_of(&certified(&["--name '--pid 7'"]), "robustness", |_| true), Conformance::Incomplete);
+        assert_eq!(conformance_of(&certified(&[]), "core", |_| true), Conformance::Conformant);
     }
 
     #[test]

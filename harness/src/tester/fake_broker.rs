@@ -19,6 +19,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use codec::ApiVersion;
 use messages::owned::{InitProducerIdRequest, MetadataRequest, Request as _};
 use tempfile::NamedTempFile;
 
@@ -30,7 +31,8 @@ pub(crate) use rare::{RARE, check_rare};
 use crate::brokers::live::{Access, LiveBroker, Settings, Target};
 use crate::brokers::{Case, Consent};
 use crate::peer::{Listeners, Login};
-use crate::rows::{Level, Outcome, Verdict};
+use crate::profile::{Edition, is_violation};
+use crate::rows::{Level, Outcome, Role, Verdict};
 use crate::server::Server;
 use crate::server::model::login::{GUEST, MECHANISMS, PASSWORD, Stage, USER};
 use crate::server::tls::{AUTHORITY, CLIENT};
@@ -116,7 +118,7 @@ fn joined<T>(thread: thread::ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// Runs the case that targets a fault, newest version first.
+/// Runs the case that targets a fault, newest version first. If a profile has the case, the fault must violate that profile.
 fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String>> {
     let (api, slug) = fault.case.split_once('/').unwrap_or_default();
     let about = cases.iter().filter(|case| case.head.slug == slug);
@@ -125,9 +127,15 @@ fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String
     let mut versions: Vec<_> = versions
         .filter(|(case, version)| case.head.id(*version) == format!("broker/{api}/v{version}/{slug}"))
         .collect();
-    versions.reverse();
-    let mut outcomes = versions.into_iter().map(|(case, version)| broker.run_case(case, version));
-    Ok(outcomes.find(|outcome| outcome.class.is_some()).map(|outcome| outcome.case))
+    let is_frozen = |(case, version): &(&Case, ApiVersion)| {
+        let id = case.head.id(*version);
+        Edition::latest().ids(Role::Broker).any(|frozen| frozen == id)
+    };
+    let is_in_profile = versions.iter().any(is_frozen);
+    versions.retain(|check| !is_in_profile || is_frozen(check));
+    let mut outcomes = versions.into_iter().rev().map(|(case, version)| broker.run_case(case, version));
+    let catches = |outcome: &Outcome| if is_in_profile { is_violation(outcome) } else { outcome.class.is_some() };
+    Ok(outcomes.find(catches).map(|outcome| outcome.case))
 }
 
 /// Returns the failures of a correct broker, which must be empty.
@@ -176,7 +184,7 @@ fn meet(fault: Option<&'static Fault>, is_cluster: bool) -> anyhow::Result<(Live
 
 #[cfg(test)]
 mod tests {
-    use codec::{ApiVersion, ErrorCode};
+    use codec::ErrorCode;
     use messages::owned::*;
 
     use super::fault::Wrong;

@@ -159,6 +159,28 @@ fn no_option_makes_a_faulty_broker_conformant() {
 }
 
 #[test]
+fn a_broker_is_not_conformant_to_rules_that_the_run_could_not_try() {
+    let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
+    let folder = folder.path();
+    for (options, says) in [("robustness --allow-hostile", "add --pid"), ("acls", "--guest"), ("clusters", "node")] {
+        let (code, said) = certify(folder, &address, &format!("--profile {options}"));
+        let found = read_json(folder.join("out/certificate.json"))["profiles"][0]["result"].clone();
+        assert!(code != 0 && found != "conformant" && said.contains(says), "{options}: {said}");
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn robustness_refuses_the_process_id_of_a_bystander() {
+    let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
+    let mut bystander = std::process::Command::new("sleep").arg("600").spawn().unwrap();
+    let options = format!("--profile robustness --allow-hostile --pid {}", bystander.id());
+    let (code, said) = certify(folder.path(), &address, &options);
+    bystander.kill().and_then(|()| bystander.wait()).unwrap();
+    assert!(code == 2 && said.contains("listens on no port"), "{said}");
+}
+
+#[test]
 fn a_missing_api_or_version_is_not_conformant_and_a_missing_extension_is_not_offered() {
     let folder = tempfile::tempdir().unwrap();
     for (caps, profile, says) in [

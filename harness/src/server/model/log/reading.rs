@@ -1,6 +1,7 @@
 //! Finds batches by offset, and records by time.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 
 use records::OwnedBatch;
 
@@ -22,10 +23,10 @@ impl Log {
     /// them, because a response lists the aborted transactions up to there.
     pub(crate) fn read(&self, offset: i64, limits: &Limits) -> (Vec<u8>, i64) {
         let Some(first) = self.within(offset..limits.end).next() else { return (Vec::new(), offset) };
-        let segment_end = self.segment(first.batch.base_offset).end;
+        let segment = self.segment(first.batch.base_offset);
         let mut left = if limits.spares_first { limits.bytes.max(first.bytes.len()) } else { limits.bytes };
-        let (mut found, mut reached) = (Vec::new(), offset);
-        for (index, kept) in self.within(offset..limits.end.min(segment_end)).enumerate() {
+        let (mut found, mut reached, mut is_cut) = (Vec::new(), offset, false);
+        for (index, kept) in self.within(offset..limits.end.min(segment.end)).enumerate() {
             if index > 0 && self.breaks.contains(&kept.batch.base_offset) {
                 left = if self.cuts { kept.bytes.len() / 2 } else { 0 };
             }
@@ -33,6 +34,7 @@ impl Log {
                 reached = kept.end();
             }
             let Some(rest) = left.checked_sub(kept.bytes.len()) else {
+                is_cut = left > 0;
                 found.extend_from_slice(&kept.bytes[..if index == 0 || limits.is_legacy { 0 } else { left }]);
                 break;
             };
@@ -42,7 +44,16 @@ impl Log {
                 false => found.extend_from_slice(&kept.bytes),
             }
         }
-        (found, self.indexed.range(reached..).next().map_or(segment_end, |next| segment_end.min(*next)))
+        (found, self.indexed_after(reached, is_cut, segment))
+    }
+
+    /// The next offset in a segment's index, or else the segment's end. Apache Kafka's search passes over the index's first entry
+    /// if the bytes that were read end right in front of it.
+    fn indexed_after(&self, reached: i64, is_cut: bool, segment: Range<i64>) -> i64 {
+        let mut entries = self.indexed.range(segment.clone()).copied().peekable();
+        let adjacent = self.within(reached..segment.end).next().filter(|_| !is_cut);
+        entries.next_if(|first| adjacent.is_some_and(|kept| kept.end() - 1 == *first));
+        entries.find(|entry| *entry >= reached).unwrap_or(segment.end)
     }
 
     /// The offset and the time of the first record at or after a time. Like an index, it goes by the batch headers, and

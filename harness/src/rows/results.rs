@@ -28,7 +28,8 @@ impl Results {
     /// Sorts the rows into file order: peers by role and name, outcomes by role, peer, case, version and op.
     pub fn sort(&mut self) {
         self.peers.sort_by(|a, b| (a.role, &a.peer).cmp(&(b.role, &b.peer)));
-        self.outcomes.sort_by(|a, b| a.key().cmp(&b.key()));
+        // The keys are unique, and a stable sort would allocate room for half of the outcomes.
+        self.outcomes.sort_unstable_by(|a, b| a.key().cmp(&b.key()));
     }
 
     /// Whether the rows are in file order.

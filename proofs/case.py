@@ -116,6 +116,11 @@ class Case:
         return self.api == "heartbeat" and self.trouble.endswith("closed") and self.is_long
 
     @property
+    def has_pause_in_login(self) -> bool:
+        """Whether the application's thread is slow to read during the login that follows a closed heartbeat."""
+        return self.has_fetch_under_way and self.mechanism is not None
+
+    @property
     def mechanism(self) -> str | None:
         """The login that the trouble is about."""
         found = re.fullmatch("(plain|scram-sha-256|scram-sha-512)-closed", self.trouble)
@@ -135,6 +140,8 @@ class Case:
             settings["METADATA_MS"] = "25000"
         if self.mechanism or self.work == "login":
             settings["MECHANISM"] = self.mechanism or "PLAIN"
+        if self.has_pause_in_login:
+            settings["LOGIN_PAUSE_MS"] = "500"
         if self.trouble == "expiry-in-one-partition":
             settings |= {"REQUEST_MS": "1000", "DELIVERY_MS": "5000", "SEND_GAP_MS": "3500"}
         elif self.trouble == "nodes-return-elsewhere":

@@ -15,6 +15,8 @@ LATE_ERROR = 2
 # How long a lasting error lasts. One that the client's own next step ends comes several times instead.
 SPELL = 1.5
 TIMES = 3
+# How many heartbeats are closed, so that the application's thread makes one of the logins that follow.
+LOGINS = 6
 EVICTIONS = ("unknown-member-id", "fenced-member-epoch")
 FENCINGS = ("producer-fenced", "invalid-producer-epoch")
 MENDED_BY_CLIENT = (
@@ -58,6 +60,8 @@ class Fault:
     def is_live(self) -> bool:
         if not self.strikes or self.effect == "slow":
             return True
+        if self.case.has_pause_in_login:
+            return len(self.strikes) < LOGINS
         if self.case.lasts_until_reported:
             return not self.seen.errors()
         if self.case.length == "lasting" and self.effect in MENDED_BY_CLIENT:

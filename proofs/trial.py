@@ -11,7 +11,7 @@ import harm
 from batches import SHAPES
 from broker import TIMEOUT, Broker
 from case import PRODUCERS, Case
-from fault import Fault, effect_of
+from fault import LOGINS, Fault, effect_of
 from relay import Relay
 from symptom import Seen, Symptom
 
@@ -109,7 +109,7 @@ class Trial:
                 await asyncio.wait_for(self.fault.is_answered.wait(), LIMIT)
         elif self.case.has_fetch_under_way:
             await self.until(self.fault.is_closed.is_set)
-        for _ in range(3):
+        for _ in range(3 * LOGINS if self.case.has_pause_in_login else 3):
             await self.progress()
             await asyncio.sleep(0.3)
         if self.case.duty == "report" and not self.case.harm:

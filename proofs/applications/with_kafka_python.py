@@ -1,13 +1,16 @@
 """A plain application on kafka-python 2 or 3. docs/session-proofs.md describes its settings and its output."""
 
 import os
+import sys
 import time
 from collections.abc import Callable
+from types import FrameType
 from typing import Any
 
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition, __version__
 
 WORK, NAME = os.environ["WORK"], os.environ["NAME"]
+LOGIN_PAUSE_MS = int(os.environ.get("LOGIN_PAUSE_MS", "0"))
 TIMES = {"REQUEST_MS": "request_timeout_ms", "METADATA_MS": "metadata_max_age_ms", "DELIVERY_MS": "delivery_timeout_ms"}
 settings: dict[str, Any] = {name: int(os.environ[key]) for key, name in TIMES.items() if key in os.environ}
 settings["bootstrap_servers"] = os.environ["SERVERS"]
@@ -29,6 +32,12 @@ def pause(millis: int) -> None:
     # Even a sleep of no time would let the producer's thread run.
     if millis:
         time.sleep(millis / 1000)
+
+
+def pause_in_login(frame: FrameType, event: str, _: object) -> None:
+    """Delays this thread while it waits for a response of a login, as a busy machine can. Only kafka-python 2 has that function."""
+    if (event, frame.f_code.co_name) == ("call", "_recv_bytes_blocking"):
+        pause(LOGIN_PAUSE_MS)
 
 
 def produce() -> None:
@@ -89,10 +98,12 @@ def consume() -> None:
 
     while True:
         tries("poll", poll)
-        # An application has other work between two polls.
-        time.sleep(int(os.environ.get("POLL_GAP_MS", "200")) / 1000)
+        # An application has other work between two polls. But meanwhile, the thread of heartbeats would make the logins.
+        pause(0 if LOGIN_PAUSE_MS else int(os.environ.get("POLL_GAP_MS", "200")))
         if WORK == "group" and uncommitted and tries("commit", consumer.commit):
             uncommitted.clear()
+            if LOGIN_PAUSE_MS:
+                sys.setprofile(pause_in_login)
 
 
 tries("open", consume if WORK in ("consumer", "group") else produce)

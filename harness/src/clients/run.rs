@@ -13,7 +13,7 @@ use self::baseline::Baselines;
 use super::compare::is_failure;
 use super::record::{Driven, Record};
 use super::tls::AUTHORITY;
-use super::{ClientCase, Operation, bootstrap, derived, names, operation_facts, operations as all_operations};
+use super::{ClientCase, Due, Operation, bootstrap, derived, names, operation_facts, operations as all_operations};
 use crate::api;
 use crate::clients::scripted_broker::ScriptedBroker;
 use crate::peer::{self, Answer, CLOSE, OperationSupport, Said};
@@ -25,8 +25,10 @@ use crate::timeouts::HANG_GRACE;
 const HUNG_IN_A_ROW: u32 = 3;
 
 /// The factors for the timeout of a call that ends before our broker has sent the changed response. A busy machine can
-/// cause that, and the client would then pass without having read the change.
-const TIMEOUT_FACTORS: [u64; 3] = [1, 4, 16];
+/// cause that, and the client would then pass without having read the change. If the call ends even before its request,
+/// the client would fail for a slow start.
+const TIMEOUT_FACTORS: [u64; 3] = [1, 4, LONGEST_FACTOR];
+const LONGEST_FACTOR: u64 = 16;
 
 /// Sends a message (without an id) to the client's adapter and waits for the reply, up to the given timeout.
 pub type Drive<'d> = &'d mut dyn FnMut(Json, Duration) -> Answer;
@@ -310,8 +312,15 @@ pub fn run(
     Record::Unasked(Verdict::NotRun, why.to_owned())
 }
 
+/// Whether a client that usually sends the request, and has to send it here, used up its timeout before it did.
+fn timed_out_before_request(protocol: &Protocol, case: &ClientCase, first: &Driven) -> bool {
+    let is_due = first.sends && !case.expect.outcome.contains(&Due::Refused);
+    let is_sent = first.exchanges.iter().any(|exchange| exchange.is_of(protocol, case.operation.api));
+    is_due && !is_sent && !first.flooded && first.elapsed >= Duration::from_millis(case.operation.timeout_ms)
+}
+
 /// Makes the calls of a case, the first with `factor` times its timeout. Returns `None` if that call timed out, and had
-/// the changed response of a derived case for less than half of its time.
+/// the changed response of a derived case for less than half of its time, or may only need more time to send its request.
 fn play(
     protocol: &'static Protocol,
     case: &ClientCase,
@@ -397,6 +406,9 @@ fn play(
     for driven in driven.iter_mut().rev() {
         driven.exchanges = exchanges.split_off(driven.before.min(exchanges.len()));
         driven.last_before = exchanges.last().map(|exchange| (exchange.connection, exchange.at_ms));
+    }
+    if has_survived && factor < LONGEST_FACTOR && timed_out_before_request(protocol, case, &driven[0]) {
+        return None;
     }
     if case.baseline.is_some() && case.replies.iter().any(Reply::has_long_string) {
         driven.iter_mut().take(1).for_each(Driven::forget_long_strings);

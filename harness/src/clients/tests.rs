@@ -591,6 +591,31 @@ fn a_call_that_times_out_before_the_changed_response_does_not_pass() {
 }
 
 #[test]
+fn a_client_that_times_out_before_its_request_is_blamed_only_if_more_time_does_not_help() {
+    let protocol = definitions::bundled();
+    let cases = bundled();
+    let mut case = cases.iter().find(|case| case.head.slug == "no-results").unwrap().clone();
+    case.operation.timeout_ms = 200;
+    case.operation.message.insert("timeout_ms".to_owned(), 200.into());
+    let mut correct = fake_client::FakeClient::default();
+    let operations = serde_json::from_value(correct.handshake()["operations"].take()).unwrap();
+    let client = Client::meet(protocol, "cold@1", &operations, &mut |message, _| correct.drive(&message)).unwrap();
+    let version = case.head.versions.iter().next().unwrap();
+    for (start_ms, verdict) in [(1_000, Verdict::Pass), (4_000, Verdict::Fail)] {
+        let mut cold = |message: Json, _| {
+            let timeout_ms = message["timeout_ms"].as_u64().unwrap();
+            if timeout_ms > start_ms {
+                return correct.drive(&message);
+            }
+            std::thread::sleep(Duration::from_millis(timeout_ms));
+            line(json!({ "error": "timed out" }))
+        };
+        let outcome = run(protocol, &case, version, &client, Level::Must, &mut cold);
+        assert_eq!(outcome.verdict, verdict, "{outcome:?}");
+    }
+}
+
+#[test]
 fn no_source_sets_a_time_limit_for_clients() {
     for case in bundled().iter().filter(|case| ["closed", "cut-off", "no-answer"].contains(&case.head.slug.as_str())) {
         assert_eq!(case.head.level, Level::Should, "{}", case.head.file);

@@ -6,7 +6,7 @@ use crate::case::{Lint, cite, file, repeated_keys};
 use crate::clients::{self, ClientCase, derived, sessions};
 use crate::codecs::{self, Files, Vector, Vectors};
 use crate::pattern::{is_glob, literal_start};
-use crate::rows::{Aspect, CaseInfo, Level, Results, Role};
+use crate::rows::{Aspect, CaseInfo, Level, Outcome, Role};
 use crate::{api, files, history, output};
 use anyhow::anyhow;
 use cases::{
@@ -382,9 +382,9 @@ impl Cases {
     }
 
     /// Gives the rows of earlier releases the aspect that their cases have today.
-    pub(crate) fn add_aspects(&self, results: &mut Results) {
+    pub(crate) fn add_aspects<'o>(&self, outcomes: impl IntoIterator<Item = &'o mut Outcome>) {
         let inputs = self.inputs();
-        for outcome in results.outcomes.iter_mut().filter(|outcome| outcome.aspect.is_none()) {
+        for outcome in outcomes.into_iter().filter(|outcome| outcome.aspect.is_none()) {
             let of_successor = || inputs.get(&crate::case::history::successor(&outcome.case)?.to_string());
             outcome.input = inputs.get(&outcome.case).or_else(of_successor).map(|input| (*input).to_owned());
             outcome.aspect = Some(Aspect::of(outcome.input.as_deref()));

@@ -6,6 +6,7 @@ mod basis;
 mod blocked_by;
 mod cause;
 mod reason;
+mod repeats;
 mod results;
 mod story;
 
@@ -14,6 +15,7 @@ pub use self::attempts::with_retries;
 pub use self::basis::Basis;
 pub(crate) use self::cause::WrongField;
 pub use self::reason::Reason;
+pub(crate) use self::repeats::{Named, Repeats};
 pub use self::results::Results;
 pub use self::story::{Operation, Period, Story, Timeline};
 use crate::format::Format;
@@ -152,6 +154,11 @@ impl Peer {
     /// Its role and name, as [`Run::submitted`] has them.
     pub(crate) fn in_role(&self) -> String {
         format!("{}/{}", self.role.name(), self.peer)
+    }
+
+    /// Whether the suite knew its process, as it does for each broker that it starts.
+    pub(crate) fn has_pid(&self) -> bool {
+        !self.certified || self.options.iter().any(|option| option.starts_with("--pid "))
     }
 
     /// A peer that ran, and of which nothing else is known.
@@ -512,7 +519,12 @@ impl Outcome {
 
     /// The sort key, which is unique within a run.
     pub fn key(&self) -> (Role, &str, &str, i16, Op) {
-        (self.role, &self.peer, &self.case, self.version, self.op)
+        self.key_for(&self.peer)
+    }
+
+    /// The key that it has as an outcome of `peer`.
+    fn key_for<'a>(&'a self, peer: &'a str) -> (Role, &'a str, &'a str, i16, Op) {
+        (self.role, peer, &self.case, self.version, self.op)
     }
 }
 

@@ -116,7 +116,7 @@ fn judge(cases: &Cases, files: &[PathBuf]) -> anyhow::Result<Option<(Results, bo
     let run = Run { suite, cases_sha256, partial: is_partial, ..run };
     let mut results = Results { run, peers: gathered.peers, outcomes: gathered.outcomes };
     results.sort();
-    cases.add_aspects(&mut results);
+    cases.add_aspects(&mut results.outcomes);
     Ok(Some((results, whole && !is_partial)))
 }
 

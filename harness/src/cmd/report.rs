@@ -1,7 +1,7 @@
 //! `report`: compare, merge and render runs.
 
 use super::audit::audit;
-use super::saved_run::load;
+use super::saved_run::{load, load_counting};
 use super::selection::{cases_of, infos_of, tell_changes};
 use super::{CommandResult, Exit, Failure, globs};
 use crate::peer::{Manifest, manifests, withhold_all};
@@ -9,7 +9,7 @@ use crate::report::history::{self, Past};
 use crate::report::interop;
 use crate::report::matrix::Matrix;
 use crate::report::success::{self, Success};
-use crate::rows::{Level, Peer, Results, Run, Verdict};
+use crate::rows::{Level, Peer, Repeats, Results, Run, Verdict};
 use crate::{files, output, report};
 use anyhow::anyhow;
 use serde_json::json;
@@ -106,14 +106,14 @@ fn submitted(file: &Path) -> Result<Results, Failure> {
 }
 
 /// Writes the report. It marks the cases that changed since the run.
-fn write(out: &Path, mut results: Results) -> CommandResult {
+fn write(out: &Path, mut results: Results, mut repeats: Repeats) -> CommandResult {
     let cases = cases_of(&results)?;
-    cases.add_aspects(&mut results);
+    cases.add_aspects(results.outcomes.iter_mut().chain(&mut repeats.shared));
     // The writer would otherwise sort a copy.
     results.sort();
-    report::write(out, &results, &infos_of(&results, &cases))?;
+    report::write_with(out, &results, &repeats, &infos_of(&results, &cases))?;
     tell_changes(&results);
-    let success = success_of(&results);
+    let success = success::of(&Matrix::with(&results, repeats.with(&results).into_iter()));
     let text = format!("result: {success}\nreport: {}\n", out.join("index.html").display());
     output::result(&text, || json!({ "result": success, "report": out.display().to_string() }))?;
     // Scripts publish the reports of failed runs too, so the exit code only says that the report was written.
@@ -171,9 +171,11 @@ pub fn run(args: Args) -> CommandResult {
                 output::print(&format!("report: {}\n", out.join("index.html").display()))?;
                 return Ok(Exit::Expected);
             }
-            let read = |file: &PathBuf| if is_bundle(file) { submitted(file) } else { load(file) };
+            let mut repeats = Repeats::default();
+            let read =
+                |file: &PathBuf| if is_bundle(file) { submitted(file) } else { load_counting(file, &mut repeats) };
             let runs = files.iter().map(read).collect::<Result<Vec<_>, _>>()?;
-            write(&out, report::merge(runs).map_err(Failure::usage)?)
+            write(&out, report::merge(runs).map_err(Failure::usage)?, repeats)
         }
         What::History { out, folders } => {
             let runs = past(&out, folders)?;
@@ -215,6 +217,9 @@ pub fn run(args: Args) -> CommandResult {
             })?;
             Ok(Exit::of_reading(&success_of(&results)))
         }
-        What::Render { out, file } => write(&out, load(&file)?),
+        What::Render { out, file } => {
+            let mut repeats = Repeats::default();
+            write(&out, load_counting(&file, &mut repeats)?, repeats)
+        }
     }
 }

@@ -201,9 +201,7 @@ fn why_unsupported<'o>(outcomes: &[&'o Outcome]) -> Option<&'o str> {
 
 /// Says why the run could not have shown a fault, although it has each check.
 fn too_little(profile: &Profile, peer: &Peer) -> Option<String> {
-    // The suite knows the process of each broker that it starts.
-    let has_pid = !peer.certified || peer.options.iter().any(|option| option.starts_with("--pid "));
-    if profile.needs_pid() && !has_pid {
+    if profile.needs_pid() && !peer.has_pid() {
         return Some("the broker's memory was not measured: run on its machine, and add --pid".to_owned());
     }
     too_light(profile.load?, peer)

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 
 use super::words;
-use crate::rows::{Outcome, Peer, Results, Role, Run, Status, Verdict};
+use crate::rows::{Named, Outcome, Peer, Results, Role, Run, Status, Verdict};
 
 /// An API at a version: `("DescribeConfigs", 4)`.
 pub type Column<'a> = (&'a str, i16);
@@ -46,14 +46,19 @@ pub struct Counts(BTreeMap<Verdict, usize>);
 impl<'a> Matrix<'a> {
     /// Arranges `results`, whatever the order of its rows.
     pub fn of(results: &'a Results) -> Matrix<'a> {
+        Matrix::with(results, results.named())
+    }
+
+    /// Arranges the peers of `results` with these outcomes. Only the row says whose an outcome is, because a pass may be shared.
+    pub(crate) fn with(results: &'a Results, outcomes: impl Iterator<Item = Named<'a>>) -> Matrix<'a> {
         let mut roles: BTreeMap<Role, BTreeMap<&str, Row>> = BTreeMap::new();
         for peer in &results.peers {
             let row = Row { peer: Cow::Borrowed(peer), run: &results.run, cells: BTreeMap::new() };
             roles.entry(peer.role).or_default().insert(&peer.peer, row);
         }
-        for outcome in &results.outcomes {
+        for (peer, outcome) in outcomes {
             let rows = roles.entry(outcome.role).or_default();
-            let row = rows.entry(&outcome.peer).or_insert_with(|| Row::without_peer(&results.run, outcome));
+            let row = rows.entry(peer).or_insert_with(|| Row::without_peer(&results.run, peer, outcome.role));
             row.cells.entry((&outcome.api, outcome.version)).or_default().push(outcome);
         }
         let roles = roles.into_iter().map(|(role, rows)| {
@@ -105,8 +110,8 @@ impl RoleMatrix<'_> {
 }
 
 impl<'a> Row<'a> {
-    fn without_peer(run: &'a Run, outcome: &Outcome) -> Row<'a> {
-        Row { peer: Cow::Owned(Peer::that_ran(outcome.peer.clone(), outcome.role)), run, cells: BTreeMap::new() }
+    fn without_peer(run: &'a Run, peer: &str, role: Role) -> Row<'a> {
+        Row { peer: Cow::Owned(Peer::that_ran(peer.to_owned(), role)), run, cells: BTreeMap::new() }
     }
 
     /// The command that repeats the case of one of its outcomes.

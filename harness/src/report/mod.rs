@@ -47,7 +47,7 @@ pub use diff::diff;
 pub use merge::merge;
 
 use crate::files;
-use crate::rows::{CaseInfo, Results};
+use crate::rows::{CaseInfo, Repeats, Results};
 use matrix::Matrix;
 
 /// The line on trademarks that every published page carries.
@@ -97,8 +97,19 @@ pub fn check_pages(out: &Path) -> io::Result<()> {
 ///
 /// Each page is replaced atomically, and only after all have been written. An error names the file and a remedy.
 pub fn write(out: &Path, results: &Results, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
+    write_with(out, results, &Repeats::default(), cases)
+}
+
+/// Like [`write`], for results of which `repeats` has a part.
+pub(crate) fn write_with(
+    out: &Path,
+    results: &Results,
+    repeats: &Repeats,
+    cases: &BTreeMap<String, CaseInfo>,
+) -> io::Result<()> {
     let results = results.sorted();
-    let matrix = Matrix::of(&results);
+    let outcomes = repeats.with(&results);
+    let matrix = Matrix::with(&results, outcomes.iter().copied());
     files::check_report(out).and_then(|()| fs::create_dir_all(out)).map_err(|error| explain(out, error))?;
     let issued = certificate::Issued::of(&matrix);
     let pages: [Page<'_>; 5] = [
@@ -114,7 +125,7 @@ pub fn write(out: &Path, results: &Results, cases: &BTreeMap<String, CaseInfo>) 
             .map(|page| page.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
     });
     // Stream the rows, because they are most of the output.
-    let rows: Lines<'_> = Box::new(results.lines());
+    let rows: Lines<'_> = Box::new(results.lines_with(outcomes.iter().copied()));
     let pages = pages.into_iter().chain(issued.iter().flat_map(|issued| [issued.json(), issued.page()]));
     let pages = pages.map(|page| -> Lines<'_> { Box::new(std::iter::once(page)) });
     let names = || std::iter::once(ROWS).chain(PAGES).chain(OF_CERTIFICATE.into_iter().filter(|_| issued.is_some()));
@@ -162,6 +173,44 @@ pub(crate) fn explain(path: &Path, error: io::Error) -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A stored run with three passes and two failures, as the results of one of many peers. Odd peers have no row of their own.
+    fn rows_of(number: usize) -> String {
+        let stored = include_str!("../../tests/releases/2d8ad440/codec/results.jsonl");
+        let rows = stored.lines().filter(|row| number % 2 == 0 || !row.contains(r#""type":"peer""#));
+        String::from_iter(rows.map(|row| row.replace("fake-null-text-empty", &format!("codec{number}")) + "\n"))
+    }
+
+    #[test]
+    fn passes_that_repeat_are_not_held_and_give_the_same_files() {
+        let runs = Vec::from_iter((0..20).map(rows_of));
+        let whole =
+            merge(Vec::from_iter(runs.iter().map(|rows| Results::from_jsonl(rows.as_bytes()).unwrap()))).unwrap();
+        let mut repeats = Repeats::default();
+        let read = |rows: &String| Results::from_jsonl_counting(rows.as_bytes(), &mut repeats).unwrap();
+        let counted = merge(Vec::from_iter(runs.iter().map(read))).unwrap();
+        // Each peer keeps its failures and its first outcome, and the first peer keeps all.
+        assert!(counted.outcomes.len() <= 20 * 3 + 2 && repeats.shared.len() <= 3, "{}", counted.outcomes.len());
+        assert_eq!(whole.outcomes.len(), 20 * 5);
+
+        let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+        write(folders[0].path(), &whole, &BTreeMap::new()).unwrap();
+        write_with(folders[1].path(), &counted, &repeats, &BTreeMap::new()).unwrap();
+        for name in PAGES.into_iter().chain([ROWS]) {
+            let [all, of_counted] =
+                folders.each_ref().map(|folder| fs::read_to_string(folder.path().join(name)).unwrap());
+            assert!(all == of_counted, "{name} differs");
+        }
+    }
+
+    #[test]
+    fn a_peer_whose_outcomes_all_repeat_is_still_found_in_two_runs() {
+        let passes =
+            String::from_iter(rows_of(1).split_inclusive('\n').filter(|row| !row.contains(r#""verdict":"fail""#)));
+        let mut repeats = Repeats::default();
+        let runs = [(); 2].map(|()| Results::from_jsonl_counting(passes.as_bytes(), &mut repeats).unwrap());
+        assert!(merge(runs.into()).unwrap_err().contains("is in two of the runs"));
+    }
 
     #[test]
     fn a_full_disk_is_named_as_such() {

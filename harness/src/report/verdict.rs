@@ -102,10 +102,14 @@ pub fn next(row: &Row, more: Option<&str>) -> String {
     let (program, findings) = (row.run.program(), findings::of(row));
     let is_new = |finding: &&Finding| finding.one().is_new_failure() || finding.one().verdict == Verdict::HarnessError;
     let again = profiles::options(row).map(|profiles| words::certify(&program, &row.peer, &profiles));
+    let lacks_pid = matches!(Claimed::of(row), Some(Ok(claimed)) if claimed.claim.needs_pid()) && !row.peer.has_pid();
     let (command, why) = match (findings.iter().find(is_new), more) {
         (Some(worst), _) => (row.replay(worst.one()), "repeats the worst finding"),
         (None, Some(option)) if let Some(again) = &again => {
             (format!("{again} {option}"), "judges more; only on a test broker")
+        }
+        (None, None) if lacks_pid && let Some(again) = &again => {
+            (format!("{again} --pid PID"), "also measures the broker's memory")
         }
         (None, None) if let Some(again) = again => (again, "tries again"),
         _ if success::of_peer(row).incomplete.is_some() => (words::certify(&program, &row.peer, ""), "tries again"),

@@ -1,6 +1,6 @@
 //! Reads, sorts and writes a whole `results.jsonl`.
 
-use super::{Outcome, Peer, Row, Run};
+use super::{Named, Outcome, Peer, Repeats, Row, Run};
 use crate::format;
 use anyhow::{Context as _, anyhow};
 use std::borrow::Cow;
@@ -12,6 +12,8 @@ use std::io::{BufRead, Read as _};
 const ROW_LIMIT: u64 = 48 << 20;
 /// The maximum number of JSON values in a row. Evidence with too many values is stored as a string.
 const ROW_VALUES: usize = 1 << 17;
+
+type Admit<'a> = &'a mut dyn FnMut(&mut Row) -> anyhow::Result<()>;
 
 /// A whole `results.jsonl`.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,9 +51,19 @@ impl Results {
 
     /// The lines of `results.jsonl`, in the present order of the rows.
     pub fn lines(&self) -> impl Iterator<Item = String> {
+        self.lines_with(self.named())
+    }
+
+    /// Each outcome with the name of its peer.
+    pub(crate) fn named(&self) -> impl Iterator<Item = Named<'_>> {
+        self.outcomes.iter().map(|outcome| (&*outcome.peer, outcome))
+    }
+
+    /// Like [`Results::lines`], with these outcomes in place of its own.
+    pub(crate) fn lines_with<'a>(&self, outcomes: impl Iterator<Item = Named<'a>>) -> impl Iterator<Item = String> {
         std::iter::once(Row::Run(self.run.clone()))
             .chain(self.peers.iter().cloned().map(Row::Peer))
-            .chain(self.outcomes.iter().cloned().map(Row::Outcome))
+            .chain(outcomes.map(Row::of))
             .map(|row| row.to_line())
     }
 
@@ -62,14 +74,30 @@ impl Results {
     }
 
     /// Like [`Results::from_jsonl`]. `admit` may shorten or reject each row before it is kept.
-    pub(crate) fn from_jsonl_with(
+    pub(crate) fn from_jsonl_with(rows: impl BufRead, admit: Admit) -> anyhow::Result<Results> {
+        Results::read(rows, admit, &mut Some)
+    }
+
+    /// Like [`Results::from_jsonl`], but leaves the outcomes that repeat earlier ones to `repeats`.
+    pub(crate) fn from_jsonl_counting(rows: impl BufRead, repeats: &mut Repeats) -> anyhow::Result<Results> {
+        // The first outcome of each peer stays, because a killed run names a peer only in its outcomes.
+        let mut named = HashSet::new();
+        let mut keep = |outcome: Outcome| {
+            let is_first = named.insert((outcome.role, outcome.peer.clone()));
+            if is_first { Some(outcome) } else { repeats.count(outcome) }
+        };
+        Results::read(rows, &mut |_| Ok(()), &mut keep)
+    }
+
+    fn read(
         mut rows: impl BufRead,
-        admit: &mut dyn FnMut(&mut Row) -> anyhow::Result<()>,
+        admit: Admit,
+        keep: &mut dyn FnMut(Outcome) -> Option<Outcome>,
     ) -> anyhow::Result<Results> {
         let mut run = None;
         let (mut peers, mut outcomes): (Vec<Peer>, Vec<Outcome>) = (Vec::new(), Vec::new());
         let (mut seen_peers, mut seen_outcomes, mut cut) = (HashSet::new(), HashSet::new(), false);
-        let hasher = RandomState::new();
+        let hashers = [RandomState::new(), RandomState::new()];
         let mut line = Vec::new();
         for number in 1.. {
             let here = |what: String| anyhow!("line {number}: {what}");
@@ -104,15 +132,14 @@ impl Results {
                     peers.push(row);
                 }
                 Ok(Row::Outcome(row)) => {
-                    // Outcomes are most of a report's memory, so neither their keys nor their room is doubled.
-                    let is_hash_new = seen_outcomes.insert(hasher.hash_one(row.key()));
-                    if !is_hash_new && outcomes.iter().any(|earlier| earlier.key() == row.key()) {
+                    // Outcomes are most of a report's memory, so 128 bits stand for a key, and their room is not doubled.
+                    if !seen_outcomes.insert(hashers.each_ref().map(|hasher| hasher.hash_one(row.key()))) {
                         return Err(here(format!("duplicate outcome of {:?} for {:?}", row.case, row.peer)));
                     }
                     if outcomes.len() == outcomes.capacity() {
                         outcomes.reserve_exact(outcomes.len() / 8 + 1024);
                     }
-                    outcomes.push(row);
+                    outcomes.extend(keep(row));
                 }
                 // A truncated row never parses, so a row that lacks only its newline was accepted above.
                 Err(_) if !line.ends_with(b"\n") => cut = true,

@@ -314,7 +314,7 @@ pub fn run(
 
 /// Whether a client that usually sends the request, and has to send it here, used up its timeout before it did.
 fn timed_out_before_request(protocol: &Protocol, case: &ClientCase, first: &Driven) -> bool {
-    let is_due = first.sends && !case.expect.outcome.contains(&Due::Refused);
+    let is_due = first.sends && !case.expect.outcome.iter().any(|due| matches!(due, Due::Refused | Due::Anything));
     let is_sent = first.exchanges.iter().any(|exchange| exchange.is_of(protocol, case.operation.api));
     is_due && !is_sent && !first.flooded && first.elapsed >= Duration::from_millis(case.operation.timeout_ms)
 }

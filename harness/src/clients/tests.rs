@@ -601,9 +601,17 @@ fn a_client_that_times_out_before_its_request_is_blamed_only_if_more_time_does_n
     let operations = serde_json::from_value(correct.handshake()["operations"].take()).unwrap();
     let client = Client::meet(protocol, "cold@1", &operations, &mut |message, _| correct.drive(&message)).unwrap();
     let version = case.head.versions.iter().next().unwrap();
-    for (start_ms, verdict) in [(1_000, Verdict::Pass), (4_000, Verdict::Fail)] {
+    for (due, start_ms, verdict, longest_ms) in [
+        (Due::Failed, 1_000, Verdict::Pass, 3_200),
+        (Due::Failed, 4_000, Verdict::Fail, 3_200),
+        // More time would only make a client late that rightly sends nothing.
+        (Due::Refused, 4_000, Verdict::Pass, 200),
+        (Due::Anything, 4_000, Verdict::Pass, 200),
+    ] {
+        case.expect.outcome = vec![due];
+        let mut timeout_ms = 0;
         let mut cold = |message: Json, _| {
-            let timeout_ms = message["timeout_ms"].as_u64().unwrap();
+            timeout_ms = message["timeout_ms"].as_u64().unwrap();
             if timeout_ms > start_ms {
                 return correct.drive(&message);
             }
@@ -611,7 +619,7 @@ fn a_client_that_times_out_before_its_request_is_blamed_only_if_more_time_does_n
             line(json!({ "error": "timed out" }))
         };
         let outcome = run(protocol, &case, version, &client, Level::Must, &mut cold);
-        assert_eq!(outcome.verdict, verdict, "{outcome:?}");
+        assert_eq!((outcome.verdict, timeout_ms), (verdict, longest_ms), "{outcome:?}");
     }
 }
 

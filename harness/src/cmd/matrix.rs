@@ -162,7 +162,16 @@ impl Select {
 
     /// Loads the results of `--baseline`. Call this before the run, which may replace the latest report.
     pub fn baseline(&self) -> Result<Option<Results>, Failure> {
-        self.baseline.as_deref().map(super::saved_run::load).transpose()
+        let Some(path) = &self.baseline else { return Ok(None) };
+        let named = |failure: Failure| Failure::usage(format!("--baseline {:#}", failure.error));
+        let results = super::saved_run::load(path).map_err(named)?;
+        let rows = |path: &Path| super::saved_run::rows_of(path).canonicalize().ok();
+        if self.out.as_deref().is_some_and(|out| rows(out) == rows(path)) {
+            output::tell(
+                "warning: this run replaces its baseline, so the next will excuse its faults: give another --out",
+            );
+        }
+        Ok(Some(results))
     }
 
     /// Returns the plan for a run that judges `jobs` peers in parallel.

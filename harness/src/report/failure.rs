@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::evidence::{brief, bytes_in, timeline, told, value_differences};
 use super::words::{place, word};
 use super::{basis, bytes, title};
-use crate::rows::{CaseInfo, Outcome, kept};
+use crate::rows::{CaseInfo, Outcome, Role, kept};
 use show::text::{counted, visible_line};
 
 /// Bytes per line.
@@ -50,7 +50,9 @@ pub fn text(outcome: &Outcome, case: Option<&CaseInfo>, again: &str) -> String {
         compare(outcome, want, got).iter().for_each(|row| line(row));
     } else {
         if let Some(sent) = outcome.sent.as_deref().and_then(bytes::parse) {
-            dump("sent", &sent, &bytes::Fields::of(outcome, &sent)).iter().for_each(|row| line(row));
+            // "Sent" would read as the client's request.
+            let name = if outcome.role == Role::Client { "reply" } else { "sent" };
+            dump(name, &sent, &bytes::Fields::of(outcome, &sent)).iter().for_each(|row| line(row));
         } else if let Some(given) = &outcome.given {
             line(&format!("given   {}", brief(Some(given))));
         }

@@ -54,6 +54,8 @@ fn a_baseline_excuses_its_differences_at_a_stricter_level() {
     expect(folder, &format!("{odd} --out odd --baseline right"), 0, "no longer passes");
     expect(folder, &format!("{odd} --level should --baseline odd"), 0, "0 new failures");
     expect(folder, &format!("{odd} --level should --baseline right"), 1, "failed");
+    expect(folder, &format!("{odd} --baseline nowhere"), 2, "--baseline nowhere: ");
+    expect(folder, &format!("{odd} --baseline odd/results.jsonl --out ./odd"), 0, "this run replaces its baseline");
 }
 
 #[test]

@@ -111,6 +111,11 @@ class Case:
         return (self.trouble, self.harm) == ("expiry-timed-out", "duplicates")
 
     @property
+    def has_retry_queued_at_abort(self) -> bool:
+        """Whether a batch that was written still waits for a new connection when the application aborts."""
+        return (self.work, self.call, self.trouble, self.harm) == ("abort", "unflushed-end", "closed", "loses")
+
+    @property
     def has_fetch_under_way(self) -> bool:
         """Whether the coordinator closes the connection of a heartbeat while it still owes the response to a fetch."""
         return self.api == "heartbeat" and self.trouble.endswith("closed") and self.is_long
@@ -140,6 +145,9 @@ class Case:
             settings["METADATA_MS"] = "25000"
         if self.mechanism or self.work == "login":
             settings["MECHANISM"] = self.mechanism or "PLAIN"
+        if self.has_retry_queued_at_abort:
+            # After a batch that it drops as a duplicate, Apache Kafka rejects the partition's next one in the same transaction.
+            settings["RECORDS"] = "2"
         if self.has_pause_in_login:
             settings["LOGIN_PAUSE_MS"] = "500"
         if self.trouble == "expiry-in-one-partition":

@@ -56,6 +56,7 @@ class Fault:
         self.is_answered = asyncio.Event()
         self.is_closed = asyncio.Event()
         self.holds_fetch = False
+        self.is_ended = asyncio.Event()
 
     def is_live(self) -> bool:
         if not self.strikes or self.effect == "slow":
@@ -109,10 +110,19 @@ class Fault:
         await self.is_closed.wait()
         return await asyncio.sleep(LATE, answer)
 
+    async def outlast_transaction(self, asked: Message) -> None:
+        """Keeps a new connection waiting until the transaction ends."""
+        if asked.api == "end-txn":
+            self.is_ended.set()
+        elif asked.api == "api-versions":
+            await self.is_ended.wait()
+
     async def __call__(self, node: int, asked: Message, forward: Forward) -> Message:
         is_before_strike = self.is_armed and not self.strikes
         if self.case.has_fetch_under_way and is_before_strike and (asked.api, node) == ("fetch", self.relay.coordinator):
             return await self.outlast_heartbeat(await forward(asked))
+        if self.case.has_retry_queued_at_abort and self.strikes:
+            await self.outlast_transaction(asked)
         what = self.next_effect(node, asked)
         if what is None:
             return await forward(asked)
@@ -123,7 +133,7 @@ class Fault:
         self.strikes.append(time.monotonic())
         if what in ("late", "slow"):
             return await asyncio.sleep(LATE if what == "late" else SLOW, await forward(asked))
-        await asyncio.sleep(QUEUE if asked.api == "produce" else 0)
+        await asyncio.sleep(QUEUE if asked.api == "produce" and not self.case.has_retry_queued_at_abort else 0)
         if self.case.has_pause_at_expiry:
             await self.pause_at_expiry()
         if what not in ("closed", "unanswered"):

@@ -25,8 +25,8 @@ use crate::timeouts::HANG_GRACE;
 const HUNG_IN_A_ROW: u32 = 3;
 
 /// The factors for the timeout of a call that ends before our broker has sent the changed response. A busy machine can
-/// cause that, and the client would then pass without having read the change. If the call ends even before its request,
-/// the client would fail for a slow start.
+/// cause that, and the client would then pass without having read the change. It would fail if the call ends before a
+/// split response is whole, or before its own request.
 const TIMEOUT_FACTORS: [u64; 3] = [1, 4, LONGEST_FACTOR];
 const LONGEST_FACTOR: u64 = 16;
 
@@ -320,7 +320,7 @@ fn timed_out_before_request(protocol: &Protocol, case: &ClientCase, first: &Driv
 }
 
 /// Makes the calls of a case, the first with `factor` times its timeout. Returns `None` if that call timed out, and had
-/// the changed response of a derived case for less than half of its time, or may only need more time to send its request.
+/// a changed or split response for less than half of its time, or may only need more time to send its request.
 fn play(
     protocol: &'static Protocol,
     case: &ClientCase,
@@ -368,7 +368,7 @@ fn play(
         let started = crate::peer::time_limit::Stopwatch::start();
         let answer = drive(message.into(), 3 * timeout + HANG_GRACE);
         let elapsed = started.elapsed();
-        if driven.is_empty() && case.baseline.is_some() && elapsed >= timeout {
+        if driven.is_empty() && elapsed >= timeout {
             change_due = Some(Instant::now() - elapsed + timeout / 2);
         }
         let is_there = matches!(answer, Answer::Line(_));

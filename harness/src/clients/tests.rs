@@ -624,6 +624,26 @@ fn a_client_that_times_out_before_its_request_is_blamed_only_if_more_time_does_n
 }
 
 #[test]
+fn a_call_that_times_out_before_a_split_response_is_whole_does_not_fail() {
+    let protocol = definitions::bundled();
+    let cases = bundled();
+    let mut correct = fake_client::FakeClient::default();
+    let operations = serde_json::from_value(correct.handshake()["operations"].take()).unwrap();
+    let client = Client::meet(protocol, "starved@1", &operations, &mut |message, _| correct.drive(&message)).unwrap();
+    let case = cases.iter().find(|case| case.head.slug == "split" && case.head.api == "DescribeConfigs").unwrap();
+    let mut starved = |message: Json, _| {
+        if message["timeout_ms"] != case.operation.timeout_ms {
+            return correct.drive(&message);
+        }
+        std::thread::sleep(Duration::from_millis(case.operation.timeout_ms));
+        correct.drive(&message);
+        line(json!({ "error": "timed out" }))
+    };
+    let outcome = run(protocol, case, ApiVersion(3), &client, Level::Must, &mut starved);
+    assert_eq!(outcome.verdict, Verdict::Pass, "{outcome:?}");
+}
+
+#[test]
 fn no_source_sets_a_time_limit_for_clients() {
     for case in bundled().iter().filter(|case| ["closed", "cut-off", "no-answer"].contains(&case.head.slug.as_str())) {
         assert_eq!(case.head.level, Level::Should, "{}", case.head.file);

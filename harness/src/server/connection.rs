@@ -159,7 +159,7 @@ impl<'s> Connection<'s> {
     }
 
     fn note_progress(&self, reply: &Reply, progress: Changed) {
-        if reply.change.is_some()
+        if (reply.change.is_some() || reply.split.is_some())
             && let Some(mut record) = self.record()
         {
             record.changed = progress;

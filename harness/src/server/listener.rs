@@ -141,7 +141,7 @@ impl Server {
         self.shared.record.iter().flat_map(|record| locked(record).exchanges.clone()).collect()
     }
 
-    /// Whether a client requested the response that the script changes, and the server had not sent all of it by `time`.
+    /// Whether a client requested the response that the script changes or splits, and the server had not sent all of it by `time`.
     pub(crate) fn sent_change_after(&self, time: Instant) -> bool {
         self.shared.record.as_ref().is_some_and(|record| match locked(record).changed {
             Changed::NotRequested => false,

@@ -63,7 +63,7 @@ pub struct Request {
     pub anomalies: Vec<String>,
 }
 
-/// The progress of the response that a script changes.
+/// The progress of the response that a script changes or splits.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) enum Changed {
     #[default]

@@ -1,9 +1,11 @@
 //! `known`: runs the proofs of known deviations, and groups the failures of a run by cause.
 
 use super::{Adapters, CommandResult, Exit, Failure, globs};
+use crate::interrupt::interrupted;
 use crate::output;
 use crate::peer::{PeerVersion, cause_of, manifests};
 use crate::rows::{Outcome, Verdict, word};
+use anyhow::anyhow;
 use serde_json::json;
 use show::text::visible;
 use std::collections::BTreeMap;
@@ -82,6 +84,8 @@ fn causes(path: &Path) -> CommandResult {
 fn verify(adapters: &Adapters, named: &[String], all: bool) -> CommandResult {
     let globs = globs(named)?;
     let (mut entries, mut reproduced, mut not_run, mut withheld) = (0, 0, 0, 0);
+    // Several entries may share a proof, which can take minutes.
+    let mut endings = BTreeMap::new();
     for manifest in manifests(&adapters.outside)? {
         let pairs =
             manifest.known.iter().flat_map(|entry| manifest.versions.iter().map(move |version| (entry, version)));
@@ -116,12 +120,23 @@ fn verify(adapters: &Adapters, named: &[String], all: bool) -> CommandResult {
                 continue;
             };
             peer.build_if_changed()?;
-            let shown = peer.run_proof(&proof.run, PROOF_DEADLINE)?;
+            let ending = endings
+                .entry((peer.name(), proof.run.clone()))
+                .or_insert_with(|| peer.run_proof(&proof.run, PROOF_DEADLINE).map_err(|error| format!("{error:#}")));
+            let shown = match ending {
+                Ok(shown) => shown,
+                Err(why) if interrupted() => return Err(anyhow!("{why}").into()),
+                Err(why) => {
+                    not_run += 1;
+                    print("not-run", &format!("not-run: {}: {line}\n", visible(why)))?;
+                    continue;
+                }
+            };
             if shown.contains(&proof.shows) {
                 reproduced += 1;
                 print("reproduced", &format!("reproduced: {line}\n"))?;
             } else {
-                let shown = visible(&crate::peer::cut(&shown));
+                let shown = visible(&crate::peer::cut(shown));
                 print("not-reproduced", &format!("NOT REPRODUCED: {line}\n  the proof printed: {shown}\n"))?;
             }
         }

@@ -82,6 +82,23 @@ fn verify_does_not_succeed_without_running_a_proof() {
 }
 
 #[test]
+fn verify_goes_on_after_a_proof_that_does_not_run_and_runs_a_shared_one_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let entry = |why: &str, run: &str| {
+        let fault = format!(r#"cases = ["codec/{why}/*"], count = 1, version = "1", class = "lossy", why = "{why}""#);
+        format!(r#"{{ {fault}, reported = "never", proof = {{ run = {run}, shows = "seen" }} }}"#)
+    };
+    let counts = r#"["sh", "-c", "echo seen | tee -a runs"]"#;
+    let known = [entry("a", r#"["./missing"]"#), entry("b", counts), entry("c", counts)].join(", ");
+    let peer = "name = 'mine'\nrole = ['codec']\nlanguage = 'sh'\nversions = ['1']\nrun = ['true']";
+    std::fs::write(folder.path().join("adapter.toml"), format!("{peer}\nknown = [{known}]")).unwrap();
+    let (code, printed, said) =
+        crate::promises::suite(folder.path(), &["known", "--adapters", ".", "verify", "--peer", "mine"]);
+    assert!(code != Some(0) && printed.contains("3 entries, 2 reproduced"), "{code:?} {printed}{said}");
+    assert_eq!(std::fs::read_to_string(folder.path().join("runs")).unwrap(), "seen\n");
+}
+
+#[test]
 fn write_known_keeps_earlier_entries_and_their_comments() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("known.toml");

@@ -1,10 +1,8 @@
 //! Citations: the sources of a case's expected behavior.
 
-use crate::case::bundled;
 use crate::case::expect::Path;
 use codec::{ApiVersion, MessageKind, MessageSpec, Protocol, VersionRange};
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
 
 /// How authoritative a citation is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,17 +41,13 @@ pub const GUIDE_SECTIONS: [&str; 9] = [
     "sasl-authentication-sequence",
 ];
 
-/// The other permitted citations, from `vectors/citations.txt`. A contributor has verified that each exists.
-static LISTED: LazyLock<BTreeSet<&str>> =
-    LazyLock::new(|| lines(bundled::text("citations.txt")).map(|(_, line)| line).collect());
-
 /// Returns the line number and text of each line that is not a comment.
 fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     text.lines().enumerate().filter(|(_, line)| !line.starts_with('#')).map(|(number, line)| (number + 1, line))
 }
 
 /// Lints the contents of `vectors/citations.txt`. Each line must be a KIP, an issue or a report, must be in `cited`,
-/// and must be unique.
+/// and must be unique. It must list each such source in `cited`, which says that a contributor has verified it.
 pub fn lints(text: &str, cited: &BTreeSet<&str>) -> Vec<String> {
     let mut seen = BTreeSet::new();
     let wrong = lines(text).filter_map(|(number, line)| {
@@ -68,7 +62,18 @@ pub fn lints(text: &str, cited: &BTreeSet<&str>) -> Vec<String> {
         };
         Some(format!("citations.txt: line {number}: {line:?}: {what}"))
     });
-    wrong.collect()
+    let mut wrong = Vec::from_iter(wrong);
+    let unlisted = cited.difference(&seen).filter(|cite| listable(cite).is_some() || is_link(cite));
+    wrong.extend(
+        unlisted
+            .map(|cite| format!("{cite:?} is not in vectors/citations.txt: verify that it exists, then add it there")),
+    );
+    wrong
+}
+
+/// Whether it is a web address. Only a user's own case may cite one.
+fn is_link(cite: &str) -> bool {
+    cite.starts_with("https://") && !cite.contains(char::is_whitespace)
 }
 
 /// Returns the authority of a KIP, an issue or a report, and `None` for anything else.
@@ -95,8 +100,8 @@ fn listable(cite: &str) -> Option<Authority> {
 }
 
 /// Checks one citation: a message or a field of a definition (`DescribeConfigsRequest.Resources.ResourceName`), `KIP-n`,
-/// `guide:section` with one of `GUIDE_SECTIONS`, `KAFKA-n`, `CVE-y-n` or `owner/repository#n`. KIPs and reports must be
-/// listed in `vectors/citations.txt`. `about` returns how the case uses a message.
+/// `guide:section` with one of `GUIDE_SECTIONS`, `KAFKA-n`, `CVE-y-n`, `owner/repository#n` or a web address.
+/// `about` returns how the case uses a message.
 pub fn check(protocol: &Protocol, cite: &str, about: &dyn Fn(&MessageSpec) -> About) -> Result<Authority, String> {
     let (message, path) = cite.split_once('.').unwrap_or((cite, ""));
     if let Some(spec) = protocol.message(message) {
@@ -123,13 +128,10 @@ pub fn check(protocol: &Protocol, cite: &str, about: &dyn Fn(&MessageSpec) -> Ab
         let known = GUIDE_SECTIONS.contains(&section).then_some(Authority::Binding);
         return known.ok_or_else(|| format!("{cite:?}: the guide's sections are {}", GUIDE_SECTIONS.join(", ")));
     }
-    match listable(cite) {
-        Some(authority) if LISTED.contains(cite) => Ok(authority),
-        Some(_) => Err(format!("{cite:?} is not in vectors/citations.txt: verify that it exists, then add it there")),
-        None => Err(format!(
-            "{cite:?}: not a field of a definition, KIP-n, guide:section, KAFKA-n, CVE-y-n or owner/repository#n"
-        )),
-    }
+    listable(cite).or(is_link(cite).then_some(Authority::Report)).ok_or_else(|| {
+        let kinds = "KIP-n, guide:section, KAFKA-n, CVE-y-n, owner/repository#n or https://address";
+        format!("{cite:?}: not a field of a definition, {kinds}")
+    })
 }
 
 /// Returns how a conversation over `apis` uses a message. `own` is the API under test with its versions. Every
@@ -157,6 +159,8 @@ mod tests {
             ("KAFKA-18659", Authority::Report),
             ("CVE-2026-110952", Authority::Report),
             ("apache/kafka#9046", Authority::Report),
+            ("KIP-99999", Authority::Binding),
+            ("https://example.org/our-protocol#errors", Authority::Report),
         ] {
             assert_eq!(check(definitions::bundled(), cite, &|_| About::Message), Ok(authority), "{cite}");
         }
@@ -171,9 +175,7 @@ mod tests {
             "hearsay",
             "#1",
             "a#1",
-            "KIP-99999",
-            "KAFKA-1",
-            "owner/repository#1",
+            "https://example.org/two words",
         ] {
             assert!(check(definitions::bundled(), cite, &|_| About::Message).is_err(), "{cite}");
         }
@@ -213,6 +215,14 @@ mod tests {
         let garbage = ["line 2", "line 3", "line 4", "line 5", "line 6", "line 7", "line 8"];
         let garbage = garbage.map(|line| (line, "not KIP-n, KAFKA-n, CVE-y-n or owner/repository#n"));
         assert_eq!(lines[..7], garbage);
-        assert_eq!(lines[7..], [("line 9", "duplicate entry"), ("line 10", "not cited anywhere")]);
+        assert_eq!(lines[7..9], [("line 9", "duplicate entry"), ("line 10", "not cited anywhere")]);
+    }
+
+    #[test]
+    fn bundled_cases_cite_only_sources_that_were_verified() {
+        let cited = BTreeSet::from(["KIP-35", "KIP-99999", "MetadataRequest", "guide:network", "https://example.org"]);
+        let lints = lints("KIP-35\n", &cited);
+        let unlisted = Vec::from_iter(lints.iter().map(|lint| lint.split(" is not in vectors/citations.txt").next()));
+        assert_eq!(unlisted, [Some("\"KIP-99999\""), Some("\"https://example.org\"")]);
     }
 }

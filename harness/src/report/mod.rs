@@ -177,7 +177,7 @@ mod tests {
     /// A stored run with three passes and two failures, as the results of one of many peers. Odd peers have no row of their own.
     fn rows_of(number: usize) -> String {
         let stored = include_str!("../../tests/releases/2d8ad440/codec/results.jsonl");
-        let rows = stored.lines().filter(|row| number % 2 == 0 || !row.contains(r#""type":"peer""#));
+        let rows = stored.lines().filter(|row| number.is_multiple_of(2) || !row.contains(r#""type":"peer""#));
         String::from_iter(rows.map(|row| row.replace("fake-null-text-empty", &format!("codec{number}")) + "\n"))
     }
 

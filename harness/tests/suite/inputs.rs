@@ -188,6 +188,8 @@ fn no_part_of_a_case_file_is_dropped_silently() {
     let twice = broker.replace(r#""ErrorCode": 0"#, r#""ErrorCode": 0, "ErrorCode": 35"#);
     for (name, text, exit, says) in [
         ("broker/MINE.JSON", broker, 0, "broker/api-versions/v0/mine"),
+        ("broker/mine.json", &broker.replace("KIP-35", "KIP-99999"), 0, "broker/api-versions/v0/mine"),
+        ("broker/mine.json", &broker.replace("KIP-35", "https://example.org/spec"), 0, "broker/api-versions/v0/mine"),
         ("broker/mine.json", &twice, 0, "warning: mine/broker/mine.json: "),
         ("broker/mine.json", &broker.replace("ApiVersions", "apiversions"), 2, "apiversions"),
         ("codec/mine.json", r#"{ "message": "ApiVersionsRequest", "cases": [] }"#, 2, "api-versions-request.json"),

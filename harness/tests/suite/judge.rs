@@ -568,8 +568,7 @@ fn the_lint_names_file_case_and_fault() {
     case["cite"] = json!(["DescribeConfigsRequest.IncludeDocumentation"]);
     says(lints(case), "version 1 of DescribeConfigsRequest, which the case uses, lacks this field");
     says(with("cite", json!(["apache/kafka#9046", "KAFKA-18659"])), "cite a binding source");
-    says(with("cite", json!(["KIP-99999"])), "not in vectors/citations.txt");
-    says(with("cite", json!(["KIP-482", "owner/repository#1"])), "not in vectors/citations.txt");
+    says(with("cite", json!(["KIP-482", "hearsay"])), "not a field of a definition");
     says(with("requires", "".into()), "requires");
     says(with("requires", "No full stop".into()), "requires");
     says(with("source", json!(["kafka-clients@4.4.0"])), "two families");

@@ -348,6 +348,8 @@ fn play(
     let mut driven: Vec<Driven> = Vec::new();
     let mut seen = 0;
     let mut change_due = None;
+    // Another case may send its response too slowly on purpose.
+    let needs_response = case.baseline.is_some() || case.expect.outcome == [Due::Answer];
     for operation in std::iter::once(&case.operation).chain(case.then.iter().map(|(operation, _)| operation)) {
         let mut message = operation.message.clone();
         if let Some(Json::String(bootstrap)) = message.get_mut("bootstrap") {
@@ -368,7 +370,7 @@ fn play(
         let started = crate::peer::time_limit::Stopwatch::start();
         let answer = drive(message.into(), 3 * timeout + HANG_GRACE);
         let elapsed = started.elapsed();
-        if driven.is_empty() && elapsed >= timeout {
+        if driven.is_empty() && needs_response && elapsed >= timeout {
             change_due = Some(Instant::now() - elapsed + timeout / 2);
         }
         let is_there = matches!(answer, Answer::Line(_));

@@ -46,6 +46,15 @@ pub(crate) struct Erratum {
     pub why: String,
 }
 
+impl std::fmt::Display for Erratum {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.cases[..] {
+            [] => write!(f, "{}: {}", self.date, self.why),
+            cases => write!(f, "{}: The edition no longer has {}. {}", self.date, cases.join(", "), self.why),
+        }
+    }
+}
+
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Profile {
@@ -206,6 +215,18 @@ impl Claim {
 
     pub fn needs_pid(&self) -> bool {
         self.profiles.iter().any(|(profile, _)| profile.needs_pid())
+    }
+
+    /// The errata that withdraw cases of its role, or that change one of its profiles.
+    pub fn errata(&self) -> impl Iterator<Item = &Erratum> {
+        let concerns = |erratum: &Erratum, profile: &Profile| {
+            erratum.cases.iter().any(|glob| glob.starts_with(profile.role.name()))
+                || profile.role == Role::Broker && erratum.needs_pid.contains(&profile.name)
+        };
+        self.edition
+            .errata
+            .iter()
+            .filter(move |erratum| self.profiles.iter().any(|(profile, _)| concerns(erratum, profile)))
     }
 
     /// The workload that one of the profiles needs.

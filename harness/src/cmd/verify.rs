@@ -154,7 +154,12 @@ fn run_again(mut before: Results, peer: &Peer, wanted: usize, args: &Args) -> Re
     let diff = report::diff(&before, &after);
     output::result(&format!("{diff}\n"), || serde_json::json!({ "type": "diff", "diff": diff }))?;
     if !skipped.is_empty() {
-        output::tell(format_args!("the new run did not judge {} of the sample", counted(skipped.len(), "case")));
+        let cases = counted(skipped.len(), "case");
+        output::tell(format_args!(
+            "the new run did not judge {cases} of the sample: add the options that it names above after `--`"
+        ));
+    } else if diff.is_empty() {
+        output::tell(format_args!("the peer has the same verdicts as the bundle in {}", counted(chosen.len(), "case")));
     }
     Ok(if diff.is_empty() {
         (exit != Exit::Expected || !skipped.is_empty()).then_some(Exit::Environment)

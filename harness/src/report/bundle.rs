@@ -130,7 +130,7 @@ fn about(results: &Results, cases: &BTreeMap<String, CaseInfo>, selection: &str)
     let again = |peer| format!("  {}\n", words::certify(PROGRAM, peer, selection));
     let again: Vec<String> = results.peers.iter().map(again).collect();
     let is_broker = results.peers.iter().any(|peer| peer.role == Role::Broker);
-    let peer = if is_broker { "HOST:PORT [OPTIONS]" } else { "COMMAND" };
+    let peer = if is_broker { "HOST:PORT [--allow-writes] [OPTIONS]" } else { "COMMAND" };
     format!(
         "kafka-conform {} judged on {}:\n\n{}\nindex.html is the report, {ROWS} has every outcome. SHA-256 of the cases: {}\n\n\
          Check that the results follow from the transcripts, then judge a sample again on a peer that you choose:\n  kafka-conform verify FILE\n  kafka-conform verify FILE --run 100 -- {peer}\n\n\

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use codec::{ApiVersion, MessageKind};
+use codec::{ApiVersion, MessageKind, VersionRange};
 
 use super::matrix::Row;
 use super::state::{Success, is_judged};
@@ -79,6 +79,27 @@ pub(super) fn is_lack(outcome: &Outcome) -> bool {
     matches!(outcome.reason(), Some(Reason::LacksApi | Reason::LacksVersion))
 }
 
+/// The versions of an API that a peer may have. Some cases send a version that it lacks, or that does not exist, and a
+/// correct rejection does not count as support.
+pub(super) struct Offered {
+    defined: Option<VersionRange>,
+    lacking: BTreeSet<i16>,
+}
+
+impl Offered {
+    /// Takes the peer's outcomes of this API.
+    pub fn of<'o>(api: &str, outcomes: impl Iterator<Item = &'o Outcome>) -> Offered {
+        Offered {
+            defined: definitions::bundled().api(api, MessageKind::Request).map(|spec| spec.valid_versions),
+            lacking: outcomes.filter(|one| is_lack(one)).map(|one| one.version).collect(),
+        }
+    }
+
+    pub fn contains(&self, version: i16) -> bool {
+        self.defined.is_none_or(|defined| defined.contains(ApiVersion(version))) && !self.lacking.contains(&version)
+    }
+}
+
 pub(super) struct Cell<'a> {
     pub mark: Mark,
     /// Where the mark holds: `v3-4 of 0-4`.
@@ -153,13 +174,8 @@ fn mark_of<'o>(outcomes: impl IntoIterator<Item = &'o &'o Outcome>) -> Mark {
 }
 
 fn of_api<'a>(api: &str, outcomes: Vec<&'a Outcome>) -> Cell<'a> {
-    // Some cases send a version that the peer lacks, or that does not exist. A correct rejection does not count as support.
-    let defined = definitions::bundled().api(api, MessageKind::Request).map(|spec| spec.valid_versions);
-    let lacking: BTreeSet<i16> = outcomes.iter().filter(|one| is_lack(one)).map(|one| one.version).collect();
-    let is_offered = |outcome: &Outcome| {
-        let version = outcome.column().1;
-        defined.is_none_or(|defined| defined.contains(ApiVersion(version))) && !lacking.contains(&version)
-    };
+    let offered = Offered::of(api, outcomes.iter().copied());
+    let is_offered = |outcome: &Outcome| offered.contains(outcome.column().1);
     let mark = mark_of(outcomes.iter().filter(|outcome| is_offered(outcome) || deviates(outcome.verdict)));
     let knows_choices = outcomes.iter().any(|outcome| outcome.role == Role::Client && outcome.about.is_some());
     let versions = |keep: &dyn Fn(&Outcome) -> bool| {

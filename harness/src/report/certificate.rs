@@ -9,7 +9,8 @@ use sha2::{Digest as _, Sha256};
 use show::text::{visible, visible_json};
 
 use super::NON_AFFILIATION;
-use super::matrix::Matrix;
+use super::cells::Offered;
+use super::matrix::{Matrix, Row};
 use super::profiles::{self, Claimed};
 use super::words::{ranges, sign, word};
 use crate::format::Format;
@@ -34,7 +35,7 @@ pub(crate) struct Certificate {
     self_certified: bool,
     date: Option<String>,
     suite: String,
-    /// The dates and reasons of the errata that applied.
+    /// The dates, cases and reasons of the errata that concern its role or profiles.
     errata: Vec<String>,
     pub verdicts_sha256: String,
 }
@@ -71,6 +72,8 @@ impl Product {
 pub(crate) struct Issued<'a> {
     pub certificate: Certificate,
     claimed: Claimed<'a>,
+    /// The versions at which checks of the conformant profiles pass, by API.
+    versions: BTreeMap<String, String>,
 }
 
 impl<'a> Issued<'a> {
@@ -78,20 +81,22 @@ impl<'a> Issued<'a> {
     pub fn of(matrix: &Matrix<'a>) -> Option<Issued<'a>> {
         let [row] = Vec::from_iter(matrix.rows())[..] else { return None };
         let (claimed, product) = (Claimed::of(row)?.ok()?, Product::of(row.peer.role, &row.peer.peer)?);
-        let errata = claimed.claim.edition.errata.iter().map(|erratum| format!("{}: {}", erratum.date, erratum.why));
+        let errata = claimed.claim.errata().map(ToString::to_string);
         let certificate = Certificate {
             format: Format,
             role: row.peer.role,
             product,
             edition: claimed.claim.edition.name.to_owned(),
-            profiles: claimed.standings.iter().map(entry).collect(),
+            profiles: claimed.standings.iter().map(|standing| entry(row, standing)).collect(),
             self_certified: true,
             date: row.run.started.clone(),
             suite: row.run.suite.clone(),
             errata: errata.collect(),
             verdicts_sha256: digest(row.outcomes()),
         };
-        Some(Issued { certificate, claimed })
+        let conformant = claimed.standings.iter().filter(|one| one.conformance() == Conformance::Conformant);
+        let versions = passed_versions(row, conformant);
+        Some(Issued { certificate, claimed, versions })
     }
 
     /// Whether the run has each check of this profile, with any verdict.
@@ -122,23 +127,18 @@ impl<'a> Issued<'a> {
             }
         };
         let certificate = &self.certificate;
-        let mut versions: BTreeMap<&str, BTreeSet<i16>> = BTreeMap::new();
-        let conformant = self.claimed.standings.iter().filter(|one| one.conformance() == Conformance::Conformant);
-        conformant.for_each(|standing| add_versions(&mut versions, standing));
         let page = Page {
             certificate,
             role: word(certificate.role),
             conformant: self.claimed.named(Conformance::Conformant),
             lines: certificate.profiles.iter().zip(&self.claimed.standings).map(|both| (both.0, line(both))).collect(),
-            versions: as_ranges(versions),
+            versions: &self.versions,
         };
         visible(&page.render().expect("the template writes plain data into memory"))
     }
 }
 
-fn entry(standing: &Standing) -> Entry {
-    let mut versions = BTreeMap::new();
-    add_versions(&mut versions, standing);
+fn entry(row: &Row, standing: &Standing) -> Entry {
     Entry {
         name: standing.profile.name.clone(),
         result: standing.conformance(),
@@ -147,20 +147,23 @@ fn entry(standing: &Standing) -> Entry {
         not_applicable: standing.inapplicable,
         failed: standing.violations.len(),
         without_verdict: standing.gaps.values().map(BTreeSet::len).sum(),
-        versions: as_ranges(versions),
+        versions: passed_versions(row, [standing].into_iter()),
     }
 }
 
 /// A case with trouble also runs on a client that speaks only a lower version, so the version that was sent counts.
-fn add_versions<'o>(versions: &mut BTreeMap<&'o str, BTreeSet<i16>>, standing: &Standing<'o>) {
-    for outcome in standing.passed.iter().filter(|_| standing.profile.load.is_none()) {
+fn passed_versions<'s>(row: &Row, standings: impl Iterator<Item = &'s Standing<'s>>) -> BTreeMap<String, String> {
+    let mut by_api: BTreeMap<&str, BTreeSet<i16>> = BTreeMap::new();
+    for outcome in standings.filter(|standing| standing.profile.load.is_none()).flat_map(|standing| &standing.passed) {
         let (api, version) = outcome.column();
-        versions.entry(api).or_default().insert(version);
+        by_api.entry(api).or_default().insert(version);
     }
-}
-
-fn as_ranges(versions: BTreeMap<&str, BTreeSet<i16>>) -> BTreeMap<String, String> {
-    versions.into_iter().map(|(api, versions)| (api.to_owned(), ranges(&Vec::from_iter(versions)))).collect()
+    let of_api = |(api, versions): (&str, BTreeSet<i16>)| {
+        let offered = Offered::of(api, row.outcomes().filter(|outcome| outcome.column().0 == api));
+        let versions = Vec::from_iter(versions.into_iter().filter(|version| offered.contains(*version)));
+        (!versions.is_empty()).then(|| (api.to_owned(), ranges(&versions)))
+    };
+    by_api.into_iter().filter_map(of_api).collect()
 }
 
 /// Ties a certificate to the results in one bundle.
@@ -177,7 +180,7 @@ struct Page<'c> {
     role: String,
     conformant: Vec<&'static str>,
     lines: Vec<(&'c Entry, Line)>,
-    versions: BTreeMap<String, String>,
+    versions: &'c BTreeMap<String, String>,
 }
 
 impl Page<'_> {

@@ -206,9 +206,11 @@ fn versions_cell(row: &Row, api: &str) -> String {
     let outcomes: Vec<&Outcome> =
         row.outcomes().filter(|outcome| outcome.column().0 == api && outcome.invalid_input().is_none()).collect();
     let counts = Counts::of(outcomes.iter().copied());
+    let offered = super::cells::Offered::of(api, outcomes.iter().copied());
+    let is_rejection = |outcome: &Outcome| outcome.verdict == Verdict::Pass && !offered.contains(outcome.column().1);
     let versions = |keep: &dyn Fn(Verdict) -> bool| {
-        let mut versions: Vec<_> =
-            outcomes.iter().filter(|outcome| keep(outcome.verdict)).map(|outcome| outcome.column().1).collect();
+        let kept = outcomes.iter().filter(|outcome| keep(outcome.verdict) && !is_rejection(outcome));
+        let mut versions = Vec::from_iter(kept.map(|outcome| outcome.column().1));
         versions.sort_unstable();
         versions.dedup();
         ranges(&versions)
@@ -218,7 +220,8 @@ fn versions_cell(row: &Row, api: &str) -> String {
         return format!("{} {}", sign(worst), word(worst));
     }
     let claimed = versions(&|verdict| verdict != Verdict::Unsupported);
-    let mut text = format!("{}/{} v{claimed}", counts.right(), counts.claimed());
+    let claimed = if claimed.is_empty() { claimed } else { format!(" v{claimed}") };
+    let mut text = format!("{}/{}{claimed}", counts.right(), counts.claimed());
     if worst != Verdict::Pass {
         let here = versions(&|verdict| verdict == worst);
         text += &format!("<br>{} {} {} v{here}", sign(worst), counts.get(worst), word(worst));

@@ -95,6 +95,17 @@ fn verify(files: &Files) -> (i32, String) {
 }
 
 #[test]
+fn a_certificate_lists_no_version_that_was_only_rejected_and_no_erratum_of_another_role() {
+    let certificate: Json = serde_json::from_str(&SOUND["certificate.json"]).unwrap();
+    // The definition has these versions, and the cases also send 6 and 127.
+    assert_eq!(certificate["profiles"][0]["versions"]["ApiVersions"], "0-5");
+    assert!(SOUND["certificate.html"].contains("ApiVersions 0-5;") && !SOUND["matrix.md"].contains(",127"));
+    let errata = certificate["errata"].to_string();
+    assert!(errata.contains("broker/produce/v8/sequence-begins-again"), "{errata}");
+    assert!(!errata.contains("Java client") && !errata.contains("--pid"), "{errata}");
+}
+
+#[test]
 fn a_conformant_broker_gets_a_certificate_that_verifies() {
     let certificate: Json = serde_json::from_str(&SOUND["certificate.json"]).unwrap();
     assert_eq!(certificate["product"], json!({ "name": "acme", "version": "1.0" }));

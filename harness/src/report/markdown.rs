@@ -11,7 +11,7 @@ pub use super::words::ranges;
 use super::words::{deviates, place, plural, sign, word};
 use super::{NON_AFFILIATION, basis, shut_out};
 use crate::case::input::Input;
-use crate::rows::{CaseInfo, Outcome, Verdict};
+use crate::rows::{CaseInfo, Outcome, Role, Verdict};
 use show::text::visible_line;
 
 /// The text of `matrix.md`.
@@ -207,7 +207,9 @@ fn versions_cell(row: &Row, api: &str) -> String {
         row.outcomes().filter(|outcome| outcome.column().0 == api && outcome.invalid_input().is_none()).collect();
     let counts = Counts::of(outcomes.iter().copied());
     let offered = super::cells::Offered::of(api, outcomes.iter().copied());
-    let is_rejection = |outcome: &Outcome| outcome.verdict == Verdict::Pass && !offered.contains(outcome.column().1);
+    let is_rejection = |outcome: &Outcome| {
+        (outcome.role, outcome.verdict) == (Role::Broker, Verdict::Pass) && !offered.contains(outcome.column().1)
+    };
     let versions = |keep: &dyn Fn(Verdict) -> bool| {
         let kept = outcomes.iter().filter(|outcome| keep(outcome.verdict) && !is_rejection(outcome));
         let mut versions = Vec::from_iter(kept.map(|outcome| outcome.column().1));

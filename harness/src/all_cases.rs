@@ -177,6 +177,8 @@ impl<'t> Texts<'t> {
         let rest = [("rules.json", self.rules), ("sources.json", self.sources), ("apis.toml", api::TEXT)];
         // Derived cases are code, but ids.txt has their hashes.
         let rest = rest.into_iter().chain([sessions::FILE, "ids.txt"].map(|file| (file, text(file))));
+        // An erratum changes certificates, and `verify` demands an equal one only if this hash is equal.
+        let rest = rest.chain(crate::case::bundled::texts_of_type("profiles", "toml"));
         let definitions: Vec<(&str, &str)> = definitions::bundled_texts().chain(definitions::payload_texts()).collect();
         let derived = self.derived.iter().map(|section| (ledger::FILE, *section));
         for (name, text) in definitions.into_iter().chain(rest).chain(derived).chain(parts) {

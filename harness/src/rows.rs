@@ -77,7 +77,7 @@ pub struct Run {
     pub format: Format,
     /// Version of this suite.
     pub suite: String,
-    /// SHA-256 of all cases and definitions, in hex. Results with different hashes are not comparable.
+    /// SHA-256 of all cases, definitions and editions, in hex. Results with different hashes are not comparable.
     pub cases_sha256: String,
     /// Seed of correlation ids, scratch names and generated requests.
     pub seed: u64,

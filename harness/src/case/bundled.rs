@@ -14,10 +14,15 @@ pub fn text(path: &str) -> &'static str {
 
 /// Returns the name and contents of each JSON file in a folder of `vectors/`, sorted by name.
 pub fn texts(folder: &str) -> Vec<(&'static str, &'static str)> {
+    texts_of_type(folder, "json")
+}
+
+/// Like [`texts`], for the files with this extension.
+pub(crate) fn texts_of_type(folder: &str, kind: &str) -> Vec<(&'static str, &'static str)> {
     let Some(folder) = VECTORS.get_dir(folder) else { return Vec::new() };
     let mut files: Vec<_> = folder
         .files()
-        .filter(|file| file.path().extension().is_some_and(|extension| extension == "json"))
+        .filter(|file| file.path().extension().is_some_and(|extension| extension == kind))
         .filter_map(|file| Some((file.path().file_name()?.to_str()?, file.contents_utf8()?)))
         .collect();
     files.sort_unstable();

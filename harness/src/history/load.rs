@@ -126,6 +126,7 @@ pub struct Acquired {
 pub struct Replay {
     pub at: Time,
     pub process: Process,
+    pub commits: bool,
     pub done: Option<Time>,
     pub phase: Phase,
 }
@@ -340,9 +341,9 @@ impl History {
                     phase: Phase::Unknown,
                 });
             }
-            Op::Replay { process, .. } => {
+            Op::Replay { process, commits, .. } => {
                 self.open.insert(at, Open::Replay(self.replays.len()));
-                self.replays.push(Replay { at, process, done: None, phase: Phase::Unknown });
+                self.replays.push(Replay { at, process, commits, done: None, phase: Phase::Unknown });
             }
             Op::Done { of, phase, offset, error, bytes } => {
                 let end = (Some(at), phase);

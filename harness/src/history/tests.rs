@@ -336,6 +336,18 @@ fn the_protocol_gets_the_blame_only_for_the_transaction_that_a_replay_can_have_e
 }
 
 #[test]
+fn a_replay_of_the_end_that_a_transaction_has_asked_for_excuses_nothing() {
+    for (commits, due) in [(false, "aborted-read"), (true, "late-end-txn")] {
+        let (mut script, transaction) = two_writes();
+        let abort = script.note(1, Op::Abort { transaction });
+        let replay = script.note(0, Op::Replay { process: 1, version: 3, commits });
+        script.done(replay, Phase::Ok, None);
+        script.done(abort, Phase::Unknown, None);
+        assert_eq!(script.read(3, &[(0, 0), (1, 1)]).found(), [due]);
+    }
+}
+
+#[test]
 fn a_copy_has_each_input_once_and_in_order() {
     for (inputs, is_right) in
         [(&[0, 1][..], true), (&[0], true), (&[1], false), (&[0, 0], false), (&[1, 0], false), (&[0, 1, 1], false)]

@@ -123,7 +123,8 @@ fn without_overlaps(order: &mut Vec<Placed>) {
     order.shrink_to_fit();
 }
 
-/// A replay may end each transaction of its producer that was open while the broker could act on it.
+/// A replay may end each transaction of its producer that was open while the broker could act on it. It does no
+/// harm to one that has already asked for the same end.
 fn exposed(history: &History) -> Vec<Option<usize>> {
     let mut exposed = vec![None; history.transactions.len()];
     let mut by_process =
@@ -134,9 +135,11 @@ fn exposed(history: &History) -> Vec<Option<usize>> {
         let next = by_process.partition_point(|(process, at, _)| (*process, *at) < (replay.process, replay.at));
         for (process, at, transaction) in &by_process[next.saturating_sub(1)..] {
             let one = &history.transactions[*transaction];
+            let is_open = one.phase != Phase::Ok || one.done > Some(replay.at);
+            let is_wanted = if replay.commits { one.commit } else { one.abort }.is_some_and(|asked| asked < replay.at);
             if (*process, *at) > (replay.process, until) {
                 break;
-            } else if *process == replay.process && (one.phase != Phase::Ok || one.done > Some(replay.at)) {
+            } else if *process == replay.process && is_open && !is_wanted {
                 exposed[*transaction].get_or_insert(number);
             }
         }

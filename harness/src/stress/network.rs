@@ -22,6 +22,8 @@ use crate::wire::header::{Header, start_of_header};
 
 /// The most requests that wait for their replay.
 const WAITING: usize = 64;
+/// From this version of EndTxn on, each transaction has an epoch of its own (KIP-890).
+const FENCED: i16 = 5;
 
 /// A request to send again.
 struct Copy {
@@ -37,27 +39,33 @@ struct State {
     copies: Vec<Copy>,
     /// Without idempotence, a replayed write is a legal duplicate.
     replays_writes: bool,
+    /// Whether the producers keep their epoch after an EndTxn without a response. Real clients do; the suite's own do not.
+    keeps_epoch: bool,
 }
 
 impl State {
     fn fate(&mut self, frame: &[u8], broker: &(String, u16)) -> Fate {
-        let (key, choose) = (start_of_header(frame).map(|(key, ..)| key), &mut self.choose);
+        let Some((key, version, _)) = start_of_header(frame) else { return Fate::Pass };
         // Ends of transactions are rare, and have the most to lose.
-        let is_end = key == Some(EndTxnRequest::KEY);
+        let (is_end, choose) = (key == EndTxnRequest::KEY, &mut self.choose);
         let Some(fault) = self.episode.filter(|_| choose(if is_end { 6 } else { 60 }) == 0) else { return Fate::Pass };
         let time = Duration::from_millis(10 << choose(8));
-        match fault {
-            Fault::Delay if choose(2) == 0 => return Fate::Delay(time),
-            Fault::Delay => return Fate::Linger(time),
-            Fault::Drop => return Fate::Drop(time / 2),
-            Fault::Cut => return Fate::Cut,
-            _ => {}
+        // If its retry overtakes it, such a request ends the next transaction. Only a copy gets into the history.
+        let may_end_next = is_end && version.0 < FENCED && self.keeps_epoch;
+        let (fate, copy_after) = match fault {
+            Fault::Delay if choose(2) == 0 => (Fate::Delay(time), None),
+            Fault::Delay if may_end_next => (Fate::Drop(Duration::ZERO), Some(time)),
+            Fault::Delay => (Fate::Linger(time), None),
+            Fault::Drop => (Fate::Drop(time / 2), None),
+            Fault::Cut if may_end_next => (Fate::Drop(Duration::ZERO), Some(Duration::ZERO)),
+            Fault::Cut => (Fate::Cut, None),
+            // Only these have a sequence number or an epoch, by which a broker can know a repeat.
+            _ => (Fate::Pass, (is_end || key == ProduceRequest::KEY && self.replays_writes).then_some(time / 4)),
+        };
+        if let Some(after) = copy_after.filter(|_| self.copies.len() < WAITING) {
+            self.copies.push(Copy { due: Instant::now() + after, frame: frame.to_vec(), broker: broker.clone() });
         }
-        // Only these have a sequence number or an epoch, by which a broker can know a repeat.
-        if (is_end || key == Some(ProduceRequest::KEY) && self.replays_writes) && self.copies.len() < WAITING {
-            self.copies.push(Copy { due: Instant::now() + time / 4, frame: frame.to_vec(), broker: broker.clone() });
-        }
-        Fate::Pass
+        fate
     }
 }
 
@@ -70,8 +78,13 @@ pub struct Network {
 
 impl Network {
     pub fn start(target: &Target, workload: &Workload) -> anyhow::Result<Network> {
-        let (choose, replays_writes) = (Box::new(choices(workload.settings.seed)), workload.is_idempotent);
-        let state = Arc::new(Mutex::new(State { episode: None, choose, copies: Vec::new(), replays_writes }));
+        let state = Arc::new(Mutex::new(State {
+            episode: None,
+            choose: Box::new(choices(workload.settings.seed)),
+            copies: Vec::new(),
+            replays_writes: workload.is_idempotent,
+            keeps_epoch: workload.settings.client.is_some(),
+        }));
         let (address, listen) = (target.addresses[0], (Ipv4Addr::LOCALHOST, 0).into());
         let host = target.host.clone().unwrap_or_else(|| address.ip().to_string());
         let upstream = (&*host, address.port());
@@ -116,8 +129,6 @@ impl Network {
     }
 
     fn send(&self, stage: &Stage, Copy { frame, broker, .. }: &Copy) -> Option<()> {
-        /// From this version on, each transaction has an epoch of its own (KIP-890).
-        const FENCED: i16 = 5;
         let ((key, version, correlation_id), mut node) =
             (start_of_header(frame)?, self.direct.sibling(&broker.0, broker.1.into()).ok()?);
         let mut send = |api| node.exchange((api, version), frame, Duration::from_secs(8), Urgency::Case);
@@ -153,5 +164,33 @@ impl Network {
         };
         stage.log.note(SUITE, None, Op::Done { of, phase, offset: None, error, bytes: hex(frame) });
         Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The fates of many EndTxn requests during a fault, each with the number of copies that it left.
+    fn fates(fault: Fault, version: u8, keeps_epoch: bool) -> Vec<(Fate, usize)> {
+        let frame = [0, 0, 0, 10, 0, 26, 0, version, 0, 0, 0, 1, 0xff, 0xff];
+        let choose = Box::new(choices(1));
+        let mut state = State { episode: Some(fault), choose, copies: Vec::new(), replays_writes: true, keeps_epoch };
+        Vec::from_iter((0..300).map(|_| (state.fate(&frame, &(String::new(), 0)), state.copies.drain(..).count())))
+    }
+
+    #[test]
+    fn an_end_that_can_strike_the_next_transaction_arrives_late_only_as_a_copy() {
+        let outlives_connection = |(fate, _): &(Fate, usize)| matches!(fate, Fate::Linger(_) | Fate::Cut);
+        for fault in [Fault::Delay, Fault::Cut] {
+            let of_client = fates(fault, 4, true);
+            assert!(!of_client.iter().any(outlives_connection), "{fault:?}");
+            assert!(of_client.contains(&(Fate::Drop(Duration::ZERO), 1)), "{fault:?}");
+            // A new epoch fences the late request, so the history needs no excuse.
+            for fenced in [fates(fault, 5, true), fates(fault, 4, false)] {
+                assert!(fenced.iter().any(outlives_connection), "{fault:?}");
+                assert!(fenced.iter().all(|(_, copies)| *copies == 0), "{fault:?}");
+            }
+        }
     }
 }

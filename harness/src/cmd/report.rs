@@ -111,9 +111,8 @@ fn write(out: &Path, mut results: Results, mut repeats: Repeats) -> CommandResul
     cases.add_aspects(results.outcomes.iter_mut().chain(&mut repeats.shared));
     // The writer would otherwise sort a copy.
     results.sort();
-    report::write_with(out, &results, &repeats, &infos_of(&results, &cases))?;
+    let success = report::write_with(out, &results, &repeats, &infos_of(&results, &cases))?;
     tell_changes(&results);
-    let success = success::of(&Matrix::with(&results, repeats.with(&results).into_iter()));
     let text = format!("result: {success}\nreport: {}\n", out.join("index.html").display());
     output::result(&text, || json!({ "result": success, "report": out.display().to_string() }))?;
     // Scripts publish the reports of failed runs too, so the exit code only says that the report was written.

@@ -97,27 +97,27 @@ pub fn check_pages(out: &Path) -> io::Result<()> {
 ///
 /// Each page is replaced atomically, and only after all have been written. An error names the file and a remedy.
 pub fn write(out: &Path, results: &Results, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
-    write_with(out, results, &Repeats::default(), cases)
+    write_with(out, results, &Repeats::default(), cases).map(drop)
 }
 
-/// Like [`write`], for results of which `repeats` has a part.
+/// Like [`write`], for results of which `repeats` has a part. Returns the result of the run.
 pub(crate) fn write_with(
     out: &Path,
     results: &Results,
     repeats: &Repeats,
     cases: &BTreeMap<String, CaseInfo>,
-) -> io::Result<()> {
+) -> io::Result<success::Success> {
     let results = results.sorted();
     let outcomes = repeats.with(&results);
     let matrix = Matrix::with(&results, outcomes.iter().copied());
     files::check_report(out).and_then(|()| fs::create_dir_all(out)).map_err(|error| explain(out, error))?;
-    let issued = certificate::Issued::of(&matrix);
+    let (issued, success) = (certificate::Issued::of(&matrix), success::of(&matrix));
     let pages: [Page<'_>; 5] = [
         Box::new(|| matrix.to_json()),
         Box::new(|| markdown::render(&matrix, cases)),
         Box::new(|| junit::render_with_cases(&matrix, cases)),
         Box::new(|| html::render(&matrix, cases)),
-        Box::new(|| issued.as_ref().map_or_else(|| success::of(&matrix).badge(), certificate::Issued::badge)),
+        Box::new(|| issued.as_ref().map_or_else(|| success.badge(), certificate::Issued::badge)),
     ];
     let pages = std::thread::scope(|scope| {
         pages
@@ -150,7 +150,7 @@ pub(crate) fn write_with(
             let _ = fs::remove_file(partial(name));
         }
     }
-    written
+    written.map(|()| success)
 }
 
 /// Adds the path and a remedy to an error, and keeps its kind.

@@ -8,6 +8,7 @@ use super::matrix::Row;
 use super::profiles::{self, Claimed};
 use super::words::{self, word};
 use super::{names, success};
+use crate::profile::Claim;
 use crate::rows::{Role, Verdict, kept};
 use show::text::{counted, visible_line};
 
@@ -102,7 +103,8 @@ pub fn next(row: &Row, more: Option<&str>) -> String {
     let (program, findings) = (row.run.program(), findings::of(row));
     let is_new = |finding: &&Finding| finding.one().is_new_failure() || finding.one().verdict == Verdict::HarnessError;
     let again = profiles::options(row).map(|profiles| words::certify(&program, &row.peer, &profiles));
-    let lacks_pid = matches!(Claimed::of(row), Some(Ok(claimed)) if claimed.claim.needs_pid()) && !row.peer.has_pid();
+    let lacks_pid =
+        matches!(Claim::of_run(row.run, row.peer.role), Some(Ok(claim)) if claim.needs_pid()) && !row.peer.has_pid();
     let (command, why) = match (findings.iter().find(is_new), more) {
         (Some(worst), _) => (row.replay(worst.one()), "repeats the worst finding"),
         (None, Some(option)) if let Some(again) = &again => {

@@ -207,7 +207,7 @@ mod tests {
         let cited = BTreeSet::from(["KIP-35", "KAFKA-14935", "apache/kafka#577"]);
         assert_eq!(lints("# Remarks.\nKIP-35\nKAFKA-14935\napache/kafka#577\n", &cited), [""; 0]);
         let text = "KIP-35\n\nKIP-+35\nKIP-035\n KAFKA-14935\napache/kafka#577 \na/b/c#1\nhearsay\nKIP-35\nKIP-43\n";
-        let lints = lints(text, &cited);
+        let lints = lints(text, &BTreeSet::from(["KIP-35"]));
         let lines: Vec<(&str, &str)> = lints
             .iter()
             .map(|lint| (lint.split(": ").nth(1).unwrap_or_default(), lint.rsplit(": ").next().unwrap_or_default()))
@@ -215,7 +215,7 @@ mod tests {
         let garbage = ["line 2", "line 3", "line 4", "line 5", "line 6", "line 7", "line 8"];
         let garbage = garbage.map(|line| (line, "not KIP-n, KAFKA-n, CVE-y-n or owner/repository#n"));
         assert_eq!(lines[..7], garbage);
-        assert_eq!(lines[7..9], [("line 9", "duplicate entry"), ("line 10", "not cited anywhere")]);
+        assert_eq!(lines[7..], [("line 9", "duplicate entry"), ("line 10", "not cited anywhere")]);
     }
 
     #[test]

@@ -173,12 +173,15 @@ fn no_option_makes_a_faulty_broker_conformant() {
 fn a_broker_is_not_conformant_to_rules_that_the_run_could_not_try() {
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
     let folder = folder.path();
-    for (options, says) in
-        [("robustness --allow-hostile", "--pid PID  # also"), ("acls", "--guest"), ("clusters", "node")]
-    {
+    for (options, says) in [
+        ("robustness --allow-hostile", &["add --pid", "--pid PID  # also"][..]),
+        ("acls", &["--guest"]),
+        ("clusters", &["node"]),
+    ] {
         let (code, said) = certify(folder, &address, &format!("--profile {options}"));
         let found = read_json(folder.join("out/certificate.json"))["profiles"][0]["result"].clone();
-        assert!(code != 0 && found != "conformant" && said.contains(says), "{options}: {said}");
+        assert!(code != 0 && found != "conformant", "{options}: {said}");
+        assert!(says.iter().all(|words| said.contains(words)), "{options}: {said}");
     }
 }
 

@@ -156,7 +156,7 @@ fn run_again(mut before: Results, peer: &Peer, wanted: usize, args: &Args) -> Re
     if !skipped.is_empty() {
         let cases = counted(skipped.len(), "case");
         output::tell(format_args!(
-            "the new run did not judge {cases} of the sample: add the options that it names above after `--`"
+            "the new run did not judge {cases} of the sample, and says why above. If it names options, add them after `--`"
         ));
     } else if diff.is_empty() {
         output::tell(format_args!("the peer has the same verdicts as the bundle in {}", counted(chosen.len(), "case")));

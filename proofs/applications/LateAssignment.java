@@ -57,6 +57,10 @@ public final class LateAssignment {
         waitUntilSecondHas(admin, B);
         producer.commitTransaction();
         int count = polled.get().records(B).size();
+        // That poll also returns if only the transaction's marker in "a" has arrived.
+        while (second.position(B) < END.offset()) {
+            count += second.poll(Duration.ofMillis(100)).records(B).size();
+        }
         System.out.println("The group's offset of b is " + second.committed(Set.of(B)).get(B).offset()
                 + ", and the member that got b returns " + count + " of the records before it");
         System.exit(0);

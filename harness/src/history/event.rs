@@ -121,7 +121,8 @@ pub enum TroubleKind {
     Breach,
     /// The connection ended in the middle of its response.
     Cut,
-    /// Nothing: the suite could not reach an external broker, not log in, or not get a whole response in time.
+    /// Nothing: the suite could not reach an external broker, not log in, or not get a whole response in time. Or a
+    /// response is larger than the suite reads.
     Unreachable,
 }
 

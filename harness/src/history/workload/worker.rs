@@ -50,6 +50,22 @@ fn may_have_appended(settings: &Settings, error: &Error) -> bool {
     is_in_doubt(error, if settings.has_replays { &[] } else { &NOT_APPENDED })
 }
 
+/// What an error says about the broker. `is_external`: the suite did not start it, so a network lies between them.
+fn trouble_kind(error: &Error, is_external: bool) -> Option<TroubleKind> {
+    match error.origin() {
+        Error::Call(CallError::Unknown(.., Unknown::Breach(..))) => Some(TroubleKind::Breach),
+        Error::Call(CallError::Unknown(.., Unknown::NoFrame(Received::Cut))) => Some(TroubleKind::Cut),
+        // That limit is the suite's own. Another client may read the response.
+        Error::Call(CallError::Unknown(.., Unknown::NoFrame(Received::TooLarge(_)))) => Some(TroubleKind::Unreachable),
+        // The link may be too slow for a whole response.
+        Error::Call(CallError::Unknown(.., Unknown::NoFrame(Received::Unfinished))) if is_external => {
+            Some(TroubleKind::Unreachable)
+        }
+        _ if is_external && error.is_unreachable() => Some(TroubleKind::Unreachable),
+        _ => None,
+    }
+}
+
 pub fn phase<T>(result: &Result<T, Error>, was_in_doubt: bool) -> Phase {
     match result {
         Ok(_) => Phase::Ok,
@@ -170,17 +186,7 @@ impl<'w> Worker<'w> {
             Error::Refused(_, ErrorCode::CONCURRENT_TRANSACTIONS | ErrorCode::UNSTABLE_OFFSET_COMMIT) => {}
             _ => self.driver.ask_another(),
         }
-        let is_external = self.stage.workload.settings.is_external;
-        let kind = match error.origin() {
-            Error::Call(CallError::Unknown(.., Unknown::Breach(..))) => Some(TroubleKind::Breach),
-            Error::Call(CallError::Unknown(.., Unknown::NoFrame(Received::Cut))) => Some(TroubleKind::Cut),
-            // The link may be too slow for a whole response.
-            Error::Call(CallError::Unknown(.., Unknown::NoFrame(Received::Unfinished))) if is_external => {
-                Some(TroubleKind::Unreachable)
-            }
-            _ if is_external && error.is_unreachable() => Some(TroubleKind::Unreachable),
-            _ => None,
-        };
+        let kind = trouble_kind(error, self.stage.workload.settings.is_external);
         self.note_trouble(error.to_string(), kind);
         if kind != Some(TroubleKind::Unreachable) {
             self.unreachable_since = None;
@@ -354,5 +360,22 @@ impl<'w> Worker<'w> {
         self.done(at, phase(&ended, was_in_doubt), &ended);
         // Only a new epoch keeps a request without a response from ending the next transaction (KAFKA-17754).
         (ended.is_ok(), ended.is_ok() && !(may_arrive && producer.protocol == Transactions::First))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use codec::ApiVersion;
+
+    use super::*;
+
+    #[test]
+    fn a_response_above_the_suites_limit_is_no_stall_of_the_broker() {
+        let kind = |received| {
+            let error = CallError::Unknown("Fetch".to_owned(), ApiVersion(12), Unknown::NoFrame(received));
+            trouble_kind(&error.into(), false)
+        };
+        assert_eq!(kind(Received::TooLarge(46 << 20)), Some(TroubleKind::Unreachable));
+        assert_eq!(kind(Received::Unfinished), None);
     }
 }

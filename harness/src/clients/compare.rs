@@ -6,7 +6,7 @@ use codec::{FrameLayout, decode_frame};
 use serde_json::{Map, Value as Json, json};
 
 use crate::api::NO_ID;
-use crate::rows::{At, Class, Reason};
+use crate::rows::{At, Class, Frame, Reason};
 use show::error_name;
 
 /// The source of a value that is Kafka's own default (KIP-226).
@@ -26,6 +26,8 @@ pub(super) struct Deviation {
     pub detail: String,
     /// What programs need to know about it.
     pub reason: Option<Reason>,
+    /// The requests that have the wrong value.
+    pub frames: Vec<Frame>,
 }
 
 impl Deviation {
@@ -38,7 +40,8 @@ impl Deviation {
 
 /// A deviation without evidence.
 pub(super) fn deviation(class: Class, detail: impl Into<String>) -> Box<Deviation> {
-    Box::new(Deviation { class, at: None, want: None, got: None, detail: detail.into(), reason: None })
+    let detail = detail.into();
+    Box::new(Deviation { class, at: None, want: None, got: None, detail, reason: None, frames: Vec::new() })
 }
 
 /// A deviation at a path.

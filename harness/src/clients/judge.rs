@@ -130,7 +130,7 @@ fn judge_call(protocol: &'static Protocol, case: &ClientCase, version: ApiVersio
             Judgement { level: Some(case.head.level.max(Level::Should)), ..Judgement::against(Class::WrongBytes, what) }
         }
         Err(Stopped::Deviation(deviation)) => {
-            let Deviation { class, at, want, got, mut detail, reason } = *deviation;
+            let Deviation { class, at, want, got, mut detail, reason, frames } = *deviation;
             // Only the client's own words tell one failed call from another.
             if let Some(error) = got.as_ref().filter(|_| class == Class::TooStrict).and_then(error_text) {
                 detail = format!("{detail}: {}", peer::cut(error.lines().next().unwrap_or_default()));
@@ -143,6 +143,7 @@ fn judge_call(protocol: &'static Protocol, case: &ClientCase, version: ApiVersio
                 level: lenient,
                 reason,
                 at,
+                frames,
                 sent: sent(protocol, case, driven),
                 want: want.map(|want| without_ports(want, &driven.ports)),
                 got: got.map(|got| without_ports(map_text(&got, &masked), &driven.ports)),

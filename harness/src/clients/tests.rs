@@ -438,6 +438,21 @@ fn bytes_that_were_not_due_are_wrong() {
 }
 
 #[test]
+fn a_wrong_value_in_a_request_is_shown_in_that_request() {
+    let with_sent = || changed("/expect", json!({ "sent": { "IncludeSynonyms": true } }));
+    let with_option = || changed("/drive/synonyms", json!(true));
+    for (case, topic) in [(good(), "75"), (with_sent(), "74"), (with_option(), "74")] {
+        let request = DESCRIBE.replace("0001 74", &format!("0001 {topic}"));
+        let outcome = check(case, &request, right(), Some(Class::WrongBytes));
+        let wanted = parse_hex(&format!("00000017 0020 0001 00000000 0000 00000001 02 0001 {topic} ffffffff 00"));
+        assert_eq!(Vec::from_iter(outcome.frames.iter().map(|frame| &frame.bytes)), [&wanted.unwrap()]);
+        let text = crate::report::failure::text(&outcome, None, "");
+        assert!(text.contains("the client's request:") && text.contains("ResourceName"), "{text}");
+        assert!(!text.contains("reply "), "{text}");
+    }
+}
+
+#[test]
 fn synonyms_and_documentation_may_be_asked_for_unasked() {
     check(good(), &DESCRIBE.replace("ffffffff 00", "ffffffff 01"), right(), None);
     let mut case = good();

@@ -52,7 +52,8 @@ impl Fields {
             let request = |(key, version, _)| Some((protocol.api_by_key(key, MessageKind::Request)?, version, true));
             let response = own.and_then(|own| protocol.api_by_key(own.api_key?, MessageKind::Response));
             // A client was sent a response, whose correlation id can look like the start of a request.
-            let header = start_of_header(bytes).filter(|_| outcome.role == Role::Broker);
+            let is_request = outcome.role == Role::Broker || wrong_request(outcome) == Some(bytes);
+            let header = start_of_header(bytes).filter(|_| is_request);
             [header.and_then(request), response.map(|spec| (spec, version, true))]
         };
         let mut messages = readings.into_iter().flatten().filter_map(|(spec, version, framed)| {
@@ -81,6 +82,12 @@ impl Fields {
     pub fn at(&self, offset: usize) -> Option<(&str, usize)> {
         self.0.iter().rfind(|field| field.span.contains(&offset)).map(|field| (&*field.path, field.span.start))
     }
+}
+
+/// The first request in which a client has a wrong value. The frames of a session are its whole conversation instead.
+pub(super) fn wrong_request(outcome: &Outcome) -> Option<&[u8]> {
+    let is_of_call = outcome.role == Role::Client && !outcome.case.contains("/session-");
+    outcome.frames.first().map(|frame| &*frame.bytes).filter(|bytes| is_of_call && !bytes.is_empty())
 }
 
 /// Parses a hex string, ignoring spaces. Returns `None` if it is empty or invalid.

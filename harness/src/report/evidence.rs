@@ -49,7 +49,9 @@ pub struct Shown {
 /// Estimates how many characters of HTML an outcome with its evidence needs.
 pub fn cost(outcome: &Outcome) -> usize {
     // A byte is two hex digits in the outcome, and about five characters of HTML with offset, text and marks.
-    let hex = outcome.sent.as_ref().map_or(0, |hex| hex.len().min(bytes::SHOWN_DIGITS) * 5 / 2);
+    let request = bytes::wrong_request(outcome).map(|request| 2 * request.len());
+    let digits = request.or(outcome.sent.as_ref().map(String::len));
+    let hex = digits.unwrap_or(0).min(bytes::SHOWN_DIGITS) * 5 / 2;
     let json = |value: &Option<Json>| match value {
         None => 0,
         Some(Json::String(text)) => text.len().min(SHOWN_TEXT) * 5 / 2,
@@ -103,6 +105,10 @@ pub fn evidence(outcome: &Outcome) -> Evidence {
             Ok(bytes) => dump("sent", &bytes, &Marks { at, fields: Fields::of(outcome, &bytes), ..Marks::default() }),
             Err(text) => plain("sent", text),
         });
+    }
+    if let Some(request) = bytes::wrong_request(outcome) {
+        let marks = Marks { fields: Fields::of(outcome, request), ..Marks::default() };
+        evidence.sent = Some(dump("the client's request", request, &marks));
     }
     evidence.sent = evidence.sent.or(outcome.given.as_ref().map(|given| plain("given", &pretty(given))));
     let show = |title, value: Option<&Json>, bytes: Option<Vec<u8>>, marks: &Marks| match (bytes, value) {

@@ -49,7 +49,10 @@ pub fn text(outcome: &Outcome, case: Option<&CaseInfo>, again: &str) -> String {
     } else if let Some((want, got)) = &compared {
         compare(outcome, want, got).iter().for_each(|row| line(row));
     } else {
-        if let Some(sent) = outcome.sent.as_deref().and_then(bytes::parse) {
+        if let Some(request) = bytes::wrong_request(outcome) {
+            line("the client's request:");
+            dump("", request, &bytes::Fields::of(outcome, request)).iter().for_each(|row| line(row));
+        } else if let Some(sent) = outcome.sent.as_deref().and_then(bytes::parse) {
             // "Sent" would read as the client's request.
             let name = if outcome.role == Role::Client { "reply" } else { "sent" };
             dump(name, &sent, &bytes::Fields::of(outcome, &sent)).iter().for_each(|row| line(row));

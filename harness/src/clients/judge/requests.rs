@@ -11,7 +11,7 @@ use crate::case::expect::{Found, Matcher, Path};
 use crate::clients::compare::{Deviation, deviation, differs, error_code, without_empty_keys};
 use crate::clients::scripted_broker::{Request, ServedRequest};
 use crate::clients::{Due, OPTIONS, has_any_version};
-use crate::rows::Class;
+use crate::rows::{Class, Frame};
 
 impl<'a> Judge<'a> {
     fn name(&self, exchange: &ServedRequest) -> Option<&str> {
@@ -39,28 +39,34 @@ impl<'a> Judge<'a> {
         }
         for (api, expected) in &self.case.expect.calls {
             let of_api = self.driven.exchanges.iter().filter(|exchange| exchange.is_of(self.protocol, api));
-            let mut requests = of_api.filter_map(|exchange| exchange.decoded.as_ref().ok()).peekable();
+            let mut requests = of_api.filter_map(with_request).peekable();
             if requests.peek().is_none() {
                 return Err(deviation(Class::WrongBytes, format!("{api} was not sent")));
             }
-            requests.try_for_each(|request| holds(expected, &request.body, &format!("{api} was sent with")))?;
+            for (exchange, request) in requests {
+                holds(expected, &request.body, &format!("{api} was sent with")).map_err(shown_in([exchange]))?;
+            }
         }
         self.places()?;
         let sent = |exchange: &'a ServedRequest| Some((exchange.api?.1, exchange.decoded.as_ref().ok()?));
         let requests: Vec<(ApiVersion, &Request)> = self.called().filter_map(sent).collect();
         let spec = self.protocol.api(self.case.operation.api, MessageKind::Request);
-        for (_, request) in &requests {
+        for (exchange, request) in self.called().filter_map(with_request) {
             for (option, field) in OPTIONS {
-                self.option(request, option, field)?;
+                self.option(request, option, field).map_err(shown_in([exchange]))?;
             }
             let opened = spec
                 .filter(|spec| records::are_in(spec))
                 .and_then(|spec| records::unpacked(spec, request.body.clone()).ok());
             let body = opened.as_ref().unwrap_or(&request.body);
-            holds(&self.case.expect.sent, body, "the request has")?;
+            holds(&self.case.expect.sent, body, "the request has").map_err(shown_in([exchange]))?;
         }
         let names_resources = self.case.operation.is_asked() && !self.case.operation.facts.records;
-        if requests.is_empty() || !names_resources { Ok(()) } else { self.resources(&requests) }
+        if requests.is_empty() || !names_resources {
+            return Ok(());
+        }
+        self.resources(&requests).map_err(shown_in(self.called()))?;
+        self.altered_once()
     }
 
     /// Checks that the operation's requests go to the right node and are not sent too early.
@@ -190,7 +196,7 @@ impl<'a> Judge<'a> {
             let sent: Vec<String> = sent.into_iter().collect();
             return Err(wrong(&sent, "the resources, keys or configs in the request differ from those in the call"));
         }
-        self.altered_once()
+        Ok(())
     }
 
     /// Checks that the client does not repeat a successful change, since operations such as append are not idempotent.
@@ -241,11 +247,27 @@ fn holds(expected: &[(Path, Matcher)], body: &Json, what: &str) -> Result<(), Bo
     })
 }
 
-/// Returns a request's bytes as evidence. The client chooses the correlation id, so it is zeroed.
+fn with_request(exchange: &ServedRequest) -> Option<(&ServedRequest, &Request)> {
+    Some((exchange, exchange.decoded.as_ref().ok()?))
+}
+
+/// Adds the bytes of these requests to a deviation whose evidence is a value.
+fn shown_in<'e>(
+    exchanges: impl IntoIterator<Item = &'e ServedRequest>,
+) -> impl FnOnce(Box<Deviation>) -> Box<Deviation> {
+    let frame = |exchange| Frame { connection: 0, sent: false, bytes: bytes(exchange), note: "request".to_owned() };
+    move |deviation| Box::new(Deviation { frames: exchanges.into_iter().map(frame).collect(), ..*deviation })
+}
+
 fn evidence(exchange: &ServedRequest) -> Json {
+    json!({ "request": hex(&bytes(exchange)) })
+}
+
+/// Returns a request's bytes. The client chooses the correlation id, so it is zeroed.
+fn bytes(exchange: &ServedRequest) -> Vec<u8> {
     let mut request = exchange.request.clone();
     if let Some(correlation_id) = request.get_mut(8..12) {
         correlation_id.fill(0);
     }
-    json!({ "request": hex(&request) })
+    request
 }

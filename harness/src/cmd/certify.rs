@@ -115,6 +115,9 @@ struct BrokerArgs {
 
 #[derive(clap::Args)]
 struct FileArgs {
+    /// Whether `verify` repeats some cases of a bundle. Its user needs no verdict on them, and no next step.
+    #[arg(skip)]
+    is_sample: bool,
     /// Run the checks of this profile, and exit with 0 only if the peer is conformant; repeatable. Each role has `core`.
     /// `all` demands `core` and whatever else the peer offers. NAME@EDITION chooses an edition (see docs/profiles.md)
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
@@ -271,6 +274,15 @@ fn check_known(known: &[Known], ids: &[String]) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Runs the command for `verify --run`.
+pub(super) fn run_sample(mut args: Args) -> CommandResult {
+    match &mut args.what {
+        What::Codec(args) | What::Client(args) => args.files.is_sample = true,
+        What::Broker(args) => args.files.is_sample = true,
+    }
+    run(args)
 }
 
 /// Runs the command.
@@ -501,7 +513,7 @@ fn end(
         let why = why.strip_prefix(success::NOTHING_JUDGED).unwrap_or(&why);
         return Err(Failure { exit, error: anyhow!("{}{why}", success::NOTHING_JUDGED) });
     }
-    for row in Matrix::of(&results).rows() {
+    for row in Matrix::of(&results).rows().filter(|_| !files.is_sample) {
         let next = match terms.claim.is_some() && exit == Exit::Expected {
             true => verdict::next_when_conformant(row, files.bundle.as_deref()),
             false => verdict::next(row, lacking.first().copied()),

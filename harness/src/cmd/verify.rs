@@ -2,7 +2,7 @@
 
 use super::audit::{Audit, audit};
 use super::selection::{cases_like, infos_of, tell_changes};
-use super::{Cli, CommandResult, Exit, Failure};
+use super::{Cli, Command, CommandResult, Exit, Failure, certify};
 use crate::output;
 use crate::pattern::is_glob;
 use crate::report::certificate::SELF_CERTIFIED;
@@ -140,7 +140,9 @@ fn run_again(mut before: Results, peer: &Peer, wanted: usize, args: &Args) -> Re
     // Each id is one word with its option, so a crafted id cannot add options.
     let select = patterns(&chosen, peer.role).into_iter().map(|case| format!("--case={case}"));
     let words = command.into_iter().chain(select).chain([format!("--out={}", out.display())]).chain(options);
-    Cli::try_parse_from(words).map_err(|error| Failure::usage(error.to_string()))?.run()?;
+    let parsed = Cli::try_parse_from(words).map_err(|error| Failure::usage(error.to_string()))?;
+    let Command::Certify(sample) = parsed.command else { unreachable!("the words start with `certify`") };
+    certify::run_sample(sample)?;
     let mut after = super::saved_run::load(&out)?;
     let exit = Exit::of_reading(&success::of(&Matrix::of(&after)));
     // The user may have given less consent than the bundle's author.

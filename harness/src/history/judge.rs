@@ -134,7 +134,7 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
     }
     let is_replayed = view.faults.iter().any(|fault| fault.what == "replay");
     if head.peer.role == Role::Client && anomaly.slug.contains("poll") && !has_client_read(head, view) {
-        let why = view.troubles.get(&Part::Produce).map_or("the run may be too short", String::as_str);
+        let why = last_troubles(view, Part::Produce);
         return Judgement::of(Verdict::NotRun, format!("the client's consumers returned no record: {why}"));
     }
     let parts = if anomaly.slug == TWO_OWNERS {
@@ -195,7 +195,9 @@ fn undone_work(head: &Head, view: &View, tallies: &[Tally]) -> Vec<String> {
 /// Names trouble on the suite's side that can hold up writes and reads.
 fn own_delay(view: &View) -> Option<String> {
     match view.unprovoked(TroubleKind::Unreachable).last() {
-        Some(trouble) => Some(format!("the suite could not reach the broker: {}", trouble.what)),
+        Some(trouble) => {
+            Some(format!("the suite could not reach the broker, or not read its response: {}", trouble.what))
+        }
         None => view.is_throttled.then(|| "a quota throttled the suite: raise it, or lower --rate".to_owned()),
     }
 }
@@ -217,8 +219,11 @@ fn never_succeeded(view: &View, part: Part) -> String {
         Part::MixedGroups => "no member of the mixed group committed",
         Part::ShareGroups => "the share group accepted no record",
     };
-    let why = view.troubles.get(&part).map_or("the run may be too short", String::as_str);
-    format!("{what}: {why}")
+    format!("{what}: {}", last_troubles(view, part))
+}
+
+fn last_troubles(view: &View, part: Part) -> String {
+    view.troubles.get(&part).map_or_else(|| "the run may be too short".to_owned(), |last| last.join(", then "))
 }
 
 /// Whether a process has read that is not the last, which is the suite's own final reader.

@@ -13,6 +13,7 @@ use super::event::{Defect, Event, Head, Op, Part, Phase, Place, Process, Span, T
 pub const MOST_RECORDS: Value = 500_000_000;
 const MOST_IN_A_BATCH: u32 = 100_000;
 const LONGEST_ERROR: usize = 300;
+const TROUBLES_OF_A_PART: usize = 3;
 const LINE_LIMIT: u64 = 16 << 20;
 /// Offsets are cut to this size, so that no sum overflows. A broker may return any number.
 const LAST_OFFSET: i64 = 1 << 60;
@@ -209,8 +210,8 @@ pub struct History {
     pub awaited: Vec<(Time, Option<(Place, i64)>)>,
     pub replays: Vec<Replay>,
     pub faults: Vec<Fault>,
-    /// The last trouble of each part.
-    pub troubles: BTreeMap<Part, String>,
+    /// The last different troubles of each part. The very last may only follow from an earlier one.
+    pub troubles: BTreeMap<Part, Vec<String>>,
     /// The troubles that have a kind.
     pub notable: Vec<Trouble>,
     /// By the name of the codec.
@@ -406,7 +407,10 @@ impl History {
                 if let Some(kind) = kind {
                     self.notable.push(Trouble { at, kind, what: what.chars().take(LONGEST_ERROR).collect() });
                 }
-                self.troubles.insert(part, what);
+                let last = self.troubles.entry(part).or_default();
+                last.retain(|earlier| *earlier != what);
+                last.push(what);
+                last.drain(..last.len().saturating_sub(TROUBLES_OF_A_PART));
             }
             Op::Forgotten { what } => drop(self.forgotten.get_or_insert(what)),
             Op::Throttled => self.is_throttled = true,

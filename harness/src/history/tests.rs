@@ -224,6 +224,8 @@ fn a_share_group_skips_no_record_unless_a_response_was_lost() {
 fn a_partition_has_one_order() {
     assert_eq!(new().write(0).write(0).found(), ["inconsistent-offset"]);
     assert_eq!(new().write(0).write(1).read(3, &[(0, 0), (1, 1), (2, 0)]).found(), ["duplicate"]);
+    assert_eq!(new().write(1).write(1).read(2, &[(0, 0), (1, 1)]).found(), ["inconsistent-offset"]);
+    assert_eq!(new().write(1).read(1, &[(0, 0)]).found(), ["duplicate"]);
     assert_eq!(new().write(1).write(0).read(2, &[(0, 1), (1, 0)]).found(), ["non-monotonic-send"]);
     assert_eq!(new().send(None, Phase::Unknown, None).write(0).read(2, &[(0, 1), (1, 0)]).found(), NONE);
     let mut script = new();
@@ -416,6 +418,44 @@ fn judged(text: &str) -> anyhow::Result<crate::rows::Results> {
     let file = tempfile::NamedTempFile::new()?;
     std::fs::write(&file, text)?;
     Ok(judge(file.path())?.results)
+}
+
+fn detail(script: &Script, slug: &str) -> String {
+    let mut outcomes = judged(&script.text(&head())).unwrap().outcomes.into_iter();
+    outcomes.find(|outcome| outcome.case.ends_with(slug)).unwrap().detail
+}
+
+#[test]
+fn a_stall_names_a_kill_only_if_each_stalled_read_stops_at_a_transaction_that_ended_with_one() {
+    let names_kill = |fault: &str, seconds_later: Time, reached: i64, has_other_stall: bool| {
+        let mut script = new();
+        let transaction = script.write(0).note(1, Op::Begin);
+        script.send(Some(transaction), Phase::Ok, Some(1)).end(transaction, true, Phase::Ok);
+        script.now += seconds_later * SECOND;
+        script.note(0, Op::Fault { what: fault.to_owned() });
+        if has_other_stall {
+            let (at, _) = script.start(2, 1, 1, None, Vec::new());
+            script.done(at, Phase::Ok, Some(0));
+        }
+        script.read(reached, &[(0, 0)][..reached as usize]).finish(&[]);
+        assert_eq!(script.found(), ["unseen-write"]);
+        detail(&script, "/unseen-write").contains("during a kill")
+    };
+    assert!(names_kill("kill", 1, 1, false));
+    assert!(!names_kill("pause", 1, 1, false));
+    assert!(!names_kill("kill", 3, 1, false));
+    assert!(!names_kill("kill", 1, 0, false));
+    assert!(!names_kill("kill", 1, 1, true));
+}
+
+#[test]
+fn work_that_never_succeeded_names_its_last_different_errors() {
+    let mut script = new();
+    for what in ["loading", "join", "fetch", "leave", "fetch", "leave"] {
+        script.note(6, Op::Trouble { part: Part::Groups, what: what.to_owned(), kind: None });
+    }
+    script.finish(&[0, 1, COPY]);
+    assert_eq!(detail(&script, "/changed-offset"), "no committed offset was read back: join, then fetch, then leave");
 }
 
 #[test]

@@ -7,21 +7,36 @@ use crate::history::event::{Phase, Process};
 use crate::history::load::Placed;
 use crate::history::view::View;
 
-/// All reads and acknowledgements.
-fn observations(view: &View) -> Vec<Placed> {
-    let acknowledged = (0..).zip(&view.sends).filter_map(|(number, send)| {
+fn acknowledgements<'v>(view: &'v View) -> impl Iterator<Item = Placed> + 'v {
+    (0..).zip(&view.sends).filter_map(|(number, send)| {
         let (value, count, partition) = (send.first, send.count, send.partition);
         Some(Placed { at: send.done?, offset: send.offset?, value, send: number, count, epoch: -1, partition })
-    });
-    view.read.iter().copied().chain(acknowledged).collect()
+    })
 }
 
-/// Finds observations that overlap by `start`, which is an offset or a value, but pair values and offsets differently.
+/// The same for all observations that pair values and offsets alike.
+fn shift(one: &Placed) -> i64 {
+    one.offset - one.value as i64
+}
+
+/// Whether a consumer got another record at the first offset.
+fn is_refuted(view: &View, acknowledged: &Placed) -> bool {
+    let order = &view.order[usize::from(acknowledged.partition)];
+    let read = order.get(order.partition_point(|read| read.end() <= acknowledged.offset));
+    read.is_some_and(|read| read.offset <= acknowledged.offset && shift(read) != shift(acknowledged))
+}
+
+/// Finds reads and acknowledgements that overlap by `start`, which is an offset or a value, but differ in their `shift`.
 /// It is enough to compare each with the earlier one that reaches furthest: if that agrees, it disagrees with the same.
-fn conflicts(view: &View, start: fn(&Placed) -> i64, mut report: impl FnMut(&Placed, &Placed, u32)) {
-    let mut all = observations(view);
+fn conflicts(
+    view: &View,
+    acknowledged: impl Iterator<Item = Placed>,
+    start: fn(&Placed) -> i64,
+    mut report: impl FnMut(&Placed, &Placed, u32),
+) {
+    let mut all = Vec::from_iter(view.read.iter().copied().chain(acknowledged));
     all.sort_unstable_by_key(|one| (one.partition, start(one), one.at));
-    let (end, shift) = (|one: &Placed| start(one) + i64::from(one.count), |one: &Placed| one.offset - one.value as i64);
+    let end = |one: &Placed| start(one) + i64::from(one.count);
     let (mut furthest, mut reported): (Option<Placed>, _) = (None, None);
     for one in all {
         furthest.take_if(|earlier| earlier.partition != one.partition);
@@ -39,6 +54,7 @@ pub fn inconsistent_offset(view: &View) -> Found {
     let mut found = Found::default();
     conflicts(
         view,
+        acknowledgements(view),
         |one| one.offset,
         |earlier, one, count| {
             found.add(earlier.at.max(one.at), count, || {
@@ -55,6 +71,8 @@ pub fn duplicate(view: &View) -> Found {
     let mut found = Found::default();
     conflicts(
         view,
+        // An acknowledgement with the offset of another record is an inconsistent offset, and no second copy.
+        acknowledgements(view).filter(|one| !is_refuted(view, one)),
         |one| one.value as i64,
         |earlier, one, count| {
             found.add(earlier.at.max(one.at), count, || {

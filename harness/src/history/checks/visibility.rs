@@ -1,7 +1,7 @@
 //! Checks that consumers read what was committed, and nothing else.
 
 use super::Found;
-use crate::history::event::{Defect, Time};
+use crate::history::event::{Defect, Place, SECOND, Time};
 use crate::history::load::Odd;
 use crate::history::load::Send;
 use crate::history::view::{Fate, View};
@@ -57,19 +57,36 @@ pub fn unseen_write(view: &View) -> Found {
     let Some((end, _)) = view.finished else { return found };
     // A write after a late EndTxn may leave a transaction open for ever, which holds back all later records.
     let mut hanging = vec![None; view.partitions.len()];
+    let mut unseen = Vec::new();
     for send in &view.sends {
         let replay = &mut hanging[usize::from(send.partition)];
         *replay = view.exposure(send.transaction).or(*replay);
-        if let Some(missing) = Missing::of(view, send).filter(|missing| !missing.is_lost) {
-            found.blame(view, *replay, send.at, missing.count, || {
-                (
-                    format!("{}, but the final read did not get that far", missing.told(view)),
-                    [missing.events(view), vec![end]].concat(),
-                )
-            });
-        }
+        unseen.extend(Missing::of(view, send).filter(|missing| !missing.is_lost).map(|missing| (missing, *replay)));
+    }
+    let kills = Vec::from_iter((0..).take(view.partitions.len()).map(|place| kill_that_holds(view, place)));
+    let kill_of = |missing: &Missing| kills[usize::from(missing.send.partition)];
+    // The proof shows a stall without a kill if there is one, so that a known deviation about kills cannot hide it.
+    unseen.sort_by_key(|(missing, _)| kill_of(missing).is_some());
+    for (missing, replay) in unseen {
+        found.blame(view, replay, missing.send.at, missing.count, || {
+            let kill = kill_of(&missing);
+            let remark = if kill.is_some() { " (it stops at a transaction that ended during a kill)" } else { "" };
+            let events = missing.events(view).into_iter().chain(kill).chain([end]);
+            (format!("{}, but the final read did not get that far{remark}", missing.told(view)), events.collect())
+        });
     }
     found
+}
+
+/// The start of a kill that struck as a transaction ended, if all reads of the partition stop at that transaction.
+fn kill_that_holds(view: &View, partition: Place) -> Option<Time> {
+    /// A kill takes effect after it is noted, and a broker writes the markers of a transaction after its response.
+    const NEAR: Time = 2 * SECOND;
+    let reached = view.reads.iter().filter(|read| read.partition == partition).map(|read| read.next).max()?;
+    let next = view.sends.iter().find(|send| (send.partition, send.offset) == (partition, Some(reached)))?;
+    let transaction = &view.transactions[next.transaction?];
+    let end = transaction.commit.or(transaction.abort)?;
+    view.faults.iter().find(|fault| fault.what == "kill" && fault.at.abs_diff(end) <= NEAR).map(|fault| fault.at)
 }
 
 pub fn aborted_read(view: &View) -> Found {

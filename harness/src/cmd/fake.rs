@@ -158,7 +158,12 @@ fn check_rare(seed: u64) -> CommandResult {
 
 /// Compares the faulty brokers with the correct one. No sequence logs in or kills a node, so four of five must do.
 fn check_sequences(count: u64) -> CommandResult {
-    let (found, control) = (fake_broker::hunt_all(fake_broker::FAULTS, count), fake_broker::hunt(None, count)?);
+    let spinner = crate::progress::spinner(&indicatif::MultiProgress::new(), "starting".to_owned());
+    let bar = crate::progress::in_lines(spinner, indicatif::ProgressBar::message);
+    let found = fake_broker::hunt_all(fake_broker::FAULTS, count, &bar);
+    bar.set_message("the correct broker");
+    let control = fake_broker::hunt(None, count)?;
+    bar.finish_and_clear();
     let steps = |cause: &Cause| Vec::from_iter(cause.sequence.moves.iter().map(|one| one.label())).join(", ");
     let line = |(fault, cause): &(&fake_broker::Fault, Option<Box<Cause>>)| match cause {
         Some(cause) => format!(

@@ -2,6 +2,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use indicatif::ProgressBar;
+
 use super::{Fault, start};
 use crate::brokers::Consent;
 use crate::brokers::live::{Settings, Target};
@@ -39,12 +41,22 @@ pub(crate) fn hunt(fault: Option<&'static Fault>, sequences: u64) -> anyhow::Res
 }
 
 /// Hunts each of these faults whose case is about an API that sequences send.
-pub(crate) fn hunt_all(faults: &'static [Fault], sequences: u64) -> Vec<(&'static Fault, Option<Box<Cause>>)> {
+pub(crate) fn hunt_all(
+    faults: &'static [Fault],
+    sequences: u64,
+    bar: &ProgressBar,
+) -> Vec<(&'static Fault, Option<Box<Cause>>)> {
     let apis = Vec::from_iter(apis(definitions::bundled()).into_iter().map(|api| cases::kebab(api) + "/"));
     let faults = Vec::from_iter(faults.iter().filter(|fault| apis.iter().any(|api| fault.case.starts_with(api))));
     let next = AtomicUsize::new(0);
     let work = |_| {
-        let own = std::iter::from_fn(|| faults.get(next.fetch_add(1, Ordering::Relaxed)).copied());
+        let own = std::iter::from_fn(|| {
+            let number = next.fetch_add(1, Ordering::Relaxed);
+            faults
+                .get(number)
+                .copied()
+                .inspect(|_| bar.set_message(format!("fault {} of {}", number + 1, faults.len())))
+        });
         // A fault that keeps every sequence from starting counts as missed.
         Vec::from_iter(own.map(|fault| (fault, hunt(Some(fault), sequences).ok().flatten())))
     };

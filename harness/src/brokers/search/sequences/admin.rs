@@ -134,9 +134,10 @@ fn plain_topic(scene: &mut Scene) -> Option<()> {
         topic
     };
     let topics = Json::from_iter(names.iter().map(topic));
+    let creation = json!({ "Topics": topics, "timeoutMs": 5000, "validateOnly": scene.one_in(6) });
     match scene.one_in(4) {
         true => scene.say::<DeleteTopicsRequest>(..=5, json!({ "TopicNames": names, "TimeoutMs": 5000 })),
-        false => scene.say::<CreateTopicsRequest>(.., json!({ "Topics": topics, "timeoutMs": 5000 })),
+        false => scene.say::<CreateTopicsRequest>(.., creation),
     }?
     .timing = Timing::Lags;
     let topics = Json::from_iter(names.iter().map(|name| json!({ "Name": name })));

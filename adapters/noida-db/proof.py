@@ -35,13 +35,14 @@ def produce(*args, **options):
     return write(*args, **options)[0]
 
 
-def write(version, attributes=0, count=1, producer=-1, epoch=-1, sequence=-1, records="0e0000000102 76 00", acks=-1, timestamp=0):
-    """Writes a batch to the topic "t", by default one record "v". Returns the partition's error code, and the
+def write(version, attributes=0, count=1, producer=-1, epoch=-1, sequence=-1, records="0e0000000102 76 00", acks=-1, timestamp=0,
+          topic="t"):
+    """Writes a batch to a topic of one letter, by default one record "v". Returns the partition's error code, and the
     offset."""
     tail = struct.pack(">hiqqqhii", attributes, count - 1, timestamp, timestamp, producer, epoch, sequence, count)
     tail += bytes.fromhex(records)
     batch = struct.pack(">qiibI", 0, 9 + len(tail), -1, 2, crc32c(tail)) + tail
-    answer = ask(0, version, f"ffff {acks & 0xFFFF:04x} 00001388 00000001 000174 00000001 00000000 {len(batch):08x} {batch.hex()}")
+    answer = ask(0, version, f"ffff {acks & 0xFFFF:04x} 00001388 00000001 {text(topic)} 00000001 00000000 {len(batch):08x} {batch.hex()}")
     # After the count of topics, the topic, the count of partitions and the partition's number.
     return int.from_bytes(answer[15:17], "big"), int.from_bytes(answer[17:25], "big")
 
@@ -62,6 +63,15 @@ def start_transaction(timeout="0000ea60"):
         if answer[4:6] == b"\0\0":
             return answer[6:14].hex()
         time.sleep(0.05)
+
+
+def is_committed(offset):
+    """Whether a consumer of committed records gets the transaction that starts at this offset of "t"."""
+    answer = ask(1, 11, "ffffffff 00000064 00000000 00100000 01 00000000 ffffffff 00000001 000174 00000001"
+                        f"00000000 ffffffff {offset:016x} ffffffffffffffff 00100000 00000000 0000")
+    # The last stable offset, and the first offset of each aborted transaction.
+    stable, count = struct.unpack(">q8xi", answer[35:55])
+    return stable > offset and offset not in [struct.unpack_from(">8xq", answer, 55 + 16 * index)[0] for index in range(count)]
 
 
 def error(answer):
@@ -166,6 +176,35 @@ try:
                             "00000000 ffffffff 0000000000000002 ffffffffffffffff 00100000 00000000 0000")
         # The count is after the offsets of the partition.
         print("Fetch behind an aborted transaction:", int.from_bytes(answer[51:55], "big"), "aborted transactions, expected 0")
+    elif fault == "refused-commit":
+        # Each round aborts a record in "u". The next transaction adds "u" too, but writes only to "t". The broker ends the
+        # partitions of a transaction in random order.
+        ask(19, 4, "00000001 000175 00000001 0001 00000000 00000000 00001388 00")
+        for _ in range(20):
+            started = ask(22, 0, "0001 78 0000ea60")
+            producer, epoch = struct.unpack(">qh", started[6:16])
+            identity = f"0001 78 {started[6:16].hex()}"
+            ask(24, 0, f"{identity} 00000001 000175 00000001 00000000")
+            write(8, attributes=0x10, producer=producer, epoch=epoch, sequence=0, topic="u")
+            ask(26, 0, f"{identity} 00")
+            ask(24, 0, f"{identity} 00000002 000174 00000001 00000000 000175 00000001 00000000")
+            offset = write(8, attributes=0x10, producer=producer, epoch=epoch, sequence=0)[1]
+            code = int.from_bytes(ask(26, 0, f"{identity} 01")[4:6], "big")
+            print(f"Commit with an unused partition: error {code}, and its record is committed: {is_committed(offset)}")
+            if is_committed(offset):
+                break
+    elif fault == "late-commit":
+        # After an abort, an old commit arrives between AddPartitionsToTxn and Produce. Then the producer commits.
+        producer = start_transaction()
+        add = f"0001 78 {producer} 0000 00000001 000174 00000001 00000000"
+        ask(24, 0, add)
+        produce(8, attributes=0x10, producer=int(producer, 16), epoch=0, sequence=0)
+        ask(26, 0, f"0001 78 {producer} 0000 00")
+        ask(24, 0, add)
+        late = ask(26, 0, f"0001 78 {producer} 0000 01")[5]
+        written, offset = write(8, attributes=0x10, producer=int(producer, 16), epoch=0, sequence=1)
+        committed = ask(26, 0, f"0001 78 {producer} 0000 01")[5]
+        print(f"Late commit: error {late}, Produce: {written}, commit: {committed}, the record is committed: {is_committed(offset)}")
     elif fault == "producers":
         producer = start_transaction()
         ask(24, 0, f"0001 78 {producer} 0000 00000001 000174 00000001 00000000")

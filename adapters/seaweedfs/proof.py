@@ -86,17 +86,21 @@ def reserved():
         return next(int(line.split()[1]) for line in status if line.startswith("VmData")) >> 10
 
 
-def noise():
+def noise(key=14, version=5, body="00 0267 00000001 026d 00 00 00 02 026d 0261 00 00", first=0):
     """Inserts random bytes into a well-formed request. The limit protects the machine."""
     resource.prlimit(gateway.pid, resource.RLIMIT_DATA, (6 << 30, 6 << 30))
-    honest = bytes.fromhex("00 0267 00000001 026d 00 00 00 02 026d 0261 00 00")
+    honest = bytes.fromhex(body)
     before, chance = reserved(), random.Random(1)
     for _ in range(1000):
-        at = chance.randrange(len(honest))
-        ask(14, 5, (honest[:at] + chance.randbytes(4) + honest[at:]).hex())
+        at = chance.randrange(first, len(honest))
+        ask(key, version, (honest[:at] + chance.randbytes(4) + honest[at:]).hex())
         if reserved() > before + 300:
             print("After some small requests, SeaweedFS has reserved 300 MiB more")
             break
+
+
+def noise_in_groups():
+    noise(15, 5, "00 02 0267 00 00", first=1)
 
 
 def unknown_topic():

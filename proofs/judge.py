@@ -6,7 +6,7 @@ from symptom import Symptom
 
 CONTROL = "kafka-admin-client@4.4.0"
 # The requests that the Java client also repeats in silence while they get UNKNOWN_SERVER_ERROR.
-HIDDEN_BY_JAVA = ("api-versions", "metadata", "sasl-authenticate")
+HIDDEN_BY_JAVA = ("api-versions", "fetch", "list-offsets", "metadata", "offset-for-leader-epoch", "sasl-authenticate")
 # A peer and a case.
 Check = tuple[str, Case]
 
@@ -17,6 +17,11 @@ def with_controls(peer: str, case: Case) -> list[Check]:
     is_shared = case.api in HIDDEN_BY_JAVA and (case.trouble, case.length) == ("unknown-server-error", "lasting")
     # A relay can stall any client. For harm, the broker's log is the witness, and Java may do the same harm.
     return [(peer, case), (peer, case.calm()), *([] if is_java or is_shared or case.harm else [(CONTROL, case)])]
+
+
+def lacks_control(case: Case) -> bool:
+    """Whether the Java client stalls in this case too. Then nothing shows that the relay is not the cause."""
+    return (case.api, case.work, case.trouble, case.length) == ("metadata", "group", "unknown-server-error", "")
 
 
 def cases_of(claim: Claim, attempt: int) -> list[Case]:

@@ -16,7 +16,7 @@ import clients
 import report
 from broker import HOST, JAVA, Broker, reserved_ports
 from harm import HARMS
-from judge import Check, cases_of, result, with_controls
+from judge import Check, cases_of, lacks_control, result, with_controls
 from report import Claim
 from symptom import Symptom
 from trial import Trial, has_script, needs_replica
@@ -69,6 +69,8 @@ def lack(claim: Claim) -> str | None:
     """Why a claim cannot be tried."""
     if claim.kind == "unseen":
         return "an application cannot see this finding"
+    if lacks_control(claim.case):
+        return "the Java client stalls too, so there is no control"
     if not has_script(claim.case):
         return "this trouble has no script"
     return None if clients.has(claim.peer, claim.case) else "there is no application for this client and work"
@@ -122,7 +124,7 @@ def main() -> int:
         about = "prove this symptom of a client in one case; repeatable"
         source.add_argument(f"--{kind}", dest=kind, action="append", nargs=2, metavar=("PEER@VERSION", "CASE"), help=about)
     source.add_argument("--program", nargs=2, metavar=("PEER@VERSION", "FILE"), help="only run this Java program")
-    parser.add_argument("--scripted", action="store_true", help="leave out the checks that have no script, and count them")
+    parser.add_argument("--scripted", action="store_true", help="leave out the checks that cannot be tried, and count them")
     parser.add_argument("--peer", action="append", metavar="GLOB", help="only these clients; repeatable")
     parser.add_argument("--case", action="append", metavar="GLOB", help="only these cases; repeatable")
     parser.add_argument("--verbose", action="store_true", help="show the first lines and requests of each application")
@@ -134,7 +136,7 @@ def main() -> int:
     except (OSError, ValueError) as error:
         parser.error(f"{given.report} is not a report of `matrix`: {error}" if given.report else str(error))
     if given.scripted:
-        print(f"{sum(bool(lack(claim)) for claim in claims)} of {len(claims)} checks have no script, and stay unproved\n")
+        print(f"{sum(bool(lack(claim)) for claim in claims)} of {len(claims)} checks cannot be tried, and stay unproved\n")
         claims = [claim for claim in claims if not lack(claim)]
     if not claims:
         parser.error(f"no selected session check differs in {given.report}")

@@ -3,12 +3,31 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::links::Links;
 use crate::wire::port;
 
 const NAMES: [&str; 6] = ["port", "port2", "port3", "sasl_port", "scram_port", "tls_port"];
+
+/// Below the ports that Linux and macOS give to outgoing connections. One of those could take the port of a killed node.
+const RANGE: Range<u16> = 12_000..27_000;
+
+/// Listens on a random free port of [`RANGE`].
+fn take_port() -> io::Result<TcpListener> {
+    for _ in 0..100 {
+        let port = RANGE.start + (getrandom::u32()? % u32::from(RANGE.end - RANGE.start)) as u16;
+        match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
+            bound => return bound,
+        }
+    }
+    Err(io::Error::new(
+        io::ErrorKind::AddrInUse,
+        format!("most ports from {} to {} are in use", RANGE.start, RANGE.end),
+    ))
+}
 
 /// Free ports for each node. Nodes are numbered from 0 here, and from 1 in a manifest.
 pub(super) struct Ports {
@@ -25,7 +44,7 @@ impl Ports {
     pub fn find(nodes: usize, links: Arc<Links>) -> io::Result<Ports> {
         let mut found = Ports { ports: BTreeMap::new(), relays: BTreeMap::new(), links, nodes, held: Vec::new() };
         for key in (0..nodes).flat_map(|node| NAMES.map(|name| (node, name))) {
-            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+            let listener = take_port()?;
             found.ports.insert(key, listener.local_addr()?.port());
             found.held.push(listener);
         }
@@ -72,6 +91,14 @@ mod tests {
         let copy = ports.held[0].try_clone().unwrap();
         ports.release();
         assert!(!rustix::net::sockopt::socket_acceptconn(&copy).unwrap());
+    }
+
+    #[test]
+    fn no_outgoing_connection_gets_the_port_of_a_node() {
+        // The first port for outgoing connections is 32,768 on Linux and 49,152 on macOS.
+        let ports = Ports::find(3, Arc::default()).unwrap();
+        let distinct = std::collections::BTreeSet::from_iter(ports.ports.values());
+        assert!(distinct.len() == 18 && distinct.iter().all(|port| (1024..32_768).contains(*port)), "{distinct:?}");
     }
 
     #[test]

@@ -537,7 +537,13 @@ mod tests {
     fn deviations_that_were_written_are_read_again_whatever_they_say() {
         let folder = tempfile::tempdir().expect("there is a temporary folder");
         let file = folder.path().join("known.toml");
-        let files = FileArgs { profile: Vec::new(), known: None, write_known: Some(file.clone()), bundle: None };
+        let files = FileArgs {
+            is_sample: false,
+            profile: Vec::new(),
+            known: None,
+            write_known: Some(file.clone()),
+            bundle: None,
+        };
         let run = Run::default();
         let details = ["plain", "\u{0}\u{1b}[2J\u{7f}\u{9b}\r\n\t", "\"\"\" ''' \\ # [[known]]", "\u{fffe}\u{1f980}"];
         let outcome = |(number, detail): (usize, &&str)| {

@@ -422,7 +422,7 @@ fn judged(text: &str) -> anyhow::Result<crate::rows::Results> {
 
 fn detail(script: &Script, slug: &str) -> String {
     let mut outcomes = judged(&script.text(&head())).unwrap().outcomes.into_iter();
-    outcomes.find(|outcome| outcome.case.ends_with(slug)).unwrap().detail
+    outcomes.find(|outcome| outcome.case.ends_with(slug)).unwrap().detail.unwrap()
 }
 
 #[test]

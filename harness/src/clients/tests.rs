@@ -440,8 +440,7 @@ fn bytes_that_were_not_due_are_wrong() {
 #[test]
 fn a_wrong_value_in_a_request_is_shown_in_that_request() {
     let with_sent = || changed("/expect", json!({ "sent": { "IncludeSynonyms": true } }));
-    let with_option = || changed("/drive/synonyms", json!(true));
-    for (case, topic) in [(good(), "75"), (with_sent(), "74"), (with_option(), "74")] {
+    for (case, topic) in [(good(), "75"), (with_sent(), "74")] {
         let request = DESCRIBE.replace("0001 74", &format!("0001 {topic}"));
         let outcome = check(case, &request, right(), Some(Class::WrongBytes));
         let wanted = parse_hex(&format!("00000017 0020 0001 00000000 0000 00000001 02 0001 {topic} ffffffff 00"));

@@ -223,7 +223,11 @@ fn never_succeeded(view: &View, part: Part) -> String {
 }
 
 fn last_troubles(view: &View, part: Part) -> String {
-    view.troubles.get(&part).map_or_else(|| "the run may be too short".to_owned(), |last| last.join(", then "))
+    match view.troubles.get(&part).and_then(|all| all.split_last()) {
+        None => "the run may be too short".to_owned(),
+        Some((last, [])) => last.clone(),
+        Some((last, earlier)) => format!("{last} (before that: {})", earlier.join(", then ")),
+    }
 }
 
 /// Whether a process has read that is not the last, which is the suite's own final reader.

@@ -455,7 +455,10 @@ fn work_that_never_succeeded_names_its_last_different_errors() {
         script.note(6, Op::Trouble { part: Part::Groups, what: what.to_owned(), kind: None });
     }
     script.finish(&[0, 1, COPY]);
-    assert_eq!(detail(&script, "/changed-offset"), "no committed offset was read back: join, then fetch, then leave");
+    assert_eq!(
+        detail(&script, "/changed-offset"),
+        "no committed offset was read back: leave (before that: join, then fetch)"
+    );
 }
 
 #[test]

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
@@ -35,6 +36,8 @@ import org.apache.kafka.common.utils.Utils;
 public class Proof {
     static final TopicPartition PARTITION = new TopicPartition("t", 0);
     static final List<Process> STARTED = new CopyOnWriteArrayList<>();
+    /** The partition and the offset of each record whose commit has succeeded. */
+    static final Set<String> COMMITTED = ConcurrentHashMap.newKeySet();
     /** The ports of the controller, and of the nodes 1 and 2. */
     static final int[] PORTS = new int[3];
     static Path data;
@@ -71,6 +74,7 @@ public class Proof {
                 var hanging = partitions.stream().filter(one -> stable.get(one).offset() < ends.get(one).offset()).toList();
                 if (!hanging.isEmpty()) {
                     System.out.println("After " + kills + " kills, all transactions have ended, but one hangs in " + hanging);
+                    for (var one : hanging) abortNext(producers.get(one.partition()), one, stable.get(one).offset());
                     return;
                 }
                 partitions.forEach(one -> new Thread(() -> commitUntilClosed(producers.get(one.partition()), one)).start());
@@ -83,12 +87,31 @@ public class Proof {
         System.out.println("No transaction hangs");
     }
 
+    /** The next marker of the producer also ends its hanging transaction, which starts at `offset`. */
+    static void abortNext(KafkaProducer<String, String> producer, TopicPartition to, long offset) throws Exception {
+        for (String value : List.of("aborted", "last")) {
+            producer.beginTransaction();
+            producer.send(new ProducerRecord<>(to.topic(), to.partition(), null, value)).get();
+            if (value.equals("aborted")) producer.abortTransaction();
+            else producer.commitTransaction();
+        }
+        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap(), "isolation.level", "read_committed");
+        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            consumer.assign(List.of(to));
+            consumer.seek(to, offset);
+            long next = consumer.poll(Duration.ofSeconds(30)).iterator().next().offset();
+            String place = to + "@" + offset;
+            System.out.println("The commit of " + place + " succeeded: " + COMMITTED.contains(place) + ". After an abort, it is lost: " + (next > offset));
+        }
+    }
+
     static void commitUntilClosed(KafkaProducer<String, String> producer, TopicPartition to) {
         try {
             while (true) {
                 producer.beginTransaction();
-                producer.send(new ProducerRecord<>(to.topic(), to.partition(), null, "v")).get();
+                long offset = producer.send(new ProducerRecord<>(to.topic(), to.partition(), null, "v")).get().offset();
                 producer.commitTransaction();
+                COMMITTED.add(to + "@" + offset);
             }
         } catch (ExecutionException | InterruptedException | RuntimeException closed) {
             // The broker was killed.

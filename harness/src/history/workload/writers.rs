@@ -4,7 +4,7 @@ use super::PARTITIONS;
 use super::readers::{Position, SMALL, read};
 use super::worker::Worker;
 use crate::driver::producer::Producer;
-use crate::history::event::{Op, Phase, Place};
+use crate::history::event::{Op, Phase, Place, SECOND};
 
 /// The partition and the size of the next batch.
 fn next_batch(worker: &mut Worker) -> (Place, u32) {
@@ -68,7 +68,8 @@ fn one_transaction(worker: &mut Worker, producer: &mut Producer) -> bool {
         }
         written.extend(sent.offset.map(|offset| (place, offset)));
     }
-    if worker.choose(2) == 0 {
+    // A cycle needs two transactions that overlap and both read, so the time decides which ones read.
+    if !(transaction / SECOND).is_multiple_of(4) {
         for (place, offset) in written {
             // Other transactions have written shortly before and after.
             let mut position = Position::new(place, (offset - worker.choose(500) as i64).max(0));

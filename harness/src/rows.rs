@@ -468,6 +468,11 @@ impl Outcome {
         matches!(self.verdict, Verdict::Fail | Verdict::UnexpectedPass) && !self.in_baseline
     }
 
+    /// Whether its case is a whole session of a client, and not a single call.
+    pub(crate) fn is_of_session(&self) -> bool {
+        self.case.contains("/session-")
+    }
+
     /// Redacts secrets from the expected and actual results, the path and the details.
     pub fn without(self, secrets: &Secrets) -> Outcome {
         let [want, got] = [self.want, self.got].map(|json| json.map(|json| secrets.blanked_json(json)));

@@ -86,7 +86,7 @@ impl Fields {
 
 /// The first request in which a client has a wrong value. The frames of a session are its whole conversation instead.
 pub(super) fn wrong_request(outcome: &Outcome) -> Option<&[u8]> {
-    let is_of_call = outcome.role == Role::Client && !outcome.case.contains("/session-");
+    let is_of_call = outcome.role == Role::Client && !outcome.is_of_session();
     outcome.frames.first().map(|frame| &*frame.bytes).filter(|bytes| is_of_call && !bytes.is_empty())
 }
 

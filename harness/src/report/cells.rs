@@ -196,7 +196,7 @@ fn of_api<'a>(api: &str, outcomes: Vec<&'a Outcome>) -> Cell<'a> {
 
 /// Whether its version was sent. Earlier releases did not note a client's choice, and a session only offers that of its id.
 fn has_version(outcome: &Outcome, knows_choices: bool) -> bool {
-    let is_open = knows_choices || outcome.case.contains("/session-");
+    let is_open = knows_choices || outcome.is_of_session();
     outcome.api != crate::history::API && (outcome.about.is_some() || !is_open)
 }
 

@@ -124,7 +124,7 @@ pub fn evidence(outcome: &Outcome) -> Evidence {
 
 /// The lines of a session's timeline.
 pub(super) fn timeline(outcome: &Outcome) -> Option<Vec<&str>> {
-    let lines = outcome.got.as_ref().filter(|_| outcome.case.contains("/session-") && outcome.want.is_none())?;
+    let lines = outcome.got.as_ref().filter(|_| outcome.is_of_session() && outcome.want.is_none())?;
     lines.as_array()?.iter().map(Json::as_str).collect()
 }
 

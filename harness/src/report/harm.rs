@@ -44,7 +44,7 @@ fn is_about_data(outcome: &Outcome) -> bool {
         Role::Codec => outcome.message == "RecordBatch",
         Role::Client => {
             let has_records = [ProduceRequest::API, FetchRequest::API].contains(&&*outcome.api);
-            (has_records || outcome.case.contains("/session-")) && (!is_about_form || outcome.at.is_some())
+            (has_records || outcome.is_of_session()) && (!is_about_form || outcome.at.is_some())
         }
         Role::Broker => {
             outcome.wrong_field().is_some_and(|field| field.path.split(['.', '[']).any(|name| DATA.contains(&name)))

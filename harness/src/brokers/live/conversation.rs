@@ -404,12 +404,13 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             };
             let change = format!("{} {}", head.api, found.expectation()).replace(&self.transcript.variables.prefix, "");
             let Some(pending) = self.pending(&found, &change, &requests, within) else { return false };
+            let was_full_wait = matches!(pending, Pending::Change(time) if time >= within);
             match patience.after(pending, began.elapsed()) {
                 Wait::For(time) => {
                     awaited = (pending != Pending::Agreement).then(|| (change, began.elapsed()));
                     pause(time);
                 }
-                Wait::Over if pending == Pending::Change(within) && may_lag && self.let_node_catch_up() => {
+                Wait::Over if was_full_wait && may_lag && self.let_node_catch_up() => {
                     may_lag = false;
                 }
                 Wait::Over => {

@@ -1,7 +1,8 @@
 //! Decides how long to wait for a change to become visible.
 //!
 //! A broker may apply a change with a delay, so a case polls for it. If a broker never applies some kind of change, every
-//! case about it would wait for the full timeout. Those waits are shortened once the fault is established.
+//! case about it would wait for the full timeout. Those waits are shortened once the fault is established. A broker that
+//! has applied changes slowly gets longer waits, because the protocol sets no limit.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,8 +11,9 @@ use codec::ApiVersion;
 
 use crate::timeouts::VISIBLE;
 
-/// A shortened wait lasts at least this long, and at least [`MARGIN`] times the longest delay seen.
+/// A shortened wait lasts at least this long.
 const SHORTEST: Duration = Duration::from_millis(400);
+/// A wait should last this many times the longest delay seen. It grows by this factor at most.
 const MARGIN: u32 = 4;
 
 /// The delays that one broker has shown so far.
@@ -30,9 +32,12 @@ impl Propagation {
         let at_other_version = missed.iter().any(|(earlier, at)| earlier == case && *at != version);
         // One other case is not enough, because it may have failed for a reason of its own.
         let in_two_cases = missed.windows(2).any(|pair| pair[0].0 != pair[1].0);
+        let enough = MARGIN * self.slowest;
         // Longer waits are for a broker's timers, such as a session timeout.
         if full <= VISIBLE && (at_other_version || in_two_cases) {
-            full.min(SHORTEST.max(MARGIN * self.slowest))
+            full.min(SHORTEST.max(enough))
+        } else if full == VISIBLE {
+            enough.clamp(VISIBLE, MARGIN * VISIBLE)
         } else {
             full
         }
@@ -68,5 +73,19 @@ mod tests {
         assert_eq!(wait(&seen, "c", 0), Duration::from_secs(4));
         seen.see("retention", Duration::ZERO);
         assert_eq!(wait(&seen, "c", 0), VISIBLE);
+    }
+
+    #[test]
+    fn a_broker_that_has_been_slow_gets_more_time_up_to_a_limit() {
+        let mut seen = Propagation::default();
+        for (delay, due) in [(1, 5), (3, 12), (2, 12), (11, 20)] {
+            seen.see("policy", Duration::from_secs(delay));
+            assert_eq!(seen.timeout("retention", "a", ApiVersion(0), VISIBLE).as_secs(), due);
+        }
+        for of_a_timer in [1, 10].map(Duration::from_secs) {
+            assert_eq!(seen.timeout("retention", "a", ApiVersion(0), of_a_timer), of_a_timer);
+        }
+        seen.miss("retention", "a", ApiVersion(0));
+        assert_eq!(seen.timeout("retention", "a", ApiVersion(1), VISIBLE), VISIBLE);
     }
 }

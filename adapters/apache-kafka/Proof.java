@@ -1,7 +1,8 @@
 // Shows faults of Apache Kafka with its own client, without the suite (docs/apache-kafka.md).
-// usage: java -cp 'JARS/*' Proof.java aborted-after-failover|hangs-after-a-kill
+// usage: java -cp 'JARS/*' Proof.java aborted-after-failover|hangs-after-a-kill|aborted-after-a-kill
 // JARS is a folder with the jars of a broker.
 
+import java.net.BindException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.ByteBuffer;
@@ -11,6 +12,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
@@ -36,8 +38,8 @@ import org.apache.kafka.common.utils.Utils;
 public class Proof {
     static final TopicPartition PARTITION = new TopicPartition("t", 0);
     static final List<Process> STARTED = new CopyOnWriteArrayList<>();
-    /** The partition and the offset of each record whose commit has succeeded. */
-    static final Set<String> COMMITTED = ConcurrentHashMap.newKeySet();
+    /** The partition and the offset of each record whose commit or abort has succeeded. */
+    static final Set<String> ENDED = ConcurrentHashMap.newKeySet();
     /** The ports of the controller, and of the nodes 1 and 2. */
     static final int[] PORTS = new int[3];
     static Path data;
@@ -45,7 +47,7 @@ public class Proof {
     public static void main(String[] arguments) throws Exception {
         var sockets = new ArrayList<ServerSocket>();
         for (int at = 0; at < PORTS.length; at++) {
-            sockets.add(new ServerSocket(0, 1, InetAddress.getLoopbackAddress()));
+            sockets.add(takePort());
             PORTS[at] = sockets.get(at).getLocalPort();
         }
         for (var socket : sockets) socket.close();
@@ -53,13 +55,14 @@ public class Proof {
         Runtime.getRuntime().addShutdownHook(new Thread(Proof::cleanUp));
         switch (arguments[0]) {
             case "aborted-after-failover" -> abortedAfterFailover();
-            case "hangs-after-a-kill" -> hangsAfterAKill();
+            case "hangs-after-a-kill" -> hangsAfterAKill(true);
+            case "aborted-after-a-kill" -> hangsAfterAKill(false);
             default -> throw new IllegalArgumentException("there is no proof " + arguments[0]);
         }
     }
 
     /** Kills the only node while producers commit. The fault needs a kill between a commit and its markers. */
-    static void hangsAfterAKill() throws Exception {
+    static void hangsAfterAKill(boolean commits) throws Exception {
         var partitions = IntStream.range(0, 10).mapToObj(index -> new TopicPartition("t", index)).toList();
         Process broker = start(1);
         try (var admin = Admin.create(Map.of("bootstrap.servers", bootstrap()))) {
@@ -71,13 +74,15 @@ public class Proof {
                 var all = partitions.stream().collect(Collectors.toMap(one -> one, one -> OffsetSpec.latest()));
                 var ends = admin.listOffsets(all).all().get();
                 var stable = admin.listOffsets(all, new ListOffsetsOptions(IsolationLevel.READ_COMMITTED)).all().get();
-                var hanging = partitions.stream().filter(one -> stable.get(one).offset() < ends.get(one).offset()).toList();
+                var hanging = partitions.stream()
+                    .filter(one -> stable.get(one).offset() < ends.get(one).offset() && ENDED.contains(one + "@" + stable.get(one).offset()))
+                    .toList();
                 if (!hanging.isEmpty()) {
                     System.out.println("After " + kills + " kills, all transactions have ended, but one hangs in " + hanging);
-                    for (var one : hanging) abortNext(producers.get(one.partition()), one, stable.get(one).offset());
+                    for (var one : hanging) endNext(producers.get(one.partition()), !commits, one, stable.get(one).offset());
                     return;
                 }
-                partitions.forEach(one -> new Thread(() -> commitUntilClosed(producers.get(one.partition()), one)).start());
+                partitions.forEach(one -> new Thread(() -> writeUntilClosed(producers.get(one.partition()), commits, one)).start());
                 Thread.sleep(3000);
                 broker.destroyForcibly().waitFor();
                 producers.forEach(producer -> producer.close(Duration.ZERO));
@@ -88,31 +93,33 @@ public class Proof {
     }
 
     /** The next marker of the producer also ends its hanging transaction, which starts at `offset`. */
-    static void abortNext(KafkaProducer<String, String> producer, TopicPartition to, long offset) throws Exception {
-        for (String value : List.of("aborted", "last")) {
-            producer.beginTransaction();
-            producer.send(new ProducerRecord<>(to.topic(), to.partition(), null, value)).get();
-            if (value.equals("aborted")) producer.abortTransaction();
-            else producer.commitTransaction();
-        }
+    static void endNext(KafkaProducer<String, String> producer, boolean commits, TopicPartition to, long offset) throws Exception {
+        transact(producer, commits, to);
+        // The consumer needs a committed record to stop at.
+        transact(producer, true, to);
         Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap(), "isolation.level", "read_committed");
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             consumer.assign(List.of(to));
             consumer.seek(to, offset);
             long next = consumer.poll(Duration.ofSeconds(30)).iterator().next().offset();
-            String place = to + "@" + offset;
-            System.out.println("The commit of " + place + " succeeded: " + COMMITTED.contains(place) + ". After an abort, it is lost: " + (next > offset));
+            String end = commits ? "abort" : "commit";
+            String effect = commits ? "After a commit, it is read: " + (next == offset) : "After an abort, it is lost: " + (next > offset);
+            System.out.println("The " + end + " of " + to + "@" + offset + " has succeeded. " + effect);
         }
     }
 
-    static void commitUntilClosed(KafkaProducer<String, String> producer, TopicPartition to) {
+    /** Writes one record in a transaction of its own, and returns its offset. */
+    static long transact(KafkaProducer<String, String> producer, boolean commits, TopicPartition to) throws ExecutionException, InterruptedException {
+        producer.beginTransaction();
+        long offset = producer.send(new ProducerRecord<>(to.topic(), to.partition(), null, "v")).get().offset();
+        if (commits) producer.commitTransaction();
+        else producer.abortTransaction();
+        return offset;
+    }
+
+    static void writeUntilClosed(KafkaProducer<String, String> producer, boolean commits, TopicPartition to) {
         try {
-            while (true) {
-                producer.beginTransaction();
-                long offset = producer.send(new ProducerRecord<>(to.topic(), to.partition(), null, "v")).get().offset();
-                producer.commitTransaction();
-                COMMITTED.add(to + "@" + offset);
-            }
+            while (true) ENDED.add(to + "@" + transact(producer, commits, to));
         } catch (ExecutionException | InterruptedException | RuntimeException closed) {
             // The broker was killed.
         }
@@ -137,6 +144,17 @@ public class Proof {
         }
         for (int node : List.of(1, 2)) {
             System.out.println("First, last and last stable offsets in the index of node " + node + ": " + index(node));
+        }
+    }
+
+    /** Listens below the ports of outgoing connections, one of which could take the port of a stopped broker. */
+    static ServerSocket takePort() throws java.io.IOException {
+        for (int tries = 1; ; tries++) {
+            try {
+                return new ServerSocket(new Random().nextInt(12_000, 27_000), 1, InetAddress.getLoopbackAddress());
+            } catch (BindException taken) {
+                if (tries == 100) throw taken;
+            }
         }
     }
 

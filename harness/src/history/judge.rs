@@ -195,9 +195,7 @@ fn undone_work(head: &Head, view: &View, tallies: &[Tally]) -> Vec<String> {
 /// Names trouble on the suite's side that can hold up writes and reads.
 fn own_delay(view: &View) -> Option<String> {
     match view.unprovoked(TroubleKind::Unreachable).last() {
-        Some(trouble) => {
-            Some(format!("the suite could not reach the broker, or not read its response: {}", trouble.what))
-        }
+        Some(trouble) => Some(format!("the suite could not reach the broker or read its response: {}", trouble.what)),
         None => view.is_throttled.then(|| "a quota throttled the suite: raise it, or lower --rate".to_owned()),
     }
 }

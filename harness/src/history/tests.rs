@@ -449,6 +449,44 @@ fn a_stall_names_a_kill_only_if_each_stalled_read_stops_at_a_transaction_that_en
 }
 
 #[test]
+fn a_wrong_end_names_a_kill_only_if_each_such_transaction_ended_with_one() {
+    for (commits, slug) in [(true, "/lost-write"), (false, "/aborted-read")] {
+        let names_kill = |kills: &[bool]| {
+            let mut script = new();
+            for (offset, is_killed) in (0..).zip(kills) {
+                let transaction = script.note(1, Op::Begin);
+                script.send(Some(transaction), Phase::Ok, Some(offset)).end(transaction, commits, Phase::Ok);
+                script.note(0, Op::Fault { what: if *is_killed { "kill" } else { "pause" }.to_owned() });
+                script.now += 5 * SECOND;
+            }
+            let got = if commits { &[] } else { &[(0, 0), (1, 1)][..] };
+            detail(script.read(2, got).finish(&[0]), slug).contains("during a kill")
+        };
+        assert!(names_kill(&[true, true]), "{slug}");
+        assert!(!names_kill(&[true, false]), "{slug}");
+        assert!(!names_kill(&[false, true]), "{slug}");
+    }
+}
+
+#[test]
+fn a_wrong_copy_names_only_a_kill_that_struck_where_it_goes_wrong() {
+    for killed in 0..4 {
+        let mut script = new();
+        script.write(0).write(1).write(2).read(3, &[(0, 0), (1, 1), (2, 2)]);
+        for (offset, input) in (0..).zip([0, 1, 1, 2]) {
+            let transaction = script.note(3, Op::Begin);
+            let (at, _) = script.start(3, COPY, 1, Some(transaction), vec![(input, 1)]);
+            script.done(at, Phase::Ok, Some(offset));
+            script.end(transaction, true, Phase::Ok);
+            script.note(0, Op::Fault { what: if offset == killed { "kill" } else { "pause" }.to_owned() });
+            script.now += 5 * SECOND;
+        }
+        script.read_in(None, COPY, (0, 4), &[(0, 3), (1, 4), (2, 5), (3, 6)]).finish(&[0, COPY]);
+        assert_eq!(detail(&script, "/wrong-copy").contains("during a kill"), matches!(killed, 1 | 2), "{killed}");
+    }
+}
+
+#[test]
 fn work_that_never_succeeded_names_its_last_different_errors() {
     let mut script = new();
     for what in ["loading", "join", "fetch", "leave", "fetch", "leave"] {

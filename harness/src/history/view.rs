@@ -3,7 +3,7 @@
 
 use std::ops::{Deref, Range};
 
-use super::event::{Phase, Place, Time};
+use super::event::{Phase, Place, SECOND, Time};
 use super::load::{History, Placed, Send};
 
 /// Whether something must, must not, or may take effect.
@@ -22,6 +22,15 @@ impl From<Phase> for Fate {
             Phase::Unknown => Fate::Open,
         }
     }
+}
+
+/// What may have upset the end of a transaction.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Suspects {
+    /// The number of a replay that may have ended it.
+    pub replay: Option<usize>,
+    /// The start of a kill that struck as it ended.
+    pub kill: Option<Time>,
 }
 
 pub struct View<'h> {
@@ -90,6 +99,23 @@ impl<'h> View<'h> {
     /// The replay that may have ended this transaction.
     pub fn exposure(&self, transaction: Option<usize>) -> Option<usize> {
         self.exposed[transaction?]
+    }
+
+    /// The start of a kill that struck as this transaction ended.
+    pub fn kill_at_end(&self, transaction: Option<usize>) -> Option<Time> {
+        /// A kill takes effect after it is noted, and a broker writes the markers of a transaction after its response.
+        const NEAR: Time = 2 * SECOND;
+        let transaction = &self.transactions[transaction?];
+        let end = transaction.commit.or(transaction.abort)?;
+        self.faults
+            .iter()
+            .filter(|fault| fault.what == "kill")
+            .map(|fault| fault.at)
+            .find(|at| at.abs_diff(end) <= NEAR)
+    }
+
+    pub fn suspects(&self, transaction: Option<usize>) -> Suspects {
+        Suspects { replay: self.exposure(transaction), kill: self.kill_at_end(transaction) }
     }
 
     pub fn has_passed(&self, partition: Place, offset: i64) -> bool {

@@ -3,13 +3,20 @@
 use std::collections::BTreeMap;
 
 use super::Found;
-use crate::history::event::Value;
+use crate::history::event::{Time, Value};
 use crate::history::load::{Placed, Send};
-use crate::history::view::View;
+use crate::history::view::{Suspects, View};
 
 /// The input that each value of a send stands for.
 fn inputs(send: &Send) -> impl Iterator<Item = Value> {
     send.copies.iter().flat_map(|(first, count)| *first..first.saturating_add((*count).into()))
+}
+
+/// A kill at the end of a transaction that wrote to the copy, from the last right send to the first wrong one.
+fn kill_between(view: &View, right: Option<&Send>, wrong: &Send) -> Option<Time> {
+    let times = right.map_or(0, |right| right.at)..=wrong.at;
+    let sends = view.sends.iter().filter(|send| send.partition == wrong.partition && times.contains(&send.at));
+    sends.filter_map(|send| view.kill_at_end(send.transaction)).next()
 }
 
 /// After the first difference all later records differ too, so each partition counts once.
@@ -39,9 +46,10 @@ pub fn wrong_copy(view: &View) -> Found {
             let wanted = due.next();
             if wanted.is_none_or(|(_, value)| value != input) {
                 let (send, names) = (view.send_of(output), [partition, source].map(|place| view.name(place)));
+                let replay = replay.filter(|(at, _)| *at <= send.at).map(|(_, replay)| replay);
                 found.blame(
                     view,
-                    replay.filter(|(at, _)| *at <= send.at).map(|(_, replay)| replay),
+                    Suspects { replay, kill: kill_between(view, previous.map(|one| view.send_of(one)), send) },
                     send.at,
                     1_u32,
                     || {

@@ -15,7 +15,9 @@ pub mod visibility;
 use std::collections::BTreeSet;
 
 use super::event::{SECOND, Time};
-use super::view::View;
+use super::view::{Suspects, View};
+
+const DURING_A_KILL: &str = "it stems from a transaction that ended during a kill";
 
 pub type Checker = fn(&View) -> Found;
 
@@ -24,6 +26,8 @@ pub type Checker = fn(&View) -> Found;
 pub struct Proof {
     pub what: String,
     pub events: Vec<Time>,
+    /// Whether `what` ends with a remark that singles out a special kind of the anomaly.
+    has_remark: bool,
 }
 
 /// The occurrences of one anomaly.
@@ -33,15 +37,20 @@ pub struct Tally {
     pub records: u64,
     /// The seconds in which one occurred.
     pub seconds: BTreeSet<u64>,
-    /// The first that the checker came upon.
+    /// The first that the checker came upon. One without a remark comes before all others, so that a known
+    /// deviation about a special kind cannot hide it.
     pub proof: Option<Proof>,
 }
 
 impl Tally {
-    fn add(&mut self, at: Time, records: u64, proof: impl FnOnce() -> Proof) {
+    fn add(&mut self, at: Time, records: u64, remark: Option<&str>, proof: impl FnOnce() -> (String, Vec<Time>)) {
         (self.count, self.records) = (self.count + 1, self.records + records);
         self.seconds.insert(at / SECOND);
-        self.proof.get_or_insert_with(proof);
+        if self.proof.as_ref().is_none_or(|kept| kept.has_remark && remark.is_none()) {
+            let (mut what, events) = proof();
+            what.extend(remark.map(|remark| format!(" ({remark})")));
+            self.proof = Some(Proof { what, events, has_remark: remark.is_some() });
+        }
     }
 }
 
@@ -56,25 +65,26 @@ pub struct Found {
 
 impl Found {
     fn add(&mut self, at: Time, records: impl Into<u64>, proof: impl FnOnce() -> (String, Vec<Time>)) {
-        self.own.add(at, records.into(), || {
-            let (what, events) = proof();
-            Proof { what, events }
-        });
+        self.own.add(at, records.into(), None, proof);
     }
 
-    /// Like `add`, unless `replay` is one that may have ended the transaction in question.
+    /// Like `add`, for an anomaly of a transaction. A replay takes the blame, and a kill is named in a remark.
     fn blame(
         &mut self,
         view: &View,
-        replay: Option<usize>,
+        suspects: Suspects,
         at: Time,
         records: impl Into<u64>,
         proof: impl FnOnce() -> (String, Vec<Time>),
     ) {
-        let Some(replay) = replay.map(|number| &view.replays[number]) else { return self.add(at, records, proof) };
-        self.late.add(at, records.into(), || {
-            let (what, events) = proof();
-            Proof { what, events: events.into_iter().chain([replay.at]).chain(replay.done).collect() }
+        let (tally, remark, causes) = match suspects.replay.map(|number| &view.replays[number]) {
+            Some(replay) => (&mut self.late, None, [Some(replay.at), replay.done]),
+            None => (&mut self.own, suspects.kill.and(Some(DURING_A_KILL)), [suspects.kill, None]),
+        };
+        tally.add(at, records.into(), remark, || {
+            let (what, mut events) = proof();
+            events.extend(causes.into_iter().flatten());
+            (what, events)
         });
     }
 }

@@ -22,7 +22,7 @@ pub fn poll_skip(view: &View) -> Found {
             let mut within = later.iter().take_while(|one| one.offset < gap.end);
             let Some(skipped) = within.find(|one| view.fate(view.send_of(one)) != Fate::Void) else { continue };
             let (offset, send) = (skipped.offset.max(gap.start), view.send_of(skipped));
-            found.blame(view, view.exposure(send.transaction), read.at, (skipped.end().min(gap.end) - offset) as u32, || {
+            found.blame(view, view.suspects(send.transaction), read.at, (skipped.end().min(gap.end) - offset) as u32, || {
                 let what = format!(
                     "a read of {} from offset {} to {} left out value {} at offset {offset}, which another read returned",
                     view.name(read.partition), read.from, read.next, skipped.value + (offset - skipped.offset) as u64

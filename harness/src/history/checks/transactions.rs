@@ -7,7 +7,7 @@ use super::Found;
 use super::visibility::Missing;
 use crate::history::event::{Place, Process};
 use crate::history::load::{Placed, Read};
-use crate::history::view::{Fate, View};
+use crate::history::view::{Fate, Suspects, View};
 
 /// A commit is noted before it is sent, and a read after its response.
 pub fn precommitted_read(view: &View) -> Found {
@@ -16,7 +16,7 @@ pub fn precommitted_read(view: &View) -> Found {
         let Some(read) = read.filter(|read| transaction.commit.is_some_and(|commit| read.at < commit)) else {
             continue;
         };
-        found.blame(view, view.exposure(Some(number)), read.at, read.count, || {
+        found.blame(view, view.suspects(Some(number)), read.at, read.count, || {
             let (value, name) = (read.value, view.name(read.partition));
             let what = format!(
                 "value {value} was read at offset {} of {name} before its transaction asked to commit",
@@ -70,7 +70,7 @@ pub fn torn_transaction(view: &View) -> Found {
                 .map(|missing| (missing.send, missing.value)),
         };
         let Some((send, value)) = lacking else { continue };
-        found.blame(view, view.exposure(Some(number)), transaction.at, send.count, || {
+        found.blame(view, view.suspects(Some(number)), transaction.at, send.count, || {
             let what =
                 format!("one transaction wrote the values {} and {value}, but only the first took effect", read.value);
             (what, [view.events_of(view.send_of(read)), view.events_of(send), vec![read.at]].concat())
@@ -105,23 +105,15 @@ pub fn read_cycle(view: &View) -> Found {
             *tried += 1;
             if let Some(start) = depth[writer] {
                 let cycle = &path[start..];
-                found.blame(
-                    view,
-                    cycle.iter().find_map(|(one, _)| view.exposure(Some(*one))),
-                    placed.at,
-                    placed.count,
-                    || {
-                        let reads = cycle.iter().map(|(one, tried)| sources[*one][tried - 1].1);
-                        let events = reads.flat_map(|read| [view.send_of(read).at, read.at]).collect();
-                        (
-                            format!(
-                                "each of {} committed transactions read a value that the next one wrote",
-                                cycle.len()
-                            ),
-                            events,
-                        )
-                    },
-                );
+                let replay = cycle.iter().find_map(|(one, _)| view.exposure(Some(*one)));
+                found.blame(view, Suspects { replay, kill: None }, placed.at, placed.count, || {
+                    let reads = cycle.iter().map(|(one, tried)| sources[*one][tried - 1].1);
+                    let events = reads.flat_map(|read| [view.send_of(read).at, read.at]).collect();
+                    (
+                        format!("each of {} committed transactions read a value that the next one wrote", cycle.len()),
+                        events,
+                    )
+                });
             } else if !std::mem::replace(&mut is_visited[writer], true) {
                 depth[writer] = Some(path.len());
                 path.push((writer, 0));

@@ -1,10 +1,11 @@
 //! Checks that consumers read what was committed, and nothing else.
 
+use std::collections::BTreeMap;
+
 use super::Found;
-use crate::history::event::{Defect, Place, SECOND, Time};
-use crate::history::load::Odd;
+use crate::history::event::{Defect, Place, Time};
 use crate::history::load::Send;
-use crate::history::view::{Fate, View};
+use crate::history::view::{Fate, Suspects, View};
 
 /// The values of a committed send that nobody read.
 pub(super) struct Missing<'v> {
@@ -42,7 +43,7 @@ impl<'v> Missing<'v> {
 pub fn lost_write(view: &View) -> Found {
     let mut found = Found::default();
     for missing in view.sends.iter().filter_map(|send| Missing::of(view, send)).filter(|missing| missing.is_lost) {
-        found.blame(view, view.exposure(missing.send.transaction), missing.send.at, missing.count, || {
+        found.blame(view, view.suspects(missing.send.transaction), missing.send.at, missing.count, || {
             (
                 format!("{}, but nobody read it, although a consumer read on past it", missing.told(view)),
                 missing.events(view),
@@ -57,36 +58,24 @@ pub fn unseen_write(view: &View) -> Found {
     let Some((end, _)) = view.finished else { return found };
     // A write after a late EndTxn may leave a transaction open for ever, which holds back all later records.
     let mut hanging = vec![None; view.partitions.len()];
-    let mut unseen = Vec::new();
+    let mut kills = BTreeMap::new();
     for send in &view.sends {
         let replay = &mut hanging[usize::from(send.partition)];
         *replay = view.exposure(send.transaction).or(*replay);
-        unseen.extend(Missing::of(view, send).filter(|missing| !missing.is_lost).map(|missing| (missing, *replay)));
-    }
-    let kills = Vec::from_iter((0..).take(view.partitions.len()).map(|place| kill_that_holds(view, place)));
-    let kill_of = |missing: &Missing| kills[usize::from(missing.send.partition)];
-    // The proof shows a stall without a kill if there is one, so that a known deviation about kills cannot hide it.
-    unseen.sort_by_key(|(missing, _)| kill_of(missing).is_some());
-    for (missing, replay) in unseen {
-        found.blame(view, replay, missing.send.at, missing.count, || {
-            let kill = kill_of(&missing);
-            let remark = if kill.is_some() { " (it stops at a transaction that ended during a kill)" } else { "" };
-            let events = missing.events(view).into_iter().chain(kill).chain([end]);
-            (format!("{}, but the final read did not get that far{remark}", missing.told(view)), events.collect())
+        let Some(missing) = Missing::of(view, send).filter(|missing| !missing.is_lost) else { continue };
+        let kill = *kills.entry(send.partition).or_insert_with(|| view.kill_at_end(holder(view, send.partition)));
+        found.blame(view, Suspects { replay: *replay, kill }, send.at, missing.count, || {
+            let what = format!("{}, but the final read did not get that far", missing.told(view));
+            (what, [missing.events(view), vec![end]].concat())
         });
     }
     found
 }
 
-/// The start of a kill that struck as a transaction ended, if all reads of the partition stop at that transaction.
-fn kill_that_holds(view: &View, partition: Place) -> Option<Time> {
-    /// A kill takes effect after it is noted, and a broker writes the markers of a transaction after its response.
-    const NEAR: Time = 2 * SECOND;
+/// The transaction at which all reads of a partition stop.
+fn holder(view: &View, partition: Place) -> Option<usize> {
     let reached = view.reads.iter().filter(|read| read.partition == partition).map(|read| read.next).max()?;
-    let next = view.sends.iter().find(|send| (send.partition, send.offset) == (partition, Some(reached)))?;
-    let transaction = &view.transactions[next.transaction?];
-    let end = transaction.commit.or(transaction.abort)?;
-    view.faults.iter().find(|fault| fault.what == "kill" && fault.at.abs_diff(end) <= NEAR).map(|fault| fault.at)
+    view.sends.iter().find(|send| (send.partition, send.offset) == (partition, Some(reached)))?.transaction
 }
 
 pub fn aborted_read(view: &View) -> Found {
@@ -94,41 +83,47 @@ pub fn aborted_read(view: &View) -> Found {
     for placed in &view.read {
         let send = view.send_of(placed);
         if view.fate(send) == Fate::Void && !std::mem::replace(&mut is_counted[placed.send as usize], true) {
-            found.blame(view, view.exposure(send.transaction), placed.at, placed.count, || {
-                let why =
-                    if Fate::from(send.phase) == Fate::Void { "send failed" } else { "transaction did not commit" };
-                let what = format!(
-                    "value {} was read at offset {} of {}, although its {why}",
-                    placed.value,
-                    placed.offset,
-                    view.name(placed.partition)
-                );
-                (what, [view.events_of(send), vec![placed.at]].concat())
-            });
+            let (why, kill) = match Fate::from(send.phase) {
+                Fate::Void => ("send failed", None),
+                _ => ("transaction did not commit", view.kill_at_end(send.transaction)),
+            };
+            found.blame(
+                view,
+                Suspects { replay: view.exposure(send.transaction), kill },
+                placed.at,
+                placed.count,
+                || {
+                    let what = format!(
+                        "value {} was read at offset {} of {}, although its {why}",
+                        placed.value,
+                        placed.offset,
+                        view.name(placed.partition)
+                    );
+                    (what, [view.events_of(send), vec![placed.at]].concat())
+                },
+            );
         }
     }
     found
 }
 
 pub fn phantom(view: &View) -> Found {
-    let kinds = [(Defect::Foreign, ""), (Defect::Marker, " (a transaction's marker)")];
+    let kinds = [(Defect::Foreign, None), (Defect::Marker, Some("a transaction's marker"))];
     defects(view, "has a record that nobody sent to it", &kinds)
 }
 
 pub fn corruption(view: &View) -> Found {
-    let kinds = [(Defect::Changed, ""), (Defect::Unreadable, ""), (Defect::NullKey, " (null for an empty key)")];
+    let kinds = [(Defect::Changed, None), (Defect::Unreadable, None), (Defect::NullKey, Some("null for an empty key"))];
     defects(view, "has other bytes than were sent", &kinds)
 }
 
-/// The proof shows a defect without a remark if there is one, so that a known deviation about the others cannot hide it.
-fn defects(view: &View, what: &str, kinds: &[(Defect, &str)]) -> Found {
-    let remark = |odd: &Odd| kinds.iter().find(|(kind, _)| *kind == odd.defect).map(|(_, remark)| *remark);
-    let mut all = Vec::from_iter(view.odd.iter().filter_map(|odd| Some((remark(odd)?, odd))));
-    all.sort_by_key(|(remark, _)| !remark.is_empty());
+/// Counts the defects of these kinds. A kind can have a remark.
+fn defects(view: &View, what: &str, kinds: &[(Defect, Option<&str>)]) -> Found {
     let mut found = Found::default();
-    for (remark, odd) in all {
-        found.add(odd.at, odd.count, || {
-            (format!("offset {} of {} {what}{remark}", odd.offset, view.name(odd.partition)), vec![odd.at])
+    for odd in &view.odd {
+        let Some((_, remark)) = kinds.iter().find(|(kind, _)| *kind == odd.defect) else { continue };
+        found.own.add(odd.at, odd.count.into(), *remark, || {
+            (format!("offset {} of {} {what}", odd.offset, view.name(odd.partition)), vec![odd.at])
         });
     }
     found

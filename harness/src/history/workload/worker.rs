@@ -194,7 +194,7 @@ impl<'w> Worker<'w> {
             && self.unreachable_since.get_or_insert_with(Instant::now).elapsed()
                 > self.stage.workload.settings.patience / 2
         {
-            self.stage.stop(format!("the suite cannot reach the broker, or not read its response: {error}"));
+            self.stage.stop(format!("the suite cannot reach the broker or read its response: {error}"));
         }
     }
 

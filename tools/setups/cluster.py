@@ -1,5 +1,6 @@
 """Starts the nodes of a setup on loopback, and the program that plays their owner."""
 
+import os
 import socket
 import subprocess
 import threading
@@ -141,7 +142,8 @@ class TopicCount:
     def watch(self) -> None:
         while not self.is_over.wait(0.2):
             # A deleted partition is renamed, so that its name no longer ends with its number.
-            self.most = max(self.most, len(list(self.logs.glob("[!_]*-0"))))
+            # A glob would take a sixth of a core, because thousands of those wait for their removal.
+            self.most = max(self.most, sum(name.endswith("-0") and name[0] != "_" for name in os.listdir(self.logs)))
 
 
 class Owner:

@@ -99,18 +99,15 @@ pub fn evidence(outcome: &Outcome) -> Evidence {
     let as_sent = want_bytes.is_some() && sent.as_ref().and_then(|sent| sent.as_ref().ok()) == want_bytes.as_ref();
     evidence.at = at.is_some() && (matches!(sent, Some(Ok(_))) || want_bytes.is_some());
     if as_sent || sent.is_none() {
-        want_marks.at = at;
-    } else {
-        evidence.sent = sent.map(|sent| match sent {
-            Ok(bytes) => dump("sent", &bytes, &Marks { at, fields: Fields::of(outcome, &bytes), ..Marks::default() }),
-            Err(text) => plain("sent", text),
-        });
+        want_marks.at = at.clone();
     }
-    if let Some(request) = bytes::wrong_request(outcome) {
-        let marks = Marks { fields: Fields::of(outcome, request), ..Marks::default() };
-        evidence.sent = Some(dump("the client's request", request, &marks));
-    }
-    evidence.sent = evidence.sent.or(outcome.given.as_ref().map(|given| plain("given", &pretty(given))));
+    let marks = |bytes: &[u8], at| Marks { at, fields: Fields::of(outcome, bytes), ..Marks::default() };
+    evidence.sent = match (bytes::wrong_request(outcome), sent.filter(|_| !as_sent)) {
+        (Some(request), _) => Some(dump("the client's request", request, &marks(request, None))),
+        (None, Some(Ok(bytes))) => Some(dump("sent", &bytes, &marks(&bytes, at))),
+        (None, Some(Err(text))) => Some(plain("sent", text)),
+        (None, None) => outcome.given.as_ref().map(|given| plain("given", &pretty(given))),
+    };
     let show = |title, value: Option<&Json>, bytes: Option<Vec<u8>>, marks: &Marks| match (bytes, value) {
         (Some(bytes), _) => Some(dump(title, &bytes, marks)),
         (None, Some(Json::String(text))) => Some(plain(title, text)),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use codec::{AbsentFields, ApiVersion, MessageKind, Value, VersionRange, hex};
+use codec::{AbsentFields, MessageKind, Value, VersionRange, hex};
 use serde_json::{Value as Json, json};
 
 use super::Judge;
@@ -13,7 +13,7 @@ use crate::clients::scripted_broker::{Request, ServedRequest};
 use crate::clients::{Due, OPTIONS, has_any_version};
 use crate::rows::{Class, Frame};
 
-impl<'a> Judge<'a> {
+impl Judge<'_> {
     fn name(&self, exchange: &ServedRequest) -> Option<&str> {
         let (key, _) = exchange.api?;
         self.protocol.api_by_key(key, MessageKind::Request).map(|spec| spec.api_name())
@@ -48,10 +48,9 @@ impl<'a> Judge<'a> {
             }
         }
         self.places()?;
-        let sent = |exchange: &'a ServedRequest| Some((exchange.api?.1, exchange.decoded.as_ref().ok()?));
-        let requests: Vec<(ApiVersion, &Request)> = self.called().filter_map(sent).collect();
+        let requests = Vec::from_iter(self.called().filter_map(with_request));
         let spec = self.protocol.api(self.case.operation.api, MessageKind::Request);
-        for (exchange, request) in self.called().filter_map(with_request) {
+        for &(exchange, request) in &requests {
             for (option, field) in OPTIONS {
                 self.option(request, option, field).map_err(shown_in([exchange]))?;
             }
@@ -152,13 +151,14 @@ impl<'a> Judge<'a> {
     }
 
     /// Checks that the client sent the requested resources, in one request or several.
-    fn resources(&self, requests: &[(ApiVersion, &Request)]) -> Result<(), Box<Deviation>> {
+    fn resources(&self, requests: &[(&ServedRequest, &Request)]) -> Result<(), Box<Deviation>> {
         let (operation, facts) = (&self.case.operation, self.case.operation.api_facts);
         let spec = self.protocol.api(operation.api, MessageKind::Request);
-        let (Some(spec), Some((version, _))) = (spec, requests.first()) else { return Ok(()) };
-        let Ok(layout) = self.protocol.layout(&spec.name, *version) else { return Ok(()) };
+        let api = requests.first().and_then(|(exchange, _)| exchange.api);
+        let (Some(spec), Some((_, version))) = (spec, api) else { return Ok(()) };
+        let Ok(layout) = self.protocol.layout(&spec.name, version) else { return Ok(()) };
         // Convert through the codec so that fields omitted from the case get their defaults.
-        let asked = facts.asking(spec, *version, operation.resources());
+        let asked = facts.asking(spec, version, operation.resources());
         let asked = Value::from_json(&layout, &asked, AbsentFields::Drop).map(|value| value.to_json());
         let list = |body: &Json| -> Vec<String> {
             let resources = facts.asked(body).unwrap_or_default();
@@ -169,7 +169,7 @@ impl<'a> Judge<'a> {
         };
         let asked = list(&asked.unwrap_or_default());
         let wrong = |got: &[String], what: &str| {
-            let field = facts.asks_in(spec, *version).unwrap_or_default();
+            let field = facts.asks_in(spec, version).unwrap_or_default();
             differs(Class::WrongBytes, field, &json(&mut asked.iter()), &json(&mut got.iter()), what)
         };
         let mut sent = BTreeSet::new();

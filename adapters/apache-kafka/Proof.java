@@ -29,6 +29,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.IsolationLevel;
+import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.TopicPartitionInfo;
 import org.apache.kafka.common.serialization.StringDeserializer;
@@ -53,11 +54,16 @@ public class Proof {
         for (var socket : sockets) socket.close();
         data = Files.createTempDirectory("kafka-proof");
         Runtime.getRuntime().addShutdownHook(new Thread(Proof::cleanUp));
-        switch (arguments[0]) {
-            case "aborted-after-failover" -> abortedAfterFailover();
-            case "hangs-after-a-kill" -> hangsAfterAKill(true);
-            case "aborted-after-a-kill" -> hangsAfterAKill(false);
-            default -> throw new IllegalArgumentException("there is no proof " + arguments[0]);
+        try {
+            switch (arguments[0]) {
+                case "aborted-after-failover" -> abortedAfterFailover();
+                case "hangs-after-a-kill" -> hangsAfterAKill(true);
+                case "aborted-after-a-kill" -> hangsAfterAKill(false);
+                default -> throw new IllegalArgumentException("there is no proof " + arguments[0]);
+            }
+        } catch (KafkaException error) {
+            // Most of these have no stack trace, and Java's launcher would fail on that.
+            throw new IllegalStateException(error);
         }
     }
 
@@ -224,7 +230,8 @@ public class Proof {
     }
 
     static KafkaProducer<String, String> producer(String id) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap(), "transactional.id", id, "linger.ms", 0);
+        // This also waits for the broker to start.
+        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap(), "transactional.id", id, "linger.ms", 0, "max.block.ms", 180_000);
         var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
         producer.initTransactions();
         return producer;

@@ -454,6 +454,13 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     #[test]
+    fn records_outlive_a_slow_restart() {
+        let configs = bundled().given[0].send["Topics"][0]["Configs"].as_array().unwrap();
+        let retention = configs.iter().find(|config| config["Name"] == "retention.ms").unwrap();
+        assert!(retention["Value"].as_str().unwrap().parse::<u64>().unwrap() >= 3_600_000);
+    }
+
+    #[test]
     fn scenarios_ask_for_what_there_is() {
         let protocol = definitions::bundled();
         let of_scenarios = bundled().scenarios.iter().flat_map(|scenario| &scenario.steps);

@@ -3,6 +3,7 @@
 Arguments: the class path, `zookeeper` or `kraft`, and one or more faults.
 """
 
+import gzip
 import signal
 import socket
 import struct
@@ -10,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import zlib
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -175,12 +177,26 @@ def local_retention(broker: Connection) -> None:
     print(f"local.retention.bytes: error {number(altered, 8)}. DescribeConfigs: error {before} before, {describe()} after")
 
 
+def message_of_magic_1(offset: int, attributes: int, value: bytes) -> bytes:
+    content = struct.pack(">bbqii", 1, attributes, int(time.time() * 1000), -1, len(value)) + value
+    return struct.pack(">qiI", offset, 4 + len(content), zlib.crc32(content)) + content
+
+
+def inner_offsets(broker: Connection) -> None:
+    for second in (1, 0):
+        inner = message_of_magic_1(0, 0, b"a") + message_of_magic_1(second, 0, b"b")
+        wrapper = message_of_magic_1(0, 1, gzip.compress(inner))
+        answer = broker.ask(0, 2, f"ffff 00001388 {TOPIC} 00000001 00000000 {len(wrapper):08x} {wrapper.hex()}")
+        print(f"compressed messages with the offsets 0 and {second}: error {number(answer, 15)}")
+
+
 PROOFS: dict[str, Callable[[Connection], None]] = {
     "starved-partition": starved_partition,
     "pending-offset": pending_offset,
     "lost-offset": lost_offset,
     "encoded-user": encoded_user,
     "local-retention": local_retention,
+    "inner-offsets": inner_offsets,
 }
 
 

@@ -12,6 +12,8 @@ pub const REPLY: Duration = Duration::from_secs(5);
 
 /// How long a broker may take to accept a connection, or to answer.
 pub const ANSWER: Duration = Duration::from_secs(5);
+/// The timeout that the suite's own requests state, if their API has one.
+pub(crate) const GRANTED: Duration = Duration::from_secs(5);
 /// How long the broker must stay silent if a step expects silence.
 pub const SILENCE: Duration = Duration::from_millis(300);
 /// How long a response may contradict itself while a change of configs propagates inside the broker.

@@ -7,7 +7,7 @@ use messages::owned::*;
 use super::call::{Caller, Error, Partition, Route};
 
 /// How long a broker may work on a request before it answers, in milliseconds.
-pub(super) const TIMEOUT_MS: i32 = 5000;
+pub(super) const TIMEOUT_MS: i32 = crate::timeouts::GRANTED.as_millis() as i32;
 /// Matches every resource type, pattern type, operation and permission of an ACL.
 const ANY: i8 = 1;
 

@@ -185,6 +185,7 @@ fn meet(fault: Option<&'static Fault>, is_cluster: bool) -> anyhow::Result<(Live
 #[cfg(test)]
 mod tests {
     use codec::ErrorCode;
+    use messages::owned::create_topics_response::CreatableTopicResult;
     use messages::owned::*;
 
     use super::fault::Wrong;
@@ -233,6 +234,33 @@ mod tests {
             assert_eq!(outcome.verdict, Verdict::NotRun, "{outcome:?}");
             assert!(outcome.detail.unwrap().contains("the leader did not move"));
         }
+    }
+
+    #[test]
+    fn a_broker_may_use_up_the_timeout_for_a_scratch_topic() {
+        let is_slow = Wrong::<CreateTopicsRequest>::Asked(|asked| {
+            std::thread::sleep(std::time::Duration::from_millis(asked.timeout_ms as u64 + 200));
+        });
+        assert_eq!(on_a_cluster("records-in-order", is_slow).verdict, Verdict::Pass);
+    }
+
+    #[test]
+    fn a_probe_that_times_out_still_shows_the_policy() {
+        let demands_three = Wrong::<CreateTopicsRequest>::Instead(|model, call, asked| {
+            let topic = &asked.topics[0];
+            let refusal = CreatableTopicResult { error_code: ErrorCode::POLICY_VIOLATION, ..Default::default() };
+            if topic.replication_factor != 3 && topic.assignments.iter().all(|one| one.broker_ids.len() != 3) {
+                let topics = vec![CreatableTopicResult { name: topic.name.clone(), ..refusal }];
+                return CreateTopicsResponse { topics, ..Default::default() };
+            }
+            let mut answer = asked.answer(model, call);
+            if topic.name.ends_with("factor3") && answer.topics[0].error_code == ErrorCode::NONE {
+                answer.topics[0].error_code = ErrorCode::REQUEST_TIMED_OUT;
+            }
+            answer
+        });
+        let outcome = on_a_cluster("good-topic-beside-missing-topic", demands_three);
+        assert_eq!(outcome.verdict, Verdict::Pass, "{outcome:?}");
     }
 
     #[test]

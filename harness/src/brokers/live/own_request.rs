@@ -17,6 +17,7 @@ use crate::driver::{Answered, CallError, Caller, Error, NotSent, Outgoing, Route
 use crate::interrupt::{Urgency, interrupted};
 use crate::output::verbose;
 use crate::rows::Class;
+use crate::timeouts::GRANTED;
 use crate::wire::header::Header;
 use crate::wire::response::Breach;
 
@@ -209,7 +210,9 @@ impl LiveBroker<'_> {
 
     /// Sends a request once, and checks its response.
     pub(super) fn round_trip(&self, request: Request) -> Result<Asked, FailedRequest> {
-        let (mut node, timeout) = (self.node.borrow_mut(), timeout_for(&request.api));
+        // A slow broker that keeps to the request's own timeout must get the time to say so.
+        let granted = if [CREATE_TOPICS, PRODUCE].contains(&&*request.api) { GRANTED } else { Duration::ZERO };
+        let (mut node, timeout) = (self.node.borrow_mut(), granted + timeout_for(&request.api));
         let came = node.exchange((&request.api, request.version), &request.frame, timeout, self.urgency.get());
         let throttles = self.quirks.throttles.get();
         let asked = match came {

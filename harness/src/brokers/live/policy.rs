@@ -14,7 +14,7 @@ use super::own_request::METADATA;
 use crate::brokers::Consent;
 use crate::driver::{Error, admin, retrying};
 use crate::output::verbose;
-use crate::timeouts::VISIBLE;
+use crate::timeouts::FAILOVER;
 
 /// The errors with which a broker refuses the form of a topic.
 pub(super) const REFUSALS: [ErrorCode; 4] = [
@@ -82,8 +82,19 @@ impl LiveBroker<'_> {
         Some(policy)
     }
 
-    /// The error is the code of a refusal, if there was one.
+    /// The error is the code of a refusal, if there was one. What a probe shows holds for the whole run, so a slow
+    /// broker gets a second request.
     fn create_probe(&self, topic: &CreatableTopic) -> Result<(), Option<ErrorCode>> {
+        match self.ask_for_probe(topic) {
+            Err(None | Some(ErrorCode::REQUEST_TIMED_OUT)) => match self.ask_for_probe(topic) {
+                Err(Some(ErrorCode::TOPIC_ALREADY_EXISTS)) => Ok(()),
+                again => again,
+            },
+            first => first,
+        }
+    }
+
+    fn ask_for_probe(&self, topic: &CreatableTopic) -> Result<(), Option<ErrorCode>> {
         let mut code = None;
         let created = self.own(|broker| {
             self.at_controller(broker, |broker| admin::create_topic(broker, topic))
@@ -104,7 +115,7 @@ impl LiveBroker<'_> {
     fn replicas_of(&self, name: &str) -> Option<i16> {
         let count = self.own(|broker| {
             retrying(
-                Instant::now() + VISIBLE,
+                Instant::now() + FAILOVER,
                 |error| matches!(error, Error::Lacking(..)),
                 || {
                     let listed = admin::metadata(broker, Some(&[name]))?;

@@ -3,6 +3,7 @@
 
 mod after;
 mod blame;
+mod frames;
 mod request;
 
 use std::collections::BTreeMap;
@@ -20,14 +21,15 @@ use super::releases::later_change;
 use super::results::answers_its_request;
 use super::settings::{REPLICATION_FACTOR, limits_of};
 use super::transcript::{Facts, FailedRequest, Received, RoundTrip, Seen, Stopped, Transcript, Variables, Why};
-use super::{Case, Consent, Listener, Send, Step, negotiation, times};
+use super::{Case, Consent, Listener, Send, Step, Variant, negotiation, times};
 use crate::api::{self, Waiter};
 use crate::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
 use crate::judge::Judgement;
-use crate::rows::{At, Class, EVIDENCE_KEPT, Frame, Level, Verdict};
+use crate::rows::{At, Class, Level, Verdict};
 use crate::secrets::Secrets;
 use crate::wire::response::Breach;
 
+use frames::frames;
 pub use request::packed;
 
 /// A list of APIs above this size in bytes cannot match the advertised one, which takes a few hundred bytes.
@@ -154,7 +156,7 @@ impl Judge<'_> {
                 let what = format!("the transcript ends before step {}: the rules changed after the run", index + 1);
                 return self.judgement(Verdict::NotRun, &what);
             };
-            match self.step(index, step, &request, round_trip) {
+            match self.step_with(&self.case.variants_after(index, &taken.notes), index, step, &request, round_trip) {
                 Ok(more) => taken.extend(more),
                 Err(deviation) => {
                     return match deviation.instead {
@@ -217,9 +219,21 @@ impl Judge<'_> {
         evidence(&self.secrets.blanked(sent.to_vec()))
     }
 
-    /// Judges the result of one step.
+    /// Judges the result of one step, with all its variants.
     pub fn step(
         &self,
+        index: usize,
+        step: &Step,
+        request: &Request,
+        round_trip: &RoundTrip,
+    ) -> Result<Taken, Box<Deviation>> {
+        let variants = Vec::from_iter(self.case.variants.iter().filter(|variant| variant.step == index));
+        self.step_with(&variants, index, step, request, round_trip)
+    }
+
+    fn step_with(
+        &self,
+        variants: &[&Variant],
         index: usize,
         step: &Step,
         request: &Request,
@@ -236,7 +250,6 @@ impl Judge<'_> {
         };
         let answer = answer.as_ref().map(Result::as_ref);
         let readable = answer.and_then(Result::ok);
-        let variants = || self.case.variants.iter().filter(|variant| variant.step == index);
         let judged = self.compare(expect, request, round_trip, answer);
         let judged = judged.and_then(|()| self.has_kept(step, request, readable));
         // An ACL, policy or quota error does not excuse a violation that is always a `must`.
@@ -245,7 +258,7 @@ impl Judge<'_> {
             && is_due(expect)
             && !breaks
         {
-            let expected: Vec<&Expect> = variants().map(|variant| &variant.expect).chain([expect]).collect();
+            let expected: Vec<&Expect> = variants.iter().map(|variant| &variant.expect).chain([expect]).collect();
             // On the guest's connection an ACL error is what the case tests. A denial also has to be well-formed.
             let takes_denial = self.case.guest == Some(step.connection) || self.case.is_about_format();
             if let Some(blocker) = blocker(&request.api, answer.body(), &expected)
@@ -278,7 +291,7 @@ impl Judge<'_> {
             }
             Err(mismatch) => mismatch,
         };
-        for variant in variants() {
+        for variant in variants {
             // A broker other than Apache Kafka may behave like any Apache Kafka release.
             let its_release = self.facts.release.as_deref();
             let applies = match (&variant.releases, its_release) {
@@ -548,53 +561,6 @@ impl Judge<'_> {
             level: mismatch.must.then_some(Level::Must).or_else(|| *self.case.step_levels.get(index)?),
         }
     }
-}
-
-/// Returns the frames of a conversation in their order on the wire, redacted for a report.
-fn frames(judge: &Judge, transcript: &Transcript) -> Vec<Frame> {
-    let Judge { protocol, case, facts, secrets, .. } = *judge;
-    let frame = |connection, sent, bytes, note: &str| Frame {
-        connection,
-        sent,
-        bytes: secrets.blanked(bytes),
-        note: secrets.blanked_text(note),
-    };
-    let (mut frames, mut responses) = (Vec::new(), Vec::new());
-    if let Some(Stopped::Unprepared(_, failed)) = &transcript.stopped
-        && let Some(seen) = &failed.seen
-    {
-        let bytes = |hex: Option<&str>| hex.and_then(|hex| codec::parse_hex(hex).ok()).unwrap_or_default();
-        frames.push(frame(0, true, bytes(Some(&seen.sent)), "setup"));
-        frames.push(frame(0, false, bytes(seen.got["frame"].as_str()), &format!("setup: {}", failed.what)));
-    }
-    for (index, (step, exchange)) in case.steps.iter().zip(&transcript.steps).enumerate() {
-        let received = match &exchange.received {
-            Received::Frame(bytes) if bytes.len() > EVIDENCE_KEPT => Err(format!("{} bytes are omitted", bytes.len())),
-            Received::Frame(bytes) => judge.request(index, step).and_then(|request| match request.is_bare {
-                true => Err("a login token is omitted".to_owned()),
-                false => Ok(masked(&Answer::read(protocol, &request, bytes)?, Some(facts.port), secrets)),
-            }),
-            Received::Unreadable(_, bytes) => Ok(bytes.clone()),
-            other => Err(other.describe()),
-        };
-        let (connection, note) = (step.connection as u8, format!("step {}", index + 1));
-        frames.push(frame(connection, true, exchange.sent.clone(), &note));
-        responses.push(match received {
-            Ok(bytes) => frame(connection, false, bytes, &note),
-            Err(what) => frame(connection, false, Vec::new(), &format!("{note}: {what}")),
-        });
-        if !step.pipelined {
-            frames.append(&mut responses);
-        }
-    }
-    frames.append(&mut responses);
-    // The steps do not contain a series of malformed requests.
-    if let Some(after) = transcript.after.as_ref().filter(|after| after.fault().is_some())
-        && frames.iter().all(|frame| frame.bytes.is_empty())
-    {
-        return vec![frame(0, true, after.sent.clone(), "the last request")];
-    }
-    frames
 }
 
 /// Whether an unmet precondition may only be late: the broker is not ready, or a change that the step waited for has not

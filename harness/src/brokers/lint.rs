@@ -351,6 +351,7 @@ mod tests {
             ("/steps/0/send", json!({ "Resources": [{ "ResourceName": "$topic" }] }), "without a topic"),
             ("/steps/0/send", json!({ "Resources": [], "IncludeSynonyms": true }), "version 0"),
             ("/steps/0/expect", json!({ "Results[0].Configs[].ConfigType": 1 }), "version 2 has none"),
+            ("/variants", json!([{ "follows": true, "expect": 3, "note": "n" }]), "must be of an earlier step"),
             ("/variants", json!([{ "step": 3, "expect": 3, "note": "n" }]), "no step 3"),
             (
                 "/variants",

@@ -1140,6 +1140,23 @@ mod tests {
     }
 
     #[test]
+    fn a_variant_that_follows_another_applies_only_after_it() {
+        let verdict = |first_code: i16| {
+            let step = |code: i16| json!({ "send": {}, "expect": { "ErrorCode": code } });
+            let case = case_of(&json!({
+                "id": "some-case", "versions": "0", "level": "must", "cite": ["KIP-35"],
+                "requires": "A broker does what it should do.", "steps": [step(first_code), step(1)],
+                "variants": [
+                    { "step": 0, "expect": { "ErrorCode": 0 }, "note": "The first." },
+                    { "follows": true, "expect": { "ErrorCode": 0 }, "note": "The second." },
+                ],
+            }));
+            judge_case(&case, honest).verdict
+        };
+        assert_eq!([verdict(1), verdict(0)], [Verdict::Variant, Verdict::Fail]);
+    }
+
+    #[test]
     fn error_codes_that_the_guide_does_not_list_differ_whatever_the_level() {
         let case = |level: &str, steps: Json| {
             case_of(&json!({

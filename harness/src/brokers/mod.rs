@@ -93,9 +93,21 @@ pub struct Case {
     names_end: String,
     /// The level of each step that has its own.
     step_levels: Vec<Option<Level>>,
+    /// Whether each variant applies only after the one before it.
+    variant_follows: Vec<bool>,
 }
 
 impl Case {
+    /// The variants of a step that apply after the variants with these notes.
+    pub(crate) fn variants_after(&self, step: usize, notes: &[String]) -> Vec<&Variant> {
+        let applies = |index: usize| {
+            self.variant_follows.get(index) != Some(&true) || notes.contains(&self.variants[index - 1].note)
+        };
+        let of_step =
+            self.variants.iter().enumerate().filter(|(index, variant)| variant.step == step && applies(*index));
+        of_step.map(|(_, variant)| variant).collect()
+    }
+
     /// The kind of its input, if no correct client sends that.
     pub(crate) fn input(&self) -> Option<&'static str> {
         crate::case::input::Input::of_case(&self.head, self.consent == Consent::Hostile)
@@ -420,6 +432,8 @@ struct RawVariant {
     releases: Option<String>,
     expect: Json,
     note: String,
+    #[serde(default)]
+    follows: bool,
 }
 
 /// Loads and lints case files, given as pairs of name and contents. Returns all errors found.
@@ -455,6 +469,12 @@ fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
     };
     let (steps, step_levels) = read("steps", &raw.steps)?;
     let variant = |(index, json)| read_variant(&format!("variants[{index}]"), json, steps.len());
+    let (variants, variant_follows): (Vec<Variant>, Vec<bool>) =
+        raw.variants.iter().enumerate().map(variant).collect::<Result<_, _>>()?;
+    let has_earlier = |index: usize| index > 0 && variants[index - 1].step < variants[index].step;
+    if let Some(index) = (0..variants.len()).find(|index| variant_follows[*index] && !has_earlier(*index)) {
+        return at(format!("variants[{index}].follows"), Err("the variant before this one must be of an earlier step"));
+    }
     Ok(Case {
         head,
         unadvertised: raw.unadvertised,
@@ -472,13 +492,14 @@ fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
         cluster: raw.given.cluster,
         configs: raw.needs,
         finally: read("finally", &raw.finally)?.0,
-        variants: raw.variants.iter().enumerate().map(variant).collect::<Result<_, _>>()?,
+        variants,
         steps,
         examples: BTreeMap::new(),
         templates: BTreeMap::new(),
         is_disruptive: raw.disruptive,
         names_end: raw.given.names_end,
         step_levels,
+        variant_follows,
     })
 }
 
@@ -584,14 +605,16 @@ fn read_send(json: Json) -> anyhow::Result<Send> {
     }
 }
 
-fn read_variant(place: &str, json: &Json, steps: usize) -> Result<Variant, Wrong> {
+/// Also returns whether it applies only after the variant before it.
+fn read_variant(place: &str, json: &Json, steps: usize) -> Result<(Variant, bool), Wrong> {
     let raw: RawVariant = at(place, RawVariant::deserialize(json))?;
-    Ok(Variant {
+    let variant = Variant {
         step: raw.step.unwrap_or(steps.saturating_sub(1)),
         releases: at(format!("{place}.releases"), raw.releases.as_deref().map(Releases::parse).transpose())?,
         expect: at(format!("{place}.expect"), Expect::parse(&raw.expect))?,
         note: raw.note,
-    })
+    };
+    Ok((variant, raw.follows))
 }
 
 /// The variable for the name of the unprivileged user.

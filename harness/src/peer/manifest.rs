@@ -15,7 +15,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The file that makes a folder a peer.
 pub(super) const FILE: &str = "adapter.toml";
@@ -177,12 +177,16 @@ impl Requirement {
     pub fn is_met(&self) -> bool {
         static ASKED: Mutex<BTreeMap<(String, Vec<String>), bool>> = Mutex::new(BTreeMap::new());
         let mut asked = locked(&ASKED);
-        *asked.entry((self.tool.clone(), self.args.clone())).or_insert_with(|| {
-            let command: Vec<String> = std::iter::once(&self.tool).chain(&self.args).cloned().collect();
-            let Ok((status, text)) = run(&command, Path::new("."), TOOL_DEADLINE) else { return false };
-            let enough = self.tool != "java" || java_major(&text).is_some_and(|major| major >= 17);
-            status.success() && enough
-        })
+        *asked.entry((self.tool.clone(), self.args.clone())).or_insert_with(|| self.is_met_within(TOOL_DEADLINE))
+    }
+
+    /// A tool that runs for longer than `limit` is installed, and the machine is busy.
+    fn is_met_within(&self, limit: Duration) -> bool {
+        let command: Vec<String> = std::iter::once(&self.tool).chain(&self.args).cloned().collect();
+        let began = Instant::now();
+        let Ok((status, text)) = run(&command, Path::new("."), limit) else { return began.elapsed() >= limit };
+        let enough = self.tool != "java" || java_major(&text).is_some_and(|major| major >= 17);
+        status.success() && enough
     }
 }
 
@@ -486,6 +490,15 @@ pub fn checkout() -> Option<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_slow_tool_is_not_missing() {
+        let is_met = |tool: &str| {
+            let required = Requirement { tool: tool.to_owned(), args: vec!["60".to_owned()], hint: String::new() };
+            required.is_met_within(Duration::from_secs(2))
+        };
+        assert_eq!([is_met("sleep"), is_met("false"), is_met("no-such-tool")], [true, false, false]);
+    }
 
     #[test]
     fn java_major_reads_old_and_new_numbering() {

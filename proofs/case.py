@@ -54,6 +54,8 @@ class Case:
     transaction_version: int
     # Whether this is the longer try, which tells a client that is stuck from a slow one.
     is_long: bool = False
+    # Whether the claim is about the abort of a transaction that has timed out.
+    awaits_abort: bool = False
     # The harm to data that the trial looks for, in place of errors and stalls.
     harm: str | None = None
 

@@ -67,7 +67,10 @@ def is_stuck(row: dict) -> bool:
 
 def claim(row: dict) -> Claim:
     if is_stuck(row):
-        return stuck(row["peer"], row["case"], row.get("got"))
+        found = stuck(row["peer"], row["case"], row.get("got"))
+        # A case that commits comes to an abort only after an error.
+        awaits_abort = found.case.work == "commit" and "abort_transaction does not return" in row["detail"]
+        return replace(found, case=replace(found.case, awaits_abort=awaits_abort))
     case, finding = Case.parse(row["case"]), str(row.get("detail"))
     if kind := harm.claimed_by(finding):
         return named(kind, row["peer"], row["case"])

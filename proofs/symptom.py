@@ -71,7 +71,7 @@ class Seen:
 
     def given_up(self, case: Case) -> str | None:
         """The first error that a retry would have spared the application."""
-        may_fail, has_failed = case.duty == "abort", False
+        may_fail, has_failed = case.duty == "abort" or case.awaits_abort, False
         counts = {"poll": case.trouble == "coordinator-load-in-progress", "commit": case.api == "offset-commit" and case.duty != "rejoin"}
         for line in self.lines:
             if line == "round" and has_failed:

@@ -131,6 +131,17 @@ class Symptoms(unittest.TestCase):
         self.assertEqual(asyncio.run(watch("import time; print('waits'); time.sleep(600)")), ("no-answer", "error-hidden"))
         self.assertEqual(asyncio.run(watch("raise KeyError")), ("exit", "exit"))
 
+    def test_a_stuck_abort_shows_only_after_the_error_that_leads_to_it(self):
+        case = "client/metadata/v13/session-commit-nodes-return-elsewhere"
+
+        def is_shown(call, lines):
+            found = report.claim({"peer": "some@1", "case": case, "detail": f"stuck for 60 s: {call} does not return"})
+            return Seen(lines, is_stuck=True).symptom(found.case).shows(found.kind)
+
+        self.assertTrue(is_shown("abort_transaction", ["error send purged"]))
+        self.assertFalse(is_shown("abort_transaction", ["error send purged", "error abort_transaction timeout"]))
+        self.assertFalse(is_shown("flush", ["error send purged"]))
+
     def test_an_error_is_right_only_if_no_retry_mends_it(self):
         seen = Seen(["error assign denied"])
         self.assertEqual([seen.symptom(case).kind for case in (CLOSED, DENIED)], ["too-strict", "works"])

@@ -18,6 +18,8 @@ from symptom import Seen, Symptom
 # How long a trial waits for progress. It is above the usual timeout of 30 s, so a client that is only slow shows as such.
 LIMIT = 35
 LONG_LIMIT = 65
+# The default of most clients.
+TRANSACTION_TIMEOUT = 60
 
 
 def has_script(case: Case) -> bool:
@@ -117,7 +119,7 @@ class Trial:
 
     async def until(self, is_reached: Callable[[], bool], meanwhile: Callable[[], Awaitable[None]] | None = None) -> None:
         started = time.monotonic()
-        limit = LONG_LIMIT if self.case.is_long else LIMIT
+        limit = (LONG_LIMIT if self.case.is_long else LIMIT) + (TRANSACTION_TIMEOUT if self.case.awaits_abort else 0)
         while not is_reached():
             waited = time.monotonic() - started
             self.seen.longest_wait = max(self.seen.longest_wait, waited)

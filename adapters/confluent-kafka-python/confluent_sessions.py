@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import time
 from typing import Any
 
 import confluent_kafka
@@ -14,6 +15,8 @@ from sessions import LOGINS, MOST_RECORDS, PENDING, News, Sessions, drain, fetch
 LOCAL_CODES_END = -100
 # The library's default. It allows no longer timeout for a request or a record in a transaction.
 TRANSACTION_TIMEOUT_MS = 60_000
+# How long a flush waits although all brokers are down. The library calls that informational, and keeps trying.
+OUTAGE_SECONDS = 10
 
 
 def access(asked: dict) -> dict:
@@ -78,7 +81,7 @@ class ProducerSession:
             settings["transactional.id"] = asked["transactional_id"]
             for name in settings.keys() & {"socket.timeout.ms", "delivery.timeout.ms"}:
                 settings[name] = min(settings[name], TRANSACTION_TIMEOUT_MS)
-        # Only this callback tells of a rejected login, while the records go on waiting.
+        # Only this callback tells of a rejected login or an outage, while the records go on waiting.
         self.errors: list[KafkaError] = []
         self.producer = Producer({**settings, "error_cb": self.errors.append})
         # An element is empty until its record has succeeded or failed.
@@ -101,10 +104,14 @@ class ProducerSession:
 
     def flush(self, _: dict) -> dict:
         sent, self.sent = self.sent, []
+        began = time.monotonic()
+        heard: dict[int, KafkaError] = {}
         try:
             while self.producer.flush(0.1):
-                if rejected := [one for one in drain(self.errors) if one.code() == KafkaError._AUTHENTICATION]:
-                    return {"Sent": [outcome or failure(KafkaException(rejected[0])) for outcome in sent]}
+                heard |= {one.code(): one for one in drain(self.errors)}
+                is_outage = time.monotonic() - began > OUTAGE_SECONDS and not any(sent)
+                if alarm := heard.get(KafkaError._AUTHENTICATION) or is_outage and heard.get(KafkaError._ALL_BROKERS_DOWN):
+                    return {"Sent": [outcome or failure(KafkaException(alarm)) for outcome in sent]}
         except KafkaException as error:
             # A fatal error interrupts the call. Some reports are still in the queue, and others may never come.
             self.producer.poll(0)

@@ -20,6 +20,8 @@ const ANY_PARTITION: i32 = -1;
 
 /// How long a flush goes on after an alarm. A fatal error comes before the reports of the records that it fails.
 const AFTER_ALARM_MS: c_int = 1_000;
+/// How long a flush waits although all brokers are down. The library calls that informational, and keeps trying.
+const OUTAGE_MS: c_int = 10_000;
 
 /// What the callbacks were told. The library calls them inside a flush, in the thread of that call.
 #[derive(Default)]
@@ -31,6 +33,8 @@ struct Reports {
     is_flushing: Cell<bool>,
     /// A fatal error or a rejected login. Only the error callback tells of these, while the records go on waiting.
     alarm: Cell<Option<Failed>>,
+    /// The news that all brokers are down, if no record has had a result since.
+    outage: Cell<Option<Failed>>,
 }
 
 pub(super) struct Producer {
@@ -104,9 +108,13 @@ impl Producer {
         // SAFETY: the client is alive.
         let flush = |timeout_ms| checked(unsafe { rd::rd_kafka_flush(self.client.ptr(), timeout_ms) } as c_int);
         self.reports.is_flushing.set(true);
-        let flushed = flush(NO_TIMEOUT);
+        let mut flushed = flush(OUTAGE_MS);
+        let alarm = self.reports.alarm.take().or_else(|| self.reports.outage.take().filter(|_| flushed.is_err()));
+        if alarm.is_none() && flushed.is_err() {
+            flushed = flush(NO_TIMEOUT);
+        }
         self.reports.is_flushing.set(false);
-        match self.reports.alarm.take() {
+        match alarm.or_else(|| self.reports.alarm.take()) {
             None => flushed?,
             Some(alarm) => flush(AFTER_ALARM_MS).map_err(|_| alarm)?,
         }
@@ -146,19 +154,21 @@ unsafe extern "C" fn delivered(_: *mut rd::rd_kafka_t, message: *const rd::rd_ka
         Ok(()) => json!({ "Partition": message.partition, "Offset": message.offset }),
         Err(failure) => Failed::from(failure).0,
     };
+    reports.outage.take();
     reports.sent.borrow_mut().entry(message.opaque.addr()).and_modify(|sent| *sent = Some(result));
 }
 
-/// Interrupts the flush for an alarm. The documentation calls the other errors informational.
+/// Interrupts the flush for an alarm, and notes an outage. The documentation calls the other errors informational.
 unsafe extern "C" fn failed(client: *mut rd::rd_kafka_t, code: c_int, reason: *const c_char, reports: *mut c_void) {
-    if code == Code::RD_KAFKA_RESP_ERR__FATAL as c_int || code == Code::RD_KAFKA_RESP_ERR__AUTHENTICATION as c_int {
-        // SAFETY: the client and the text live during this call, and `Producer::new` chose the last argument.
-        unsafe {
-            let reports = &*reports.cast::<Reports>();
-            if reports.is_flushing.get() {
-                reports.alarm.set(Some(Failed::new(code, text(reason))));
-                rd::rd_kafka_yield(client);
-            }
-        }
+    // SAFETY: the text lives during this call, and `Producer::new` chose the last argument.
+    let (failure, reports) = unsafe { (Failed::new(code, text(reason)), &*reports.cast::<Reports>()) };
+    let is_alarm =
+        code == Code::RD_KAFKA_RESP_ERR__FATAL as c_int || code == Code::RD_KAFKA_RESP_ERR__AUTHENTICATION as c_int;
+    if code == Code::RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN as c_int {
+        reports.outage.set(Some(failure));
+    } else if is_alarm && reports.is_flushing.get() {
+        reports.alarm.set(Some(failure));
+        // SAFETY: the client lives during this call.
+        unsafe { rd::rd_kafka_yield(client) };
     }
 }

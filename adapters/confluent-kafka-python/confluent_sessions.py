@@ -161,12 +161,17 @@ class ConsumerSession:
             if "rebalance_timeout_ms" in asked:
                 # It may not be below the session timeout, which is 45 s by default.
                 settings["max.poll.interval.ms"] = max(asked["rebalance_timeout_ms"], asked.get("session_timeout_ms", 45_000))
-        self.consumer = Consumer(settings)
         self.news = News()
+        self.consumer = Consumer({**settings, "error_cb": self.note_outage})
         # As it was at the last poll that returned records.
         self.group_metadata: Any = None
         # The partitions of the records that polls have returned since the last commit.
         self.uncommitted: set[tuple[str, int]] = set()
+
+    def note_outage(self, error: KafkaError) -> None:
+        """Only this callback tells that all brokers are down."""
+        if error.code() == KafkaError._ALL_BROKERS_DOWN:
+            self.news.errors.append(failure(KafkaException(error)))
 
     def assign(self, asked: dict) -> None:
         self.consumer.assign([at_offset(one) for one in asked["partitions"]])

@@ -130,8 +130,8 @@ pub(crate) const RARE: &[Fault] = faults! {
             });
         "rare-dirty-read": "one fetch in 100 returns open transactions", []
             => "stress/precommitted-read", Instead(|model, call, asked| dirty(asked, now_and_then(call, 100)).answer(model, call));
-        "dirty-reads-in-spells": "for one in 8 runs of 200 requests, fetches return open transactions", []
-            => "stress/read-cycle", Instead(|model, call, asked| dirty(asked, is_picked(call.number / 200, 8)).answer(model, call));
+        "dirty-reads-in-spells": "for one in 8 runs of 10 requests, fetches return open transactions", []
+            => "stress/read-cycle", Instead(|model, call, asked| dirty(asked, is_picked(call.number / 10, 8)).answer(model, call));
     }
     EndTxnRequest {
         "rare-commit-for-an-abort": "one abort in 20 commits", []

@@ -75,8 +75,8 @@ impl Seat {
             _ => true,
         };
         self.member.id = if self.is_classic { String::new() } else { member_id(worker.choose(u64::MAX)) };
-        // A member of KIP-848 does not stop the others, and a short stay ends in the middle of a handover.
-        let stay = if self.is_classic { 4000 + worker.choose(16_000) } else { 500 << worker.choose(6) };
+        // A member of KIP-848 does not stop the others, so it can come and go often. A short stay ends during a handover.
+        let stay = if self.is_classic { 4000 + worker.choose(16_000) } else { 500 << worker.choose(5) };
         self.leaves = Instant::now() + Duration::from_millis(stay);
     }
 

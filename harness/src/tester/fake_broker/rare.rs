@@ -1,6 +1,7 @@
 //! Faults that strike one request or batch in hundreds. No case meets them, and `stress` must catch each.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use codec::ErrorCode;
@@ -26,6 +27,12 @@ fn is_picked(number: u64, among: u64) -> bool {
 
 fn now_and_then(call: &Call, among: u64) -> bool {
     is_picked(call.number, among)
+}
+
+/// Counts an abort. A run has fewer than 100, so picks at random would leave out all of them in one run of 90.
+fn is_twentieth_abort() -> bool {
+    static ABORTS: AtomicU64 = AtomicU64::new(1);
+    ABORTS.fetch_add(1, Ordering::Relaxed).is_multiple_of(20)
 }
 
 /// The same batches in every fetch.
@@ -136,7 +143,7 @@ pub(crate) const RARE: &[Fault] = faults! {
     EndTxnRequest {
         "rare-commit-for-an-abort": "one abort in 20 commits", []
             => "stress/aborted-read", Instead(|model, call, asked| {
-                EndTxnRequest { committed: asked.committed || now_and_then(call, 20), ..asked.clone() }.answer(model, call)
+                EndTxnRequest { committed: asked.committed || is_twentieth_abort(), ..asked.clone() }.answer(model, call)
             });
     }
     TxnOffsetCommitRequest {

@@ -297,7 +297,7 @@ fn nothing_is_left_of_runs_killed_in_a_rebalance() {
         String::from_utf8(run.output().unwrap().stderr).unwrap()
     });
     assert!(!leftovers(&broker).contains(&"group"), "{said}");
-    assert!(said.contains("1 group that earlier runs had left"), "{said}");
+    assert!(said.contains("removed 1 group, 1 topic that earlier runs had left"), "{said}");
     stop(broker);
 }
 

@@ -576,6 +576,29 @@ fn the_suites_own_client_writes_to_the_leader_and_only_once() {
 }
 
 #[test]
+fn the_cleanup_deletes_groups_before_their_topics_and_says_why_one_stays() {
+    let run = new_run_id();
+    let name = scratch_prefix(Some(&run), [0; 6]);
+    let replies = json!([
+        { "api": "Metadata", "value": { "Topics": [{ "Name": name }] }, "unasked": true },
+        { "api": "ListGroups", "value": { "Groups": [{ "GroupId": name }] } },
+        { "api": "DescribeAcls", "value": {} },
+        { "api": "DescribeClientQuotas", "value": {} },
+        { "api": "ListTransactions", "value": {} },
+        { "api": "DescribeUserScramCredentials", "value": {} },
+        { "api": "DeleteGroups", "value": { "Results": [{ "GroupId": name, "ErrorCode": 30 }] } },
+        { "api": "DeleteTopics", "value": { "Responses": [{ "Name": name }] } },
+    ]);
+    let broker = scripted(|script| script.replies = serde_json::from_value(replies).unwrap());
+    let target = Target { run_id: Some(run), ..Target::new(vec![broker.addresses()[&1]], "broker") };
+    let left = LiveBroker::connect(target, definitions::bundled(), interop::settings()).unwrap().clean_up();
+    assert!(left[0].contains("could not remove 1 group named"), "{left:?}");
+    assert!(left[0].contains("GROUP_AUTHORIZATION_FAILED"), "{left:?}");
+    let first = |api| broker.exchanges().iter().position(|one| one.is_of(definitions::bundled(), api)).unwrap();
+    assert!(first("DeleteGroups") < first("DeleteTopics"));
+}
+
+#[test]
 fn interop_cleans_up_on_every_node_or_says_what_is_left() {
     let run = new_run_id();
     let group = scratch_prefix(Some(&run), [0; 6]);

@@ -13,7 +13,7 @@ use show::text::counted;
 
 use super::LiveBroker;
 use super::journal::{Change, Journal, Note, Run, folder, runs};
-use super::scratch::{Kind, Listing, Scratch, summary};
+use super::scratch::{Deletion, Kind, Listing, Scratch, summary};
 use crate::brokers::Consent;
 use crate::driver::admin;
 use crate::driver::group::Member;
@@ -98,12 +98,16 @@ impl LiveBroker<'_> {
         let (elsewhere, dead): (Vec<_>, Vec<_>) =
             found.into_iter().partition(|resource| local(resource).is_none() && age(&resource.run) < LONGEST_RUN);
         let may = self.may(Consent::Writes);
-        let (removed, left) = if may { self.delete_scratch(dead) } else { (Vec::new(), dead) };
-        if !removed.is_empty() {
-            told.push(format!("removed {} that earlier runs had left", summary(&removed)));
+        let Deletion { deleted, left, why } =
+            if may { self.delete_scratch(dead) } else { Deletion { left: dead, ..Deletion::default() } };
+        if !deleted.is_empty() {
+            told.push(format!("removed {} that earlier runs had left", summary(&deleted)));
         }
         if !left.is_empty() {
-            let what = if may { "they could not be removed" } else { "--allow-writes removes them" };
+            let what = match why {
+                Some(why) => format!("they could not be removed ({why})"),
+                None => "--allow-writes removes them".to_owned(),
+            };
             told.push(format!("earlier runs left {} on this broker: {what}", summary(&left)));
         }
         if !elsewhere.is_empty() {
@@ -173,9 +177,8 @@ impl LiveBroker<'_> {
         let Listing { found: mut own, gap } =
             self.list_scratch(if self.may(Consent::Writes) { &Kind::ALL } else { &[] });
         own.retain(|resource| resource.run == *run);
-        let (_, left) = self.delete_scratch(own);
-        if !left.is_empty() {
-            told.push(format!("could not remove {} named {names}", summary(&left)));
+        if let Deletion { left, why: Some(why), .. } = self.delete_scratch(own) {
+            told.push(format!("could not remove {} named {names} ({why})", summary(&left)));
         }
         if let Some(why) = gap {
             told.push(format!("could not list the broker's resources: some named {names} may be left ({why})"));

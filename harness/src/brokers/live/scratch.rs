@@ -41,8 +41,9 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// An open transaction can hold offsets of a group, so it goes first.
-    pub const ALL: [Kind; 6] = [Kind::Transaction, Kind::Topic, Kind::Group, Kind::Acl, Kind::Quota, Kind::User];
+    /// In the order of deletion. An open transaction can hold offsets of a group, so it goes first. Groups go before topics:
+    /// just after a topic is deleted, Apache Kafka 4.4.0 may retry for half a minute to delete a share group of it, and fail.
+    pub const ALL: [Kind; 6] = [Kind::Transaction, Kind::Group, Kind::Topic, Kind::Acl, Kind::Quota, Kind::User];
 
     fn noun(self) -> &'static str {
         match self {
@@ -128,6 +129,16 @@ impl Listing {
     }
 }
 
+/// What became of the resources that the suite tried to delete.
+#[derive(Default)]
+pub(super) struct Deletion {
+    pub deleted: Vec<Scratch>,
+    /// Those that may still exist.
+    pub left: Vec<Scratch>,
+    /// Why the first of them stays. `None` if none stays.
+    pub why: Option<String>,
+}
+
 /// Returns an id for a run that starts now: the time in milliseconds, in hex.
 pub fn new_run_id() -> String {
     format!("{:x}", chrono::Utc::now().timestamp_millis())
@@ -145,7 +156,7 @@ pub(super) fn run_of(name: &str) -> Option<&str> {
     (run.len() == 11 && is_hex(run) && is_hex(rest.get(..12)?)).then_some(run)
 }
 
-/// Counts resources by kind, as in `2 topics, 1 group`.
+/// Counts resources by kind, as in `1 group, 2 topics`.
 pub(super) fn summary(resources: &[Scratch]) -> String {
     let of_kind = |kind: Kind| {
         let count = resources.iter().filter(|resource| resource.kind == kind).count();
@@ -214,32 +225,35 @@ impl LiveBroker<'_> {
         results
     }
 
-    /// Deletes resources. Returns the deleted ones, and those that may still exist.
-    pub(super) fn delete_scratch(&self, resources: Vec<Scratch>) -> (Vec<Scratch>, Vec<Scratch>) {
+    pub(super) fn delete_scratch(&self, resources: Vec<Scratch>) -> Deletion {
         let bar = crate::progress::counting(ProgressBar::new(resources.len() as u64), "resources removed");
         let deadline = Instant::now() + REBALANCE_WAIT;
-        let mut deleted = Vec::new();
-        let mut left = Vec::new();
+        let mut deletion = Deletion::default();
         for of_kind in resources.chunk_by(|one, next| one.kind == next.kind) {
             // An API that times out would do so for each of hundreds of resources.
             let mut has_timed_out = false;
             for batch in of_kind.chunks(if of_kind[0].kind == Kind::Topic { TOPICS_AT_ONCE } else { 1 }) {
                 let waits = self.waits();
-                if !has_timed_out && !self.is_gone() && self.delete(batch, deadline) {
-                    deleted.extend_from_slice(batch);
-                    bar.inc(batch.len() as u64);
-                } else {
-                    left.extend_from_slice(batch);
+                let deleted = match has_timed_out || self.is_gone() {
+                    true => Err("the broker does not answer".to_owned()),
+                    false => self.delete(batch, deadline),
+                };
+                if let Err(why) = deleted {
+                    deletion.left.extend_from_slice(batch);
+                    deletion.why.get_or_insert(why);
                     has_timed_out = has_timed_out || self.is_out_of_reach("the cleanup") || self.waits() > waits;
+                } else {
+                    deletion.deleted.extend_from_slice(batch);
+                    bar.inc(batch.len() as u64);
                 }
             }
         }
         bar.finish_and_clear();
-        (deleted, left)
+        deletion
     }
 
     /// Deletes some topics, or one other resource.
-    fn delete(&self, batch: &[Scratch], deadline: Instant) -> bool {
+    fn delete(&self, batch: &[Scratch], deadline: Instant) -> Result<(), String> {
         let Scratch { kind, name, quota, is_elsewhere, .. } = &batch[0];
         let names: Vec<String> = batch.iter().map(|one| one.name.clone()).collect();
         let delete = |broker: &mut dyn Caller| match kind {
@@ -250,7 +264,11 @@ impl LiveBroker<'_> {
             Kind::Quota => admin::delete_quota(broker, quota),
             Kind::User => admin::delete_scram_user(broker, name),
         };
-        if *is_elsewhere { delete(&mut self.driver()).is_ok() } else { self.own(delete).is_ok() }
+        if *is_elsewhere {
+            delete(&mut self.driver()).map_err(|error| error.to_string())
+        } else {
+            self.own(delete).map_err(|failed| failed.what)
+        }
     }
 
     /// Deletes the scratch topics of the cases in `work` in batches. For Apache Kafka, each deletion is an update of

@@ -342,7 +342,7 @@ impl Nodes for Counted {
 }
 
 impl Places for &mut Counted {
-    type Place = usize;
+    type Place = ();
 
     fn leaf(&mut self, _: usize, end: usize, _: u16, _: NodeKind, _: bool) -> Option<usize> {
         self.0 += 1;
@@ -352,13 +352,13 @@ impl Places for &mut Counted {
         self.0 += fields.len();
         Some(end)
     }
-    fn open(&mut self) -> Option<usize> {
+    fn open(&mut self) -> Option<()> {
         self.0 += 1;
-        Some(self.0 - 1)
+        Some(())
     }
-    fn close(&mut self, _: usize, _: usize, _: usize, _: u16) {}
-    fn leave(&mut self, place: usize, _: usize, _: u16) -> usize {
-        place
+    fn close(&mut self, _: (), _: usize, _: usize, _: u16) {}
+    fn leave(&mut self, _: (), _: usize, _: u16) -> usize {
+        0
     }
     fn done(self) {}
 }
@@ -445,9 +445,6 @@ impl<'a, P: Places> Usual<'a, P> {
             (from, usize::try_from(length).ok()?)
         };
         let end = from + length;
-        if end > self.input.len() {
-            return None;
-        }
         if end > self.ascii_until {
             self.ascii_until = look_ahead_in_array(self.input, self.ascii_until, from, end, texts)?;
         }
@@ -476,7 +473,8 @@ fn look_ahead(input: &[u8], ascii_until: usize, from: usize, end: usize) -> Opti
     is_utf8.then_some(ascii_until)
 }
 
-/// Like `look_ahead`, for an array of strings. If one is not ASCII, the next ones are validated with it.
+/// Like `look_ahead`, for an array of strings. If one is not ASCII, the next ones are validated with it. It also returns
+/// `None` if the string ends beyond the input.
 #[inline(never)]
 fn look_ahead_in_array(
     input: &[u8],

@@ -546,6 +546,21 @@ fn a_value_of_another_type_is_refused_by_the_name_of_the_type() {
 }
 
 #[test]
+fn an_element_of_another_type_is_refused_by_its_index() {
+    let lists = Layout::new(&Arc::new(MessageSpec::parse(LISTS).unwrap()), ApiVersion(1)).unwrap();
+    let (text, number) = (|| Value::String("a".into()), || Value::Integer(1));
+    for (layout, field, elements, path, wanted) in [
+        (&everything(1), "Numbers", vec![text()], "Numbers[0]", "int32"),
+        (&everything(1), "Numbers", vec![number(), text(), number()], "Numbers[1]", "int32"),
+        (&lists, "Texts", vec![text(), text(), number(), text()], "Texts[2]", "string"),
+    ] {
+        let fields = vec![(Arc::from(field), Value::Array(elements))];
+        let error = encode(layout, &Value::Struct(StructValue { fields, tags: Vec::new() })).unwrap_err();
+        assert_eq!((&*error.path, error.kind), (path, EncodeErrorKind::Type(wanted)));
+    }
+}
+
+#[test]
 fn a_length_grows_a_byte_where_the_guide_says() {
     let name = |size: usize| Value::String("x".repeat(size));
     let layout = everything(1);

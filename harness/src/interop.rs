@@ -107,7 +107,7 @@ struct Step {
     /// Whether the client must report an error.
     #[serde(default)]
     fails: bool,
-    /// How long to retry the request until the response matches.
+    /// How long to repeat the request until the response matches, or the operation while the client reports an error.
     #[serde(default)]
     within_ms: u64,
     /// Steps that run concurrently with the operation. They use a second client of the same kind.
@@ -190,6 +190,14 @@ impl Shown {
             Ok(Said::Panic(text)) => Shown::Lost(format!("the client panicked: {text}")),
             Ok(Said::Bytes(_)) => Shown::Lost("the adapter replied with bytes instead of a value".to_owned()),
             Err(what) => Shown::Lost(what),
+        }
+    }
+
+    /// Whether the client reported an error, for the operation or for one of its resources.
+    fn is_error(&self) -> bool {
+        match self {
+            Shown::Value(value) => !errors(value).is_empty(),
+            shown => matches!(shown, Shown::Failed(_)),
         }
     }
 }
@@ -381,7 +389,7 @@ impl Step {
                 };
             }
             let (shown, other) = std::thread::scope(|scope| {
-                let driven = scope.spawn(|| drive(message, &self.needs));
+                let driven = scope.spawn(|| self.driven(drive, &message));
                 let is_over = || driven.is_finished() || is_over();
                 let mut beside = self.meanwhile.iter().map(|step| step.go(stage, &is_over));
                 let other = beside.find(|came| *came != ScenarioResult::Works).unwrap_or(ScenarioResult::Works);
@@ -412,6 +420,18 @@ impl Step {
     }
 
     /// Sends the step's request. A step that waits for a state waits on every node, because a client may ask any.
+    /// Lets the client perform the operation. After an error it calls again, as an application does, but not after a crash.
+    fn driven(&self, drive: Drive, message: &Map<String, Json>) -> Shown {
+        let deadline = Instant::now() + Duration::from_millis(self.within_ms);
+        loop {
+            let shown = drive(message.clone(), &self.needs);
+            if !shown.is_error() || Instant::now() >= deadline || interrupted() {
+                return shown;
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+
     fn ask(&self, stage: &Stage, api: &str, body: &Json) -> ScenarioResult {
         let nodes = if self.within_ms > 0 { stage.cluster.serving(api, body) } else { Ok(vec![stage.meeting.broker]) };
         let answers = nodes
@@ -458,6 +478,24 @@ mod tests {
         let configs = bundled().given[0].send["Topics"][0]["Configs"].as_array().unwrap();
         let retention = configs.iter().find(|config| config["Name"] == "retention.ms").unwrap();
         assert!(retention["Value"].as_str().unwrap().parse::<u64>().unwrap() >= 3_600_000);
+    }
+
+    #[test]
+    fn an_operation_is_repeated_after_errors_until_its_time_is_over_but_not_after_a_crash() {
+        let calls = |within_ms: u64, replies: &[fn(String) -> Shown]| {
+            let step: Step = serde_json::from_value(json!({ "drive": "produce", "within_ms": within_ms })).unwrap();
+            let count = Mutex::new(0);
+            let drive = |_, _: &[String]| {
+                let mut count = count.lock().unwrap();
+                *count += 1;
+                replies.get(*count - 1).map_or(Shown::Value(json!({})), |reply| reply("no".to_owned()))
+            };
+            step.driven(&drive, &Map::new());
+            count.into_inner().unwrap()
+        };
+        assert_eq!(calls(60_000, &[Shown::Failed, Shown::Failed]), 3);
+        assert_eq!(calls(60_000, &[Shown::Failed, Shown::Lost]), 2);
+        assert_eq!(calls(0, &[Shown::Failed]), 1);
     }
 
     #[test]

@@ -366,6 +366,8 @@ fn newer_heartbeats(state: State, protocol: Protocol) -> Cell {
         .cell_after(vec![protocol.is_on()], steps)
         .then([has_offset(0, state.offset())])
         .when(is_upgrade, allows_migration)
+        // If the two classic members exceed the limit, Kafka says that it finds no group, and not that the group is full.
+        .when(is_upgrade && state == Preparing, |cell| cell.needs("group.consumer.max.size", json!({ "at_least": 3 })))
 }
 
 fn newer_describes(state: State, protocol: Protocol) -> Cell {

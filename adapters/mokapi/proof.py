@@ -16,6 +16,7 @@ program, fault = sys.argv[1:]
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
 import offsets
+import old_formats
 import topics
 from wire import Connection, crc32c, text, wait_for
 
@@ -324,6 +325,10 @@ def repeated_sync():
 
 def reported_offsets():
     offsets.show(port)
+
+
+def old_compressed():
+    old_formats.show(port)
 
 
 def topic_options():

@@ -3,7 +3,6 @@
 Arguments: the class path, `zookeeper` or `kraft`, and one or more faults.
 """
 
-import gzip
 import signal
 import socket
 import struct
@@ -11,11 +10,11 @@ import subprocess
 import sys
 import tempfile
 import time
-import zlib
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from old_formats import write_compressed
 from topics import compact
 from wire import Connection, crc32c, text, wait_for
 
@@ -177,17 +176,9 @@ def local_retention(broker: Connection) -> None:
     print(f"local.retention.bytes: error {number(altered, 8)}. DescribeConfigs: error {before} before, {describe()} after")
 
 
-def message_of_magic_1(offset: int, attributes: int, value: bytes) -> bytes:
-    content = struct.pack(">bbqii", 1, attributes, int(time.time() * 1000), -1, len(value)) + value
-    return struct.pack(">qiI", offset, 4 + len(content), zlib.crc32(content)) + content
-
-
 def inner_offsets(broker: Connection) -> None:
     for second in (1, 0):
-        inner = message_of_magic_1(0, 0, b"a") + message_of_magic_1(second, 0, b"b")
-        wrapper = message_of_magic_1(0, 1, gzip.compress(inner))
-        answer = broker.ask(0, 2, f"ffff 00001388 {TOPIC} 00000001 00000000 {len(wrapper):08x} {wrapper.hex()}")
-        print(f"compressed messages with the offsets 0 and {second}: error {number(answer, 15)}")
+        print(f"compressed messages with the offsets 0 and {second}: error {write_compressed(broker, second)}")
 
 
 PROOFS: dict[str, Callable[[Connection], None]] = {

@@ -13,6 +13,7 @@ import zlib
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
 import offsets
+import old_formats
 import topics
 from wire import Connection, crc32c, text, wait_for
 
@@ -288,6 +289,8 @@ try:
         message = f"0000000000000000 {4 + len(content):08x} {zlib.crc32(content):08x} {content.hex()}"
         answer = ask(0, 2, f"ffff 00001388 00000001 000174 00000001 00000000 {len(bytes.fromhex(message)):08x} {message}")
         print("Produce version 2:", "the connection is closed" if answer is None else answer.hex())
+    elif fault == "old-compressed":
+        old_formats.show(port)
     elif fault == "operations":
         # Ask for all topics and the cluster's authorized operations, which end the response.
         print("Metadata says of the allowed operations:", ask(3, 8, "ffffffff 00 01 00")[-4:].hex())

@@ -315,6 +315,14 @@ try:
         member = member_of_group()[9:]
         answer = ask(8, 5, f"0001 67 00000063 {member} 00000001 000174 00000001 00000000 0000000000000007 0000")
         print("OffsetCommit by a member of generation 99: error", answer[-1])
+    elif fault == "hasty-rebalance":
+        # The first member neither rejoins nor leaves, and the rebalance timeout is 6 s.
+        first, began = member_of_group(), time.monotonic()
+        second = member_of_group()
+        is_hasty = time.monotonic() < began + 5 and second[:8] > first[:8]
+        commit = ask(8, 5, f"0001 67 {first} 00000001 000174 00000001 00000000 0000000000000007 0000")
+        print("A new generation begins", "without waiting for" if is_hasty else "after the timeout of", "a member.",
+              "Its commit in the old one: error", commit[-1])
     elif fault == "reassignments":
         answer = ask(46, 0, "00001388 02 02 74 02 00000000 00 00", b"\0")
         # After the throttle time, the error code and a message. A compact list has its length plus one.

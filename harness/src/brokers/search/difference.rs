@@ -60,13 +60,14 @@ pub struct Difference {
 impl Difference {
     /// A key that identifies this difference across responses, such as `Results[].Configs[Name=retention.ms].Value`.
     /// Each pair of error codes has its own key (`ErrorCode 0 | 3`), as does each kind of missing response (`silent |
-    /// answer`).
+    /// answer`). So does each internal topic that only one response lists.
     pub fn about(&self) -> String {
         let mut pieces = self.path.split('[');
         let mut about = pieces.next().unwrap_or_default().to_owned();
         for piece in pieces {
             let (element, rest) = piece.rsplit_once(']').unwrap_or_default();
-            let is_told = DISTINCT.iter().any(|array| about.ends_with(array));
+            let is_internal_topic = element.starts_with("Name=__") && rest.is_empty();
+            let is_told = is_internal_topic || DISTINCT.iter().any(|array| about.ends_with(array));
             about += &format!("[{}]{rest}", if is_told { element } else { "" });
         }
         if about.is_empty() || about.ends_with(ERROR_CODE) {
@@ -389,6 +390,14 @@ mod tests {
     fn found(one: Json, other: Json) -> Vec<(String, Json, Json)> {
         let all = differences(&one, &other).into_iter();
         all.map(|Difference { path, values: [one, other] }| (path, one.into(), other.into())).collect()
+    }
+
+    #[test]
+    fn a_missing_internal_topic_has_a_key_of_its_own() {
+        let about = |path: &str| Difference { path: path.to_owned(), values: [None, Some(json!({}))] }.about();
+        assert_eq!(about("Topics[Name=__consumer_offsets]"), "Topics[Name=__consumer_offsets]");
+        assert_eq!(about("Topics[Name=orders]"), "Topics[]");
+        assert_eq!(about("Topics[Name=__consumer_offsets].Partitions[PartitionIndex=0]"), "Topics[].Partitions[]");
     }
 
     #[test]

@@ -12,6 +12,9 @@ use crate::driver::{Error, admin};
 use crate::history::event::{Op, Part, Place, Time};
 
 const HEARTBEAT: Duration = Duration::from_millis(300);
+/// After it has left, a member of KIP-848 stays away until the others have taken its partitions. Otherwise it would get
+/// them back at once, and nobody would have to release any.
+const ABSENCE: Duration = HEARTBEAT.saturating_mul(2);
 /// A join waits for the other members, and for the sessions of those that are gone.
 const JOIN: Duration = Duration::from_secs(20);
 /// With these, the coordinator refuses a member's request before it acts.
@@ -46,6 +49,8 @@ pub struct Seat {
     pub coordinator: Option<(Option<i32>, Time)>,
     heard: Instant,
     leaves: Instant,
+    /// It does not join before this time.
+    returns: Instant,
 }
 
 impl Seat {
@@ -62,6 +67,7 @@ impl Seat {
             coordinator: None,
             heard: Instant::now(),
             leaves: Instant::now(),
+            returns: Instant::now(),
         };
         seat.start_anew(worker);
         seat
@@ -77,7 +83,7 @@ impl Seat {
         self.member.id = if self.is_classic { String::new() } else { member_id(worker.choose(u64::MAX)) };
         // A member of KIP-848 does not stop the others, so it can come and go often. A short stay ends during a handover.
         let stay = if self.is_classic { 4000 + worker.choose(16_000) } else { 500 << worker.choose(5) };
-        self.leaves = Instant::now() + Duration::from_millis(stay);
+        self.leaves = self.returns.max(Instant::now()) + Duration::from_millis(stay);
     }
 
     fn own(&mut self, worker: &Worker, places: Option<Vec<Place>>) {
@@ -122,6 +128,7 @@ impl Seat {
             member.generation = LEAVES;
             // Otherwise its partitions have no owner for 45 seconds.
             let _ = worker.insist(REQUEST, may_pass, |caller| member.report(caller, &[]));
+            self.returns = Instant::now() + ABSENCE;
         } else if !member.id.is_empty() {
             let _ = worker.once(REQUEST, |caller| admin::remove_member(caller, &member.group, &member.id));
         }
@@ -154,6 +161,9 @@ impl Seat {
 
     /// Asks for an assignment.
     fn join(&mut self, worker: &mut Worker) {
+        if Instant::now() < self.returns {
+            return worker.back_off();
+        }
         if !self.is_classic {
             self.member.generation = JOINS;
             return self.reconcile(worker);

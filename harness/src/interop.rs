@@ -419,7 +419,6 @@ impl Step {
         }
     }
 
-    /// Sends the step's request. A step that waits for a state waits on every node, because a client may ask any.
     /// Lets the client perform the operation. After an error it calls again, as an application does, but not after a crash.
     fn driven(&self, drive: Drive, message: &Map<String, Json>) -> Shown {
         let deadline = Instant::now() + Duration::from_millis(self.within_ms);
@@ -432,6 +431,7 @@ impl Step {
         }
     }
 
+    /// Sends the step's request. A step that waits for a state waits on every node, because a client may ask any.
     fn ask(&self, stage: &Stage, api: &str, body: &Json) -> ScenarioResult {
         let nodes = if self.within_ms > 0 { stage.cluster.serving(api, body) } else { Ok(vec![stage.meeting.broker]) };
         let answers = nodes

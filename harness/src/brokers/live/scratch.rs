@@ -42,7 +42,7 @@ pub(super) enum Kind {
 
 impl Kind {
     /// In the order of deletion. An open transaction can hold offsets of a group, so it goes first. Groups go before topics:
-    /// just after a topic is deleted, Apache Kafka 4.4.0 may retry for half a minute to delete a share group of it, and fail.
+    /// Apache Kafka 4.4.0 can fail to delete a share group whose topic has just been deleted.
     pub const ALL: [Kind; 6] = [Kind::Transaction, Kind::Group, Kind::Topic, Kind::Acl, Kind::Quota, Kind::User];
 
     fn noun(self) -> &'static str {
@@ -225,6 +225,7 @@ impl LiveBroker<'_> {
         results
     }
 
+    /// Deletes resources in the given order.
     pub(super) fn delete_scratch(&self, resources: Vec<Scratch>) -> Deletion {
         let bar = crate::progress::counting(ProgressBar::new(resources.len() as u64), "resources removed");
         let deadline = Instant::now() + REBALANCE_WAIT;

@@ -49,7 +49,7 @@ pub struct Seat {
     pub coordinator: Option<(Option<i32>, Time)>,
     heard: Instant,
     leaves: Instant,
-    /// It does not join before this time.
+    /// The earliest time at which the member joins again.
     returns: Instant,
 }
 

@@ -29,7 +29,7 @@ fn now_and_then(call: &Call, among: u64) -> bool {
     is_picked(call.number, among)
 }
 
-/// Counts an abort. A run has fewer than 100, so picks at random would leave out all of them in one run of 90.
+/// Counts the aborts. A run has fewer than 100, so a random choice would sometimes pick none.
 fn is_twentieth_abort() -> bool {
     static ABORTS: AtomicU64 = AtomicU64::new(1);
     ABORTS.fetch_add(1, Ordering::Relaxed).is_multiple_of(20)

@@ -3,17 +3,18 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use kafka_conform::all_cases::Cases;
-use kafka_conform::brokers::live::{self, Settings, Target, Unreachable};
+use kafka_conform::brokers::live::{self, LiveBroker, Settings, Target, Unreachable};
 use kafka_conform::brokers::{Case, Consent};
 use kafka_conform::case::expect::{Expect, Matcher};
 use kafka_conform::peer::{Broker, Manifest, PeerVersion, manifests};
 use kafka_conform::rows::{Level, Outcome, Verdict};
+use rustix::process::{Pid, Signal, kill_process};
 
 const NAME: &str = "apache-kafka";
 
@@ -45,10 +46,21 @@ fn judge(broker: &Broker, cases: &[Case]) -> Vec<Outcome> {
 }
 
 fn try_judge(broker: &Broker, cases: &[Case], consents: &[Consent]) -> Result<Vec<Outcome>, Unreachable> {
+    live::run(target(broker), definitions::bundled(), cases, settings(consents))
+}
+
+fn target(broker: &Broker) -> Target {
     let release = broker.name().split_once('@').map(|(_, version)| version.to_owned());
-    let target = Target { release, ..Target::new(vec![broker.address()], broker.name()) };
-    let settings = Settings { seed: 1, consents: consents.iter().copied().collect(), level: Level::Must };
-    live::run(target, definitions::bundled(), cases, settings)
+    Target { release, ..Target::new(vec![broker.address()], broker.name()) }
+}
+
+fn settings(consents: &[Consent]) -> Settings {
+    Settings { seed: 1, consents: consents.iter().copied().collect(), level: Level::Must }
+}
+
+/// Gives a run its own scratch names, as `certify` does, because a broker remembers transactional ids.
+fn target_of_run(broker: &Broker, run: usize) -> Target {
+    Target { run_id: Some(format!("{run:011x}")), ..target(broker) }
 }
 
 /// The listener under test requires PLAIN. The controller's listener is unchanged.
@@ -301,6 +313,21 @@ fn nothing_is_left_of_runs_killed_in_a_rebalance() {
     stop(broker);
 }
 
+/// Returns when the run has ended, or is paused while the broker has a scratch resource of that kind.
+fn pause_while_it_has(kind: &str, run: &mut Child, broker: &Broker) {
+    while run.try_wait().unwrap().is_none() {
+        if !leftovers(broker).contains(&kind) {
+            continue;
+        }
+        // The run may have removed it since, so look again while it cannot.
+        kill_process(Pid::from_child(run), Signal::STOP).unwrap();
+        if leftovers(broker).contains(&kind) {
+            return;
+        }
+        kill_process(Pid::from_child(run), Signal::CONT).unwrap();
+    }
+}
+
 #[test]
 #[ignore = "needs Java and Maven"]
 fn nothing_is_left_of_runs_that_ended_or_were_killed() {
@@ -340,7 +367,7 @@ fn nothing_is_left_of_runs_that_ended_or_were_killed() {
     for (round, (kind, cases)) in (0..18).zip(kinds.into_iter().cycle()) {
         let mut killed = run(cases).spawn().unwrap();
         sleep(Duration::from_millis(2_311 * round % 300));
-        while !leftovers(&broker).contains(&kind) && killed.try_wait().unwrap().is_none() {}
+        pause_while_it_has(kind, &mut killed, &broker);
         killed.kill().unwrap();
         killed.wait().unwrap();
         // Let the broker finish the requests that were in flight.
@@ -441,18 +468,19 @@ fn slow_every_case_twice_on_each_release() {
             let cases = &cases;
             scope.spawn(move || {
                 let broker = start(version, "");
-                let [first, second] = [(); 2].map(|()| {
-                    let mut outcomes = judge(&broker, cases);
-                    outcomes.iter_mut().for_each(|outcome| (outcome.elapsed_ms, outcome.frames) = (0, Vec::new()));
-                    outcomes
+                let [first, second] = [1, 2].map(|run| {
+                    let target = target_of_run(&broker, run);
+                    live::run(target, definitions::bundled(), cases, settings(&Consent::ALL)).unwrap()
                 });
                 stop(broker);
-                for (one, other) in first.iter().zip(&second) {
-                    assert_eq!(one, other, "two runs differ");
-                }
-                for outcome in &first {
-                    assert!(!matches!(outcome.verdict, Verdict::Fail | Verdict::HarnessError), "{outcome:?}");
-                }
+                // The bytes of two runs differ, because their names do.
+                let is_wrong = |(one, other): &(&Outcome, &Outcome)| {
+                    (one.verdict, one.class) != (other.verdict, other.class)
+                        || matches!(one.verdict, Verdict::Fail | Verdict::HarnessError)
+                };
+                let wrong: Vec<String> =
+                    first.iter().zip(&second).filter(is_wrong).map(|pair| format!("{pair:?}")).collect();
+                assert!(wrong.is_empty(), "{}", wrong.join("\n"));
             });
         }
     });
@@ -510,26 +538,37 @@ fn opposite(matcher: &Matcher) -> Matcher {
     }
 }
 
+/// Whether the broker passes at every version at which it is judged, or `None` if there is none. A path that one version
+/// lacks is compared at another.
+fn passes_at_every_version(target: Target, case: &Case) -> Option<bool> {
+    let broker = LiveBroker::connect(target, definitions::bundled(), settings(&Consent::ALL)).unwrap();
+    let mut versions: Vec<_> = case.head.versions.iter().collect();
+    // The newest version has the most paths, so it usually settles the question.
+    versions.reverse();
+    let verdicts = versions.into_iter().map(|version| broker.judge(case, version, None).0.verdict);
+    let mut judged = verdicts.filter(|verdict| !matches!(verdict, Verdict::Unsupported | Verdict::NotRun)).peekable();
+    judged.peek()?;
+    Some(judged.all(|verdict| matches!(verdict, Verdict::Pass | Verdict::Variant)))
+}
+
 #[test]
 #[ignore = "minutes: each expectation of each case, broken"]
 fn slow_every_expectation_can_fail() {
-    let broker = start("3.9.2", "");
+    // The old release lacks new fields, and the new one lacks old versions.
+    let brokers = ["3.9.2", "4.4.0"].map(|version| start(version, ""));
     let cases = broker_cases();
-    let mut vacuous = Vec::new();
     // The cells of the tables repeat a few kinds of step thousands of times. tools/kafka-reach shows what they notice.
-    for case in cases.iter().filter(|case| case.head.file != case.head.api) {
-        for (what, case) in broken(case) {
-            // A path that one version lacks is compared at another.
-            let outcomes = judge(&broker, std::slice::from_ref(&case));
-            let judged = outcomes.iter().filter(|o| !matches!(o.verdict, Verdict::Unsupported | Verdict::NotRun));
-            let (all, passed) = judged.fold((0, 0), |(all, passed), outcome| {
-                (all + 1, passed + usize::from(matches!(outcome.verdict, Verdict::Pass | Verdict::Variant)))
-            });
-            if all > 0 && all == passed {
-                vacuous.push(format!("{} {}: {what}", case.head.api, case.head.slug));
-            }
+    let written = cases.iter().filter(|case| case.head.file != case.head.api);
+    let mut vacuous = Vec::new();
+    for (run, (what, case)) in written.flat_map(broken).enumerate() {
+        let answers = brokers.iter().filter_map(|broker| passes_at_every_version(target_of_run(broker, run), &case));
+        let mut answers = answers.peekable();
+        if answers.peek().is_some() && answers.all(|passes| passes) {
+            vacuous.push(format!("{} {}: {what}", case.head.api, case.head.slug));
         }
     }
-    stop(broker);
-    assert!(vacuous.is_empty(), "{}", vacuous.join("\n"));
+    brokers.into_iter().for_each(stop);
+    // The right answer here is an empty list, which meets any expectation about its elements.
+    let empty = ["OffsetFetch all-topics-without-a-deleted-offset: step 2 Topics[].Partitions[].CommittedOffset"];
+    assert_eq!(vacuous, empty);
 }

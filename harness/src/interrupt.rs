@@ -114,7 +114,9 @@ fn end_if_blocked() {
             idle = 0;
         }
         let now = worked();
-        idle = if now.saturating_sub(before) < WORK { idle + 1 } else { 0 };
+        // On an overloaded machine, a thread can have work and get no core. This thread is always one of the busy ones.
+        let is_working = now.saturating_sub(before) >= WORK || crate::procfs::busy_threads(std::process::id()) > 1;
+        idle = if is_working { 0 } else { idle + 1 };
         before = now;
     }
     std::process::exit(130)

@@ -11,6 +11,15 @@ pub fn size(file: &str, name: &str) -> Option<u64> {
     Some(field(file, name)?.strip_suffix(" kB")?.parse::<u64>().ok()? << 10)
 }
 
+/// Counts the threads of a process that run, wait for a core, or wait for the disk. It is 0 if there is no `/proc`.
+pub(crate) fn busy_threads(pid: u32) -> usize {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    threads
+        .filter_map(|thread| field(&format!("{pid}/task/{}/status", thread.file_name().display()), "State"))
+        .filter(|state| state.starts_with(['R', 'D']))
+        .count()
+}
+
 /// The states of a socket in `/proc/net/tcp`.
 const ESTABLISHED: &str = "01";
 const LISTEN: &str = "0A";
@@ -64,6 +73,34 @@ mod tests {
         assert_eq!(inode(line, Some(0xa3b1), LISTEN), Some("31337"));
         assert_eq!(inode(line, Some(0xa3b2), LISTEN), None);
         assert_eq!(inode(line, Some(0xa3b1), ESTABLISHED), None);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_loop_is_busy_and_a_read_from_an_empty_pipe_is_not() {
+        use std::io::{Read as _, Write as _};
+        use std::process::{Command, Stdio};
+        use std::time::{Duration, Instant};
+
+        let mut command = Command::new("sh");
+        command.args(["-c", "echo; read line; echo; while :; do :; done"]);
+        let mut shell = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut output = shell.stdout.take().unwrap();
+
+        output.read_exact(&mut [0]).unwrap();
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while busy_threads(shell.id()) > 0 && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        let while_reading = busy_threads(shell.id());
+
+        writeln!(shell.stdin.as_mut().unwrap()).unwrap();
+        output.read_exact(&mut [0]).unwrap();
+        let while_looping = busy_threads(shell.id());
+
+        shell.kill().unwrap();
+        shell.wait().unwrap();
+        assert_eq!((while_reading, while_looping), (0, 1));
     }
 
     #[cfg(target_os = "linux")]

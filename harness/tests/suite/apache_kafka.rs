@@ -42,11 +42,11 @@ fn broker_cases() -> Vec<Case> {
 }
 
 fn judge(broker: &Broker, cases: &[Case]) -> Vec<Outcome> {
-    try_judge(broker, cases, &Consent::ALL).unwrap_or_else(|error| panic!("{error}"))
+    try_judge(target(broker), cases, &Consent::ALL).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn try_judge(broker: &Broker, cases: &[Case], consents: &[Consent]) -> Result<Vec<Outcome>, Unreachable> {
-    live::run(target(broker), definitions::bundled(), cases, settings(consents))
+fn try_judge(target: Target, cases: &[Case], consents: &[Consent]) -> Result<Vec<Outcome>, Unreachable> {
+    live::run(target, definitions::bundled(), cases, settings(consents))
 }
 
 fn target(broker: &Broker) -> Target {
@@ -76,8 +76,8 @@ listener.name.plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.
 #[ignore = "needs Java and Maven"]
 fn a_listener_that_wants_sasl_is_not_judged_by_what_it_refuses() {
     let broker = start("4.4.0", SASL);
-    let error =
-        try_judge(&broker, &broker_cases(), &Consent::ALL).expect_err("it hears nobody who has not authenticated");
+    let error = try_judge(target(&broker), &broker_cases(), &Consent::ALL)
+        .expect_err("it hears nobody who has not authenticated");
     assert!(error.to_string().contains("this listener requires a login"), "{error}");
     stop(broker);
 }
@@ -207,7 +207,8 @@ fn a_broker_behind_tls_is_judged_after_each_kind_of_login() {
 #[ignore = "needs Java and Maven"]
 fn cases_that_need_no_consent_create_no_topic() {
     let broker = start("4.4.0", "");
-    let outcomes = try_judge(&broker, &broker_cases(), &[Consent::Describe]).unwrap_or_else(|error| panic!("{error}"));
+    let outcomes =
+        try_judge(target(&broker), &broker_cases(), &[Consent::Describe]).unwrap_or_else(|error| panic!("{error}"));
     assert!(outcomes.iter().filter(|outcome| outcome.verdict == Verdict::Pass).count() > 200);
     assert!(ask(&broker, ALL_TOPICS).ends_with(&[0; 4]), "the topic count is not 0");
     stop(broker);
@@ -468,10 +469,8 @@ fn slow_every_case_twice_on_each_release() {
             let cases = &cases;
             scope.spawn(move || {
                 let broker = start(version, "");
-                let [first, second] = [1, 2].map(|run| {
-                    let target = target_of_run(&broker, run);
-                    live::run(target, definitions::bundled(), cases, settings(&Consent::ALL)).unwrap()
-                });
+                let [first, second] =
+                    [1, 2].map(|run| try_judge(target_of_run(&broker, run), cases, &Consent::ALL).unwrap());
                 stop(broker);
                 // The bytes of two runs differ, because their names do.
                 let is_wrong = |(one, other): &(&Outcome, &Outcome)| {
@@ -546,9 +545,13 @@ fn passes_at_every_version(target: Target, case: &Case) -> Option<bool> {
     // The newest version has the most paths, so it usually settles the question.
     versions.reverse();
     let verdicts = versions.into_iter().map(|version| broker.judge(case, version, None).0.verdict);
-    let mut judged = verdicts.filter(|verdict| !matches!(verdict, Verdict::Unsupported | Verdict::NotRun)).peekable();
-    judged.peek()?;
-    Some(judged.all(|verdict| matches!(verdict, Verdict::Pass | Verdict::Variant)))
+    let judged = verdicts.filter(|verdict| !matches!(verdict, Verdict::Unsupported | Verdict::NotRun));
+    all_true(judged.map(|verdict| matches!(verdict, Verdict::Pass | Verdict::Variant)))
+}
+
+/// Whether all answers are true, or `None` if there is none. It stops at the first false one.
+fn all_true(mut answers: impl Iterator<Item = bool>) -> Option<bool> {
+    Some(answers.next()? && answers.all(|answer| answer))
 }
 
 #[test]
@@ -562,8 +565,7 @@ fn slow_every_expectation_can_fail() {
     let mut vacuous = Vec::new();
     for (run, (what, case)) in written.flat_map(broken).enumerate() {
         let answers = brokers.iter().filter_map(|broker| passes_at_every_version(target_of_run(broker, run), &case));
-        let mut answers = answers.peekable();
-        if answers.peek().is_some() && answers.all(|passes| passes) {
+        if all_true(answers) == Some(true) {
             vacuous.push(format!("{} {}: {what}", case.head.api, case.head.slug));
         }
     }

@@ -67,12 +67,12 @@ fn value_is_total(input: &[u8]) {
     }
 }
 
-static CLIENT_CASES: LazyLock<Vec<(ClientCase, ApiVersion)>> = LazyLock::new(|| {
-    let versions =
-        |case: &ClientCase| -> Vec<_> { case.head.versions.iter().map(|version| (case.clone(), version)).collect() };
-    // With the cases of the other roles, the fuzz target would start near its limit on memory.
+/// With the cases of the other roles, or with a copy of a case for each version, the fuzz target would pass its limit
+/// on memory.
+static CLIENT_CASES: LazyLock<Vec<(&ClientCase, ApiVersion)>> = LazyLock::new(|| {
     let cases = Cases::usual(definitions::bundled(), &["client/**".to_owned()], &[]).expect("a test lints the cases");
-    cases.clients.iter().flat_map(versions).collect()
+    let cases: &[ClientCase] = cases.clients.leak();
+    cases.iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version))).collect()
 });
 
 /// Returns the numbered script without its delays. Script 0 is a correct broker that supports every API. The others

@@ -17,6 +17,7 @@ mod malformed;
 mod node;
 mod obstacle;
 mod on_demand;
+mod overtaking;
 mod own_request;
 mod owner_configs;
 mod patience;
@@ -441,6 +442,9 @@ impl<'p> LiveBroker<'p> {
             && self.avoid_malformed_versions(&step.api)
         {
             (transcript, judgement) = self.converse(case, version);
+        }
+        if let Some(slower) = overtaking::with_long_pause(case, &transcript, &judgement) {
+            (transcript, judgement) = self.converse(&slower, version);
         }
         if judgement.class == Some(Class::Memory) {
             self.health.memory.watch();

@@ -284,6 +284,21 @@ fn throttling_is_no_fault_of_the_broker() {
 }
 
 #[test]
+fn a_join_that_another_connection_overtakes_is_no_fault_of_the_broker() {
+    let rows = [
+        "certify broker BROKER --allow-writes --case broker/heartbeat/v4/second-member-joins",
+        "certify broker BROKER --allow-writes --case broker/heartbeat/v4/others-are-told-of-a-silent-member",
+        "certify broker BROKER --allow-writes --case broker/join-group/v3/protocol-that-all-members-have",
+        "certify broker BROKER --allow-writes --case broker/leave-group/v2/others-are-told",
+        "certify broker BROKER --allow-writes --case broker/leave-group/v3/others-are-told-from-version-3",
+        "certify broker BROKER --allow-writes --case broker/sync-group/v3/each-member-has-its-own",
+    ];
+    cross(&rows.map(|line| (line, "JoinGroup")), Trouble::LateRequest, Often::Always, |_, ended| {
+        (ended.code, ended.left) == (0, 0) && !ended.output.contains("flaky")
+    });
+}
+
+#[test]
 fn an_expired_login_is_no_fault_of_the_broker() {
     cross(&external(), Trouble::ExpiredLogin, Often::Once, |_, ended| {
         let names_cause = ended.output.contains("login as conform failed") && !ended.output.contains("restart");

@@ -28,6 +28,8 @@ pub enum Trouble {
     /// Each compressed batch gets UNSUPPORTED_FOR_MESSAGE_FORMAT.
     NoCompression,
     Throttling,
+    /// On each connection, the first request of the API is late, as behind a proxy that still connects.
+    LateRequest,
     /// All sessions end, and the broker refuses the password from then on.
     ExpiredLogin,
     /// Every connection ends from then on.
@@ -131,6 +133,7 @@ impl Relay {
     /// Notes the correlation ids of the troubled API in `of_api`.
     fn carry_requests(&self, client: &TcpStream, broker: &TcpStream, of_api: &Mutex<Versions>) -> Option<()> {
         let is_older = !self.has_struck();
+        let mut is_late = self.trouble == Trouble::LateRequest;
         loop {
             let mut frame = read_frame(client)?;
             match self.trouble {
@@ -144,6 +147,9 @@ impl Relay {
             if is_of_api && (self.trouble != Trouble::NoCompression || spoil_compressed(&mut frame)) {
                 let version = ApiVersion(i16::from_be_bytes(*frame[6..].first_chunk()?));
                 of_api.lock().unwrap().insert(frame.get(8..12)?.to_vec(), version);
+            }
+            if is_of_api && std::mem::take(&mut is_late) {
+                std::thread::sleep(Duration::from_millis(400));
             }
             write_frame(broker, frame)?;
         }

@@ -116,7 +116,7 @@ impl Reply {
     }
 
     /// The approximate size of its longest response, or 0 if it is of ordinary size.
-    pub(super) fn longest(&self) -> usize {
+    pub(crate) fn longest(&self) -> usize {
         if self.has_long_string() { changes::LONG } else { self.sizes.iter().copied().max().unwrap_or(0) }
     }
 

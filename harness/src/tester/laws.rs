@@ -75,13 +75,17 @@ static CLIENT_CASES: LazyLock<Vec<(&ClientCase, ApiVersion)>> = LazyLock::new(||
     cases.iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version))).collect()
 });
 
-/// Returns the numbered script without its delays. Script 0 is a correct broker that supports every API. The others
-/// come from the client cases.
+/// An input can ask for a response dozens of times, and the property holds several copies of each.
+const LONGEST_REPLY: usize = 100_000;
+
+/// Returns the numbered script without its delays and its longest replies. Script 0 is a correct broker that supports
+/// every API. The others come from the client cases.
 fn script(protocol: &Protocol, number: usize) -> Script {
     let mut script = match CLIENT_CASES.get(number.wrapping_sub(1) % CLIENT_CASES.len().max(1)) {
         Some((case, version)) if number > 0 => case.script(protocol, *version),
         _ => Script::of_all(protocol),
     };
+    script.replies.retain(|reply| reply.longest() <= LONGEST_REPLY);
     for reply in &mut script.replies {
         (reply.delay_ms, reply.split) = (0, None);
     }

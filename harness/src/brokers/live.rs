@@ -31,6 +31,7 @@ mod retry;
 mod scratch;
 mod settings;
 mod sound_version;
+mod static_join;
 mod tunnel;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};

@@ -450,6 +450,18 @@ fn broker_is_judged_and_stopped() {
     stop(broker);
 }
 
+#[test]
+#[ignore = "needs Java and Maven"]
+fn a_static_member_can_wait_for_its_assignment() {
+    // The first join then gets no tasks, so the step repeats it.
+    let broker = start("4.4.0", "group.streams.initial.rebalance.delay.ms=1000");
+    let mut cases = broker_cases();
+    cases.retain(|case| case.head.slug == "fences-replaced-streams-member");
+    let outcomes = judge(&broker, &cases);
+    stop(broker);
+    assert!(!outcomes.is_empty() && outcomes.iter().all(|outcome| outcome.verdict == Verdict::Pass), "{outcomes:#?}");
+}
+
 /// Returns the case with a different expected error code in its first step.
 fn reversed(case: &Case) -> Case {
     let mut case = case.clone();

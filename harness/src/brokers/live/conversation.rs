@@ -408,6 +408,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             match patience.after(pending, began.elapsed()) {
                 Wait::For(time) => {
                     awaited = (pending != Pending::Agreement).then(|| (change, began.elapsed()));
+                    self.broker.release_instance_of(&requests[0]);
                     pause(time);
                 }
                 Wait::Over if was_full_wait && may_lag && self.let_node_catch_up() => {

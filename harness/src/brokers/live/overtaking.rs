@@ -1,7 +1,7 @@
 //! Cases in which a new member must join before the next request, which uses another connection.
 //!
 //! The protocol gives no order between connections, and the broker holds the response to the join, so only a pause can
-//! order the two. A short pause is usually enough, but a busy broker or a proxy that still connects may need longer.
+//! order the two. A short pause is usually enough, but a busy broker or a slow proxy may need longer.
 
 use super::own_request::JOIN_GROUP;
 use crate::brokers::Case;

@@ -28,7 +28,7 @@ pub enum Trouble {
     /// Each compressed batch gets UNSUPPORTED_FOR_MESSAGE_FORMAT.
     NoCompression,
     Throttling,
-    /// On each connection, the first request of the API is late, as behind a proxy that still connects.
+    /// On each connection, the first request of the API is late, as behind a proxy that has to connect first.
     LateRequest,
     /// All sessions end, and the broker refuses the password from then on.
     ExpiredLogin,

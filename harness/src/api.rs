@@ -50,6 +50,10 @@ pub struct ApiFacts {
     #[serde(default)]
     broker_write_if: Vec<Form>,
     #[serde(default)]
+    changes: Vec<Path>,
+    #[serde(default)]
+    disruptive_if: Vec<Form>,
+    #[serde(default)]
     unanswered_if: Vec<Form>,
     #[serde(default)]
     lists_others_if: Vec<Form>,
@@ -364,6 +368,18 @@ impl ApiFacts {
         } else {
             self.access
         }
+    }
+
+    /// Whether a request of a case could harm other users on a faulty broker. `body` still has its variables, which stand
+    /// for scratch names. It is `None` for raw or malformed bytes.
+    pub(crate) fn is_disruptive(&self, body: Option<&Json>) -> bool {
+        if self.access == Access::BrokerWrite && self.read_if.is_empty() {
+            return true;
+        }
+        let Some(body) = body else { return !self.changes.is_empty() };
+        let is_foreign = |name: Datum| name.json().as_str().is_some_and(|name| !name.starts_with('$'));
+        self.changes.iter().flat_map(|path| path.find(body)).any(is_foreign)
+            || self.disruptive_if.iter().any(|form| form.fits(body))
     }
 
     /// Whether the access depends on the body of the request.

@@ -9,6 +9,17 @@ use super::{Case, Consent, Send, Step, Token, Wrongly};
 use crate::api;
 use crate::driver::consent::{of_bytes, of_request};
 
+impl Case {
+    /// Whether the case could cost other people's records or disturb their clients, also on a faulty broker.
+    pub(crate) fn may_harm_others(&self) -> bool {
+        let is_disruptive = |step: &Step| {
+            let body = if let Send::Value(body) = &step.send { Some(body) } else { None };
+            api::named(&step.api).is_none_or(|facts| facts.is_disruptive(body))
+        };
+        self.is_disruptive || self.steps.iter().chain(&self.finally).any(is_disruptive)
+    }
+}
+
 /// The consents that a step needs across all versions of the case.
 pub(super) fn of_step(protocol: &Protocol, case: &Case, step: &Step) -> BTreeSet<Consent> {
     let Some(request) = protocol.api(&step.api, MessageKind::Request) else { return BTreeSet::new() };
@@ -46,4 +57,48 @@ pub(super) fn of_step(protocol: &Protocol, case: &Case, step: &Step) -> BTreeSet
         needed.insert(Consent::Hostile);
     }
     needed
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::all_cases::Cases;
+    use crate::api;
+
+    #[test]
+    fn a_case_that_reaches_beyond_its_scratch_resources_may_harm_others() {
+        for (api, slug, expected) in [
+            ("IncrementalAlterConfigs", "broker-set-and-delete", true),
+            ("IncrementalAlterConfigs", "levels-cleanup-policy-beside-other-changes", true),
+            ("IncrementalAlterConfigs", "broker-validate-only-changes-nothing", true),
+            ("DescribeConfigs", "cluster-wide-broker-default-source", true),
+            ("AlterConfigs", "resource-type-99", true),
+            ("AlterConfigs", "body-missing", true),
+            ("CreateTopics", "topic-named-dot", true),
+            ("DeleteTopics", "malformed-requests", true),
+            ("StopReplica", "harmless-request", true),
+            ("IncrementalAlterConfigs", "logger-level-set-and-described", false),
+            ("AlterConfigs", "alter-then-describe", false),
+            ("DeleteTopics", "topic-by-its-id", false),
+            ("DescribeAcls", "lists-acls-by-match", false),
+            ("Produce", "malformed-requests", false),
+        ] {
+            let case = Cases::shared().brokers.iter().find(|case| case.head.api == api && case.head.slug == slug);
+            assert_eq!(case.expect(slug).may_harm_others(), expected, "{api} {slug}");
+        }
+    }
+
+    #[test]
+    fn a_null_that_means_everything_is_disruptive() {
+        let by_match = json!({ "ResourceNameFilter": "$topic", "PatternTypeFilter": 2, "PrincipalFilter": null });
+        for (name, body) in [
+            ("ElectLeaders", json!({ "TopicPartitions": null })),
+            ("AlterClientQuotas", json!({ "Entries": [{ "Entity": [{ "EntityName": null }] }] })),
+            ("DeleteAcls", json!({ "Filters": [{ "ResourceNameFilter": null }] })),
+            ("DeleteAcls", json!({ "Filters": [by_match] })),
+        ] {
+            assert!(api::named(name).unwrap().is_disruptive(Some(&body)), "{body}");
+        }
+    }
 }

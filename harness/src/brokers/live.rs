@@ -20,6 +20,7 @@ mod on_demand;
 mod overtaking;
 mod own_request;
 mod owner_configs;
+mod owner_records;
 mod patience;
 mod placement;
 mod policy;
@@ -119,6 +120,11 @@ impl Target {
             control: Some(broker.control()),
             ..Target::new(vec![broker.address()], peer.name())
         }
+    }
+
+    /// Whether the suite started the broker, so that it has nobody's data.
+    fn is_started(&self) -> bool {
+        self.run_id.is_none() && self.control.is_some()
     }
 
     /// The start of the scratch names of one case. `case` distinguishes the cases of a run.
@@ -235,7 +241,7 @@ impl<'p> LiveBroker<'p> {
                 node: Node::new(vec![address], target.access.security.clone(), settings.consents.clone()).into(),
                 shares_connection: Cell::new(false),
                 wants_tls: Cell::new(false),
-                may_disrupt: Cell::new(false),
+                may_disrupt: Cell::new(target.is_started()),
             };
             match broker.read_api_versions() {
                 Ok(()) => return Ok(broker),

@@ -87,7 +87,7 @@ pub struct Case {
     pub examples: BTreeMap<String, Json>,
     /// Each string of the case that contains a `$`, parsed.
     templates: BTreeMap<String, Template>,
-    /// Whether it could delete other people's records, or disturb their clients.
+    /// Whether it declares that it harms other users even on a correct broker. See also [`Case::may_harm_others`].
     pub(crate) is_disruptive: bool,
     /// How the names `$group` and `$transaction` end.
     names_end: String,

@@ -67,36 +67,3 @@ pub(crate) fn files<'t>(select: impl Fn(&str) -> bool) -> Vec<(&'t str, &'t str)
     let file = |(api, cases)| (api, &*format!(r#"{{"api":"{api}","cases":{}}}"#, Json::Array(cases)).leak());
     by_api.into_iter().map(file).collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use crate::all_cases::Cases;
-    use crate::brokers::{Case, Send};
-    use serde_json::Value as Json;
-
-    /// The elements of a list, in each request of a case.
-    fn sent<'c>(case: &'c Case, list: &'c str) -> impl Iterator<Item = &'c Json> {
-        let bodies =
-            case.steps.iter().filter_map(|step| if let Send::Value(body) = &step.send { Some(body) } else { None });
-        bodies.filter_map(move |body| body[list].as_array()).flatten()
-    }
-
-    #[test]
-    fn only_a_disruptive_cell_changes_what_other_clients_notice() {
-        let is_cell = |case: &&Case| case.head.file == case.head.api;
-        let mut changed = 0;
-        for case in Cases::shared().brokers.iter().filter(is_cell).filter(|case| !case.is_disruptive) {
-            for resource in sent(case, "Resources").filter(|resource| resource["ResourceType"] == 4) {
-                for config in resource["Configs"].as_array().into_iter().flatten() {
-                    assert_eq!(config["Name"], "log.index.interval.bytes", "{}", case.head.slug);
-                    changed += 1;
-                }
-            }
-            for acl in sent(case, "Creations") {
-                let name = acl["ResourceName"].as_str().unwrap();
-                assert!(name.is_empty() || name.starts_with('$'), "{}: {name}", case.head.slug);
-            }
-        }
-        assert!(changed > 0);
-    }
-}

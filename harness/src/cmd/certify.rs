@@ -90,11 +90,11 @@ struct BrokerArgs {
     /// Allow the suite to create, use and delete scratch topics and groups
     #[arg(long)]
     allow_writes: bool,
-    /// Allow the suite to alter and restore the broker's own configs
+    /// Allow the suite to alter and restore log levels, and to create scratch users, group configs and metrics configs
     #[arg(long)]
     allow_broker_writes: bool,
-    /// Also allow changes that can delete other people's records or disturb their clients, such as the cluster's default
-    /// retention. Only for a broker that nobody relies on
+    /// Also allow requests that can delete other people's records or disturb their clients, such as any change of a node's
+    /// configs. The suite leaves them out while other topics hold records. Only for a broker that nobody relies on
     #[arg(long, requires_all = ["allow_writes", "allow_broker_writes"])]
     allow_any_writes: bool,
     /// Allow the suite to send malformed requests, and versions that the broker does not advertise
@@ -387,7 +387,7 @@ fn broker(args: BrokerArgs) -> CommandResult {
         output::tell(session.about());
         session.certify_broker_with(target.clone(), reached, given, leeway)
     })?;
-    let mut lacking = lacking(&results, &cases, &consents);
+    let mut lacking = lacking(&results, &cases, &consents, terms.claim.is_some() && !args.allow_any_writes);
     match terms.claim.as_ref().and_then(Claim::load) {
         Some(load) if args.allow_writes => load::add(&mut results, load, &target, &folder)?,
         Some(_) if lacking.is_empty() => lacking.extend(Consent::Writes.option()),
@@ -396,19 +396,20 @@ fn broker(args: BrokerArgs) -> CommandResult {
     end(&folder, results, &cases, &args.select, &args.files, &terms, &lacking)
 }
 
-/// The consents that the skipped cases lack, the mildest first. The suite never suggests disruptive cases.
-fn lacking(results: &Results, cases: &Cases, consents: &BTreeSet<Consent>) -> Vec<&'static str> {
+/// The consents that the skipped cases lack, the mildest first. The suite suggests disruptive cases only if a profile needs them.
+fn lacking(results: &Results, cases: &Cases, consents: &BTreeSet<Consent>, with_disruptive: bool) -> Vec<&'static str> {
     let skipped = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::NotRun);
     let skipped: BTreeSet<&str> = skipped.map(|outcome| &*outcome.case).collect();
     let is_skipped = |case: &&Case| case.head.versions.iter().any(|version| skipped.contains(&*case.head.id(version)));
-    let options: BTreeSet<&str> = cases
-        .brokers
-        .iter()
-        .filter(|case| !case.is_disruptive)
-        .filter(is_skipped)
-        .flat_map(|case| case.lacking(consents))
-        .collect();
-    Consent::ALL.iter().filter_map(|consent| consent.option()).filter(|option| options.contains(option)).collect()
+    let (disruptive, harmless): (Vec<&Case>, Vec<&Case>) =
+        cases.brokers.iter().filter(is_skipped).partition(|case| case.may_harm_others());
+    let mut needed: BTreeSet<Consent> = harmless.into_iter().flat_map(Case::needs).collect();
+    let needs_any_writes = with_disruptive && !disruptive.is_empty();
+    if needs_any_writes {
+        needed.extend([Consent::Writes, Consent::BrokerWrites]);
+    }
+    let options = needed.difference(consents).filter_map(|consent| consent.option());
+    options.chain(needs_any_writes.then_some(crate::brokers::ANY_WRITES)).collect()
 }
 
 /// What the run has to show, and the deviations that do not fail it.

@@ -153,7 +153,7 @@ pub fn run(args: Args) -> CommandResult {
         let run_id = new_run_id();
         sides.iter_mut().for_each(|side| side.target.run_id = Some(run_id.clone()));
         // Sequences do not compare names, and each broker needs a cleanup journal of its own.
-        while args.sequences.is_some() && sides[1].target.run_id == sides[0].target.run_id {
+        if args.sequences.is_some() {
             sides[1].target.run_id = Some(new_run_id());
         }
     }

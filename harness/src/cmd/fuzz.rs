@@ -61,7 +61,8 @@ struct BrokerArgs {
     /// depends on it
     #[arg(long)]
     allow_hostile: bool,
-    /// Allow requests to create, change and delete anything on a broker that the suite did not start
+    /// Allow requests to create, change and delete anything on a broker that the suite did not start. The suite refuses
+    /// that while a topic holds records
     #[arg(long)]
     allow_any_writes: bool,
     /// The process id of a broker that the suite did not start, to monitor its memory use
@@ -111,6 +112,11 @@ fn run_broker(args: BrokerArgs) -> CommandResult {
     let settings = Settings { seed: args.seed.into(), consents, level: Level::Must };
     let lease = Lease::open(side.target.clone(), settings, &tell)?;
     let broker = lease.broker();
+    if args.allow_any_writes
+        && let Err(why) = broker.check_no_owner_records()
+    {
+        return Err(anyhow::anyhow!("--allow-any-writes could delete other people's records, and {why}").into());
+    }
     let mut fuzzer = Fuzzer::new(broker);
     let mut faulty_apis = BTreeSet::new();
 

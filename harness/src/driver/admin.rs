@@ -110,9 +110,20 @@ pub fn delete_topics(caller: &mut dyn Caller, names: &[String]) -> Result<(), Er
 
 /// Returns the offset after the last record of a partition.
 pub fn end_offset(caller: &mut dyn Caller, partition: &Partition) -> Result<i64, Error> {
+    const LATEST: i64 = -1;
+    offset_at(caller, partition, LATEST)
+}
+
+/// Returns the offset of the first record that a partition still has.
+pub fn start_offset(caller: &mut dyn Caller, partition: &Partition) -> Result<i64, Error> {
+    const EARLIEST: i64 = -2;
+    offset_at(caller, partition, EARLIEST)
+}
+
+fn offset_at(caller: &mut dyn Caller, partition: &Partition, timestamp: i64) -> Result<i64, Error> {
     use list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-    let latest = ListOffsetsPartition { partition_index: partition.index, timestamp: -1, ..Default::default() };
-    let topics = vec![ListOffsetsTopic { name: partition.topic.clone(), partitions: vec![latest] }];
+    let query = ListOffsetsPartition { partition_index: partition.index, timestamp, ..Default::default() };
+    let topics = vec![ListOffsetsTopic { name: partition.topic.clone(), partitions: vec![query] }];
     let listed =
         caller.call(partition.leader(), &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() })?;
     let result = only::<ListOffsetsRequest, _>(listed.topics.into_iter().flat_map(|topic| topic.partitions))?;

@@ -163,7 +163,7 @@ impl<'s> Schedule<'s> {
                 let running = locked(&running).take();
                 let Started { mut broker, target, cases } = running.map_or_else(|| start(behind.take()), Ok)?;
                 let turn = Turn { cases, most, may_start: &may_start, at_work: &at_work };
-                let live = self.connect(&target, self.session.plan.seed).inspect(|live| live.may_disrupt.set(true));
+                let live = self.connect(&target, self.session.plan.seed);
                 let judged = live.map(|live| self.run_serial(&live, &mut next, turn));
                 behind = broker.take_orphan();
                 broker.stop();
@@ -215,7 +215,7 @@ impl<'s> Schedule<'s> {
         let serial = locked(&self.serial);
         let runs = |check: &&Check| {
             let case = check.case;
-            let is_allowed = case.needs().is_subset(&self.consents) && (leeway.may_disrupt || !case.is_disruptive);
+            let is_allowed = case.needs().is_subset(&self.consents) && (leeway.may_disrupt || !case.may_harm_others());
             is_allowed && broker.advertised(&case.head.api).contains(check.version) != case.unadvertised
         };
         let cases = || serial.iter().filter(runs).map(|check| check.case);

@@ -51,7 +51,7 @@ fn try_judge(target: Target, cases: &[Case], consents: &[Consent]) -> Result<Vec
 
 fn target(broker: &Broker) -> Target {
     let release = broker.name().split_once('@').map(|(_, version)| version.to_owned());
-    Target { release, ..Target::new(vec![broker.address()], broker.name()) }
+    Target { release, control: Some(broker.control()), ..Target::new(vec![broker.address()], broker.name()) }
 }
 
 fn settings(consents: &[Consent]) -> Settings {
@@ -337,7 +337,7 @@ fn nothing_is_left_of_runs_that_ended_or_were_killed() {
     let run = |cases: &str| {
         let mut run = Command::new(crate::binary());
         run.args(["certify", "broker", &broker.address().to_string(), "--case", &format!("broker/{cases}")]);
-        run.args(["--allow-writes", "--allow-broker-writes", "--jobs", "4"]);
+        run.args(["--allow-writes", "--allow-broker-writes", "--allow-any-writes", "--jobs", "4"]);
         run.arg("--out").arg(folder.path().join("report")).env("XDG_STATE_HOME", folder.path());
         run.stdout(Stdio::null()).stderr(Stdio::piped());
         run

@@ -391,7 +391,7 @@ fn what_a_case_forgets_to_ask_for_is_not_sent() {
     let cases = [
         (case("CreateTopics", "create-with-configs-then-describe"), "--allow-writes"),
         (case("Metadata", "missing-topic"), "--allow-writes"),
-        (case("IncrementalAlterConfigs", "broker-read-only-config"), "--allow-broker-writes"),
+        (case("IncrementalAlterConfigs", "logger-unknown"), "--allow-broker-writes"),
         (case("DescribeConfigs", "body-cut-by-one-byte"), "--allow-hostile"),
     ];
     for (case, option) in cases {
@@ -457,6 +457,7 @@ fn certify(stranger: &Stranger, folder: &Path, case: &str, options: &[&str]) -> 
     command
 }
 
+const ANY_WRITES: [&str; 3] = ["--allow-writes", "--allow-broker-writes", "--allow-any-writes"];
 const ANY: &str = "broker/api-versions/v0/answered";
 
 /// Runs one harmless case and returns the output.
@@ -466,9 +467,9 @@ fn said(stranger: &Stranger, folder: &Path, options: &[&str]) -> String {
 }
 
 /// Runs a case until the broker was changed to `value`, and kills the run there.
-fn kill_at(stranger: &Stranger, folder: &Path, case: &str, option: &str, value: &'static str) {
+fn kill_at(stranger: &Stranger, folder: &Path, case: &str, options: &[&str], value: &'static str) {
     *stranger.silent_at.lock().unwrap() = Some(value);
-    let mut run = certify(stranger, folder, case, &[option]).stderr(Stdio::null()).spawn().unwrap();
+    let mut run = certify(stranger, folder, case, options).stderr(Stdio::null()).spawn().unwrap();
     let deadline = Instant::now() + Duration::from_secs(60);
     let is_changed = || {
         let state = stranger.state();
@@ -488,8 +489,8 @@ fn the_next_run_puts_right_what_a_killed_one_left() {
     let folder = tempfile::tempdir().unwrap();
     let stranger = Stranger::start(plain());
     let case = |slug: &str| format!("broker/alter-configs/v2/{slug}");
-    kill_at(&stranger, folder.path(), &case("broker-alter-then-describe"), "--allow-broker-writes", "1000001");
-    kill_at(&stranger, folder.path(), &case("alter-then-describe"), "--allow-writes", "1000");
+    kill_at(&stranger, folder.path(), &case("broker-alter-then-describe"), &ANY_WRITES, "1000001");
+    kill_at(&stranger, folder.path(), &case("alter-then-describe"), &["--allow-writes"], "1000");
     assert_eq!(stranger.state().topics.len(), 2);
 
     let left = stranger.state().clone();
@@ -511,7 +512,7 @@ fn a_restore_that_fails_is_reported_and_repeated_by_the_next_run() {
         let folder = tempfile::tempdir().unwrap();
         let stranger = Stranger::start(state);
         // The broker accepts the bad value.
-        let (case, consent) = ("broker/alter-configs/v2/broker-bad-value", ["--allow-broker-writes"]);
+        let (case, consent) = ("broker/alter-configs/v2/broker-bad-value", ANY_WRITES);
         let first = certify(&stranger, folder.path(), case, &consent).output().unwrap();
         let command = format!("--entity-type brokers --entity-name 1 --delete-config {UNSET}");
         assert!(String::from_utf8_lossy(&first.stderr).contains(&command), "{first:?}");
@@ -520,7 +521,7 @@ fn a_restore_that_fails_is_reported_and_repeated_by_the_next_run() {
         (state.times_out, state.has_policy) = (false, false);
         assert_ne!(*state, plain());
         drop(state);
-        said(&stranger, folder.path(), &consent);
+        said(&stranger, folder.path(), &["--allow-broker-writes"]);
         assert_eq!(*stranger.state(), plain());
     }
 }
@@ -550,7 +551,7 @@ fn set_config(stranger: &Stranger, resource: (i8, &str), mut case: Json, options
 #[test]
 fn a_config_that_the_broker_is_still_applying_is_not_taken_for_the_owners() {
     let stranger = Stranger::start(State { torn_reads: 3, ..plain() });
-    let verdict = set_config(&stranger, (4, NODE), json!({ "consent": "broker-writes" }), &["--allow-broker-writes"]);
+    let verdict = set_config(&stranger, (4, NODE), json!({ "consent": "broker-writes" }), &ANY_WRITES);
     assert_eq!((verdict, &*stranger.state()), (Verdict::Pass, &plain()));
 }
 
@@ -565,7 +566,7 @@ fn the_config_of_a_scratch_group_is_deleted() {
 fn a_disruptive_case_needs_its_own_option() {
     let stranger = Stranger::start(plain());
     let run = |last| {
-        let case = json!({ "consent": "broker-writes", "disruptive": true });
+        let case = json!({ "consent": "broker-writes" });
         set_config(&stranger, (4, NODE), case, &["--allow-writes", "--allow-broker-writes", last])
     };
     assert_eq!(["--allow-hostile", "--allow-any-writes"].map(run), [Verdict::NotRun, Verdict::Pass]);
@@ -579,6 +580,33 @@ fn a_disruptive_case_needs_its_own_option() {
 }
 
 #[test]
+fn a_config_that_the_owner_has_set_under_a_synonym_is_not_overridden() {
+    for (synonym, slug) in [
+        ("log.retention.hours", "log-retention-ms"),
+        ("log.retention.minutes", "log-retention-ms"),
+        ("log.roll.hours", "log-roll-ms"),
+        ("log.flush.scheduler.interval.ms", "log-flush-interval-ms"),
+    ] {
+        let config = json!({ "Name": synonym, "Value": "-1", "ConfigSource": 4, "ReadOnly": true });
+        let fixed = [(32, json!({ "Results": [{ "Configs": [config] }] }))].into();
+        let stranger = Stranger::start(State { fixed, ..plain() });
+        let folder = tempfile::tempdir().unwrap();
+        let case = format!("broker/incremental-alter-configs/v1/keys-node-{slug}");
+        certify(&stranger, folder.path(), &case, &ANY_WRITES).output().unwrap();
+        let rows = std::fs::read_to_string(folder.path().join("report/results.jsonl")).unwrap();
+        assert!(rows.contains(&format!("could override {synonym}, which the owner has set")), "{rows}");
+    }
+}
+
+#[test]
+fn nothing_disruptive_is_sent_if_the_owners_records_cannot_be_counted() {
+    let node = json!({ "NodeId": NODE, "Host": "127.0.0.1", "Port": 9092 });
+    let metadata = json!({ "Brokers": [node], "Topics": [{ "Name": "orders", "ErrorCode": 29 }] });
+    let stranger = Stranger::start(State { fixed: [(3, metadata)].into(), ..plain() });
+    assert_eq!(set_config(&stranger, (4, NODE), json!({ "consent": "broker-writes" }), &ANY_WRITES), Verdict::NotRun);
+}
+
+#[test]
 fn what_the_owner_sets_during_a_run_stays() {
     for (name, case) in
         [(UNSET, "incremental-alter-configs/v1/broker-set-and-delete"), ("other", "alter-configs/v2/broker-*")]
@@ -586,7 +614,7 @@ fn what_the_owner_sets_during_a_run_stays() {
         let folder = tempfile::tempdir().unwrap();
         let set = BTreeMap::from([(name.to_owned(), OWNED.to_owned())]);
         let stranger = Stranger::start(State { meanwhile: set.clone(), ..plain() });
-        certify(&stranger, folder.path(), &format!("broker/{case}"), &["--allow-broker-writes"]).output().unwrap();
+        certify(&stranger, folder.path(), &format!("broker/{case}"), &ANY_WRITES).output().unwrap();
         assert_eq!(*stranger.state(), State { configs: [((4, NODE.to_owned()), set)].into(), ..plain() });
     }
 }
@@ -674,7 +702,7 @@ fn no_config_of_the_owner_is_ever_missing() {
     let stranger = Stranger::start(state.clone());
     // These replace all configs of the broker or of all brokers, or set the owner's key.
     let cases = "broker/{alter-configs/v2/{broker-*,whole-*,cluster-*},incremental-alter-configs/v1/broker-*}";
-    certify(&stranger, folder.path(), cases, &["--allow-broker-writes"]).output().unwrap();
+    certify(&stranger, folder.path(), cases, &ANY_WRITES).output().unwrap();
     assert_eq!(*stranger.state(), state);
     let rows = std::fs::read_to_string(folder.path().join("report/results.jsonl")).unwrap();
     assert!(rows.contains("the case could remove log.cleaner.threads, which the owner has set"), "{rows}");

@@ -5,7 +5,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::fs;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use rustix::process::geteuid;
 use serde_json::json;
@@ -13,7 +13,7 @@ use show::text::counted;
 
 use super::LiveBroker;
 use super::journal::{Change, Journal, Note, Run, folder, runs};
-use super::scratch::{Deletion, Kind, Listing, Scratch, summary};
+use super::scratch::{Deletion, Kind, Listing, Scratch, age, summary};
 use crate::brokers::Consent;
 use crate::driver::admin;
 use crate::driver::group::Member;
@@ -38,12 +38,6 @@ pub(super) struct Traces {
     pub used_topics: RefCell<Option<Vec<String>>>,
     /// When the last case with a transaction ended.
     pub last_transaction: Cell<Option<Instant>>,
-}
-
-/// How long ago a run began.
-fn age(run: &str) -> Duration {
-    let began = Duration::from_millis(u64::from_str_radix(run, 16).unwrap_or(u64::MAX));
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().saturating_sub(began)
 }
 
 impl LiveBroker<'_> {

@@ -61,7 +61,7 @@ impl CaseRun<'_, '_> {
         if let Some(lack) = self.lack_of_cluster() {
             return Some(lack);
         }
-        if case.is_disruptive && !broker.may_disrupt.get() {
+        if case.may_harm_others() && !broker.may_disrupt.get() {
             return Some((Verdict::NotRun, format!("requires {ANY_WRITES}")));
         }
         if let Some(option) = case.lacking(&broker.settings.consents).first() {
@@ -69,6 +69,16 @@ impl CaseRun<'_, '_> {
         }
         let no_login = || case.tokens().find_map(|token| broker.login_for(token).err());
         let no_guest = || case.guest.and_then(|_| broker.way_for_guest().err());
-        broker.way_for(case).err().or_else(no_login).or_else(no_guest)
+        if let Some(lack) = broker.way_for(case).err().or_else(no_login).or_else(no_guest) {
+            return Some(lack);
+        }
+        if case.may_harm_others()
+            && !broker.is_gone()
+            && broker.given_up().is_none()
+            && let Err(why) = broker.check_no_owner_records()
+        {
+            return Some((Verdict::NotRun, format!("the case could delete other people's records, and {why}")));
+        }
+        None
     }
 }

@@ -50,6 +50,18 @@ fn named(resource: &Json) -> impl Iterator<Item = (&str, &Json)> {
     configs.filter_map(|config| Some((config["Name"].as_str()?, config)))
 }
 
+/// Whether a value of `config` takes the place of one that is set under another name. Apache Kafka does not describe such
+/// a synonym while `config` itself is unset.
+fn overrides(config: &str, other: &str) -> bool {
+    const FALLBACKS: [(&str, &str); 3] = [
+        ("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
+        ("log.message.timestamp.before.max.ms", "log.message.timestamp.difference.max.ms"),
+        ("log.message.timestamp.after.max.ms", "log.message.timestamp.difference.max.ms"),
+    ];
+    let unit = config.strip_suffix(".ms").and_then(|stem| other.strip_prefix(stem));
+    matches!(unit, Some(".seconds" | ".minutes" | ".hours")) || FALLBACKS.contains(&(config, other))
+}
+
 /// Whether a condition holds now and for this long.
 fn lasts(time: Duration, holds: impl Fn() -> bool) -> bool {
     let deadline = Instant::now() + time;
@@ -130,7 +142,8 @@ impl LiveBroker<'_> {
                         |change: &Change| change.name == name && change.may_have_written(config.value.as_deref());
                     let is_named = named(resource).any(|(named, _)| named == name);
                     let is_set = config.is_own || !config.is_default && !config.is_read_only;
-                    let harm = match (replaces && config.is_own, is_named && is_set) {
+                    let is_synonym = !config.is_default && named(resource).any(|(named, _)| overrides(named, &name));
+                    let harm = match (replaces && config.is_own, is_named && is_set || is_synonym) {
                         _ if ours.iter().any(is_ours) => continue,
                         (true, _) => "remove",
                         (_, true) => "override",

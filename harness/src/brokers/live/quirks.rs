@@ -12,6 +12,8 @@ use crate::brokers::transcript::FailedRequest;
 pub(super) struct Quirks {
     /// The cached failure to create the group member that cases share.
     pub no_member: OnceCell<FailedRequest>,
+    /// Why disruptive requests could cost the owner's records, once the suite has found that.
+    pub owner_records: OnceCell<String>,
     /// Why the first attempt to move a leader failed, if it did.
     pub immovable: OnceCell<Option<String>>,
     /// How many partitions a topic gets that the broker creates on demand: 0 if it creates none.

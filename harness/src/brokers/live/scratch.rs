@@ -3,7 +3,7 @@
 //! The name of each contains the id of its run. Transactional ids stay: the protocol cannot delete them, and
 //! the broker expires them.
 
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use codec::ErrorCode;
 use indicatif::ProgressBar;
@@ -139,9 +139,20 @@ pub(super) struct Deletion {
     pub why: Option<String>,
 }
 
-/// Returns an id for a run that starts now: the time in milliseconds, in hex.
+/// The length of the time in a run id. The ids of releases before 0.4.0 end there.
+const TIME_DIGITS: usize = 11;
+const RANDOM_DIGITS: usize = 8;
+
+/// Returns an id for a run that starts now: the time in milliseconds and a random number, in hex.
 pub fn new_run_id() -> String {
-    format!("{:x}", chrono::Utc::now().timestamp_millis())
+    let random = getrandom::u32().unwrap_or_else(|_| std::process::id());
+    format!("{:0TIME_DIGITS$x}{random:0RANDOM_DIGITS$x}", chrono::Utc::now().timestamp_millis())
+}
+
+/// How long ago a run began.
+pub(super) fn age(run: &str) -> Duration {
+    let began = run.get(..TIME_DIGITS).and_then(|time| u64::from_str_radix(time, 16).ok()).unwrap_or(u64::MAX);
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().saturating_sub(Duration::from_millis(began))
 }
 
 /// Returns the prefix for the names of scratch resources. `case` distinguishes the cases of one run.
@@ -153,7 +164,8 @@ pub fn scratch_prefix(run: Option<&str>, case: [u8; 6]) -> String {
 pub(super) fn run_of(name: &str) -> Option<&str> {
     let (run, rest) = name.strip_prefix("conform-")?.split_once('-')?;
     let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    (run.len() == 11 && is_hex(run) && is_hex(rest.get(..12)?)).then_some(run)
+    let has_length = [TIME_DIGITS, TIME_DIGITS + RANDOM_DIGITS].contains(&run.len());
+    (has_length && is_hex(run) && is_hex(rest.get(..12)?)).then_some(run)
 }
 
 /// Counts resources by kind, as in `1 group, 2 topics`.
@@ -319,6 +331,13 @@ impl LiveBroker<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn runs_that_start_together_have_their_own_ids() {
+        let ids = std::collections::BTreeSet::from_iter((0..20).map(|_| new_run_id()));
+        assert_eq!(ids.len(), 20);
+        assert_eq!(age("180000000000123abcd").as_secs() / 86_400, age("18000000000").as_secs() / 86_400);
+    }
 
     #[test]
     fn only_scratch_names_belong_to_a_run() {

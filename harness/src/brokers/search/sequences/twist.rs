@@ -110,6 +110,9 @@ fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
         Json::Array(elements) => *elements.first_mut()? = value,
         fields => fields[key] = value,
     }
+    if api::named(plain.api)?.is_disruptive(Some(&body)) {
+        return None;
+    }
     let oddity = format!("{} varying {name}", plain.oddity).trim_start().to_owned();
     // With acks 1, consumers see the records only after the followers have them. Asking for a topic may create it.
     // The end of a share session releases its records later.

@@ -1,0 +1,47 @@
+//! Keeps disruptive requests away from an external broker that holds other people's records.
+
+use std::time::Instant;
+
+use super::LiveBroker;
+use crate::driver::{Error, Partition, admin, retrying};
+use crate::timeouts::VISIBLE;
+
+impl LiveBroker<'_> {
+    /// Checks that only scratch topics and internal topics hold records. The error says what to do.
+    ///
+    /// The owner may write at any time, so a success holds only for this moment. A refusal holds for the whole run.
+    pub(crate) fn check_no_owner_records(&self) -> Result<(), String> {
+        if !self.is_external() {
+            return Ok(());
+        }
+        if let Some(why) = self.quirks.owner_records.get() {
+            return Err(why.clone());
+        }
+        let why = match retrying(Instant::now() + VISIBLE, Error::is_transient, || self.owner_topic_with_records()) {
+            Ok(None) => return Ok(()),
+            Ok(Some(topic)) => format!("the topic {topic} has some: use a broker without records"),
+            Err(error) => format!("the suite cannot tell whether there are any: {error}"),
+        };
+        Err(self.quirks.owner_records.get_or_init(|| why).clone())
+    }
+
+    fn owner_topic_with_records(&self) -> Result<Option<String>, Error> {
+        let driver = &mut self.driver();
+        for topic in admin::metadata(driver, None)?.topics {
+            let name = topic.name.unwrap_or_default();
+            if topic.is_internal || self.target.run_of(&name).is_some() {
+                continue;
+            }
+            topic.error_code.ok().map_err(|code| Error::Refused(super::METADATA, code))?;
+            for index in topic.partitions.iter().map(|partition| partition.partition_index) {
+                let partition = Partition { topic: name.clone(), topic_id: topic.topic_id, index };
+                let start = admin::start_offset(driver, &partition)?;
+                // A broker that knows no offsets may still have records.
+                if start < 0 || start != admin::end_offset(driver, &partition)? {
+                    return Ok(Some(name));
+                }
+            }
+        }
+        Ok(None)
+    }
+}

@@ -65,6 +65,12 @@ pub struct ApiFacts {
     /// Error codes after which a request may be sent again, beside those of a leader or coordinator that is not ready.
     #[serde(default)]
     pub retriable: Vec<i64>,
+    /// Whether a client discards the values beside a fatal error.
+    #[serde(default)]
+    pub(crate) values_need_success: bool,
+    /// Error codes that a broker gives until an earlier change has taken effect.
+    #[serde(default)]
+    pub(crate) earlier_errors: Vec<i64>,
     /// The request fields that a broker config bounds.
     #[serde(default)]
     pub limits: Vec<Limit>,
@@ -380,6 +386,11 @@ impl ApiFacts {
         let is_foreign = |name: Datum| name.json().as_str().is_some_and(|name| !name.starts_with('$'));
         self.changes.iter().flat_map(|path| path.find(body)).any(is_foreign)
             || self.disruptive_if.iter().any(|form| form.fits(body))
+    }
+
+    /// Whether clients send the request again after this error.
+    pub(crate) fn is_retriable(&self, code: i64) -> bool {
+        i16::try_from(code).is_ok_and(|code| codec::ErrorCode(code).is_retriable()) || self.retriable.contains(&code)
     }
 
     /// Whether the access depends on the body of the request.

@@ -34,6 +34,7 @@ pub mod secrets;
 mod server;
 pub mod session;
 mod socket;
+mod starvation;
 mod stress;
 pub mod tester;
 mod timeouts;

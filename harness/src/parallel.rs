@@ -14,8 +14,12 @@ pub fn cores() -> usize {
 
 /// Whether a core would be idle without this thread. False where the system does not tell.
 pub fn has_idle_core() -> bool {
-    let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    runnable(&load).is_some_and(|threads| threads <= cores())
+    runnable_threads().is_some_and(|threads| threads <= cores())
+}
+
+/// How many threads of the machine can run at this moment, this one included.
+pub(crate) fn runnable_threads() -> Option<usize> {
+    runnable(&std::fs::read_to_string("/proc/loadavg").ok()?)
 }
 
 /// Reads from a line of `/proc/loadavg` how many threads can run at this moment.

@@ -5,6 +5,8 @@ pub(crate) mod attempts;
 mod basis;
 mod blocked_by;
 mod cause;
+mod circumstances;
+mod rate;
 mod reason;
 mod repeats;
 mod results;
@@ -14,6 +16,8 @@ pub use self::aspect::{About, Aspect};
 pub use self::attempts::with_retries;
 pub use self::basis::Basis;
 pub(crate) use self::cause::WrongField;
+pub(crate) use self::circumstances::Circumstances;
+pub(crate) use self::rate::Rate;
 pub use self::reason::Reason;
 pub(crate) use self::repeats::{Named, Repeats};
 pub use self::results::Results;
@@ -263,7 +267,7 @@ pub enum Verdict {
     Known,
     /// A known deviation did not occur.
     UnexpectedPass,
-    /// A retry had a different result. `Outcome::first` holds the first judgement.
+    /// A fault showed in one attempt, and did not recur. `Outcome::first` holds its judgement.
     Flaky,
     /// The library supports the feature, but our adapter does not expose it. The library is not judged.
     AdapterGap,
@@ -417,7 +421,7 @@ pub struct Outcome {
     /// The operations that prove an anomaly of `stress`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub story: Option<Box<Story>>,
-    /// The first judgement, if a retry had a different result.
+    /// The judgement of a fault that did not recur.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first: Option<Box<First>>,
     /// For `not-run`: the error code with which the broker's environment blocked the request, such as 29 for a missing

@@ -12,16 +12,19 @@ import org.apache.kafka.common.serialization.*;
 
 /**
  * The owner of a broker. With `quota` it limits all clients to 1 KiB/s. With `traffic` it keeps configs, old records, a group
- * and transactions in use. When standard input ends, it prints a `harm:` line for each thing that somebody else changed.
+ * and transactions in use. `records` is the same without dynamic configs, so the broker's file has to keep the old records.
+ * When standard input ends, it prints a `harm:` line for each thing that somebody else changed.
  */
 public class Owner {
     static final ConfigResource NODE = new ConfigResource(ConfigResource.Type.BROKER, "1");
     static final ConfigResource CLUSTER = new ConfigResource(ConfigResource.Type.BROKER, "");
     /** The first keeps the old records. The suite has cases about the other two keys. */
-    static final Map<ConfigResource, Map<String, String>> CONFIGS = Map.of(
+    static final Map<ConfigResource, Map<String, String>> CONFIGS = new HashMap<>(Map.of(
         NODE, Map.of("log.retention.ms", "-1", "log.flush.interval.ms", "123456"),
-        CLUSTER, Map.of("log.cleaner.delete.retention.ms", "7654321", "message.max.bytes", "5000000"));
+        CLUSTER, Map.of("log.cleaner.delete.retention.ms", "7654321", "message.max.bytes", "5000000")));
     static final TopicPartition ARCHIVE = new TopicPartition("archive", 0);
+    /** This topic keeps its records by a config of its own. */
+    static final TopicPartition LEDGER = new TopicPartition("ledger", 0);
     static final Set<String> HARM = new ConcurrentSkipListSet<>();
     static final AtomicBoolean OVER = new AtomicBoolean();
     static final AtomicLong COMMITTED = new AtomicLong();
@@ -35,8 +38,12 @@ public class Owner {
             if (arguments[1].equals("quota")) {
                 limitClients(admin);
             } else {
+                if (arguments[1].equals("records")) {
+                    CONFIGS.clear();
+                }
                 prepare(admin, address);
-                tasks.add(threads.submit(() -> watch(admin)));
+                Set<String> configs = allConfigs(admin);
+                tasks.add(threads.submit(() -> watch(admin, configs)));
                 tasks.add(threads.submit(() -> write(address)));
                 tasks.add(threads.submit(() -> read(address)));
             }
@@ -77,10 +84,12 @@ public class Owner {
         while (!changed(admin).isEmpty()) {
             Thread.sleep(20);
         }
-        admin.createTopics(List.of(new NewTopic(ARCHIVE.topic(), 1, (short) 1), new NewTopic("orders", 1, (short) 1))).all().get();
+        NewTopic ledger = new NewTopic(LEDGER.topic(), 1, (short) 1).configs(Map.of("retention.ms", "-1"));
+        admin.createTopics(List.of(ledger, new NewTopic(ARCHIVE.topic(), 1, (short) 1), new NewTopic("orders", 1, (short) 1))).all().get();
         long monthAgo = System.currentTimeMillis() - Duration.ofDays(30).toMillis();
         try (var producer = new KafkaProducer<>(Map.of("bootstrap.servers", address), new StringSerializer(), new StringSerializer())) {
             producer.send(new ProducerRecord<>(ARCHIVE.topic(), 0, monthAgo, "key", "old")).get();
+            producer.send(new ProducerRecord<>(LEDGER.topic(), 0, monthAgo - Duration.ofDays(1000).toMillis(), "key", "old")).get();
         }
     }
 
@@ -96,14 +105,28 @@ public class Owner {
         return changed;
     }
 
-    static Void watch(Admin admin) throws Exception {
-        while (!OVER.get()) {
-            HARM.addAll(changed(admin));
-            Thread.sleep(10);
-        }
-        long start = admin.listOffsets(Map.of(ARCHIVE, OffsetSpec.earliest())).all().get().get(ARCHIVE).offset();
-        if (start != 0) {
-            HARM.add("the old records are gone");
+    /** Each config of the node and of the owner's topics, with its value. */
+    static Set<String> allConfigs(Admin admin) throws Exception {
+        List<ConfigResource> resources = List.of(NODE,
+            new ConfigResource(ConfigResource.Type.TOPIC, ARCHIVE.topic()), new ConfigResource(ConfigResource.Type.TOPIC, LEDGER.topic()));
+        Set<String> all = new HashSet<>();
+        admin.describeConfigs(resources).all().get().forEach((resource, config) ->
+            config.entries().forEach(entry -> all.add(entry.name() + "=" + entry.value() + " of " + resource.name())));
+        return all;
+    }
+
+    static Void watch(Admin admin, Set<String> configs) throws Exception {
+        do {
+            Thread.sleep(100);
+            Set<String> now = allConfigs(admin);
+            configs.stream().filter(config -> !now.contains(config)).forEach(config -> HARM.add(config + " was changed"));
+        } while (!OVER.get());
+        for (TopicPartition partition : List.of(ARCHIVE, LEDGER)) {
+            for (var end : Map.of(OffsetSpec.earliest(), 0L, OffsetSpec.latest(), 1L).entrySet()) {
+                if (admin.listOffsets(Map.of(partition, end.getKey())).all().get().get(partition).offset() != end.getValue()) {
+                    HARM.add("the old records of " + partition.topic() + " are gone");
+                }
+            }
         }
         return null;
     }

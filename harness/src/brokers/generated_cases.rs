@@ -20,6 +20,14 @@ impl super::Case {
     }
 }
 
+/// The check about the format of an API's responses, at the version that is nearest to this one.
+pub(crate) fn format_check(api: &str, version: ApiVersion) -> Option<(&'static super::Case, ApiVersion)> {
+    let cases = super::load_linted(&files(|name| name == kebab(api)), definitions::bundled()).ok()?.leak();
+    let of_format = cases.iter().filter(|case| case.is_about_format());
+    let checks = of_format.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
+    checks.min_by_key(|(_, other)| other.0.abs_diff(version.0))
+}
+
 /// Generates case files like those in `vectors/broker/`, as pairs of name and contents. `select` filters APIs by the
 /// name used in case ids.
 pub fn files(select: impl Fn(&str) -> bool) -> Vec<(&'static str, &'static str)> {

@@ -3,6 +3,7 @@
 
 mod after;
 mod blame;
+mod earlier;
 mod frames;
 mod request;
 
@@ -16,7 +17,7 @@ use super::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each
 use super::environment::blocker;
 use super::evidence::{VARYING_FIELDS, evidence, masked};
 use super::message::{Answer, Request};
-use super::mismatch::{ERROR_CODE, Mismatch, WrongValue, has_error};
+use super::mismatch::{ERROR_CODE, Mismatch, WrongValue, has_error, has_usable_values};
 use super::releases::later_change;
 use super::results::answers_its_request;
 use super::settings::{REPLICATION_FACTOR, limits_of};
@@ -29,6 +30,7 @@ use crate::rows::{At, Class, Level, Verdict};
 use crate::secrets::Secrets;
 use crate::wire::response::Breach;
 
+use earlier::Unexpected;
 use frames::frames;
 pub use request::packed;
 
@@ -134,6 +136,11 @@ impl Judge<'_> {
                 got: Some(got.clone()),
                 ..self.judgement(Verdict::Fail, &detail)
             },
+            (Why::Error(None), _, Some(Seen { sent, got, .. })) => Judgement {
+                sent: Some(sent.clone()),
+                got: Some(got.clone()),
+                ..self.judgement(Verdict::NotRun, &detail)
+            },
             (why, ..) => {
                 let blocked_by = if let Why::Error(code) = why { code } else { None };
                 // No definition requires a broker to support a particular config.
@@ -160,6 +167,9 @@ impl Judge<'_> {
                 Ok(more) => taken.extend(more),
                 Err(deviation) => {
                     return match deviation.instead {
+                        Some(Verdict::NotRun) if deviation.path.is_some() && !deviation.again => {
+                            Judgement { verdict: Verdict::NotRun, class: None, ..self.deviation(*deviation) }
+                        }
                         Some(verdict) => {
                             Judgement { blocked_by: deviation.blocked_by, ..self.judgement(verdict, &deviation.detail) }
                         }
@@ -428,6 +438,9 @@ impl Judge<'_> {
                 wrong.push(WrongValue { path, matcher, found });
             }
         }
+        if wrong.is_empty() && !values.is_empty() && !values.keys().any(|path| path.contains("Error")) {
+            return has_usable_values(&request.api, answer);
+        }
         let lacking = wrong.iter().all(|wrong| self.lacks_config(&wrong.path, answer));
         if wrong.is_empty() { Ok(()) } else { Err(Mismatch { lacking, ..Mismatch::of_values(wrong) }) }
     }
@@ -531,10 +544,18 @@ impl Judge<'_> {
             1 => String::new(),
             _ => format!("step {} ({} version {}): ", index + 1, request.api, request.version),
         };
-        let moot = (step.needs || mismatch.lacking) && mismatch.well_formed && !mismatch.must;
+        let (may_be_early, lacks_records) = match answer {
+            Some(answer) if step.within_ms > 0 && !mismatch.values.is_empty() => {
+                let unexpected = Unexpected { judge: self, index, request, answer, values: &mismatch.values };
+                (unexpected.may_be_early(), unexpected.lacks_records())
+            }
+            _ => (mismatch.well_formed, false),
+        };
+        // No missing feature and no slow cleaner explains a lost record.
+        let moot = (step.needs || mismatch.lacking) && mismatch.well_formed && !mismatch.must && !lacks_records;
         let is_late = moot && is_late(step, request, answer, &mismatch);
         let why = match (moot, is_late) {
-            (_, true) => " (a precondition of the case, which a slow broker may meet later)",
+            (_, true) if may_be_early => " (a precondition of the case, which a slow broker may meet later)",
             (true, _) => " (a precondition of the case)",
             _ => "",
         };
@@ -555,7 +576,7 @@ impl Judge<'_> {
             sent: self.evidence(&request.frame),
             want: if want.is_empty() { expect.to_json() } else { Json::Object(want) },
             got,
-            again: mismatch.well_formed,
+            again: may_be_early,
             instead,
             blocked_by: mismatch.blocked_by,
             level: mismatch.must.then_some(Level::Must).or_else(|| *self.case.step_levels.get(index)?),
@@ -643,7 +664,7 @@ pub struct Deviation {
     sent: String,
     want: Json,
     got: Json,
-    /// Whether a retry may help: the response was well-formed, and its values may change.
+    /// Whether a retry may help: the response was well-formed, and a correct broker may give it for a while.
     pub again: bool,
     /// The verdict to use instead of failing, if a precondition was not met or the environment blocked the request.
     instead: Option<Verdict>,

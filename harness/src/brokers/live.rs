@@ -450,9 +450,6 @@ impl<'p> LiveBroker<'p> {
         {
             (transcript, judgement) = self.converse(case, version);
         }
-        if let Some(slower) = overtaking::with_long_pause(case, &transcript, &judgement) {
-            (transcript, judgement) = self.converse(&slower, version);
-        }
         if judgement.class == Some(Class::Memory) {
             self.health.memory.watch();
             // A heap may grow on its own or with the number of connections, so only reproducible growth counts.

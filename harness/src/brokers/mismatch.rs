@@ -105,3 +105,16 @@ pub(super) fn has_error(api: &str, answer: &Answer, code: i16) -> Result<(), Mis
     let found = Found::at(&path, body);
     Err(Mismatch::of_values(vec![WrongValue { path, matcher: Matcher::Is(code.into()), found }]))
 }
+
+/// Checks that no fatal error makes a client discard the values that a step has found.
+pub(super) fn has_usable_values(api: &str, answer: &Answer) -> Result<(), Mismatch> {
+    let Some(facts) = api::named(api).filter(|facts| facts.values_need_success) else { return Ok(()) };
+    let is_fatal = |code: i64| code != 0 && !facts.is_retriable(code) && !facts.earlier_errors.contains(&code);
+    let body = answer.body();
+    let Some(path) = facts.error_codes.iter().find(|path| path.find(body).filter_map(Datum::number).any(is_fatal))
+    else {
+        return Ok(());
+    };
+    let wrong = WrongValue { path: path.clone(), matcher: Matcher::Is(0.into()), found: Found::at(path, body) };
+    Err(Mismatch::of_values(vec![wrong]))
+}

@@ -2,6 +2,7 @@
 //! skipped with the setting to change.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
@@ -13,7 +14,7 @@ const SHORTEST_MS: i64 = 5000;
 /// The length of the longest string of the protocol.
 const LONGEST_TEXT: i64 = 32_767;
 
-/// The field of CreateTopics, in its request and in its response.
+/// The field of CreateTopics and of a streams topology, in requests and in responses.
 pub(super) const REPLICATION_FACTOR: &str = "ReplicationFactor";
 
 /// What a case needs of one broker config.
@@ -103,11 +104,12 @@ pub(super) fn place_on(replicas: &[i64], body: &mut Json) {
 
 /// Asks for so many replicas wherever a request asks for one.
 pub(super) fn replicate(replicas: i16, body: &mut Json) {
-    for topic in body.get_mut("Topics").and_then(Json::as_array_mut).into_iter().flatten() {
-        if let Some(factor) = topic.get_mut(REPLICATION_FACTOR).filter(|factor| **factor == 1) {
+    let Ok(()) = each_field::<Infallible>(body, REPLICATION_FACTOR, &mut |factor| {
+        if *factor == 1 {
             *factor = replicas.into();
         }
-    }
+        Ok(())
+    });
 }
 
 /// The name and the value of a config.
@@ -149,11 +151,7 @@ fn exceed(value: &mut Json, min: Bound, max: Bound) -> Result<(), Unmet> {
     }
 }
 
-fn each_field(
-    json: &mut Json,
-    name: &str,
-    change: &mut dyn FnMut(&mut Json) -> Result<(), Unmet>,
-) -> Result<(), Unmet> {
+fn each_field<E>(json: &mut Json, name: &str, change: &mut dyn FnMut(&mut Json) -> Result<(), E>) -> Result<(), E> {
     match json {
         Json::Object(fields) => fields
             .iter_mut()
@@ -170,6 +168,17 @@ mod tests {
     fn fitted(api: &str, mut body: Json, configs: &[(&str, i64)], is_rejected: bool) -> Result<Json, String> {
         let configs = configs.iter().map(|(name, value)| ((*name).to_owned(), *value)).collect();
         fit(api, &mut body, &configs, &|_| is_rejected).map(|()| body).map_err(String::from)
+    }
+
+    #[test]
+    fn the_topics_of_a_topology_get_the_replicas_of_the_policy() {
+        let topology = |factor: i16| {
+            let topics = json!([{ "ReplicationFactor": factor }, { "ReplicationFactor": 0 }]);
+            json!({ "Topology": { "Subtopologies": [{ "StateChangelogTopics": topics }] } })
+        };
+        let mut body = topology(1);
+        replicate(3, &mut body);
+        assert_eq!(body, topology(3));
     }
 
     #[test]

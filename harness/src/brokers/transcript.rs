@@ -11,7 +11,7 @@ use super::{Template, substitute};
 use crate::api::Blocker;
 use crate::api::NO_ID;
 use crate::case::expect::map;
-use crate::rows::{Class, Reason, Verdict};
+use crate::rows::{BROKER_GONE, Class, Reason, Verdict};
 use crate::secrets::Secrets;
 pub use crate::wire::connection::Received;
 use crate::wire::response::Breach;
@@ -81,6 +81,12 @@ impl Transcript {
     /// A placeholder for a transcript that would reveal secrets.
     pub fn withheld() -> Transcript {
         Transcript { stopped: Some(Stopped::Unasked(Verdict::NotRun, WITHHELD.to_owned())), ..Transcript::default() }
+    }
+
+    /// The transcript of a check that could not run, because its broker did not start again.
+    pub(crate) fn without_broker() -> Transcript {
+        let stopped = Stopped::Unasked(Verdict::NotRun, format!("{BROKER_GONE}: it did not start again"));
+        Transcript { stopped: Some(stopped), reason: Some(Reason::BrokerGone), ..Transcript::default() }
     }
 
     /// Records a response that broke the protocol outside the steps of any case.

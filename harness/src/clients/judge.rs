@@ -64,7 +64,7 @@ struct Judge<'a> {
 
 /// Judges a client's record for one case. The first operation that does not pass decides the verdict.
 pub fn judge(protocol: &'static Protocol, case: &ClientCase, version: ApiVersion, record: &Record) -> Judgement {
-    let about = chosen_version(protocol, case, record).map(|version| About { api: case.head.api.clone(), version });
+    let about = chosen_version(protocol, case, record).map(|version| About::new(&case.head.api, version));
     Judgement { input: case.input(), about, ..judge_calls(protocol, case, version, record) }
 }
 

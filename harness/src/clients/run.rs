@@ -330,7 +330,12 @@ fn play(
     factor: u64,
     drive: Drive<'_>,
 ) -> Option<Record> {
-    let broker = match ScriptedBroker::start(protocol, case.script(protocol, version)) {
+    let mut script = case.script(protocol, version);
+    // A response that is meant to come after the timeout must also come after the longer one.
+    for reply in script.replies.iter_mut().filter(|reply| reply.delay_ms > case.operation.timeout_ms) {
+        reply.delay_ms = reply.delay_ms.saturating_add((factor - 1) * case.operation.timeout_ms);
+    }
+    let broker = match ScriptedBroker::start(protocol, script) {
         Ok(broker) => broker,
         Err(error) => {
             return Some(Record::Unasked(Verdict::HarnessError, format!("the scripted broker did not start: {error}")));

@@ -796,7 +796,8 @@ fn a_consumer_that_runs_out_of_time_has_dropped_no_record_unless_it_fetches_past
 
     let verdict = |attempts: [&Outcome; 2]| {
         let mut attempts = attempts.into_iter();
-        with_retries(&mut || (attempts.next().unwrap().clone(), false)).verdict
+        let last = attempts.clone().next_back().unwrap();
+        with_retries(&mut || (attempts.next().unwrap_or(last).clone(), false)).verdict
     };
     let (late, right) = (attempt(Some(1), 5, &[]), attempt(Some(0), 1, &[json!({ "Offset": 0, "Value": "a" })]));
     assert_eq!(right.verdict, Verdict::Pass);

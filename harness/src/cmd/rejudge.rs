@@ -162,7 +162,8 @@ impl<'c> Judge<'c> {
             };
             let mut is_stale = false;
             let mut all = Vec::new();
-            for done in runs {
+            for mut done in runs {
+                let circumstances = done.take_circumstances();
                 let judged = self.judge(role, &done, facts, &mut secrets);
                 is_stale |= judged.is_err();
                 let judgement = judged.unwrap_or_else(|why| Judgement::of(Verdict::NotRun, why.to_string()));
@@ -170,7 +171,7 @@ impl<'c> Judge<'c> {
                 let mut outcome = outcome_of(subject.clone(), &peer, judgement, run.level, elapsed);
                 outcome.aspect.take_if(|_| is_stale);
                 let ran = if done.in_parallel { Ran::InParallel } else { Ran::Alone };
-                all.push(Attempt { outcome, ran, is_lost: done.lost });
+                all.push(Attempt { outcome, ran, is_lost: done.lost, circumstances });
             }
             recorder.outcome(attempts::settle(&all));
             stale += usize::from(is_stale);

@@ -36,6 +36,12 @@ pub fn cases_of(results: &Results) -> Result<Cases, Failure> {
 /// Returns the description of each case. If the case has changed since the run, the description says so.
 pub fn infos_of(results: &Results, cases: &Cases) -> BTreeMap<String, CaseInfo> {
     let mut infos = cases.infos();
+    // A response that breaks the protocol adds a check that the run may not have selected.
+    let added = results.outcomes.iter().filter(|one| one.breaks_protocol() && !infos.contains_key(&one.case));
+    let added = Vec::from_iter(added.map(|outcome| outcome.case.clone()));
+    if !added.is_empty() {
+        infos.extend(cases_like(&added, &[]).map(|cases| cases.infos()).unwrap_or_default());
+    }
     if results.run.cases_sha256 == *cases.sha256 {
         return infos;
     }

@@ -75,7 +75,7 @@ impl Tried {
             op: Op::Drive,
             level: Level::Must,
         };
-        Attempt { outcome: outcome_of(subject, "", judgement, Level::Must, Duration::ZERO), ran, is_lost: false }
+        Attempt::new(outcome_of(subject, "", judgement, Level::Must, Duration::ZERO), ran)
     }
 
     /// Whether this first attempt, beside other clients, calls for a second one.

@@ -131,6 +131,7 @@ impl<'o> Standing<'o> {
             }
             (Verdict::Unsupported, _) if check.is_optional => self.inapplicable += 1,
             (Verdict::Unsupported, Some(Reason::LacksApi)) => _ = self.lacks.insert(outcome.api.clone()),
+            (Verdict::Flaky, _) if outcome.level != Level::Must && outcome.rate().is_some() => self.tolerated += 1,
             (Verdict::Flaky, _) => self.add_gap("they failed once and passed on a retry", check),
             _ => self.add_gap(detail, check),
         }

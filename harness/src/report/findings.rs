@@ -8,7 +8,7 @@ use super::matrix::Row;
 use super::words::{self, deviates, rank};
 use super::{advice, title};
 use crate::case::input::Input;
-use crate::rows::{Class, Op, Outcome, Reason, Role, UNREADABLE, Verdict, kept};
+use crate::rows::{Class, Op, Outcome, Rate, Reason, Role, UNREADABLE, Verdict, kept};
 use cases::kebab;
 use show::text::{counted, visible_line};
 
@@ -230,6 +230,7 @@ impl<'a> Finding<'a> {
         if one.invalid_input().is_some() {
             kind += " on invalid input";
         }
+        kind.extend(Rate::over(&self.outcomes).map(|rate| format!(", {rate}")));
         kind.extend(one.declared.as_deref().map(|date| format!(", declared on {}", visible_line(date))));
         kind
     }

@@ -55,7 +55,7 @@ pub fn meaning(verdict: Verdict) -> &'static str {
         Verdict::NotRun => "not judged, for the reason given",
         Verdict::Known => "a failure that is a known deviation with a proof",
         Verdict::UnexpectedPass => "a known deviation that did not occur",
-        Verdict::Flaky => "a retry had a different result",
+        Verdict::Flaky => "a fault showed, and did not recur",
         Verdict::AdapterGap => "not judged: the library supports this, but our adapter does not expose it",
         Verdict::HarnessError => "an error in this suite or its environment",
     }

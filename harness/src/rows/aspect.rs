@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Outcome;
+use super::{Outcome, Rate};
 
 /// The question that a case asks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -30,6 +30,15 @@ pub struct About {
     pub api: String,
     /// Its version.
     pub version: i16,
+    /// How often the fault showed, if the attempts of the check disagree or could not be finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rate: Option<Rate>,
+}
+
+impl About {
+    pub(crate) fn new(api: impl Into<String>, version: i16) -> About {
+        About { api: api.into(), version, rate: None }
+    }
 }
 
 impl Outcome {

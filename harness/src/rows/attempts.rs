@@ -1,9 +1,26 @@
 //! Decides when a check gets another attempt, and what its attempts add up to. All roles and `rejudge` share these
 //! rules. See "Retries" in docs/verdicts.md.
 
-use super::{Class, First, Outcome, Reason, Role, Verdict};
-use crate::interrupt::interrupted;
+#[cfg(test)]
+mod tests;
 
+use std::cmp::Reverse;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use super::{Circumstances, Class, Done, First, Outcome, Rate, Reason, Role, Verdict};
+use crate::interrupt::interrupted;
+use crate::parallel::locked;
+use crate::starvation;
+
+/// The number of attempts from which a race gets its rate.
+const SAMPLE: usize = 15;
+/// How long one check is repeated to see whether its fault recurs, and how long if only the rate is still open.
+const SEARCH_MS: u64 = 30_000;
+const RATE_MS: u64 = 10_000;
+/// So much starvation explains a timeout, and so much a wrong answer after one of the broker's timers has run out.
+const TIMEOUT_MARGIN_MS: u64 = 250;
+const TIMER_MARGIN_MS: u64 = 1000;
 /// The maximum number of attempts after faults that are quick to retry. A long timeout gets two attempts.
 const RUNS: usize = 4;
 
@@ -26,23 +43,93 @@ pub(crate) struct Attempt {
     pub ran: Ran,
     /// Whether the peer was lost afterwards.
     pub is_lost: bool,
+    pub circumstances: Circumstances,
+}
+
+impl Attempt {
+    pub fn new(outcome: Outcome, ran: Ran) -> Attempt {
+        Attempt { outcome, ran, is_lost: false, circumstances: Circumstances::default() }
+    }
+
+    /// Makes an attempt. `judge` also returns whether the peer is lost.
+    pub fn make(ran: Ran, judge: impl FnOnce() -> (Outcome, bool)) -> Attempt {
+        let ((outcome, is_lost), starved) = starvation::measure(judge);
+        let mut attempt = Attempt { is_lost, ..Attempt::new(outcome, ran) };
+        if attempt.outcome.may_be_chance() || attempt.was_refused() {
+            attempt.circumstances.starved_ms = starved.as_millis() as u64;
+        }
+        attempt
+    }
+
+    /// Whether the broker died or hung while this case and others were open. Any of them may be the cause.
+    pub fn shares_a_death(&self) -> bool {
+        self.ran == Ran::InParallel && self.is_lost && self.outcome.blames() && self.outcome.always_must
+    }
+
+    fn passes(&self) -> bool {
+        self.outcome.verdict.is_expected()
+    }
+
+    /// Whether it did not run because of an answer that no client retries. Only such an outcome has evidence.
+    fn was_refused(&self) -> bool {
+        self.outcome.verdict == Verdict::NotRun && self.outcome.got.is_some() && !self.is_starved()
+    }
+
+    /// Whether it has a fault that needs no second look, or can get none.
+    fn is_conclusive(&self) -> bool {
+        let is_last = self.is_lost && self.ran != Ran::InParallel;
+        self.outcome.blames() && !self.shares_a_death() && (is_last || !self.outcome.may_be_chance())
+    }
+
+    /// Whether our own machine can explain its fault.
+    fn is_starved(&self) -> bool {
+        let margin = if self.outcome.timed_out() { TIMEOUT_MARGIN_MS } else { TIMER_MARGIN_MS };
+        let has_died = self.is_lost || matches!(self.outcome.class, Some(Class::Crash | Class::Memory));
+        self.circumstances.starved_ms >= margin && !has_died
+    }
+
+    /// Whether its fault is in two attempts that nothing else explains.
+    fn recurs_in(&self, all: &[Attempt]) -> bool {
+        let counts =
+            |other: &&Attempt| !other.is_starved() && !other.shares_a_death() && !other.circumstances.bad_network;
+        let same = all.iter().filter(counts).filter(|other| other.outcome.has_fault_of(&self.outcome));
+        self.circumstances.death_recurs || same.count() > 1
+    }
+}
+
+/// The time that the checks of one peer may spend on repeating races.
+#[derive(Debug)]
+pub(crate) struct RepeatTime(Mutex<Duration>);
+
+impl RepeatTime {
+    /// For so many checks that run side by side.
+    pub fn for_jobs(jobs: usize) -> RepeatTime {
+        RepeatTime(Mutex::new(Duration::from_secs(180 * jobs as u64)))
+    }
 }
 
 /// Says how the next attempt must run, or `None` if these attempts are enough.
 pub(crate) fn next(so_far: &[Attempt]) -> Option<Ran> {
     let Some(last) = so_far.last() else { return Some(Ran::Alone) };
     if last.ran == Ran::InParallel {
-        // No other case can cause a response that breaks the protocol, unless it ends the broker.
-        let is_certain = last.outcome.verdict.is_expected() || last.outcome.breaks_protocol() && !last.is_lost;
-        return (!is_certain).then_some(Ran::Alone);
+        return (!last.passes() && !last.is_conclusive()).then_some(Ran::Alone);
     }
-    if last.is_lost || !last.outcome.may_be_chance() {
-        return None;
+    let has_verdict = last.passes() || last.outcome.blames();
+    if last.is_lost || last.is_conclusive() || !has_verdict {
+        None
+    } else if so_far.iter().any(Attempt::passes) {
+        next_of_race(so_far)
+    } else {
+        next_retry(so_far, last)
     }
+}
+
+/// Retries a fault that may be transient.
+fn next_retry(so_far: &[Attempt], last: &Attempt) -> Option<Ran> {
     if last.outcome.ends_client() {
         return (last.ran != Ran::InFreshProcess).then_some(Ran::InFreshProcess);
     }
-    let (parallel, alone) = split(so_far);
+    let (parallel, alone): (Vec<_>, Vec<_>) = so_far.iter().partition(|attempt| attempt.ran == Ran::InParallel);
     let is_in_doubt = match alone.iter().filter(|attempt| !attempt.outcome.ends_client()).count() {
         1 => !parallel.iter().any(|attempt| attempt.outcome.is_like(&last.outcome)),
         count => count < RUNS && last.outcome.is_quick_to_retry(),
@@ -50,81 +137,162 @@ pub(crate) fn next(so_far: &[Attempt]) -> Option<Ran> {
     is_in_doubt.then_some(if last.outcome.stalls() { Ran::Patiently } else { Ran::Alone })
 }
 
-/// Returns the outcome of a check from its attempts, of which there must be one. A fault that a pass follows is `flaky`.
+/// Repeats a check that has both passed and failed.
+fn next_of_race(so_far: &[Attempt]) -> Option<Ran> {
+    let fault = worst_fault(so_far.iter().filter(|attempt| !attempt.shares_a_death()), so_far)?;
+    let repeats = so_far.iter().skip_while(|attempt| !attempt.passes());
+    let spent: u64 = repeats.map(|attempt| attempt.outcome.elapsed_ms).sum();
+    let has_time = spent < if fault.recurs_in(so_far) { RATE_MS } else { SEARCH_MS };
+    (has_time && so_far.len() < SAMPLE).then_some(if fault.outcome.stalls() { Ran::Patiently } else { Ran::Alone })
+}
+
+/// The fault that a check shows: one that fails before one that differs, then one that recurs, then the most severe.
+fn worst_fault<'a>(among: impl Iterator<Item = &'a Attempt>, all: &[Attempt]) -> Option<&'a Attempt> {
+    among.filter(|attempt| attempt.outcome.blames()).max_by_key(|attempt| {
+        (attempt.outcome.verdict == Verdict::Fail, attempt.recurs_in(all), Reverse(attempt.outcome.class))
+    })
+}
+
+/// Returns the outcome of a check from its attempts, of which there must be one.
 pub(crate) fn settle(all: &[Attempt]) -> Outcome {
-    let (parallel, alone) = split(all);
-    let outcome = settle_retries(if alone.is_empty() { parallel } else { alone });
-    match parallel.iter().find(|attempt| attempt.outcome.blames()) {
-        Some(fault) if outcome.verdict.is_expected() => {
-            let what = fault.outcome.detail.as_deref().unwrap_or_default();
-            Outcome {
-                detail: Some(format!("the case passed alone, but not while other cases ran: {what}")),
-                frames: fault.outcome.frames.clone(),
-                ..fault.outcome.clone().repeated(outcome)
-            }
+    let last = all.last().expect("every check has an attempt");
+    let outcome = match all.iter().rfind(|attempt| attempt.passes()) {
+        Some(pass) => settle_race(all, pass),
+        None => settle_without_pass(all, last),
+    };
+    // A check keeps a crash beside another fault, so that reports withhold the bytes.
+    match all.iter().find(|attempt| attempt.outcome.ends_client()) {
+        Some(crash) if outcome.blames() && !outcome.ends_client() => {
+            Outcome { first: Some(crash.outcome.as_first()), ..outcome }
         }
         _ => outcome,
     }
 }
 
-/// Separates the parallel attempts, which come first, from the others.
-fn split(all: &[Attempt]) -> (&[Attempt], &[Attempt]) {
-    all.split_at(all.iter().take_while(|attempt| attempt.ran == Ran::InParallel).count())
+/// A fault that recurs has its usual level. Any other is `flaky`, unless it is a timeout that our machine explains.
+fn settle_race(all: &[Attempt], pass: &Attempt) -> Outcome {
+    let counted = all.iter().filter(|attempt| !(attempt.outcome.timed_out() && attempt.is_starved()));
+    let conclusive = all.iter().filter(|attempt| attempt.is_conclusive());
+    let Some(fault) = worst_fault(conclusive, all).or_else(|| worst_fault(counted.clone(), all)) else {
+        // The pass shows that no setting and no missing feature had caused a fatal answer in the setup.
+        return match all.iter().find(|attempt| attempt.was_refused() && pass.outcome.verdict != Verdict::Unsupported) {
+            Some(refused) => {
+                let rate = Rate { faults: 1, attempts: all.len(), unconfirmed: false };
+                refused.outcome.clone().with_rate(rate).into_flaky()
+            }
+            None => pass.outcome.clone(),
+        };
+    };
+    let rate = Rate {
+        faults: counted.clone().filter(|attempt| attempt.outcome.has_fault_of(&fault.outcome)).count(),
+        attempts: counted.filter(|attempt| attempt.passes() || attempt.outcome.blames()).count(),
+        unconfirmed: false,
+    };
+    let outcome = as_reported(fault).with_rate(rate);
+    if fault.is_conclusive() || fault.recurs_in(all) {
+        outcome
+    } else if fault.ran == Ran::InParallel && !fault.shares_a_death() {
+        let what = outcome.detail.as_deref().unwrap_or_default();
+        let detail = Some(format!("the case passed alone, but not while other cases ran: {what}"));
+        Outcome { detail, ..outcome.into_flaky() }
+    } else {
+        outcome.into_flaky()
+    }
 }
 
-fn settle_retries(all: &[Attempt]) -> Outcome {
-    // A recording may go on after such a response, if the rules of its release were more lenient.
-    if let Some(breach) = all.iter().find(|attempt| attempt.outcome.breaks_protocol()) {
-        return breach.outcome.clone();
+/// The last fault stands, because it had the longest try or the fresh process.
+fn settle_without_pass(all: &[Attempt], last: &Attempt) -> Outcome {
+    // A recording may go on after a conclusive fault, if the rules of its release were more lenient.
+    if let Some(conclusive) = all.iter().find(|attempt| attempt.is_conclusive()) {
+        return conclusive.outcome.clone();
     }
-    let (last, earlier) = all.split_last().expect("every check has an attempt");
-    let outcome = last.outcome.clone();
-    let faults = || earlier.iter().map(|attempt| &attempt.outcome).filter(|outcome| outcome.blames());
-    // The longer try decides whether a stall that recurs is tolerable.
-    if outcome.stalls() && faults().all(Outcome::stalls) {
-        return outcome;
+    let fault = match all.iter().rfind(|attempt| attempt.outcome.blames()) {
+        Some(fault) if !last.outcome.blames() => fault,
+        _ => return last.outcome.clone(),
+    };
+    // The retry got no verdict.
+    let is_parallel = fault.ran == Ran::InParallel;
+    let has_other_cause = last.outcome.verdict == Verdict::HarnessError || is_parallel && !last.is_lost;
+    if has_other_cause && fault.outcome.is_cut_off() && !fault.shares_a_death() {
+        return last.outcome.clone();
     }
-    // A lost peer has already been confirmed, and other faults do not count as transient on a retry.
-    let is_certain = outcome.blames() && (last.is_lost || !outcome.is_cut_off());
-    let first = faults().next().filter(|_| !is_certain && outcome.verdict != Verdict::HarnessError);
-    let Some(first) = first else { return outcome };
-    let settled = first.clone().repeated(outcome.clone());
-    match faults().find(|fault| fault.ends_client()) {
-        // A flaky check shows its crash, so that reports withhold the bytes.
-        Some(crash) if settled.verdict == Verdict::Flaky => crash.clone().repeated(outcome),
-        _ => settled,
+    let outcome = as_reported(fault).with_rate(Rate::UNCONFIRMED);
+    if is_parallel && !last.is_lost { outcome.into_flaky() } else { outcome }
+}
+
+/// All checks that were open at a broker's death show it in the same words, so that it is one finding.
+fn as_reported(fault: &Attempt) -> Outcome {
+    let mut outcome = fault.outcome.clone();
+    if fault.shares_a_death()
+        && let Some(what) = outcome.got.as_ref().and_then(|got| got.as_str())
+    {
+        outcome.detail = Some(format!("{what}; any of the cases that were open may be the cause"));
+        outcome.reason = Some(Reason::BrokerGone);
     }
+    outcome
 }
 
 /// Adds attempts to `all` until they are enough, and settles them.
-pub(crate) fn run(mut all: Vec<Attempt>, attempt: &mut dyn FnMut(Ran) -> Attempt) -> Outcome {
-    while let Some(ran) = next(&all) {
+pub(crate) fn run(all: &mut Vec<Attempt>, time: &RepeatTime, attempt: &mut dyn FnMut(Ran) -> Attempt) -> Outcome {
+    while let Some(ran) = next(all) {
+        let is_repeat = all.iter().any(Attempt::passes);
+        if is_repeat && (locked(&time.0).is_zero() || interrupted()) {
+            break;
+        }
+        let started = Instant::now();
         let new = attempt(ran);
+        if is_repeat {
+            let mut left = locked(&time.0);
+            *left = left.saturating_sub(started.elapsed());
+        }
         // Ctrl-C ends all waits early, so this attempt neither confirms nor refutes the others.
-        if interrupted() && !new.outcome.verdict.is_expected() {
-            return new.outcome;
+        if interrupted() && !new.passes() {
+            return if is_repeat { settle(all) } else { new.outcome };
         }
         all.push(new);
     }
-    settle(&all)
+    settle(all)
+}
+
+/// Adds the circumstances of each attempt to its record.
+pub(crate) fn recorded(all: &[Attempt], mut records: Vec<Done>) -> Vec<Done> {
+    for (record, attempt) in records.iter_mut().zip(all) {
+        record.set_circumstances(attempt.circumstances);
+    }
+    records
 }
 
 /// Judges a case, and retries it if the fault may be transient. A fault that does not recur is `flaky`. `judge` also
 /// returns whether the peer is lost, which ends the retries.
 pub fn with_retries(judge: &mut dyn FnMut() -> (Outcome, bool)) -> Outcome {
-    run(Vec::new(), &mut |ran| {
-        let (outcome, is_lost) = judge();
-        Attempt { outcome, ran, is_lost }
-    })
+    run(&mut Vec::new(), &RepeatTime::for_jobs(1), &mut |ran| Attempt::make(ran, &mut *judge))
 }
 
 impl Outcome {
     /// Whether this is a lost connection or a timeout, which a bad network or a busy machine could cause. Crashes,
     /// hangs and excessive memory use of codecs and clients do not count.
     fn is_cut_off(&self) -> bool {
+        self.timed_out() || self.class == Some(Class::Closed)
+    }
+
+    fn timed_out(&self) -> bool {
         let hangs = self.role == Role::Broker && self.class == Some(Class::Hang);
-        let timed_out = self.reason == Some(Reason::TimedOut);
-        self.gave_up() || hangs || timed_out || matches!(self.class, Some(Class::NoAnswer | Class::Closed))
+        self.gave_up() || hangs || self.reason == Some(Reason::TimedOut) || self.class == Some(Class::NoAnswer)
+    }
+
+    /// Whether both have the same fault. The words for a crash or a stall vary with its moment.
+    fn has_fault_of(&self, other: &Outcome) -> bool {
+        let words_vary = self.stalls() || self.class.is_some_and(|class| class.severity() == 1);
+        self.blames() && self.class == other.class && (words_vary || self.cause() == other.cause())
+    }
+
+    fn as_first(&self) -> Box<First> {
+        Box::new(First { verdict: self.verdict, class: self.class, got: self.got.clone(), detail: self.detail.clone() })
+    }
+
+    /// Keeps the level, the words and the bytes of the fault.
+    fn into_flaky(self) -> Outcome {
+        Outcome { verdict: Verdict::Flaky, class: None, severity: None, first: Some(self.as_first()), ..self }
     }
 
     /// Whether the fault may be transient, so that the case is retried. This applies to most faults of a broker:
@@ -180,7 +348,7 @@ impl Outcome {
             return second;
         }
         let detail = second.detail.as_deref().map(|detail| format!(": {detail}")).unwrap_or_default();
-        let first = First { verdict: self.verdict, class: self.class, got: self.got, detail: self.detail };
+        let first = self.as_first();
         Outcome {
             verdict: Verdict::Flaky,
             class: None,
@@ -190,177 +358,8 @@ impl Outcome {
             want: second.want.or(self.want),
             detail: Some(format!("a retry had a different result{detail}")),
             reason: None,
-            first: Some(Box::new(first)),
+            first: Some(first),
             ..second
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::rows::tests::outcome;
-    use serde_json::json;
-
-    #[test]
-    fn a_case_that_is_judged_differently_when_repeated_is_flaky_and_keeps_both() {
-        let lost =
-            || Outcome { class: Some(Class::Closed), ..outcome(json!("closed"), "the connection was lost".to_owned()) };
-        let passed = Outcome { verdict: Verdict::Pass, got: None, detail: None, ..outcome(json!(0), String::new()) };
-        assert!(lost().may_be_chance() && !passed.may_be_chance());
-        assert_eq!(lost().repeated(lost()), lost());
-        let flaky = lost().repeated(passed);
-        assert_eq!((flaky.verdict, flaky.class), (Verdict::Flaky, None));
-        let first = flaky.first.unwrap();
-        assert_eq!(
-            (first.verdict, first.class, first.got),
-            (Verdict::Fail, Some(Class::Closed), Some("closed".into()))
-        );
-        let wrong = Outcome { class: Some(Class::WrongValue), ..lost() };
-        assert!(!wrong.may_be_chance(), "a wrong value is not transient");
-        let bytes = Outcome { role: Role::Client, class: Some(Class::WrongBytes), ..lost() };
-        assert!(bytes.may_be_chance(), "a stranger may have sent them");
-        assert_eq!(lost().repeated(wrong).verdict, Verdict::Flaky);
-        assert_eq!(lost().repeated(Outcome { verdict: Verdict::NotRun, ..lost() }), lost());
-    }
-
-    #[test]
-    fn blamed_is_what_shows_again() {
-        let of = |verdict, class| Outcome { verdict, class, ..outcome(json!(0), String::new()) };
-        let fail = |class| of(Verdict::Fail, Some(class));
-        let pass = || of(Verdict::Pass, None);
-        // Arguments: the outcome of each attempt, whether the last one loses the peer, and the expected verdict, class
-        // and number of attempts.
-        let check = |runs: Vec<Outcome>, lost: bool, due: (Verdict, Option<Class>, usize)| {
-            let (mut count, last) = (0, runs.len());
-            let outcome = with_retries(&mut || {
-                count += 1;
-                (runs[count - 1].clone(), lost && count == last)
-            });
-            assert_eq!((outcome.verdict, outcome.class, count), due);
-        };
-        use Class::{Closed, Crash, Hang, NoAnswer, WrongValue};
-        check(vec![pass()], false, (Verdict::Pass, None, 1));
-        check(vec![fail(WrongValue)], false, (Verdict::Fail, Some(WrongValue), 1));
-        check(vec![fail(NoAnswer), pass()], false, (Verdict::Flaky, None, 2));
-        check(vec![fail(NoAnswer), fail(NoAnswer)], false, (Verdict::Fail, Some(NoAnswer), 2));
-        check(vec![fail(Closed), fail(Closed), fail(Closed), pass()], false, (Verdict::Flaky, None, 4));
-        check(vec![fail(Closed); 4], false, (Verdict::Fail, Some(Closed), 4));
-        let gave_up = |elapsed_ms| Outcome { role: Role::Client, elapsed_ms, ..fail(Class::TooStrict) };
-        check(vec![gave_up(1000), gave_up(1000), pass()], false, (Verdict::Flaky, None, 3));
-        check(vec![gave_up(5000); 2], false, (Verdict::Fail, Some(Class::TooStrict), 2));
-        // Not transient: a different fault on the retry, or a peer that is lost for good.
-        check(vec![fail(Closed), fail(Crash)], false, (Verdict::Fail, Some(Crash), 2));
-        check(vec![fail(Hang)], true, (Verdict::Fail, Some(Hang), 1));
-        // A codec that hangs once is to blame. A broker may have been cut off.
-        check(vec![fail(Hang)], false, (Verdict::Fail, Some(Hang), 1));
-        let cut_off = Outcome { role: Role::Broker, ..fail(Hang) };
-        check(vec![cut_off, pass()], false, (Verdict::Flaky, None, 2));
-        check(vec![fail(Closed), fail(Hang)], true, (Verdict::Fail, Some(Hang), 2));
-        // A broker may have been late with a change.
-        let wrong = Outcome { role: Role::Broker, ..fail(WrongValue) };
-        check(vec![wrong.clone(), pass()], false, (Verdict::Flaky, None, 2));
-        check(vec![wrong.clone(), wrong], false, (Verdict::Fail, Some(WrongValue), 2));
-        // A client that timed out.
-        let gave_up = Outcome { role: Role::Client, ..fail(Class::TooStrict) };
-        check(vec![gave_up, pass()], false, (Verdict::Flaky, None, 2));
-    }
-
-    #[test]
-    fn the_end_of_a_client_counts_only_if_a_fresh_process_has_it() {
-        let pass = Outcome { role: Role::Client, verdict: Verdict::Pass, ..outcome(json!(0), String::new()) };
-        let [crash, memory, stall] = [Class::Crash, Class::Memory, Class::NoAnswer].map(|class| Outcome {
-            verdict: Verdict::Fail,
-            class: Some(class),
-            ..pass.clone()
-        });
-        for (attempts, due) in [
-            (vec![&crash, &crash], (Verdict::Fail, Some(Class::Crash))),
-            (vec![&crash, &memory], (Verdict::Fail, Some(Class::Memory))),
-            (vec![&crash, &pass], (Verdict::Flaky, None)),
-            (vec![&memory, &pass], (Verdict::Flaky, None)),
-            (vec![&stall, &crash, &crash], (Verdict::Fail, Some(Class::Crash))),
-            (vec![&stall, &crash, &stall], (Verdict::Fail, Some(Class::NoAnswer))),
-            (vec![&stall, &crash, &pass], (Verdict::Flaky, None)),
-        ] {
-            let mut attempts = attempts.into_iter().cloned();
-            let settled = with_retries(&mut || (attempts.next().unwrap(), false));
-            assert_eq!((settled.verdict, settled.class), due);
-            assert!(attempts.next().is_none());
-        }
-    }
-
-    #[test]
-    fn the_longer_try_decides_about_a_stall() {
-        let pass = Outcome { role: Role::Client, verdict: Verdict::Pass, ..outcome(json!(0), String::new()) };
-        let slow = Outcome { verdict: Verdict::Differs, class: Some(Class::NoAnswer), ..pass.clone() };
-        let stuck = Outcome { verdict: Verdict::Fail, ..slow.clone() };
-        for (second, due) in [(&pass, Verdict::Flaky), (&slow, Verdict::Differs), (&stuck, Verdict::Fail)] {
-            let first = Attempt { outcome: slow.clone(), ran: Ran::Alone, is_lost: false };
-            let settled = run(vec![first], &mut |ran| {
-                assert_eq!(ran, Ran::Patiently);
-                Attempt { outcome: second.clone(), ran, is_lost: false }
-            });
-            assert_eq!(settled.verdict, due);
-        }
-    }
-
-    #[test]
-    fn a_fault_beside_other_cases_is_at_least_flaky() {
-        let of = |verdict, class| Outcome { role: Role::Broker, verdict, class, ..outcome(json!(0), String::new()) };
-        let pass = of(Verdict::Pass, None);
-        let skipped = of(Verdict::NotRun, None);
-        let wrong = of(Verdict::Fail, Some(Class::WrongValue));
-        let differs = of(Verdict::Differs, Some(Class::WrongValue));
-        let closed = of(Verdict::Fail, Some(Class::Closed));
-        let malformed = Outcome { always_must: true, ..of(Verdict::Fail, Some(Class::WrongBytes)) };
-        // The parallel attempt, whether it lost the broker, the attempts that must follow, and the verdict.
-        for (parallel, is_lost, alone, due) in [
-            (&pass, false, vec![], Verdict::Pass),
-            (&malformed, false, vec![], Verdict::Fail),
-            (&wrong, false, vec![&pass], Verdict::Flaky),
-            (&differs, false, vec![&pass], Verdict::Flaky),
-            (&closed, false, vec![&pass], Verdict::Flaky),
-            (&wrong, false, vec![&wrong], Verdict::Fail),
-            (&closed, false, vec![&wrong, &wrong], Verdict::Fail),
-            (&closed, false, vec![&wrong, &pass], Verdict::Flaky),
-            (&skipped, false, vec![&pass], Verdict::Pass),
-            (&malformed, true, vec![&pass], Verdict::Flaky),
-            // Any of the running cases may have ended the broker.
-            (&closed, true, vec![&skipped], Verdict::NotRun),
-        ] {
-            let first = Attempt { outcome: parallel.clone(), ran: Ran::InParallel, is_lost };
-            let mut alone = alone.into_iter().cloned();
-            let settled = run(vec![first], &mut |ran| Attempt { outcome: alone.next().unwrap(), ran, is_lost: false });
-            assert_eq!((settled.verdict, alone.next()), (due, None), "{parallel:?}");
-            assert_eq!(settled.first.is_some(), due == Verdict::Flaky);
-        }
-    }
-
-    #[test]
-    fn no_retry_forgives_a_response_that_breaks_the_protocol() {
-        let pass = Outcome { role: Role::Broker, verdict: Verdict::Pass, ..outcome(json!(0), String::new()) };
-        let fail = |class: Class| Outcome {
-            verdict: Verdict::Fail,
-            class: Some(class),
-            severity: Some(class.severity()),
-            always_must: true,
-            ..pass.clone()
-        };
-        let verdict = |attempts: Vec<Outcome>| {
-            let mut attempts = attempts.into_iter();
-            with_retries(&mut || (attempts.next().unwrap(), false)).verdict
-        };
-        // A wrong correlation id, a body that does not decode, and a leaked secret.
-        for class in [Class::WrongAnswer, Class::WrongBytes, Class::WrongValue] {
-            assert_eq!(verdict(vec![fail(class), pass.clone()]), Verdict::Fail, "{class:?}");
-            assert_eq!(verdict(vec![fail(Class::Closed), fail(class), pass.clone()]), Verdict::Fail, "{class:?}");
-            let of_case = Outcome { always_must: false, ..fail(class) };
-            assert_eq!(verdict(vec![of_case, pass.clone()]), Verdict::Flaky, "{class:?}");
-        }
-        // A busy machine or a bad network can cause these.
-        for class in [Class::Closed, Class::NoAnswer, Class::Hang] {
-            assert_eq!(verdict(vec![fail(class), pass.clone()]), Verdict::Flaky, "{class:?}");
         }
     }
 }

@@ -54,6 +54,9 @@ impl Outcome {
         if let Some(why) = &self.known {
             return why.clone();
         }
+        if self.reason == Some(Reason::BrokerGone) {
+            return self.symptom();
+        }
         let expects_close = self.want.as_ref().is_some_and(|want| want == "closed");
         match self.invalid_input() {
             // One parser serves all APIs, and a missing rejection always looks the same. So the input tells the cause.
@@ -115,7 +118,7 @@ impl Outcome {
         let detail = self.judged_detail();
         let own = self.column().0;
         let named = match self.role {
-            Role::Broker if self.class.is_some() => after_request(detail),
+            Role::Broker if self.class.is_some() || self.rate().is_some() => after_request(detail),
             Role::Client if detail.starts_with("call ") => detail.split_once(": ").map(|(_, text)| (own, text)),
             _ => None,
         };

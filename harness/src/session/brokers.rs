@@ -3,19 +3,24 @@
 //! Cases that touch only their own topics and groups run in parallel first. A case that does not pass there runs again
 //! alone, because another case may have disturbed it. Both attempts count. All other cases run alone.
 
+mod deaths;
+mod finished;
 mod formats;
 mod topics;
 
-use self::formats::{Finished, Formats};
+use self::deaths::Deaths;
+use self::finished::{Finished, LateJudge};
+use self::formats::Formats;
 use self::topics::Budget;
 use super::{Session, others_go_on, show_case};
 use crate::brokers::lease::Lease;
 use crate::brokers::live::{LiveBroker, Settings, Target, USED_TOPICS, forecast};
+use crate::brokers::transcript::{Facts, Transcript};
 use crate::brokers::{Case, Consent};
 use crate::parallel::{in_parts, locked};
 use crate::peer::{self, PeerVersion, time_limit};
-use crate::rows::attempts::{self, Attempt, Ran};
-use crate::rows::{Done, Outcome, Peer, Role};
+use crate::rows::attempts::{self, Attempt, Ran, RepeatTime};
+use crate::rows::{Class, Done, Outcome, Peer, Role};
 use crate::secrets::Secrets;
 use codec::ApiVersion;
 use indicatif::ProgressBar;
@@ -24,7 +29,7 @@ use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 /// The maximum number of starts for a broker that keeps crashing.
@@ -40,6 +45,8 @@ pub(super) struct Check<'c> {
     version: ApiVersion,
     /// Its attempt in the parallel phase, if it had one.
     parallel: Option<Attempt>,
+    /// The number of the broker's death during that attempt.
+    death: Option<usize>,
     /// The transcript of each attempt, if the run is recorded.
     transcripts: RefCell<Vec<Done>>,
     /// The last confirmed outcome of the same case at another version.
@@ -89,6 +96,7 @@ pub(super) fn checks<'c>(session: &'c Session) -> impl Iterator<Item = Check<'c>
             case,
             version,
             parallel: None,
+            death: None,
             transcripts: RefCell::default(),
             other_version: Arc::clone(&shared),
         };
@@ -107,13 +115,28 @@ pub(super) struct Schedule<'s> {
     serial: Mutex<Queue<'s>>,
     /// The secrets that any thread has seen.
     secrets: Mutex<Secrets>,
+    /// What the broker advertised at first.
+    facts: OnceLock<Facts>,
     formats: Formats<'s>,
+    deaths: Deaths<'s>,
+    repeat_time: RepeatTime,
 }
 
 impl<'s> Schedule<'s> {
     pub fn new(session: &'s Session, peer: String, consents: BTreeSet<Consent>, bar: &'s ProgressBar) -> Schedule<'s> {
         let serial = Mutex::new(checks(session).collect());
-        Schedule { session, peer, consents, bar, serial, secrets: Mutex::default(), formats: Formats::default() }
+        Schedule {
+            session,
+            peer,
+            consents,
+            bar,
+            serial,
+            secrets: Mutex::default(),
+            facts: OnceLock::new(),
+            formats: Formats::default(),
+            deaths: Deaths::default(),
+            repeat_time: RepeatTime::for_jobs(1),
+        }
     }
 
     /// Starts a broker and judges it, with a restart after each crash. Returns the reason if the suite gave up.
@@ -183,14 +206,13 @@ impl<'s> Schedule<'s> {
         if self.consents.contains(&Consent::Writes) {
             self.tell_forecast(broker, jobs, leeway);
         }
-        self.formats.follow(broker.watch());
+        self.follow(broker);
         broker.limit(self.session.time_limit(Role::Broker));
         let mut crashed = None;
         if jobs > 1 {
             let (suspects, unasked) = self.run_parallel(lease.target(), self.take_parallel(), jobs, leeway.most_topics);
             locked(&self.serial).extend(unasked);
             if !suspects.is_empty() {
-                // Any of the running cases may be the cause, so none of them gets the blame.
                 let why = "it stopped serving while cases ran in parallel";
                 broker.abandon(why);
                 let cases = Vec::from_iter(suspects).join(",");
@@ -254,9 +276,14 @@ impl<'s> Schedule<'s> {
 
     fn connect(&self, target: &Target, seed: u64) -> anyhow::Result<LiveBroker<'static>> {
         let broker = LiveBroker::connect(target.clone(), self.session.protocol, self.settings(seed))?;
-        self.formats.follow(broker.watch());
+        self.follow(&broker);
         broker.limit(self.session.time_limit(Role::Broker));
         Ok(broker)
+    }
+
+    fn follow(&self, broker: &LiveBroker) {
+        self.formats.follow(broker.watch());
+        self.facts.get_or_init(|| broker.facts().clone());
     }
 
     /// Takes the checks that can run in parallel from the serial queue.
@@ -287,6 +314,7 @@ impl<'s> Schedule<'s> {
         jobs: usize,
         most_topics: Option<usize>,
     ) -> (BTreeSet<String>, Queue<'s>) {
+        let phase = self.deaths.next_number();
         let budget = most_topics.map(Budget::of);
         let (checks, suspects) = (Mutex::new(checks), Mutex::new(BTreeSet::new()));
         let is_lost = || !locked(&suspects).is_empty();
@@ -310,10 +338,12 @@ impl<'s> Schedule<'s> {
                     let runs_away = !outcome.verdict.is_expected() && !broker.is_external() && broker.runs_away();
                     if attempts::next(std::slice::from_ref(&attempt)).is_none() {
                         show_case(self.bar, &self.peer, &outcome.case);
-                        self.record(&broker, &check, attempts::settle(&[attempt]));
+                        let all = vec![attempt];
+                        self.record(&broker, &check, attempts::settle(&all), all);
                     } else {
                         self.learn_secrets(&broker, &mut locked(&self.secrets));
-                        retries.push(Check { parallel: Some(attempt), ..check });
+                        let death = attempt.shares_a_death().then_some(phase);
+                        retries.push(Check { parallel: Some(attempt), death, ..check });
                     }
                     if runs_away || broker.is_gone() || is_lost() {
                         locked(&suspects).insert(glob);
@@ -350,15 +380,25 @@ impl<'s> Schedule<'s> {
                 break;
             }
             // The same outcome at another version rules out a transient fault.
-            let is_confirmed = locked(&check.other_version).as_ref().is_some_and(|seen| seen.is_like(&first.outcome));
-            let so_far: Vec<Attempt> = check.parallel.iter().cloned().chain([first]).collect();
-            let outcome = if is_confirmed || runs_away {
-                attempts::settle(&so_far)
+            let is_confirmed = !first.outcome.verdict.is_expected()
+                && locked(&check.other_version)
+                    .as_ref()
+                    .is_some_and(|seen| seen.rate().is_none() && seen.is_like(&first.outcome));
+            let mut all: Vec<Attempt> = check.parallel.iter().cloned().chain([first]).collect();
+            let mut outcome = if is_confirmed || runs_away {
+                attempts::settle(&all)
             } else {
-                attempts::run(so_far, &mut |ran| self.attempt(broker, &check, ran))
+                attempts::run(&mut all, &self.repeat_time, &mut |ran| self.attempt(broker, &check, ran))
             };
+            let is_race = outcome.rate().is_some_and(|rate| !rate.unconfirmed);
+            if is_race && outcome.class == Some(Class::Closed) && !broker.is_gone() && broker.has_bad_network() {
+                for attempt in &mut all {
+                    attempt.circumstances.bad_network = attempt.outcome.class == Some(Class::Closed);
+                }
+                outcome = attempts::settle(&all);
+            }
             locked(&check.other_version).replace(outcome.clone());
-            self.record(broker, &check, outcome);
+            self.record(broker, &check, outcome, all);
             self.session.warn_of_waits(&self.peer, waits, broker.waits());
             if runs_away {
                 break;
@@ -370,17 +410,15 @@ impl<'s> Schedule<'s> {
     /// Runs a check once, and adds its transcript if the run is recorded.
     fn attempt(&self, broker: &LiveBroker, check: &Check, ran: Ran) -> Attempt {
         let keep = |done| check.transcripts.borrow_mut().push(Done { in_parallel: ran == Ran::InParallel, ..done });
-        let (outcome, is_lost) =
-            broker.judge(check.case, check.version, self.session.recorder.keeps().then_some(&keep));
-        Attempt { outcome, ran, is_lost }
+        Attempt::make(ran, || broker.judge(check.case, check.version, self.session.recorder.keeps().then_some(&keep)))
     }
 
-    fn record(&self, broker: &LiveBroker, check: &Check<'s>, outcome: Outcome) {
+    fn record(&self, broker: &LiveBroker, check: &Check<'s>, outcome: Outcome, attempts: Vec<Attempt>) {
         let mut secrets = locked(&self.secrets);
         let transcripts = check.transcripts.take();
-        let finished = Finished { case: check.case, facts: broker.facts().clone(), outcome, transcripts };
+        let finished = Finished { case: check.case, facts: broker.facts().clone(), outcome, attempts, transcripts };
         let is_new = secrets.merge(&broker.secrets());
-        if let Some(finished) = self.formats.pass_on(finished) {
+        if let Some(finished) = self.deaths.pass_on(finished, check.death).and_then(|one| self.formats.pass_on(one)) {
             self.write(finished, &secrets);
         }
         if is_new {
@@ -388,20 +426,30 @@ impl<'s> Schedule<'s> {
         }
     }
 
-    fn write(&self, Finished { facts, outcome, transcripts, .. }: Finished, secrets: &Secrets) {
-        self.session.recorder.exchanged(&self.peer, &facts, transcripts);
+    fn write(&self, Finished { facts, outcome, attempts, transcripts, .. }: Finished, secrets: &Secrets) {
+        self.session.recorder.exchanged(&self.peer, &facts, attempts::recorded(&attempts, transcripts));
         self.session.recorder.outcome(outcome.without(secrets));
     }
 
     /// Records the checks that waited for the end of the run.
     fn finish(&self) {
+        let Some(facts) = self.facts.get() else { return };
         let secrets = locked(&self.secrets);
-        let (checks, unjudged) = self.formats.settle(&secrets, self.session.plan.level);
-        for check in checks {
+        let judge = LateJudge { peer: &self.peer, facts, secrets: &secrets, level: self.session.plan.level };
+        let mut checks = self.deaths.settle();
+        if !self.session.stopped() {
+            // The queue is empty unless the broker did not start again.
+            for check in locked(&self.serial).drain(..).filter(|check| check.parallel.is_some()) {
+                let mut finished = judge.check(check.case, check.version, &Transcript::without_broker(), true);
+                finished.prepend(check.parallel, check.transcripts.take());
+                checks.push(finished);
+            }
+        }
+        for check in checks.into_iter().filter_map(|check| self.formats.pass_on(check)) {
             self.write(check, &secrets);
         }
-        for breach in unjudged {
-            self.session.warn(&format!("{} breaks the protocol in {breach}", self.peer));
+        for check in self.formats.settle(&judge) {
+            self.write(check, &secrets);
         }
         self.redact_earlier_rows(&secrets);
     }

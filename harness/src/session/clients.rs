@@ -14,8 +14,12 @@ use crate::clients::{self, Client, ClientCase};
 use crate::judge::outcome_of;
 use crate::parallel::{beside, locked};
 use crate::peer::{Adapter, Answer, Launch};
-use crate::rows::attempts::{self, Attempt, Ran};
-use crate::rows::{Done, Op, Role, with_retries};
+use crate::rows::attempts::{self, Attempt, Ran, RepeatTime};
+use crate::rows::{Done, Op, Role};
+
+/// How many processes work on single calls and on sessions, whatever the load.
+const CALL_JOBS: usize = 4;
+const SESSION_JOBS: usize = 12;
 
 fn warm_up(abilities: &Abilities, adapter: &mut Adapter) -> bool {
     sessions::warm_up(abilities, &mut |message, limit| adapter.call(message, limit))
@@ -82,16 +86,24 @@ impl Session<'_> {
             let met = locked(&first).take();
             met.map_or_else(|| self.start(launch, Role::Client), Ok)
         };
-        Crew { cases: &cases, steady: 4, worth_a_process: 30 }.work(self, start, |adapter, (case, version)| {
+        let time = RepeatTime::for_jobs(CALL_JOBS);
+        Crew { cases: &cases, steady: CALL_JOBS, worth_a_process: 30 }.work(self, start, |adapter, (case, version)| {
             show_case(bar, name, &case.head.id(*version));
-            self.judge_client_case(&client, adapter, case, *version);
+            self.judge_client_case(&client, adapter, case, *version, &time);
         })
     }
 
-    fn judge_client_case(&self, client: &Client, adapter: &mut Adapter, case: &ClientCase, version: ApiVersion) {
+    fn judge_client_case(
+        &self,
+        client: &Client,
+        adapter: &mut Adapter,
+        case: &ClientCase,
+        version: ApiVersion,
+        time: &RepeatTime,
+    ) {
         let name = &client.name;
         let mut kept = Vec::new();
-        let outcome = with_retries(&mut || {
+        let mut judge = || {
             let started = Instant::now();
             let mut drive = |message, limit| self.ask(name, adapter, message, limit);
             let record = clients::run(self.protocol, case, version, client, &mut drive);
@@ -103,8 +115,10 @@ impl Session<'_> {
             let judgement = clients::judge(self.protocol, case, version, &record);
             let subject = case.head.subject(self.protocol, version, Op::Drive);
             (outcome_of(subject, name, judgement, self.plan.level, elapsed), lost)
-        });
-        self.recorder.repeated(Role::Client, name, kept);
+        };
+        let mut all = Vec::new();
+        let outcome = attempts::run(&mut all, time, &mut |ran| Attempt::make(ran, &mut judge));
+        self.recorder.repeated(Role::Client, name, attempts::recorded(&all, kept));
         self.recorder.outcome(outcome);
     }
 
@@ -127,9 +141,10 @@ impl Session<'_> {
         if let Some(advice) = advice.filter(|_| !self.plan.publish) {
             bar.suspend(|| crate::output::tell(format_args!("note: {advice}")));
         }
+        let time = RepeatTime::for_jobs(SESSION_JOBS);
         for (case, version) in lacking {
             show_case(bar, name, &case.head.id(version));
-            self.judge_session(name, abilities, None, case, version);
+            self.judge_session(name, abilities, None, case, version, &time);
         }
         // The run does not end with one long wait.
         cases.sort_by_key(|(case, _)| case.turn());
@@ -138,10 +153,14 @@ impl Session<'_> {
             warm_up(abilities, &mut adapter);
             Ok(adapter)
         };
-        Crew { cases: &cases, steady: 12, worth_a_process: 3 }.work(self, start, |adapter, (case, version)| {
-            show_case(bar, name, &case.head.id(*version));
-            self.judge_session(name, abilities, Some(adapter), case, *version);
-        })
+        Crew { cases: &cases, steady: SESSION_JOBS, worth_a_process: 3 }.work(
+            self,
+            start,
+            |adapter, (case, version)| {
+                show_case(bar, name, &case.head.id(*version));
+                self.judge_session(name, abilities, Some(adapter), case, *version, &time);
+            },
+        )
     }
 
     /// A case that the client lacks needs no adapter.
@@ -152,6 +171,7 @@ impl Session<'_> {
         mut adapter: Option<&mut Adapter>,
         case: &SessionCase,
         version: ApiVersion,
+        time: &RepeatTime,
     ) {
         let attempt = |mut adapter: Option<&mut Adapter>, wanted: Ran| {
             let started = Instant::now();
@@ -171,21 +191,24 @@ impl Session<'_> {
         };
         let mut kept = Vec::new();
         let mut is_retry = false;
-        let outcome = attempts::run(Vec::new(), &mut |wanted| {
+        let mut all = Vec::new();
+        let outcome = attempts::run(&mut all, time, &mut |wanted| {
             let mut ran = wanted;
             if is_retry && let Some(adapter) = adapter.as_deref_mut() {
                 ran = prepare_retry(abilities, adapter, wanted);
             }
             is_retry = true;
-            let (outcome, record, elapsed) = attempt(adapter.as_deref_mut(), wanted);
-            let lost = adapter.as_ref().is_some_and(|adapter| adapter.given_up().is_some());
-            if self.recorder.keeps() {
-                let (id, sends) = (case.head.id(version), case.head.sends.clone());
-                kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));
-            }
-            Attempt { outcome, ran, is_lost: lost }
+            Attempt::make(ran, || {
+                let (outcome, record, elapsed) = attempt(adapter.as_deref_mut(), wanted);
+                let lost = adapter.as_ref().is_some_and(|adapter| adapter.given_up().is_some());
+                if self.recorder.keeps() {
+                    let (id, sends) = (case.head.id(version), case.head.sends.clone());
+                    kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));
+                }
+                (outcome, lost)
+            })
         });
-        self.recorder.repeated(Role::Client, name, kept);
+        self.recorder.repeated(Role::Client, name, attempts::recorded(&all, kept));
         self.recorder.outcome(outcome);
     }
 }

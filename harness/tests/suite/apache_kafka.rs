@@ -50,8 +50,9 @@ fn try_judge(target: Target, cases: &[Case], consents: &[Consent]) -> Result<Vec
 }
 
 fn target(broker: &Broker) -> Target {
-    let release = broker.name().split_once('@').map(|(_, version)| version.to_owned());
-    Target { release, control: Some(broker.control()), ..Target::new(vec![broker.address()], broker.name()) }
+    let manifest = manifests(&[]).unwrap().into_iter().find(|manifest| manifest.name == NAME).unwrap();
+    let peer = PeerVersion { manifest, version: broker.name().split_once('@').unwrap().1.to_owned() };
+    Target { access: Default::default(), pid: None, ..Target::of_started(broker, &peer) }
 }
 
 fn settings(consents: &[Consent]) -> Settings {

@@ -39,8 +39,8 @@ fn produce_error(code: i16, times: Json) -> Json {
 fn a_write_is_not_resent_after_a_lost_connection() {
     let lost = json!({ "api": "Produce", "times": 1, "close": true });
     let outcome = outcome(json!([lost, { "api": "Produce", "times": 2 }, lost]), "list-offsets/v5/end-and-start");
-    // Only the lost connection is on record, and no duplicate.
-    assert_eq!((outcome.verdict, outcome.first.unwrap().class), (Verdict::Flaky, Some(Class::Closed)));
+    // Only the two lost connections are on record, and no duplicate.
+    assert_eq!((outcome.class, &json!(outcome.about)["rate"]["faults"]), (Some(Class::Closed), &json!(2)));
 }
 
 #[test]

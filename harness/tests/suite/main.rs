@@ -28,6 +28,7 @@ mod legal_brokers;
 mod limits;
 mod logins;
 mod messages;
+mod owner;
 mod profiles;
 mod promises;
 mod proxy;

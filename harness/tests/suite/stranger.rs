@@ -631,7 +631,7 @@ fn generated_requests_change_nothing_without_consent() {
 }
 
 #[test]
-fn parallel_cases_give_the_same_verdicts_and_get_no_blame_for_a_crash() {
+fn parallel_cases_give_the_same_verdicts_and_share_the_blame_for_a_crash() {
     let folder = tempfile::tempdir().unwrap();
     let cases = "broker/{api-versions,describe-groups,list-groups,list-offsets}/**";
     let run = |state: State, cases: &str, jobs: &str| {
@@ -646,8 +646,8 @@ fn parallel_cases_give_the_same_verdicts_and_get_no_blame_for_a_crash() {
     assert_eq!(run(owned(), cases, "4"), run(owned(), cases, "1"));
     let mortal = || State { dies_at: Some(ApiKey(16)), ..owned() };
     let (code, verdicts, why) = run(mortal(), cases, "4");
-    assert!(verdicts.contains(&Verdict::Pass) && !verdicts.contains(&Verdict::Fail));
-    assert_eq!(code, Some(3));
+    assert!(verdicts.contains(&Verdict::Pass) && verdicts.contains(&Verdict::Fail));
+    assert_eq!(code, Some(1));
     // The suggested options find the case.
     let why = why.unwrap();
     let suspects = why.split_once("--jobs 1 --case ").unwrap().1.trim_matches('\'');

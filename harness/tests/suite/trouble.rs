@@ -1,6 +1,9 @@
 //! Crosses every command that talks to a broker with each kind of trouble. A relay in front of the in-memory
 //! broker causes it.
 
+mod answers;
+mod deaths;
+mod editor;
 mod idle;
 mod relay;
 
@@ -205,6 +208,7 @@ fn no_command_forgives_trailing_bytes() {
 fn a_breach_in_a_cleanup_fails_its_own_api() {
     let rows = [
         "certify broker BROKER --allow-writes --case broker/{create-partitions/v3/more-*,delete-topics/*/harmless-*}",
+        "certify broker BROKER --allow-writes --case broker/create-partitions/v3/more-*",
         "matrix --adapters ours --peer ours --case broker/{create-partitions/v3/more-*,delete-topics/*/harmless-*}",
     ];
     for trouble in [Trouble::Malformed, Trouble::TrailingBytes, Trouble::WrongId] {
@@ -293,9 +297,11 @@ fn a_join_that_another_connection_overtakes_is_no_fault_of_the_broker() {
         "certify broker BROKER --allow-writes --case broker/leave-group/v3/others-are-told-from-version-3",
         "certify broker BROKER --allow-writes --case broker/sync-group/v3/each-member-has-its-own",
     ];
-    cross(&rows.map(|line| (line, "JoinGroup")), Trouble::LateRequest, Often::Always, |_, ended| {
-        (ended.code, ended.left) == (0, 0) && !ended.output.contains("flaky")
-    });
+    for trouble in [Trouble::LateRequest, Trouble::LateRequests] {
+        cross(&rows.map(|line| (line, "JoinGroup")), trouble, Often::Always, |_, ended| {
+            (ended.code, ended.left) == (0, 0) && !ended.output.contains("flaky")
+        });
+    }
 }
 
 #[test]

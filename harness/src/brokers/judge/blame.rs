@@ -14,7 +14,7 @@ impl Judge<'_> {
         // Long evidence is cut, but has the size and the start of the header.
         let (key, version, _) = start_of_header(&codec::parse_hex(failed.seen.as_ref()?.sent.get(..24)?).ok()?)?;
         let api = self.protocol.api_by_key(key, MessageKind::Request)?.api_name();
-        self.unless_own(About { api: api.to_owned(), version: version.0 })
+        self.unless_own(About::new(api, version.0))
     }
 
     /// The request of a step that failed, unless that step looks at the effect of the request under test.
@@ -29,7 +29,7 @@ impl Judge<'_> {
         };
         // Invalid input may spoil what a later request returns.
         let is_malformed = class == Class::WrongBytes && is_its_response && self.case.input().is_none();
-        self.unless_own(About { api: request.api, version: request.version.0 }).filter(|_| is_before || is_malformed)
+        self.unless_own(About::new(request.api, request.version.0)).filter(|_| is_before || is_malformed)
     }
 
     fn unless_own(&self, about: About) -> Option<About> {

@@ -84,6 +84,8 @@ pub struct CaseRun<'r, 'p> {
     /// For each connection that the broker throttles: when it reads from it again.
     muted: BTreeMap<usize, Instant>,
     pub added_groups: AddedGroups,
+    /// The first wrong answer while the suite waited for a join.
+    wrong_heartbeat: Option<FailedRequest>,
     /// The login in progress.
     login: Option<Tokens>,
     /// The node that the case killed, and the state of the cluster before.
@@ -109,6 +111,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             changes: Vec::new(),
             muted: BTreeMap::new(),
             added_groups: AddedGroups::default(),
+            wrong_heartbeat: None,
             login: None,
             killed: None,
         }
@@ -290,6 +293,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             }
             first = end;
         }
+        if let Some(failed) = self.wrong_heartbeat.take() {
+            self.transcript.stopped = Some(Stopped::Unprepared("while a second member joined".to_owned(), failed));
+        }
         if let Some(last) = steps.last().filter(|last| last.expect != Some(Expect::Closed)) {
             self.transcript.behind = Some(connections[last.connection].receive(LAST_LOOK));
         }
@@ -353,7 +359,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let mut spoiled: Option<Transient> = None;
         loop {
             let throttles = self.broker.quirks.throttles.get();
-            for (connection, after, bytes) in &mut pieces {
+            for Piece { offset, connection, after, bytes } in &mut pieces {
                 let muted = self.muted.remove(connection).map(|until| until.saturating_duration_since(Instant::now()));
                 if muted > Some(LONGEST_THROTTLE) {
                     self.stop(Verdict::NotRun, THROTTLED);
@@ -362,6 +368,9 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 pause(muted.unwrap_or_default());
                 // The delay applies only to the first attempt.
                 pause(std::mem::take(after));
+                if let Err(failed) = self.await_open_join(first + *offset, connections) {
+                    self.wrong_heartbeat.get_or_insert(failed);
+                }
                 connections[*connection].send_as(with_token.as_ref().unwrap_or(bytes), bytes);
             }
             self.transcript.steps.truncate(first);
@@ -629,15 +638,23 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     }
 }
 
-/// Combines requests into writes. Each write has a connection number, a delay and the bytes to send.
-fn pieces(group: &[Step], requests: &[Request]) -> Vec<(usize, Duration, Vec<u8>)> {
-    let mut pieces: Vec<(usize, Duration, Vec<u8>)> = Vec::new();
-    for (step, request) in group.iter().zip(requests) {
+/// One write to a connection.
+struct Piece {
+    /// The place of its first step in the group.
+    offset: usize,
+    connection: usize,
+    after: Duration,
+    bytes: Vec<u8>,
+}
+
+/// Combines requests into writes.
+fn pieces(group: &[Step], requests: &[Request]) -> Vec<Piece> {
+    let mut pieces: Vec<Piece> = Vec::new();
+    for (offset, (step, request)) in group.iter().zip(requests).enumerate() {
+        let (connection, after) = (step.connection, Duration::from_millis(step.after_ms));
         match pieces.last_mut() {
-            Some((connection, _, bytes)) if *connection == step.connection && step.after_ms == 0 => {
-                bytes.extend(&request.frame);
-            }
-            _ => pieces.push((step.connection, Duration::from_millis(step.after_ms), request.frame.clone())),
+            Some(last) if last.connection == connection && after.is_zero() => last.bytes.extend(&request.frame),
+            _ => pieces.push(Piece { offset, connection, after, bytes: request.frame.clone() }),
         }
     }
     pieces

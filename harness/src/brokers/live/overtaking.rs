@@ -1,28 +1,66 @@
 //! Cases in which a new member must join before the next request, which uses another connection.
 //!
-//! The protocol gives no order between connections, and the broker holds the response to the join, so only a pause can
-//! order the two. A short pause is usually enough, but a busy broker or a slow proxy may need longer.
+//! The protocol gives no order between connections, and the broker holds the response to the join. So the suite sends
+//! heartbeats of the group's first member until they show the rebalance.
 
+use std::time::Instant;
+
+use codec::ErrorCode;
+use messages::owned::{HeartbeatRequest, Request as _};
+
+use super::conversation::CaseRun;
 use super::own_request::JOIN_GROUP;
-use crate::brokers::Case;
-use crate::brokers::transcript::Transcript;
-use crate::judge::Judgement;
-use crate::rows::Class;
+use super::patience::Patience;
+use crate::brokers::Send;
+use crate::brokers::transcript::FailedRequest;
+use crate::driver::Error;
+use crate::driver::group::Member;
+use crate::interrupt::{interrupted, pause};
+use crate::timeouts::ANSWER;
+use crate::wire::connection::Connection;
 
-/// This is well below the session timeouts of the cases.
-const LONG_PAUSE_MS: u64 = 2000;
+impl CaseRun<'_, '_> {
+    /// If the step before `index` is an open join on another connection, waits until it has taken effect. The error is
+    /// the first wrong answer to a heartbeat.
+    pub(super) fn await_open_join(&self, index: usize, connections: &[Connection]) -> Result<(), FailedRequest> {
+        let [.., join, step] = &self.case.steps[..=index] else { return Ok(()) };
+        if join.api != JOIN_GROUP || !join.pipelined || join.connection == step.connection {
+            return Ok(());
+        }
+        let Some(member) = self.member_before(index) else { return Ok(()) };
+        let deadline = Instant::now() + ANSWER;
+        let mut patience = Patience::new();
+        let mut result = Ok(());
+        while connections[join.connection].is_quiet() && Instant::now() < deadline && !interrupted() {
+            match self.is_rebalancing(&member) {
+                Ok(true) => break,
+                // The suite cannot ask, for example because the broker lacks the API.
+                Err(failed) if failed.why.fault().is_none() => break,
+                answer => result = result.and(answer.map(drop)),
+            }
+            pause(patience.back_off());
+        }
+        result
+    }
 
-/// Returns the case with a long pause after the join, if an overtaken join can explain the judgement.
-pub(super) fn with_long_pause(case: &Case, transcript: &Transcript, judgement: &Judgement) -> Option<Case> {
-    let join = case
-        .steps
-        .windows(2)
-        .position(|pair| pair[0].api == JOIN_GROUP && pair[0].pipelined && pair[0].connection != pair[1].connection)?;
-    let was_sent = transcript.steps.len() > join;
-    let is_wrong = matches!(judgement.class, Some(Class::WrongValue | Class::WrongAnswer));
-    (was_sent && is_wrong).then(|| {
-        let mut case = case.clone();
-        case.steps[join + 1].after_ms = LONG_PAUSE_MS;
-        case
-    })
+    fn is_rebalancing(&self, member: &Member) -> Result<bool, FailedRequest> {
+        self.broker.own(|broker| match member.heartbeat(broker) {
+            Err(Error::Refused(_, ErrorCode::REBALANCE_IN_PROGRESS)) => Ok(true),
+            Err(Error::Refused(_, code)) if code.is_retriable() => Ok(false),
+            Err(Error::Refused(..)) => Err(Error::Lacking(HeartbeatRequest::API, "has another error than 27")),
+            answered => answered.map(|()| false),
+        })
+    }
+
+    /// The member that last named its generation.
+    fn member_before(&self, index: usize) -> Option<Member> {
+        self.case.steps[..index].iter().rev().find_map(|step| {
+            let Send::Value(body) = &step.send else { return None };
+            let body = self.transcript.variables.value(body);
+            let mut member = Member::new(body["GroupId"].as_str()?, Vec::new());
+            member.id = body["MemberId"].as_str()?.to_owned();
+            member.generation = body["GenerationId"].as_i64()?.try_into().ok()?;
+            Some(member)
+        })
+    }
 }

@@ -277,6 +277,12 @@ impl LiveBroker<'_> {
 impl Own<'_> {
     fn explain(self, error: Error) -> FailedRequest {
         match (error, self.last) {
+            (Error::Refused(api, code), Ok(Asked { request, frame, .. }))
+                if request.api == api && !code.is_retriable() =>
+            {
+                let FailedRequest { what, why, .. } = FailedRequest::by_error(api, code.into());
+                answered(self.broker, &request, &frame, why, what)
+            }
             (Error::Refused(api, code), _) => FailedRequest::by_error(api, code.into()),
             (Error::Call(CallError::Elsewhere), Err(failed)) => failed,
             (Error::Lacking(api, what), Ok(Asked { request, frame, .. })) => {

@@ -86,6 +86,17 @@ impl LiveBroker<'_> {
         has_stopped && !interrupted()
     }
 
+    /// Whether some new connections are lost even at ApiVersions. Then no request of a case is to blame for that.
+    pub(crate) fn has_bad_network(&self) -> bool {
+        /// So many probes miss a loss of one connection in twenty less than once in a hundred times.
+        const PROBES: usize = 100;
+        let probe = || self.round_trip(self.encoded(API_VERSIONS, ApiVersion(0), &json!({}))?);
+        *self
+            .quirks
+            .has_bad_network
+            .get_or_init(|| (0..PROBES).any(|_| probe().is_err_and(|failed| failed.why.is_lost())))
+    }
+
     /// Measures the baseline memory growth under well-formed requests, each on a new connection.
     pub(super) fn grow_anyway(&self) {
         self.health.memory.watch();

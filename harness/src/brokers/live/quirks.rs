@@ -14,6 +14,8 @@ pub(super) struct Quirks {
     pub no_member: OnceCell<FailedRequest>,
     /// Why disruptive requests could cost the owner's records, once the suite has found that.
     pub owner_records: OnceCell<String>,
+    /// Whether connections are lost whatever their request, once the suite had a reason to ask.
+    pub has_bad_network: OnceCell<bool>,
     /// Why the first attempt to move a leader failed, if it did.
     pub immovable: OnceCell<Option<String>>,
     /// How many partitions a topic gets that the broker creates on demand: 0 if it creates none.

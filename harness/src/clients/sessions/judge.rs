@@ -50,7 +50,7 @@ pub fn judge(case: &SessionCase, version: ApiVersion, record: &Record) -> Judgem
     };
     let judgement = judge_events(case, version, ran);
     let chosen = ran.versions.get(&case.head.api).filter(|_| judgement.verdict != Verdict::Unsupported);
-    Judgement { about: chosen.map(|&version| About { api: case.head.api.clone(), version }), ..judgement }
+    Judgement { about: chosen.map(|&version| About::new(&case.head.api, version)), ..judgement }
 }
 
 fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement {

@@ -186,6 +186,11 @@ impl FakeClient {
                 continue;
             }
             if self.is("shows-late-answers") && reads(api) {
+                // On a busy machine, this thread may wake only after both its timeout and the response.
+                if connection.late.is_none() && Instant::now() > deadline {
+                    connection.late = Some(frame);
+                    return Err(failed("timed out"));
+                }
                 frame = connection.late.take().unwrap_or(frame);
             }
             // An UNSUPPORTED_VERSION response to ApiVersions uses version 0 (KIP-511).

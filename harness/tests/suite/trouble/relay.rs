@@ -30,6 +30,8 @@ pub enum Trouble {
     Throttling,
     /// On each connection, the first request of the API is late, as behind a proxy that has to connect first.
     LateRequest,
+    /// Each request of the API is late.
+    LateRequests,
     /// All sessions end, and the broker refuses the password from then on.
     ExpiredLogin,
     /// Every connection ends from then on.
@@ -74,7 +76,7 @@ pub fn write_frame(mut to: &TcpStream, mut frame: Vec<u8>) -> Option<()> {
     to.write_all(&frame).ok()
 }
 
-fn replace(frame: &mut [u8], old: &[u8], new: &[u8]) {
+pub fn replace(frame: &mut [u8], old: &[u8], new: &[u8]) {
     while let Some(at) = frame.windows(old.len()).position(|bytes| bytes == old) {
         frame[at..at + new.len()].copy_from_slice(new);
     }
@@ -87,6 +89,19 @@ fn spoil_compressed(frame: &mut [u8]) -> bool {
     let Some(at) = frame.windows(11).position(is_compressed) else { return false };
     frame[at + 5] ^= 1;
     true
+}
+
+/// Overwrites each field of this name in a response.
+pub fn set_field(frame: &mut [u8], (key, version): (ApiKey, ApiVersion), field: &str, value: &[u8]) {
+    let protocol = definitions::bundled();
+    let spec = protocol.api_by_key(key, MessageKind::Response).unwrap();
+    let bytes = frame[4..].to_vec();
+    let message = Message::read(protocol, spec, version, Parts { size: false, header: true }, &bytes).unwrap();
+    message.body().unwrap().walk(&mut |path, _, node| {
+        if path.ends_with(field) {
+            frame[4 + node.node().start as usize..][..value.len()].copy_from_slice(value);
+        }
+    });
 }
 
 impl Relay {
@@ -148,7 +163,7 @@ impl Relay {
                 let version = ApiVersion(i16::from_be_bytes(*frame[6..].first_chunk()?));
                 of_api.lock().unwrap().insert(frame.get(8..12)?.to_vec(), version);
             }
-            if is_of_api && std::mem::take(&mut is_late) {
+            if is_of_api && (std::mem::take(&mut is_late) || self.trouble == Trouble::LateRequests) {
                 std::thread::sleep(Duration::from_millis(400));
             }
             write_frame(broker, frame)?;
@@ -179,17 +194,8 @@ impl Relay {
         }
     }
 
-    /// Overwrites each field of this name in a response.
     fn set(&self, frame: &mut [u8], version: ApiVersion, field: &str, value: &[u8]) {
-        let protocol = definitions::bundled();
-        let spec = protocol.api_by_key(ApiKey(self.key), MessageKind::Response).unwrap();
-        let bytes = frame[4..].to_vec();
-        let message = Message::read(protocol, spec, version, Parts { size: false, header: true }, &bytes).unwrap();
-        message.body().unwrap().walk(&mut |path, _, node| {
-            if path.ends_with(field) {
-                frame[4 + node.node().start as usize..][..value.len()].copy_from_slice(value);
-            }
-        });
+        set_field(frame, (ApiKey(self.key), version), field, value);
     }
 
     fn is_due(&self) -> bool {

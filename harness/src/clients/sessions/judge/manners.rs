@@ -2,32 +2,44 @@
 
 use std::collections::BTreeMap;
 
+use messages::owned::{ProduceRequest, Request as _};
+
 use super::Wrong;
 use crate::clients::sessions::plan::Plan;
 use crate::clients::sessions::record::{Event, Ran};
+use crate::clients::sessions::trap::SPELL;
 use crate::peer::session::Feature;
 use crate::rows::Class;
 
-/// A client that gets so many errors from one node within [`SPIN_MS`] does not pause. The shortest usual pause is 20 ms.
-const SPINS: usize = 50;
-const SPIN_MS: u64 = 400;
+/// A client that does not pause gets at least so many errors from one node within a [`SPELL`], even on very busy cores.
+const SPINS: usize = 30;
+/// The shortest usual pause.
+const PAUSE_MS: u64 = 20;
+/// How many requests a client may send to one node between two pauses: from two threads, or as pipelined writes.
+const IN_FLIGHT: usize = 2;
+const WRITES_IN_FLIGHT: usize = 5;
 
 pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
-    check_retries(ran)?;
+    check_retries(plan, ran)?;
     check_pause(ran)?;
     check_abort(ran)?;
     // In trouble, a close only tries.
     if plan.is_calm() { check_close(plan, ran) } else { Ok(()) }
 }
 
-fn check_retries(ran: &Ran) -> Result<(), Wrong> {
+/// A busy machine delays most retries, but not all, and it never shortens a pause. So the quickest retries decide.
+fn check_retries(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
+    let writes = plan.trap.as_ref().is_some_and(|trap| trap.api == ProduceRequest::API);
+    let in_flight = if writes { WRITES_IN_FLIGHT } else { IN_FLIGHT };
     let mut strikes: BTreeMap<i32, Vec<u64>> = BTreeMap::new();
     for (at, (event, time)) in ran.events.iter().zip(&ran.times).enumerate() {
         let Event::Struck { node, .. } = event else { continue };
         let times = strikes.entry(*node).or_default();
         times.push(*time);
-        let took = times.last_chunk::<SPINS>().map(|last| time.saturating_sub(last[0]));
-        if let Some(took) = took.filter(|took| *took < SPIN_MS) {
+        let Some(last) = times.last_chunk::<SPINS>() else { continue };
+        let took = time.saturating_sub(last[0]);
+        let lacks_pause = |round: &[u64]| round[in_flight].saturating_sub(round[0]) < PAUSE_MS;
+        if u128::from(took) < SPELL.as_millis() && last.windows(in_flight + 1).any(lacks_pause) {
             let wrong = Wrong::new(Class::WrongAnswer, "the client repeats a failed request without a pause", at);
             return Err(wrong.about(format!("node {node} got it {SPINS} times in {took} ms")));
         }

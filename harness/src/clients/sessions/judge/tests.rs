@@ -107,3 +107,18 @@ fn retries_need_a_pause_and_a_lasting_error_a_report() {
     events.push(json!({ "stalled": "" }));
     assert!(detail(id, &events).unwrap().contains("does not tell its application"));
 }
+
+#[test]
+fn a_busy_machine_neither_hides_nor_invents_retries_without_a_pause() {
+    let spins = |id: &str, gaps: &[u64]| {
+        let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
+        let times = Vec::from_iter((0..60).map(|count| gaps.iter().cycle().take(count).sum::<u64>()));
+        let events = vec![json!({ "struck": { "node": 1, "what": "" } }); times.len()];
+        let ran = json!({ "events": events, "logs": [], "versions": { &case.head.api: version.0 }, "times": times });
+        super::manners::check(&case.plan, &serde_json::from_value(ran).unwrap()).is_err()
+    };
+    let fetch = "client/fetch/v18/session-consumer-unknown-server-error-lasting";
+    assert!(spins(fetch, &[45, 54, 19, 34, 60, 6, 1, 75]));
+    assert!(!spins(fetch, &[20, 0]), "two threads pause");
+    assert!(!spins("client/produce/v13/session-idempotent-kafka-storage-error-lasting", &[100, 0, 0, 0, 0]));
+}

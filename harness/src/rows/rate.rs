@@ -1,0 +1,53 @@
+//! How often the attempts of a check showed its fault.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{About, Outcome};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Rate {
+    pub faults: usize,
+    pub attempts: usize,
+    /// Whether the peer was lost before the check could run again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unconfirmed: bool,
+}
+
+impl Rate {
+    pub const UNCONFIRMED: Rate = Rate { faults: 1, attempts: 1, unconfirmed: true };
+
+    /// The rate over several checks of one fault, if any has one. Each of the others counts as one faulty attempt.
+    pub fn over(outcomes: &[&Outcome]) -> Option<Rate> {
+        outcomes.iter().find_map(|outcome| outcome.rate())?;
+        let certain = Rate { unconfirmed: false, ..Rate::UNCONFIRMED };
+        let sum = outcomes.iter().map(|outcome| outcome.rate().unwrap_or(certain)).reduce(|sum, rate| Rate {
+            faults: sum.faults.saturating_add(rate.faults),
+            attempts: sum.attempts.saturating_add(rate.attempts),
+            unconfirmed: sum.unconfirmed && rate.unconfirmed,
+        })?;
+        (sum.unconfirmed || sum.faults < sum.attempts).then_some(sum)
+    }
+}
+
+impl fmt::Display for Rate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.unconfirmed {
+            true => f.write_str("unconfirmed"),
+            false => write!(f, "in {} of {} attempts", self.faults, self.attempts),
+        }
+    }
+}
+
+impl Outcome {
+    pub(crate) fn rate(&self) -> Option<Rate> {
+        self.about.as_ref()?.rate
+    }
+
+    pub(super) fn with_rate(self, rate: Rate) -> Outcome {
+        let (api, version) = self.column();
+        let about = About { rate: Some(rate), ..About::new(api, version) };
+        Outcome { about: Some(Box::new(about)), ..self }
+    }
+}

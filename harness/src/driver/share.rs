@@ -41,6 +41,7 @@ pub fn heartbeat(caller: &mut dyn Caller, member: &mut Member) -> Result<Option<
 pub struct Acquired {
     pub offsets: Vec<RangeInclusive<i64>>,
     pub batches: Vec<u8>,
+    pub is_throttled: bool,
 }
 
 /// A share session. After an error, only `close` is of use.
@@ -72,10 +73,14 @@ impl<'s> Session<'s> {
             ..Default::default()
         };
         self.epoch += 1;
-        let topics = caller.call(self.partition.leader(), &request)?.responses;
-        let result = topics.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
+        let response = caller.call(self.partition.leader(), &request)?;
+        let result = response.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
         let offsets = result.acquired_records.iter().map(|one| one.first_offset..=one.last_offset).collect();
-        Ok(Acquired { offsets, batches: result.records.unwrap_or_default() })
+        Ok(Acquired {
+            offsets,
+            batches: result.records.unwrap_or_default(),
+            is_throttled: response.throttle_time_ms > 0,
+        })
     }
 
     pub fn acknowledge(

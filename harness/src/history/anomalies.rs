@@ -4,8 +4,8 @@
 //! They follow Jepsen's Kafka workload, with additions from Antithesis, Redpanda's kgo-verifier and Apache Kafka's system tests.
 
 use super::checks::{
-    Checker, Found, consumers, copies, offsets, order, owners, polls, progress, queues, responses, transactions,
-    visibility,
+    Checker, Found, consumers, copies, liveness, offsets, order, owners, polls, progress, queues, responses,
+    transactions, visibility,
 };
 use super::event::Part;
 use crate::rows::{Basis, CaseInfo, Class, Level, Role};
@@ -42,8 +42,16 @@ impl Anomaly {
 
     /// Whether a peer in this role can cause it, in the work that it does.
     pub fn is_of(&self, role: Role) -> bool {
-        let of_brokers =
-            ["falling-epoch", "read-cycle", "wrong-copy", "changed-offset", "malformed-response", TWO_OWNERS];
+        let of_brokers = [
+            "falling-epoch",
+            "read-cycle",
+            "wrong-copy",
+            "changed-offset",
+            "malformed-response",
+            "crash",
+            "hang",
+            TWO_OWNERS,
+        ];
         match role {
             Role::Broker => ![STOPPED_CONSUMER, WRONG_COMMIT].contains(&self.slug),
             _ => !(of_brokers.contains(&self.slug) || self.needs == Part::ShareGroups),
@@ -66,7 +74,7 @@ impl Anomaly {
 
     /// Whether it is wrong with any setting.
     pub(super) fn is_never_legal(&self) -> bool {
-        ["phantom", "corruption", "malformed-response"].contains(&self.slug)
+        ["phantom", "corruption", "malformed-response", "crash", "hang"].contains(&self.slug)
     }
 
     /// Whether a quota can cause it.
@@ -124,6 +132,12 @@ pub const ANOMALIES: &[Anomaly] = anomalies! {
     "no-progress", NoAnswer, Produce, progress::no_progress, ["ProduceRequest.Acks"],
         "While no fault is on, each partition takes writes.",
         "Producers time out and drop their records.";
+    "crash", Crash, Produce, liveness::crash, ["ProduceRequest.Acks"],
+        "No process of the broker exits under the load of correct clients.",
+        "All clients of the node lose their service until somebody restarts it.";
+    "hang", Hang, Produce, liveness::hang, ["KIP-35"],
+        "After the load of correct clients, each node still answers ApiVersions on a new connection.",
+        "All clients of the node time out until somebody restarts it.";
     "aborted-read", WrongValue, Transactions, visibility::aborted_read, ["KIP-98"],
         "A consumer of committed records gets none whose send failed or whose transaction did not commit.",
         "An application acts on data that its writer took back.";

@@ -69,6 +69,15 @@ pub struct Head {
     pub patience_seconds: u64,
 }
 
+impl Head {
+    /// The first line of a run that ended in its setup.
+    pub fn without_work(run: Run, peer: Peer, repeat: Vec<String>) -> Head {
+        let (partitions, left_out, weakened_by, may_repeat, patience_seconds) = Default::default();
+        let (format, processes) = (crate::format::CURRENT, vec!["suite".to_owned()]);
+        Head { format, run, peer, repeat, partitions, processes, left_out, weakened_by, may_repeat, patience_seconds }
+    }
+}
+
 /// Every other line.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Event {
@@ -124,6 +133,14 @@ pub enum TroubleKind {
     /// Nothing: the suite could not reach an external broker, not log in, or not get a whole response in time. Or a
     /// response is larger than the suite reads.
     Unreachable,
+}
+
+/// How a broker was lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Loss {
+    Crash,
+    Hang,
 }
 
 /// An operation. Those that change something are written before they are sent, and end with `Done`.
@@ -255,6 +272,13 @@ pub enum Op {
     /// The final read has ended. It reached the last record of each partition in `whole`.
     Finished {
         whole: Vec<Place>,
+    },
+    /// The broker has died or hangs, and no fault of the suite explains it. `open` has the times of the errors with which
+    /// the requests ended that it never answered.
+    Lost {
+        how: Loss,
+        what: String,
+        open: Vec<Time>,
     },
     /// The run cannot go on.
     Stopped {

@@ -11,7 +11,7 @@ use show::text::counted;
 
 use super::anomalies::{ANOMALIES, API, Anomaly, LATE_END, STOPPED_CONSUMER, TWO_OWNERS, WRONG_COMMIT};
 use super::checks::Tally;
-use super::event::{Head, Part, Phase, Place, TroubleKind};
+use super::event::{Head, Part, Phase, Place, SECOND, TroubleKind};
 use super::load::History;
 use super::view::{Fate, View};
 use super::{story, timeline};
@@ -117,7 +117,16 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
     if head.may_repeat && anomaly.needs_idempotence() {
         return Judgement::of(Verdict::Unsupported, "the client's producers are not idempotent");
     } else if let Some(proof) = &tally.proof {
-        if let Some(why) = own_delay(view).filter(|_| anomaly.is_about_time()) {
+        let precedes_loss = view.lost.as_ref().is_some_and(|lost| {
+            !view.is_throttled
+                && tally
+                    .seconds
+                    .first()
+                    .is_some_and(|began| ((began + 1) * SECOND).saturating_add(view.patience) <= lost.since)
+        });
+        if let Some(why) =
+            own_delay(view).filter(|_| anomaly.is_about_time() && !(anomaly.slug == "no-progress" && precedes_loss))
+        {
             return Judgement::of(Verdict::NotRun, why);
         }
         let records = if tally.records > 1 { format!(", {}", counted(tally.records, "record")) } else { String::new() };

@@ -7,7 +7,7 @@ use std::ops::Range;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use records::Codec;
 
-use super::event::{Defect, Event, Head, Op, Part, Phase, Place, Process, Span, Time, TroubleKind, Value};
+use super::event::{Defect, Event, Head, Loss, Op, Part, Phase, Place, Process, Span, Time, TroubleKind, Value};
 
 /// The limits of a history.
 pub const MOST_RECORDS: Value = 500_000_000;
@@ -167,6 +167,16 @@ pub struct Trouble {
     pub what: String,
 }
 
+/// See [`Op::Lost`].
+#[derive(Debug)]
+pub struct Lost {
+    pub how: Loss,
+    pub what: String,
+    /// A time just before the first error that the loss may have caused.
+    pub since: Time,
+    pub events: Vec<Time>,
+}
+
 /// How the batches with one compression codec fared.
 #[derive(Debug, Default)]
 pub struct Batches {
@@ -221,6 +231,7 @@ pub struct History {
     /// When the final read ended, and the partitions that it read to their end.
     pub finished: Option<(Time, Vec<Place>)>,
     pub stopped: Option<String>,
+    pub lost: Option<Lost>,
     pub patience: Time,
     pub values: Value,
     pub last: Time,
@@ -415,6 +426,13 @@ impl History {
             Op::Forgotten { what } => drop(self.forgotten.get_or_insert(what)),
             Op::Throttled => self.is_throttled = true,
             Op::Finished { whole } => self.finished = Some((at, whole)),
+            Op::Lost { how, what, open } => {
+                let unreachable = self.unprovoked(TroubleKind::Unreachable).next().map(|trouble| trouble.at);
+                let events = [vec![at], open].concat();
+                let first = events.iter().copied().chain(unreachable).min().unwrap_or(at);
+                self.stopped = Some(what.clone());
+                self.lost = Some(Lost { how, what, since: first.saturating_sub(super::event::SECOND), events });
+            }
             Op::Stopped { why } => drop(self.stopped.get_or_insert(why)),
         }
         Ok(())

@@ -136,6 +136,7 @@ pub fn told(head: &Head, events: &[&Event], about: &str) -> Vec<Operation> {
                 "",
             ),
             Op::Awaited { .. } => ("has polled in vain".to_owned(), ""),
+            Op::Lost { what, .. } => (format!("finds that {what}"), ""),
             Op::Finished { .. } => ("ends the final read".to_owned(), ""),
             Op::Trouble { what, .. } => (format!("gets an error: {what}"), ""),
             _ => ("takes part".to_owned(), ""),

@@ -1,8 +1,11 @@
 //! Runs a workload on a broker while faults strike, and writes its history.
 
+mod liveness;
 mod network;
 mod nodes;
 pub mod own;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -16,14 +19,14 @@ use self::nodes::Nodes;
 use crate::brokers::Consent;
 use crate::brokers::live::Target;
 use crate::driver::{Driver, Node, cluster};
-use crate::history::event::Op;
-use crate::history::workload::{SUITE, Settings, Stage, Workload, noting_breaches};
+use crate::history::event::{Head, Loss, Op};
+use crate::history::workload::{SUITE, Settings, Stage, Unanswered, Workload, noting_breaches};
 use crate::history::{FILE, Log};
-use crate::interrupt::pause;
+use crate::interrupt::{interrupted, pause};
 use crate::output;
 use crate::peer::control::{NodeAddress, Outage};
 use crate::report::explain;
-use crate::rows::{Peer, Run};
+use crate::rows::{Peer, Role, Run};
 use crate::server::Server;
 use crate::wire::security::Security;
 
@@ -149,7 +152,22 @@ impl Plan<'_> {
         let Plan { target, entry, settings, time, faults, folder, own, has_exited } = self;
         entry.check()?;
         let settings = Settings { has_replays: faults.contains(&Fault::Replay), ..settings };
-        let mut workload = Workload::prepare(settings, &mut entry.driver())?;
+        let is_broker = peer.role == Role::Broker;
+        let loss = |may_probe: bool| match has_exited() {
+            _ if !is_broker || interrupted() => None,
+            true => Some((None, Loss::Crash)),
+            false => may_probe.then(|| entry.lost_node())?,
+        };
+        let mut workload = match Workload::prepare(settings, &mut entry.driver()) {
+            Ok(workload) => workload,
+            Err(error) => {
+                let Some((node, how)) = loss(true) else { return Err(error) };
+                let log = Log::create(&folder.join(FILE), &Head::without_work(run, peer, repeat))?;
+                let what = format!("{} during the setup: {error:#}", describe(node, how));
+                log.note(SUITE, node, Op::Lost { how, what, open: Vec::new() });
+                return Ok(log.close()?);
+            }
+        };
         bar.suspend(|| workload.notes.iter().for_each(output::tell));
         // The proxy also logs in for a real client.
         let has_network =
@@ -163,6 +181,7 @@ impl Plan<'_> {
         crate::report::remove_pages(folder)?;
         let log = Log::create(&path, &workload.head(run, peer, repeat)).map_err(|error| explain(&path, error))?;
         let through = || proxied.as_ref().unwrap_or(entry).driver();
+        let mut is_healed = false;
         let meanwhile = |stage: &Stage| {
             std::thread::scope(|scope| {
                 scope.spawn(|| network.iter().for_each(|network| network.strike(stage, &faults)));
@@ -171,14 +190,19 @@ impl Plan<'_> {
                     Some(server) if faults.contains(&Fault::Move) => own::keep_moving(server, stage),
                     _ => nodes.strike(stage, &faults),
                 });
-                watch(stage, time, bar, has_exited);
+                watch(stage, time, bar, has_exited, &entry.security);
                 bar.set_message("healing the faults");
             });
+            is_healed = !stage.has_stopped() || faults.iter().all(|fault| fault.outage().is_none());
             bar.set_message("reading all records again");
         };
         let watches = Vec::from_iter(proxied.iter().chain([entry]).map(|entry| &entry.security.watch));
-        noting_breaches(&log, &watches, || workload.run(&log, &through, &|| entry.driver(), meanwhile));
-        if has_exited() {
+        let unanswered =
+            noting_breaches(&log, &watches, || workload.run(&log, &through, &|| entry.driver(), meanwhile));
+        // A node that the suite has not healed is down through no fault of its own.
+        if let Some((node, how)) = loss(is_healed) {
+            log.note(SUITE, node, loss_event(node, how, unanswered));
+        } else if has_exited() {
             log.note(SUITE, None, Op::Stopped { why: EXITED.to_owned() });
         }
         Ok(log.close().map_err(|error| explain(&path, error))?)
@@ -187,9 +211,26 @@ impl Plan<'_> {
 
 const EXITED: &str = "a process of the broker exited by itself";
 
+fn describe(node: Option<i32>, how: Loss) -> String {
+    let who = node.map_or("the broker".to_owned(), |node| format!("node {node}"));
+    format!("{who} {}", if how == Loss::Crash { "died" } else { "stopped answering" })
+}
+
+fn loss_event(node: Option<i32>, how: Loss, mut unanswered: Unanswered) -> Op {
+    unanswered.retain(|(_, to), _| node.is_none() || node == *to);
+    let (open, apis): (BTreeSet<_>, BTreeSet<_>) = unanswered.into_values().unzip();
+    let apis = if apis.is_empty() { "none".to_owned() } else { Vec::from_iter(apis).join(", ") };
+    Op::Lost {
+        how,
+        what: format!("{} under load; open requests: {apis}", describe(node, how)),
+        open: Vec::from_iter(open),
+    }
+}
+
 /// Shows the progress until the time is up.
-fn watch(stage: &Stage, time: Duration, bar: &ProgressBar, has_exited: &dyn Fn() -> bool) {
+fn watch(stage: &Stage, time: Duration, bar: &ProgressBar, has_exited: &dyn Fn() -> bool, security: &Security) {
     let began = Instant::now();
+    let mut logged_in = began;
     while began.elapsed() < time && !stage.has_stopped() {
         bar.set_message(format!(
             "{} of {} s, {} records sent",
@@ -200,6 +241,11 @@ fn watch(stage: &Stage, time: Duration, bar: &ProgressBar, has_exited: &dyn Fn()
         pause(time.saturating_sub(began.elapsed()).min(Duration::from_millis(500)));
         if has_exited() {
             stage.stop(EXITED.to_owned());
+        }
+        match security.watch.failed_login() {
+            Some(why) if logged_in.elapsed() > stage.workload.settings.patience => stage.stop(why),
+            Some(_) => {}
+            None => logged_in = Instant::now(),
         }
     }
     stage.end();

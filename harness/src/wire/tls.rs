@@ -90,7 +90,7 @@ impl Tls {
         while stream.conn.is_handshaking() {
             let left = urgency.left(deadline);
             if left.is_zero() {
-                return failed("the broker does not answer the TLS handshake");
+                return failed(SILENT);
             }
             stream.sock.limit(left.min(HEARD))?;
             match stream.conn.complete_io(&mut stream.sock) {
@@ -107,6 +107,9 @@ impl Tls {
         Ok(Stream::Tls(Box::new(stream)))
     }
 }
+
+/// The error for a handshake that timed out.
+pub(crate) const SILENT: &str = "the broker does not answer the TLS handshake";
 
 fn server_name(host: &str) -> anyhow::Result<ServerName<'static>> {
     let host = host.trim_matches(['[', ']']);

@@ -67,16 +67,16 @@ fn an_area_with_skipped_checks_is_judged_in_part() {
     assert!(expect(folder, "verify b.zip", 0, part).contains("--skip 'broker/metadata/"));
 }
 
+/// These causes hold however little work fits into the time. The tests of the module `stress` wait for the errors behind them.
 #[test]
 fn stress_is_incomplete_if_chosen_work_never_succeeds() {
     let folder = &tempfile::tempdir().unwrap();
     for (api, value, cause) in [
-        ("Fetch", json!({ "ThrottleTimeMs": 1 }), "a quota throttled the suite"),
-        ("EndTxn", json!({ "ErrorCode": -1 }), "no transaction committed: EndTxn: error -1"),
+        ("EndTxn", json!({ "ErrorCode": -1 }), "no transaction committed"),
         ("JoinGroup", json!({ "ErrorCode": 42 }), "no committed offset was read back"),
     ] {
         let broker = scripted(json!({ "replies": [{ "api": api, "value": value, "unasked": true }] }));
-        expect(folder, &format!("stress {broker} --allow-writes --seconds 3 --rate 300 --patience 5"), 3, cause);
+        expect(folder, &format!("stress {broker} --allow-writes --seconds 3 --rate 300"), 3, cause);
     }
 }
 

@@ -105,6 +105,48 @@ fn a_finding_has_its_operations_and_joins_the_report_of_the_cases() {
     assert_eq!(run(folder.path(), "report merge load both --out twice").0, Some(2));
 }
 
+#[test]
+fn a_broker_that_dies_is_a_finding_beside_its_other_faults() {
+    let (folder, broker) =
+        (tempfile::tempdir().unwrap(), Broker::start(&["fake", "broker", "--fault", "headers-dropped"]));
+    let results = lose(folder.path(), &broker, &[("\"defect\"", Signal::STOP), ("silent", Signal::KILL)]);
+    assert_eq!(
+        ["crash", "corruption", "hang"].map(|slug| verdict(&results, slug)),
+        [Verdict::Fail, Verdict::Fail, Verdict::NotRun]
+    );
+    let crash = results.outcomes.iter().find(|outcome| outcome.case.ends_with("/crash")).unwrap();
+    assert!(
+        crash.detail.as_ref().unwrap().contains("Produce") && crash.story.as_ref().unwrap().operations.len() > 1,
+        "{crash:?}"
+    );
+}
+
+#[test]
+#[ignore = "it waits for timeouts, for more than a minute"]
+fn a_broker_that_hangs_is_a_finding() {
+    let (folder, broker) = (tempfile::tempdir().unwrap(), Broker::start(&["broker"]));
+    let results = lose(folder.path(), &broker, &[("\"read\"", Signal::STOP)]);
+    assert_eq!(["hang", "crash"].map(|slug| verdict(&results, slug)), [Verdict::Fail, Verdict::NotRun]);
+}
+
+/// Stresses a broker, and sends it each signal once the history has its event. The run must fail.
+fn lose(folder: &Path, broker: &Broker, signals: &[(&str, Signal)]) -> Results {
+    let line = format!(
+        "stress {} --allow-writes --seconds 20 --rate 2000 --work produce --patience 6 --out out",
+        broker.address
+    );
+    let mut suite = command(folder, &line).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    for (event, signal) in signals {
+        while !std::fs::read_to_string(folder.join("out/history.jsonl")).is_ok_and(|history| history.contains(event)) {
+            assert_eq!(suite.try_wait().unwrap(), None, "the history has no {event}");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        kill_process(Pid::from_child(&broker.process), *signal).unwrap();
+    }
+    assert_eq!(suite.wait().unwrap().code(), Some(1));
+    results(&folder.join("out"))
+}
+
 /// Listens in front of a broker, and passes its responses on at 1 KB a second.
 fn slow_link(broker: String) -> std::net::SocketAddr {
     use std::io::{Read as _, Write as _};
@@ -231,4 +273,22 @@ fn a_stored_history_is_judged_again() {
         [verdict(&results, "late-end-txn"), verdict(&results, "aborted-read")],
         [Verdict::Differs, Verdict::NotRun]
     );
+}
+
+#[test]
+#[ignore = "needs Java and Maven"]
+fn slow_share_fetches_under_a_quota_are_no_undelivered_records() {
+    use kafka_conform::brokers::Consent;
+    let (folder, kafka) = (tempfile::tempdir().unwrap(), crate::apache_kafka::start("4.4.0", ""));
+    let settings = Settings { seed: 1, consents: Consent::ALL.into(), level: Level::Must };
+    let admin =
+        LiveBroker::connect(Target::new(vec![kafka.address()], "kafka"), definitions::bundled(), settings).unwrap();
+    let quota = json!({ "Entries": [{ "Entity": [{ "EntityType": "client-id", "EntityName": null }],
+        "Ops": [{ "Key": "consumer_byte_rate", "Value": 60000.0 }] }] });
+    assert_eq!(admin.answer_to("AlterClientQuotas", &quota).unwrap()["Entries"][0]["ErrorCode"], 0);
+    let line =
+        format!("stress {} --allow-writes --seconds 30 --rate 1000 --work share-groups --out out", kafka.address());
+    let (code, said) = run(folder.path(), &line);
+    let history = std::fs::read_to_string(folder.path().join("out/history.jsonl")).unwrap();
+    assert!(code != Some(1) && history.contains("\"offsets\":null"), "{said}");
 }

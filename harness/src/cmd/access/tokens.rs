@@ -66,8 +66,34 @@ pub(super) enum Effort {
 pub(super) fn kept(
     get: impl Fn(Effort) -> anyhow::Result<Token> + Send + Sync + std::panic::RefUnwindSafe + 'static,
 ) -> Renew {
-    let held = Mutex::new(None);
-    Arc::new(move || current(&mut locked(&held), &Instant::now, &get).map_err(|error| format!("{error:#}")))
+    let shared = Mutex::new(Shared::default());
+    Arc::new(move || locked(&shared).token(&Instant::now, &get))
+}
+
+/// What all connections share.
+#[derive(Default)]
+struct Shared {
+    held: Option<Held>,
+    /// The error of the last renewal, and when the next may begin.
+    failure: Option<(String, Instant)>,
+}
+
+impl Shared {
+    fn token(
+        &mut self,
+        clock: &dyn Fn() -> Instant,
+        get: &dyn Fn(Effort) -> anyhow::Result<Token>,
+    ) -> Result<String, String> {
+        let began = clock();
+        if let Some((error, _)) = self.failure.as_ref().filter(|(_, until)| began < *until) {
+            return Err(error.clone());
+        }
+        let token = current(&mut self.held, clock, get).map_err(|error| format!("{error:#}"));
+        // Each renewal holds up all connections, so a source that is down gets at most a quarter of the time.
+        let until = clock() + NEXT_ATTEMPT.max(3 * (clock() - began));
+        self.failure = token.clone().err().map(|error| (error, until));
+        token
+    }
 }
 
 fn current(
@@ -159,6 +185,21 @@ mod tests {
         assert_eq!(seen, ["of-0", "of-0", "of-0", "of-0", "of-60", "HTTP 503"]);
         use Effort::*;
         assert_eq!(efforts.into_inner(), [WithRetries, OneAttempt, OneAttempt, WithRetries]);
+    }
+
+    #[test]
+    fn connections_share_a_failed_renewal() {
+        let (start, now, mut shared) = (Instant::now(), Cell::new(0), Shared::default());
+        let clock = || start + Duration::from_secs(now.get());
+        let down = |_| {
+            now.set(now.get() + 10);
+            bail!("HTTP 503")
+        };
+        for _ in 0..30 {
+            assert_eq!(shared.token(&clock, &down).unwrap_err(), "HTTP 503");
+        }
+        assert_eq!(now.replace(60), 10, "only the first connection waits");
+        assert_eq!(shared.token(&clock, &|_| Ok(Token::new("new", None))).unwrap(), "new");
     }
 
     #[test]

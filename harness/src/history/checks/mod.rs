@@ -2,6 +2,7 @@
 
 pub mod consumers;
 pub mod copies;
+pub mod liveness;
 pub mod offsets;
 pub mod order;
 pub mod owners;

@@ -45,7 +45,7 @@ pub fn accepted_twice(view: &View) -> Found {
 pub fn undelivered(view: &View) -> Found {
     let mut found = Found::default();
     // Until the end, a response may still be on its way.
-    if view.finished.is_none() {
+    if view.finished.is_none() && view.lost.is_none() {
         return found;
     }
     let lost = view.acquired.iter().filter(|fetch| fetch.offsets.is_none()).map(|fetch| fetch.since);

@@ -8,7 +8,10 @@ use crate::wire::response::CUTS;
 pub fn malformed_response(view: &View) -> Found {
     let mut cuts = Vec::from_iter(view.unprovoked(TroubleKind::Cut));
     // A network that fails cuts the responses of all connections at once.
-    if cuts.len() < CUTS || view.stopped.is_some() || view.unprovoked(TroubleKind::Unreachable).next().is_some() {
+    // So does a broker that dies, but it cannot excuse the cuts before that.
+    let is_cut_off = view.stopped.is_some() || view.unprovoked(TroubleKind::Unreachable).next().is_some();
+    cuts.retain(|cut| view.lost.as_ref().map_or(!is_cut_off, |lost| cut.at < lost.since));
+    if cuts.len() < CUTS {
         cuts.clear();
     }
     let mut found = Found::default();

@@ -20,7 +20,7 @@ use records::Codec;
 pub use self::client::Client;
 use self::worker::Worker;
 use super::Log;
-use super::event::{Head, Op, Part, Place, Process, TroubleKind};
+use super::event::{Head, Op, Part, Place, Process, Time, TroubleKind};
 use crate::driver::producer::Transactions;
 use crate::driver::{Driver, Partition};
 use crate::interrupt::{interrupted, pause};
@@ -162,7 +162,11 @@ pub struct Stage<'s> {
     has_stopped: AtomicBool,
     /// The offset after all that a real client's group has read, by partition.
     reached_by_group: Mutex<[i64; PARTITIONS as usize]>,
+    unanswered: Mutex<Unanswered>,
 }
+
+/// For each process and node, the first request without a response since the last response: the time of its error, and its API.
+pub type Unanswered = BTreeMap<(Process, Option<i32>), (Time, String)>;
 
 impl Stage<'_> {
     /// Whether the run has to end early.
@@ -216,7 +220,7 @@ impl Stage<'_> {
 }
 
 /// Runs a workload, and adds the breaches that its workers cannot note: those of the setup, and those that gave no error.
-pub fn noting_breaches(log: &Log, watches: &[&Watch], run: impl FnOnce()) {
+pub fn noting_breaches<T>(log: &Log, watches: &[&Watch], run: impl FnOnce() -> T) -> T {
     let note = |is_usable| {
         let breaches = watches.iter().flat_map(|watch| watch.breaches());
         for breach in breaches.filter(|breach| breach.is_usable() == is_usable) {
@@ -225,8 +229,9 @@ pub fn noting_breaches(log: &Log, watches: &[&Watch], run: impl FnOnce()) {
         }
     };
     note(false);
-    run();
+    let result = run();
     note(true);
+    result
 }
 
 impl Workload {
@@ -278,7 +283,7 @@ impl Workload {
 
     /// Runs the clients, which `through` connects, until `meanwhile` returns. That must have healed its faults by then.
     /// A last client, which `direct` connects, then writes to each partition and reads it from its start.
-    pub fn run(&self, log: &Log, through: Connect, direct: Connect, meanwhile: impl FnOnce(&Stage)) {
+    pub fn run(&self, log: &Log, through: Connect, direct: Connect, meanwhile: impl FnOnce(&Stage)) -> Unanswered {
         let last = 1 + self.jobs().count() as Process;
         let stage = &Stage {
             log,
@@ -288,6 +293,7 @@ impl Workload {
             acknowledged: (0..=last).map(|_| 0.into()).collect(),
             has_stopped: false.into(),
             reached_by_group: Mutex::default(),
+            unanswered: Mutex::default(),
         };
         let began = Instant::now();
         std::thread::scope(|scope| {
@@ -317,5 +323,6 @@ impl Workload {
                 Op::Finished { whole: (0..).zip(whole).filter(|(_, whole)| *whole).map(|(place, _)| place).collect() },
             );
         }
+        std::mem::take(&mut locked(&stage.unanswered))
     }
 }

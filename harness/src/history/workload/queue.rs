@@ -48,8 +48,14 @@ fn work_on(worker: &mut Worker, member: &Member, place: Place) {
 /// Fetches once, and mostly accepts what it gets. Returns whether the session goes on.
 fn take(worker: &mut Worker, session: &mut Session, partition: Place) -> bool {
     let since = worker.stage.log.now();
-    let Acquired { offsets, batches } = match worker.once(REQUEST, |caller| session.fetch(caller)) {
-        Ok(acquired) if acquired.offsets.is_empty() => return true,
+    let Acquired { offsets, batches, .. } = match worker.once(REQUEST, |caller| session.fetch(caller)) {
+        Ok(acquired) if acquired.offsets.is_empty() => {
+            // Apache Kafka empties a throttled response after it has acquired the records, which then stay locked.
+            if acquired.is_throttled {
+                worker.note(Op::Acquired { partition, since, offsets: None });
+            }
+            return true;
+        }
         Ok(acquired) => acquired,
         Err(error) => {
             if error.is_in_doubt() {

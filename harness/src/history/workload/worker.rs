@@ -13,6 +13,7 @@ use crate::driver::producer::{Producer, Transactions};
 use crate::driver::{CallError, Caller, Driver, Error, NotSent, Partition, Unknown};
 use crate::history::event::{Op, Part, Phase, Place, Process, Time, TroubleKind, Value};
 use crate::interrupt::pause;
+use crate::parallel::locked;
 use crate::wire::connection::Received;
 
 /// The timeout of one request. It exceeds the time that the broker is given for a write.
@@ -173,7 +174,18 @@ impl<'w> Worker<'w> {
         work: impl FnOnce(&mut dyn Caller) -> Result<T, Error>,
     ) -> Result<T, Error> {
         self.driver.deadline = Some(Instant::now() + timeout);
-        work(&mut self.driver).inspect(|_| self.unreachable_since = None).inspect_err(|error| self.after(error))
+        work(&mut self.driver).inspect(|_| self.after_response()).inspect_err(|error| self.after(error))
+    }
+
+    fn after_response(&mut self) {
+        self.unreachable_since = None;
+        let mut unanswered = locked(&self.stage.unanswered);
+        for node in [self.driver.last_node, None] {
+            if unanswered.remove(&(self.process, node)).is_some() {
+                // The next request without a response needs an event of its own.
+                self.last_trouble.clear();
+            }
+        }
     }
 
     fn after(&mut self, error: &Error) {
@@ -187,7 +199,10 @@ impl<'w> Worker<'w> {
             _ => self.driver.ask_another(),
         }
         let kind = trouble_kind(error, self.stage.workload.settings.is_external);
-        self.note_trouble(error.to_string(), kind);
+        let noted = self.note_trouble(error.to_string(), kind);
+        if let (Some(at), Error::Call(CallError::Unknown(api, _, Unknown::NoFrame(_)))) = (noted, error) {
+            locked(&self.stage.unanswered).entry((self.process, self.driver.last_node)).or_insert((at, api.clone()));
+        }
         if kind != Some(TroubleKind::Unreachable) {
             self.unreachable_since = None;
         } else if self.is_last
@@ -203,11 +218,12 @@ impl<'w> Worker<'w> {
         self.note_trouble(what, None);
     }
 
-    fn note_trouble(&mut self, what: String, kind: Option<TroubleKind>) {
-        if (kind.is_some() || what != self.last_trouble) && !crate::interrupt::interrupted() {
-            self.note(Op::Trouble { part: self.part, what: what.clone(), kind });
-            self.last_trouble = what;
+    fn note_trouble(&mut self, what: String, kind: Option<TroubleKind>) -> Option<Time> {
+        if kind.is_none() && what == self.last_trouble || crate::interrupt::interrupted() {
+            return None;
         }
+        self.last_trouble.clone_from(&what);
+        Some(self.note(Op::Trouble { part: self.part, what, kind }))
     }
 
     /// Repeats `work` after each error that `may_retry` allows, for a time or until the work is over.
@@ -284,7 +300,10 @@ impl<'w> Worker<'w> {
                 self.after(error);
             }
             let sent = match attempt {
-                Some(Ok(offset)) => Ok(offset),
+                Some(Ok(offset)) => {
+                    self.after_response();
+                    Ok(offset)
+                }
                 _ if goes_on => self.insist_on(&mut pending, true, |caller, batch| producer.append(caller, to, batch)),
                 failed => failed.unwrap_or(Err(CallError::Elsewhere.into())),
             };

@@ -1,0 +1,67 @@
+//! Finds out whether a broker has died or hangs.
+
+use std::io::ErrorKind;
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
+use std::time::{Duration, Instant};
+
+use messages::owned::ApiVersionsRequest;
+
+use super::Entry;
+use crate::brokers::Consent;
+use crate::driver::{CallError, Caller, Driver, Error, Node, NotSent, Route, Unknown};
+use crate::history::event::Loss;
+use crate::interrupt::{interrupted, pause};
+use crate::timeouts::ANSWER;
+use crate::wire::connection::Received;
+use crate::wire::security::Security;
+
+/// So many probes in a row must agree. One could meet a pause of the broker or of the suite.
+const PROBES: usize = 3;
+
+impl Entry {
+    /// Returns the first node that is lost, with its id in a cluster. A node on another machine never counts, because a
+    /// broken network looks the same.
+    pub(super) fn lost_node(&self) -> Option<(Option<i32>, Loss)> {
+        // ApiVersions needs no login, and a failed one would hide the answer.
+        let security = Security { tls: self.security.tls.clone(), ..Security::default() };
+        let first = || Node::new(self.first.clone(), security.clone(), [Consent::Describe].into());
+        if self.nodes.len() <= 1 {
+            return Some((None, loss_of(&self.first, Driver::new(vec![first()]))?));
+        }
+        self.nodes.iter().find_map(|node| {
+            let addresses = Vec::from_iter((&*node.host, u16::try_from(node.port).ok()?).to_socket_addrs().ok()?);
+            let driver = Driver::new(vec![first().sibling(&node.host, node.port).ok()?]);
+            Some((Some(node.id), loss_of(&addresses, driver)?))
+        })
+    }
+}
+
+fn loss_of(addresses: &[SocketAddr], mut driver: Driver) -> Option<Loss> {
+    if !addresses.iter().all(|address| address.ip().is_loopback()) {
+        return None;
+    }
+    let first = probe(addresses, &mut driver)?;
+    let recurs = (1..PROBES).all(|_| {
+        pause(Duration::from_secs(1));
+        probe(addresses, &mut driver) == Some(first)
+    });
+    (recurs && !interrupted()).then_some(first)
+}
+
+fn probe(addresses: &[SocketAddr], driver: &mut Driver) -> Option<Loss> {
+    let refuses = |address| {
+        TcpStream::connect_timeout(address, ANSWER).is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+    };
+    driver.deadline = Some(Instant::now() + ANSWER);
+    let error = (driver as &mut dyn Caller).call_up_to(0, Route::Any, &ApiVersionsRequest::default()).err()?;
+    match error.origin() {
+        Error::Call(CallError::Unknown(.., Unknown::NoFrame(Received::Silent))) => Some(Loss::Hang),
+        // A process that accepts no connection has a full backlog.
+        Error::Call(CallError::NotSent(NotSent::NoConnection(why)))
+            if why.kind() == ErrorKind::TimedOut || why.to_string() == crate::wire::tls::SILENT =>
+        {
+            Some(Loss::Hang)
+        }
+        _ => addresses.iter().all(refuses).then_some(Loss::Crash),
+    }
+}

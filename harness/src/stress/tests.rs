@@ -1,0 +1,44 @@
+//! Runs that end at an event of their history, so that the speed of the machine does not matter.
+
+use serde_json::{Value as Json, json};
+
+use super::*;
+use crate::history::event::Part;
+use crate::rows::{Role, Verdict};
+
+/// Runs one part of the work until the history has `event`. Returns why the run is incomplete.
+fn why_incomplete(api: &str, value: Json, part: Part, patience: u64, event: &str) -> String {
+    let script = json!({ "replies": [{ "api": api, "value": value, "unasked": true }] });
+    let server = Server::model(&serde_json::from_value(script).unwrap(), 0, None).unwrap();
+    let entry = Entry::at(vec![server.address()], Security::default()).unwrap();
+    let settings = Settings { parts: [part].into(), ..Settings::new("conform-test", 1, 300, Duration::from_secs(60)) };
+    let mut workload = Workload::prepare(settings, &mut entry.driver()).unwrap();
+    workload.settings.patience = Duration::from_secs(patience);
+    let folder = tempfile::tempdir().unwrap();
+    let (path, peer) = (folder.path().join(FILE), Peer::that_ran("some@1".to_owned(), Role::Broker));
+    let log = Log::create(&path, &workload.head(Run::default(), peer, Vec::new())).unwrap();
+    let deadline = Instant::now() + Duration::from_secs(600);
+    workload.run(&log, &|| entry.driver(), &|| entry.driver(), |stage| {
+        let has_happened =
+            || !stage.acknowledged().contains(&0) && std::fs::read_to_string(&path).unwrap().contains(event);
+        while !has_happened() && Instant::now() < deadline {
+            pause(Duration::from_millis(50));
+        }
+    });
+    log.close().unwrap();
+    let results = crate::history::judge(&path).unwrap().results;
+    assert_eq!(results.outcomes.iter().find(|outcome| outcome.verdict == Verdict::Fail), None);
+    results.peers[0].why.clone().unwrap_or_default()
+}
+
+#[test]
+fn a_quota_that_holds_back_each_fetch_makes_the_run_incomplete() {
+    let why = why_incomplete("Fetch", json!({ "ThrottleTimeMs": 1 }), Part::Produce, 2, "\"throttled\"");
+    assert!(why.contains("a quota throttled the suite"), "{why}");
+}
+
+#[test]
+fn work_that_never_succeeds_is_named_with_its_error() {
+    let why = why_incomplete("EndTxn", json!({ "ErrorCode": -1 }), Part::Transactions, 60, "EndTxn: error -1");
+    assert!(why.contains("no transaction committed") && why.contains("EndTxn: error -1"), "{why}");
+}

@@ -261,7 +261,9 @@ fn written_bundle(rows: &[u8]) {
     let options = zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
     archive.start_file("results.jsonl", options).expect("a vector takes all");
     archive.write_all(rows).expect("a vector takes all");
-    let Some(read) = read_bundle(archive.finish().expect("a vector takes all").get_ref()) else { return };
+    archive.set_raw_comment(Box::new([b'0'; 64])).expect("the comment is short");
+    let bytes = archive.finish().expect("a vector takes all").into_inner();
+    let Some(read) = read_bundle(&bytes[..bytes.len() - 64]) else { return };
     let plain = Results::from_jsonl(rows).unwrap_or_else(|error| panic!("only a bundle accepts the rows: {error}"));
     let verdicts =
         |results: &Results| -> Vec<_> { results.outcomes.iter().map(|one| (one.case.clone(), one.verdict)).collect() };

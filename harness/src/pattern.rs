@@ -2,6 +2,12 @@
 
 use anyhow::Context as _;
 
+/// Splits `name@version`. A name may start with `@`, as those of npm do. The version is empty if there is none.
+pub(crate) fn name_and_version(peer: &str) -> (&str, &str) {
+    let separator = peer.match_indices('@').map(|(at, _)| at).find(|at| *at > 0);
+    separator.map_or((peer, ""), |at| (&peer[..at], &peer[at + 1..]))
+}
+
 /// A set of globs. A pattern without wildcards matches literally, and a peer's name matches without its `@version`.
 pub struct Globs(Vec<(String, String)>);
 
@@ -17,7 +23,7 @@ impl Globs {
 
     /// Returns whether any pattern matches `name`.
     pub fn matches(&self, name: &str) -> bool {
-        let stem = name.split('@').next().unwrap_or(name);
+        let stem = name_and_version(name).0;
         let flat = without_folders(name);
         self.0.iter().any(|(text, glob)| text == name || text == stem || fast_glob::glob_match(glob, &flat))
     }

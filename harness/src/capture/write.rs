@@ -16,6 +16,7 @@ pub struct Writer<W> {
     file: W,
     /// The next sequence number of each direction of the open connections.
     next: HashMap<[SocketAddr; 2], u32>,
+    clock: fn() -> SystemTime,
 }
 
 /// The TCP flag of a packet.
@@ -34,7 +35,12 @@ impl<W: Write> Writer<W> {
             file.write_all(&word.to_le_bytes())?;
         }
         file.flush()?;
-        Ok(Writer { file, next: HashMap::new() })
+        Ok(Writer { file, next: HashMap::new(), clock: SystemTime::now })
+    }
+
+    /// Gives each packet the time zero, so that the same traffic gives the same file.
+    pub(crate) fn without_times(self) -> Writer<W> {
+        Writer { clock: || UNIX_EPOCH, ..self }
     }
 
     /// Writes the TCP handshake of a new connection.
@@ -84,7 +90,7 @@ impl<W: Write> Writer<W> {
         if let Some(seen) = seen {
             packet = packet.ack(seen);
         }
-        let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let time = (self.clock)().duration_since(UNIX_EPOCH).unwrap_or_default();
         let length = packet.size(payload.len()) as u32;
         let mut record = Vec::with_capacity(16 + length as usize);
         for word in [time.as_secs() as u32, time.subsec_micros(), length, length] {

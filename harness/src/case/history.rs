@@ -21,7 +21,7 @@ pub struct Release(Vec<u64>);
 
 impl Release {
     /// The first two releases both called themselves 0.1.0, so they go by their commits.
-    fn named(name: &str) -> Release {
+    pub(crate) fn named(name: &str) -> Release {
         Release(match name {
             "b277411" => vec![0, 0],
             "b55bd21" => vec![0, 1, 0],

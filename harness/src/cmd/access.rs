@@ -1,6 +1,7 @@
 //! Connection options for a broker, from the command line or from a Kafka client properties file.
 
 mod config;
+mod foreign;
 mod oauth;
 pub mod properties;
 mod providers;
@@ -83,6 +84,15 @@ impl AccessArgs {
         self.read().map_err(Failure::of_usage)
     }
 
+    /// Warns of each option that the command does not use: those in `unused`, or all if it connects to no address.
+    pub(super) fn warn_unused(&self, has_address: bool, unused: &[&str]) {
+        let situation = if has_address { "in this command" } else { "unless you give a broker by its address" };
+        for given in self.repeated() {
+            let option = given.split(' ').next().unwrap_or_default();
+            super::options::warn_unused(!has_address || unused.contains(&option), option, situation);
+        }
+    }
+
     fn read(&self) -> anyhow::Result<Options> {
         let pem = |path| Pem::read(path).map_err(anyhow::Error::msg);
         let in_file = |what: anyhow::Error| match &self.config {
@@ -124,6 +134,15 @@ impl AccessArgs {
             None if self.token_command.is_some() => Some("OAUTHBEARER".to_owned()),
             None => config.mechanism().map_err(in_file)?,
         };
+        if !options.tls {
+            config
+                .lines
+                .check_plaintext(config.get("security.protocol").is_some(), mechanism.is_some())
+                .map_err(in_file)?;
+        }
+        if self.config.is_some() && !config.has_security_setting() {
+            output::tell(visible_line(&format!("warning: {}", in_file(anyhow!(foreign::no_setting())))));
+        }
         match mechanism {
             Some(mechanism) => options.login = Some(self.login(mechanism, &config)?),
             None if self.user.is_some() || self.password_file.is_some() => {
@@ -303,6 +322,50 @@ mod tests {
             let Login { mechanism, user, secret, .. } =
                 with(&format!("{start}{rest}"), options).unwrap().login.unwrap();
             assert_eq!(format!("{mechanism} {user} {secret}"), login);
+        }
+    }
+
+    #[test]
+    fn a_file_that_asks_for_tls_gives_no_login_without_it() {
+        let login = ["--sasl", "plain", "--user", "me", "--password-file", "FILE"];
+        for (text, key) in [
+            ("spring.kafka.security.protocol=SASL_SSL", "spring.kafka.security.protocol (line 1)"),
+            (
+                "security.protocol=SASL_PLAINTEXT\nconsumer.security.protocol = sasl_ssl",
+                "consumer.security.protocol (line 2)",
+            ),
+            ("spring.kafka.properties[security.protocol]=SSL", "spring.kafka.properties"),
+            ("kafka.security.protocol=${PROTOCOL:SASL_SSL}", "kafka.security.protocol"),
+            ("export KAFKA_SECURITY_PROTOCOL=\"SASL_SSL\"", "KAFKA_SECURITY_PROTOCOL"),
+            ("camel.component.kafka.securityProtocol=SSL", "securityProtocol"),
+            ("kafka:\r\n  security:\r\n    protocol: SASL_SSL", "protocol (line 3)"),
+            ("kafka_api:\n  tls: {}", "tls"),
+            ("[tls]\nca = 'a.pem'", "tls"),
+            ("enableTLS: true", "enableTLS"),
+            (r#"{"password": "hunter2", "ssl": true}"#, "line 1"),
+            (r#"{"sasl.password":"hunter2","security.protocol":"SASL_SSL"}"#, "line 1"),
+            ("bootstrap.servers=SASL_SSL://a:1", "bootstrap.servers"),
+            ("ssl.endpoint.identification.algorithm=https", "ssl.endpoint"),
+        ] {
+            let error = with(text, &login).err().unwrap_or_else(|| panic!("{text}")).to_string();
+            assert!(error.contains("asks for TLS") && error.contains(key) && !error.contains("hunter2"), "{error}");
+            assert!(with(text, &[&login[..], &["--tls"]].concat()).unwrap().tls, "{text}");
+        }
+        for text in [
+            "# security.protocol=SSL",
+            "use_tls: false",
+            "sasl.password=ssl",
+            "security.protocol=SASL_PLAINTEXT\nschema.registry.ssl.truststore.location=a",
+        ] {
+            assert!(!with(text, &login).unwrap().tls, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_login_in_another_form_stops_the_run() {
+        for text in ["kafka:\n  sasl:\n    user: me", "kafka.security.protocol=SASL_PLAINTEXT", "KAFKA_SASL_USER=me"] {
+            let error = read(text).err().unwrap().to_string();
+            assert!(error.contains("cannot apply") && error.contains("properties of a Java client"), "{error}");
         }
     }
 

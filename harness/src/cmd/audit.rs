@@ -1,26 +1,30 @@
-//! Checks somebody's bundle: its results and its certificate have to follow from its transcripts.
+//! Checks somebody's bundle: its results, its pages and its certificate have to follow from its transcripts.
 //!
 //! The hash of a bundle shows only accidents, because anybody can compute it again. This check shows edits. It cannot show
 //! that the transcripts come from the product that they name.
+
+mod pages;
+mod rows;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use show::text::{counted, visible_line};
+use show::text::visible_line;
 
-use super::rejudge;
-use super::{Exit, Failure};
+use super::{Exit, Failure, rejudge, saved_run};
 use crate::all_cases::Cases;
-use crate::brokers::transcript::WITHHELD;
+use crate::case::history::Release;
 use crate::codecs::judge::{is_asked, operations};
 use crate::profile::{Claim, Conformance};
-use crate::report::bundle::{self, Unpacked};
+use crate::report::bundle::{self, Archive};
 use crate::report::certificate::{self, Certificate, Issued};
 use crate::report::matrix::Matrix;
-use crate::report::merge::add_load;
-use crate::rows::{Op, Outcome, Results, Verdict, word};
-use crate::{format, history};
+use crate::report::{BADGE, ROWS};
+use crate::rows::{Op, Outcome, Results, Run, word};
+
+/// The most bytes of a certificate's file.
+const CERTIFICATE_LIMIT: u64 = 1 << 20;
 
 /// A bundle that has passed the check.
 pub(super) struct Audit {
@@ -33,11 +37,19 @@ pub(super) struct Audit {
     /// The number of stated verdicts that the transcripts do not confirm. Such a transcript had a secret, or its case has changed.
     pub unconfirmed: usize,
     pub certificate: Option<Certificate>,
+    /// The files that could not be checked in full, by the reason.
+    pub unchecked: BTreeMap<String, Vec<String>>,
 }
 
 /// The error says why the bundle is refused.
 pub(super) fn audit(file: &Path) -> Result<Audit, Failure> {
     let name = file.display();
+    if file.is_dir()
+        || file.is_file() && file.extension().is_some_and(|end| end == "jsonl") && !saved_run::is_bundle(file)
+    {
+        let remedy = "a report has no transcripts, so give the zip file that `certify --bundle FILE` writes";
+        return Err(Failure::usage(format!("{name} is not a bundle: {remedy}")));
+    }
     if !file.is_file() {
         return Err(Failure::usage(format!("there is no file {name}")));
     }
@@ -45,42 +57,37 @@ pub(super) fn audit(file: &Path) -> Result<Audit, Failure> {
         exit: Exit::Failed,
         error: anyhow!("{name}: {}", visible_line(&format!("{error:#}"))),
     };
-    let stated = match bundle::read(file) {
+    let archive = Archive::open(file).map_err(refused)?;
+    let stated = match bundle::short_rows(&archive) {
         Err(error) if error.is::<bundle::Newer>() => return Err(Failure::usage(format!("{name}: {error}"))),
         read => read.map_err(refused)?,
     };
     if let Some(Err(why)) = stated.peers.first().and_then(|peer| Claim::of_run(&stated.run, peer.role)) {
         return Err(Failure::usage(format!("{name}: {}", visible_line(&why.to_string()))));
     }
-    let unpacked = bundle::unpack(file).map_err(refused)?;
+    archive.check_names().map_err(refused)?;
     let own_cases = super::selection::cases_like(&["none/".to_owned()], &[])?.sha256.clone();
     let has_same_rules = stated.run.cases_sha256 == own_cases && stated.run.suite == env!("CARGO_PKG_VERSION");
-    let needs_evidence = has_same_rules && !stated.outcomes.is_empty() || !stated.run.profiles.is_empty();
-    let judged = match judged_again(&stated, &unpacked) {
+    let is_strict = has_same_rules || !stated.run.profiles.is_empty();
+    // Every later release can judge the transcripts of 0.3.0.
+    let has_transcripts = Release::of(&stated.run) >= Release::named("0.3.0") && !stated.outcomes.is_empty();
+    let judged = match judged_again(&stated, &archive, is_strict) {
         Ok(judged) => Some(judged),
-        Err(error) if needs_evidence => {
+        Err(error) if has_transcripts || !stated.run.profiles.is_empty() => {
             return Err(refused(error.context("its transcripts do not support its results")));
         }
         Err(_) => None,
     };
-    let mut audit = Audit { stated, judged, has_same_rules, unconfirmed: 0, certificate: None };
-    audit.unconfirmed = audit.compare_results().map_err(refused)?;
-    audit.certificate = audit.check_certificate(&unpacked).map_err(refused)?;
+    let mut audit =
+        Audit { stated, judged, has_same_rules, unconfirmed: 0, certificate: None, unchecked: BTreeMap::new() };
+    audit.check(&archive).map_err(refused)?;
     Ok(audit)
 }
 
-fn judged_again(stated: &Results, unpacked: &Unpacked) -> anyhow::Result<Results> {
-    let mut judged = match &unpacked.transcripts {
-        Some(file) => {
-            let (cases, results) = rejudge::of_file(file)?;
-            has_each_operation(&cases, &results)?;
-            results
-        }
-        None => bail!("the bundle has none"),
-    };
-    if let Some(file) = &unpacked.history {
-        let stressed = history::judge(file).context(history::FILE)?.results;
-        add_load(&mut judged, stressed)?;
+fn judged_again(stated: &Results, archive: &Archive, is_strict: bool) -> anyhow::Result<Results> {
+    let (cases, mut judged) = rejudge::of_bundle(archive, &[])?;
+    if is_strict {
+        has_each_operation(&cases, &judged)?;
     }
     let peers = |results: &Results| Vec::from_iter(results.peers.iter().map(|peer| (peer.role, peer.peer.clone())));
     ensure!(peers(&judged) == peers(stated), "they are about another peer");
@@ -107,11 +114,6 @@ fn has_each_operation(cases: &Cases, results: &Results) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Each verdict as it was before `--known` had its say.
-fn verdicts(results: &Results) -> BTreeMap<(&str, Op), Verdict> {
-    results.outcomes.iter().map(|outcome| ((&*outcome.case, outcome.op), outcome.verdict.without_known())).collect()
-}
-
 impl Audit {
     /// The results to show. A bundle's word is never taken for a profile, so there the transcripts overrule it.
     pub fn shown(&self) -> &Results {
@@ -119,53 +121,42 @@ impl Audit {
         self.judged.as_ref().filter(|_| is_doubtful).unwrap_or(&self.stated)
     }
 
-    /// Returns the number of verdicts that stay unconfirmed.
-    fn compare_results(&self) -> anyhow::Result<usize> {
-        let Some(judged) = &self.judged else { return Ok(self.stated.outcomes.len()) };
-        let (stated, again) = (verdicts(&self.stated), verdicts(judged));
-        let withheld = judged.outcomes.iter().filter(|outcome| outcome.detail.as_deref() == Some(WITHHELD));
-        let withheld = BTreeSet::from_iter(withheld.map(|outcome| &*outcome.case));
-        let (mut edits, mut unconfirmed) = (Vec::new(), 0);
-        for key @ (case, _) in BTreeSet::from_iter(stated.keys().chain(again.keys())) {
-            match (stated.get(key), again.get(key)) {
-                (said, shown) if said == shown => {}
-                // A baseline fails a check whose feature is gone.
-                (Some(Verdict::Fail), Some(Verdict::Unsupported)) => {}
-                (Some(_), Some(Verdict::NotRun)) if withheld.contains(case) => unconfirmed += 1,
-                // Rules change between releases, and Ctrl-C ends a check without its retries.
-                _ if !self.has_same_rules || self.stated.run.partial => unconfirmed += 1,
-                (Some(said), Some(shown)) => {
-                    edits.push(format!("{case} is `{}`, but its transcript gives `{}`", word(said), word(shown)));
-                }
-                (Some(_), None) => edits.push(format!("{case} has no transcript")),
-                (None, _) => edits.push(format!("{case} has a transcript, but no result")),
-            }
-        }
-        match edits.first() {
-            Some(first) => bail!("its results were edited in {}: {first}", counted(edits.len(), "check")),
-            None => Ok(unconfirmed),
-        }
+    fn leave_unchecked(&mut self, file: &str, why: &str) {
+        self.unchecked.entry(why.to_owned()).or_default().push(file.to_owned());
     }
 
-    fn check_certificate(&self, unpacked: &Unpacked) -> anyhow::Result<Option<Certificate>> {
-        let issued = Issued::of(&Matrix::of(&self.stated));
-        let (text, issued) = match (unpacked.pages.get(certificate::JSON), issued) {
-            (Some(text), Some(issued)) => (text, issued),
-            (None, None) if !unpacked.pages.contains_key(certificate::PAGE) => return Ok(None),
-            (None, Some(_)) => bail!("its {} is missing", certificate::JSON),
-            (_, None) => bail!("it has a certificate, but its results ask for no profile of a named product"),
-        };
-        let held: Certificate = format::from_json(text).map_err(anyhow::Error::msg).context(certificate::JSON)?;
-        let own = &issued.certificate;
-        let subject = |one: &Certificate| (one.role, one.edition.clone(), one.verdicts_sha256.clone());
-        ensure!(held.product == own.product && subject(&held) == subject(own), "its certificate is for other results");
-        // A later release may count differently, after an erratum.
-        if self.has_same_rules {
-            ensure!(held == *own, "its certificate does not follow from its results");
-            for (name, due) in [(certificate::PAGE, issued.page()), (crate::report::BADGE, issued.badge())] {
-                ensure!(unpacked.pages.get(name) == Some(&due), "its {name} does not follow from its results");
+    fn check(&mut self, archive: &Archive) -> anyhow::Result<()> {
+        let origin = |run: &Run| (run.seed, run.level, run.started.clone(), run.partial);
+        let is_same_run = self.judged.as_ref().is_none_or(|judged| origin(&judged.run) == origin(&self.stated.run));
+        ensure!(is_same_run, "its results and its transcripts are of different runs");
+        self.unconfirmed = self.compare_verdicts()?;
+        self.certificate = self.check_certificate(archive)?;
+        if self.judged.is_none() {
+            let history = archive.has(crate::history::FILE).then_some(crate::history::FILE);
+            for name in [ROWS].into_iter().chain(archive.transcripts()).chain(history) {
+                self.leave_unchecked(name, "the bundle has no transcripts that this release can judge");
             }
+        } else if self.unconfirmed > 0 {
+            self.leave_unchecked(ROWS, "the transcripts do not confirm each verdict");
         }
+        // The evidence takes much memory, so it is read only if there is something to compare it with.
+        if self.judged.is_none() && archive.pages().next().is_none() {
+            return Ok(());
+        }
+        let rows = bundle::whole_rows(archive)?;
+        self.compare_details(&rows);
+        self.check_pages(archive, &rows)
+    }
+
+    fn check_certificate(&self, archive: &Archive) -> anyhow::Result<Option<Certificate>> {
+        let Some(issued) = Issued::of(&Matrix::of(&self.stated)) else {
+            let has_one = archive.has(certificate::JSON) || archive.has(certificate::PAGE);
+            ensure!(!has_one, "it has a certificate, but its results ask for no profile of a named product");
+            return Ok(None);
+        };
+        let text = |name| anyhow::Ok(String::from_utf8(archive.read(name, CERTIFICATE_LIMIT)?)?);
+        let held = issued
+            .check(&self.stated.outcomes, [&text(certificate::JSON)?, &text(certificate::PAGE)?, &text(BADGE)?])?;
         let again =
             self.judged.as_ref().and_then(|judged| Issued::of(&Matrix::of(judged))).context("no transcripts")?;
         for entry in held.profiles.iter().filter(|entry| entry.result == Conformance::Conformant) {

@@ -3,7 +3,9 @@
 mod load;
 
 use super::access::{AccessArgs, resolved};
-use super::matrix::{Select, compare_with, finish, judged, select_cases};
+use super::baseline::{check_peers, compare_with, has_one_peer};
+use super::matrix::{Select, finish, judged, select_cases};
+use super::options::warn_unused;
 use super::selection::cases_like;
 use super::{CommandResult, Exit, Failure};
 use crate::all_cases::Cases;
@@ -11,6 +13,7 @@ use crate::brokers::live::{Access, Target, new_run_id};
 use crate::brokers::{Case, Consent};
 use crate::codecs::Vector;
 use crate::format::{self, Format};
+use crate::pattern::name_and_version;
 use crate::peer::{Handshake, Known, Launch, check_name, longest_line, mark_known};
 use crate::profile::Claim;
 use crate::report::certificate::{self, Product};
@@ -187,7 +190,7 @@ impl FileArgs {
         let entry = |finding: &findings::Finding| {
             let outcome = finding.outcomes[0];
             let cases: BTreeSet<String> = finding.outcomes.iter().map(|outcome| outcome.case.clone()).collect();
-            let (_, version) = outcome.peer.split_once('@').unwrap_or((&outcome.peer, ""));
+            let (_, version) = name_and_version(&outcome.peer);
             Some(Known {
                 cases: cases.into_iter().collect(),
                 cause: crate::peer::cause_of(finding.outcomes.iter().copied()),
@@ -207,7 +210,7 @@ impl FileArgs {
         let (earlier_text, earlier) = earlier_known(path)?;
         let mut results = results.clone();
         for peer in results.peers.clone() {
-            mark_known(&mut results, peer.peer.split('@').next().unwrap_or_default(), &earlier, false);
+            mark_known(&mut results, name_and_version(&peer.peer).0, &earlier, false);
         }
         let fails = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::Fail);
         // An entry has one class, and a finding may have several.
@@ -320,17 +323,22 @@ fn adapter(args: AdapterArgs, role: Role) -> CommandResult {
     let plan = terms.plan(&args.select, 1);
     let launch =
         Launch { command: args.command, env: BTreeMap::new(), reserves: None, longest_line: longest_line(&[role]) };
+    let mut checked = Ok(());
     let select = |session: &mut Session, handshake: &Handshake| {
+        checked = terms.check_peer(role, &handshake.peer, &handshake.version);
+        if checked.is_err() {
+            return session.selected.clear();
+        }
         if by_handshake {
             let is_undeclared = |case: &&Vector| !handshake.supports.contains_key(&*case.spec.name);
             let left_out = cases.vectors.cases.iter().filter(is_undeclared).filter(|case| !is_default(case));
             left_out.for_each(|case| _ = session.selected.remove(&case.id));
         }
-        terms.warn_if_unnamed(role, &format!("{}@{}", handshake.peer, handshake.version));
         output::tell(session.about());
     };
     let (folder, results) =
         judged(&cases, &plan, selected, &args.select, |session| session.certify_after(role, launch, select))?;
+    checked?;
     end(&folder, results, &cases, &args.select, &args.files, &terms, &[])
 }
 
@@ -373,7 +381,8 @@ fn broker(args: BrokerArgs) -> CommandResult {
     // Variants for specific Apache Kafka releases apply only to a broker named apache-kafka.
     let release = (args.name == "apache-kafka").then(|| args.broker_version.clone());
     let peer = format!("{}@{}", args.name, args.broker_version);
-    terms.warn_if_unnamed(Role::Broker, &peer);
+    terms.check_peer(Role::Broker, &args.name, &args.broker_version)?;
+    warn_unused(args.max_topics.is_some() && !args.allow_writes, "--max-topics", "without --allow-writes");
     let (host, run_id) = (Some(host), Some(new_run_id()));
     let target = Target { host, release, access, pid: args.pid, run_id, ..Target::new(addresses, peer) };
     let defaults = [("--name", &args.name, "broker"), ("--broker-version", &args.broker_version, "unknown")];
@@ -441,14 +450,23 @@ impl Terms {
         select.has_all_cases() && self.claim.is_none()
     }
 
-    /// Says before the run that it will give no certificate.
-    fn warn_if_unnamed(&self, role: Role, peer: &str) {
-        if self.claim.is_some() && Product::of(role, peer).is_none() {
+    /// Says before the run if the peer's name does not fit the certificate or the baseline.
+    fn check_peer(&self, role: Role, name: &str, version: &str) -> Result<(), Failure> {
+        let peer = format!("{name}@{version}");
+        if self.claim.is_some() && (name.trim().is_empty() || name_and_version(&peer) != (name, version)) {
+            let rule = "it must not be empty, and may have `@` only at its start. Give the version separately";
+            return Err(Failure::usage(format!("a certificate cannot have the name {name:?}: {rule}")));
+        }
+        if self.claim.is_some() && Product::of(role, &peer).is_none() {
             let remedy = match role {
                 Role::Broker => "add --name and --broker-version",
                 Role::Codec | Role::Client => "give `peer` and `version` in the adapter's handshake",
             };
             output::tell(format_args!("warning: a certificate needs the product's name and version: {remedy}"));
+        }
+        match &self.baseline {
+            Some(baseline) if !has_one_peer(baseline, role) => check_peers(baseline, &[(role, peer)]),
+            _ => Ok(()),
         }
     }
 }
@@ -464,7 +482,7 @@ fn end(
 ) -> CommandResult {
     results.run.profiles = terms.claim.iter().flat_map(|claim| claim.words.clone()).collect();
     let peer = results.peers.first().map(|peer| peer.peer.clone()).unwrap_or_default();
-    let (name, version) = peer.split_once('@').unwrap_or((&peer, ""));
+    let (name, version) = name_and_version(&peer);
     // `count_all` is the number for a run with more than the default cases.
     let more =
         cases.vectors.cases.iter().filter(|case| !is_default(case)).map(|case| &case.id).collect::<BTreeSet<_>>();
@@ -489,16 +507,8 @@ fn end(
     }
     files.write(&results)?;
     if let Some(bundle) = &files.bundle {
-        let quoted = |option: &str, id: &String| format!("{option} {}", shell_words::quote(id));
-        let selection: Vec<String> = select
-            .case
-            .iter()
-            .map(|id| quoted("--case", id))
-            .chain(select.skip.iter().map(|id| quoted("--skip", id)))
-            .chain(results.run.profiles.iter().map(|word| quoted("--profile", word)))
-            .chain(select.aspect.map(|aspect| quoted("--aspect", &crate::rows::word(aspect))))
-            .collect();
-        report::bundle::write(bundle, folder, select.record.as_deref(), &selection.join(" "), &results, &cases.infos())
+        let selection = report::bundle::selection(&results.run);
+        report::bundle::write(bundle, folder, select.record.as_deref(), &selection, &results, &cases.infos())
             .with_context(|| format!("--bundle {}", bundle.display()))?;
         output::print(&format!("bundle: {}\n", bundle.display()))?;
         if results.peers.iter().any(|peer| peer.role == Role::Broker) {

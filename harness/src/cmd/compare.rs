@@ -76,6 +76,12 @@ pub fn run(args: Args) -> CommandResult {
     let case = case_of(&rules(), &protocol.layout(&spec.name, args.version)?, input(&args.bytes.join(" "))?);
     interrupt::catch_interrupts()?;
     let (asked, not_built) = codecs(&args)?;
+    super::options::warn_unmatched(
+        "--peer",
+        &args.peer,
+        &Vec::from_iter(asked.iter().map(|codec| codec.name())),
+        "codec",
+    )?;
     let parts = cores().min(asked.len());
     let seen = in_parts(parts, |part| {
         let own = asked.iter().skip(part).step_by(parts);

@@ -140,7 +140,10 @@ pub fn run(args: Args) -> CommandResult {
     if let Some(Err(why)) = args.counters.as_deref().map(read_counters) {
         return Err(Failure::usage(format!("--counters: {why:#}")));
     }
+    let is_address = |name: &&String| name.contains(':') && !Path::new(name).is_dir();
+    args.access.warn_unused([&args.one, &args.other].iter().any(is_address), &[]);
     if folders.iter().any(|folder| folder.is_dir()) {
+        super::options::warn_unused(![0, 1000].contains(&args.generated), "--inputs", "with a recorded run");
         return compare_with_record(&args, &cases.brokers, &selected);
     }
     interrupt::catch_interrupts()?;

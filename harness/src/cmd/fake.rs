@@ -65,6 +65,9 @@ struct Which {
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
+    if let What::Broker { which, port, .. } = &args.what {
+        super::options::warn_unused(*port != 0 && (which.list || which.check), "--listen", "with --list or --check");
+    }
     match args.what {
         What::Codec(Which { list: true, .. }) => {
             list(FAULTS.iter().map(|fault| (fault.name(), fault.what, fault.reports)))

@@ -98,6 +98,11 @@ pub fn run(args: Args) -> CommandResult {
 
 fn run_broker(args: BrokerArgs) -> CommandResult {
     interrupt::catch_interrupts()?;
+    let is_external = args.broker.contains(':');
+    args.access.warn_unused(is_external, &["--guest"]);
+    super::options::warn_unused(args.pid.is_some() && !is_external, "--pid", "on a broker that the suite starts");
+    let is_invisible = args.pid.is_some_and(|pid| !std::path::Path::new(&format!("/proc/{pid}/status")).exists());
+    super::options::warn_unused(is_invisible && is_external, "--pid", "because no such process is visible in /proc");
     let options = args.access.options()?;
     let mut side = side(&args.broker, &options, &args.adapters)?;
     let is_ours = side.started.is_some();

@@ -98,6 +98,16 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
         _ => None,
     };
     let bytes = args.bytes.as_deref().map(input).transpose()?;
+    for (option, is_given) in
+        [("--seconds", args.seconds != 60), ("--inputs", args.inputs.is_some()), ("--seed", args.seed != 1)]
+    {
+        super::options::warn_unused(is_given && bytes.is_some(), option, "with --bytes");
+    }
+    super::options::warn_unused(
+        !args.adapters.outside.is_empty() && args.peer.is_none(),
+        "--adapters",
+        "without --peer",
+    );
     let (launch, again) = launch(args, role)?;
     let found = Mutex::new(Found::default());
     let has_judged = AtomicBool::new(false);

@@ -78,6 +78,7 @@ pub fn run(mut args: Args) -> CommandResult {
     if !addresses.is_empty() && !args.allow_writes {
         return Err(Failure::usage(format!("the scenarios write to {}: add --allow-writes", addresses[0])));
     }
+    args.access.warn_unused(!addresses.is_empty(), &["--guest"]);
     let known = match names.is_empty() && !addresses.is_empty() {
         true => Vec::new(),
         false => selected(in_role(&all, Role::Broker), &names)?,
@@ -89,6 +90,12 @@ pub fn run(mut args: Args) -> CommandResult {
     if scenarios.is_empty() {
         return Err(Failure::nothing_selected("no scenario is selected: vectors/interop.json lists the scenarios"));
     }
+    super::options::warn_unmatched(
+        "--scenario",
+        &args.scenarios,
+        &Vec::from_iter(scenarios.iter().map(|one| &one.id)),
+        "scenario",
+    )?;
     if clients.is_empty() && applications.is_empty() || brokers.is_empty() {
         let missing = if brokers.is_empty() { "broker" } else { "client" };
         let advice = "run this command in a checkout of kafka-conform, or add --adapters DIR";

@@ -40,7 +40,7 @@ enum What {
     ///
     /// Each group shows patterns for the `cause` key. Use it to check that all outcomes of an entry are one fault.
     Causes {
-        /// The report folder of the run, or its results.jsonl
+        /// The report folder of the run, its results.jsonl or a bundle
         results: PathBuf,
     },
 }
@@ -57,7 +57,7 @@ pub fn run(args: Args) -> CommandResult {
 }
 
 fn causes(path: &Path) -> CommandResult {
-    let results = super::saved_run::load(path)?;
+    let results = super::saved_run::load_counting(path, &mut Default::default())?;
     if results.outcomes.is_empty() {
         return Err(Failure::nothing_selected("the results have no outcomes"));
     }
@@ -86,7 +86,10 @@ fn verify(adapters: &Adapters, named: &[String], all: bool) -> CommandResult {
     let (mut entries, mut reproduced, mut not_run, mut withheld) = (0, 0, 0, 0);
     // Several entries may share a proof, which can take minutes.
     let mut endings = BTreeMap::new();
-    for manifest in manifests(&adapters.outside)? {
+    let manifests = manifests(&adapters.outside)?;
+    let names = manifests.iter().flat_map(|one| one.versions.iter().map(|version| format!("{}@{version}", one.name)));
+    super::options::warn_unmatched("--peer", named, &Vec::from_iter(names), "peer")?;
+    for manifest in manifests {
         let pairs =
             manifest.known.iter().flat_map(|entry| manifest.versions.iter().map(move |version| (entry, version)));
         for (entry, version) in pairs.filter(|(entry, version)| entry.is_for(version)) {

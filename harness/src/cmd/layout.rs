@@ -36,7 +36,7 @@ pub struct Args {
     /// Output folder for the site; the start page is index.html
     #[arg(long, value_name = "DIR", requires = "all")]
     out: Option<PathBuf>,
-    /// List the peers that deviate on each page, using the report in this folder
+    /// List the peers that deviate on each page, using this report folder, results.jsonl or bundle
     #[arg(long, value_name = "DIR", requires = "all")]
     report: Option<PathBuf>,
     /// Show only the request
@@ -72,7 +72,8 @@ pub fn run(args: Args) -> CommandResult {
 /// Writes the protocol explorer.
 fn site(args: &Args) -> CommandResult {
     let Some(out) = &args.out else { return Err(Failure::usage("--all needs --out DIR")) };
-    let results = args.report.as_deref().map(super::saved_run::load).transpose()?;
+    let results =
+        args.report.as_deref().map(|run| super::saved_run::load_counting(run, &mut Default::default())).transpose()?;
     let decoder = explorer::decoder();
     if let Err(why) = &decoder {
         output::tell(format_args!("skipping the page that decodes pasted bytes: {why:#}"));

@@ -1,5 +1,7 @@
 //! `matrix`: judge every peer and write the report.
 
+use super::baseline::{check_peers, compare_with};
+use super::options::{warn_unmatched, warn_unused};
 use super::selection::{cases_like, loaded, unknown_case};
 use super::{Adapters, CommandResult, Exit, Failure, globs, unknown_peer};
 use crate::all_cases::{Cases, Listed};
@@ -69,7 +71,7 @@ pub struct Select {
     /// Record everything the peers do in this new folder, so that `rejudge` can judge the run again without them
     #[arg(long, value_name = "DIR")]
     pub record: Option<PathBuf>,
-    /// The report folder of an earlier run. Only failures that are new since then make this run fail
+    /// The report folder, results.jsonl or bundle of an earlier run. Only failures that are new since then make this run fail
     #[arg(long, value_name = "DIR")]
     pub baseline: Option<PathBuf>,
     /// Run these cases only, by id or glob; repeatable
@@ -230,10 +232,10 @@ pub fn select_cases(cases: &Cases, roles: &[Role], select: &Select) -> Result<BT
     }
     let (wanted, skipped) = (globs(&select.case)?, globs(&select.skip)?);
     let mut selected: BTreeSet<String> = list
-        .into_iter()
+        .iter()
         .filter(|case| roles.is_empty() || roles.contains(&case.role))
         .filter(|case| (wanted.is_empty() || wanted.matches(&case.id)) && !skipped.matches(&case.id))
-        .map(|case| case.id)
+        .map(|case| case.id.clone())
         .collect();
     if let Some(aspect) = select.aspect {
         let inputs = cases.inputs();
@@ -246,6 +248,11 @@ pub fn select_cases(cases: &Cases, roles: &[Role], select: &Select) -> Result<BT
     }
     if selected.is_empty() {
         return Err(Failure::nothing_selected("no case is selected: `kafka-conform list` shows all cases"));
+    }
+    let ids =
+        Vec::from_iter(list.iter().filter(|case| roles.is_empty() || roles.contains(&case.role)).map(|case| &case.id));
+    for (option, patterns) in [("--case", &select.case), ("--skip", &select.skip)] {
+        warn_unmatched(option, patterns, &ids, "case of this run")?;
     }
     Ok(selected)
 }
@@ -328,6 +335,14 @@ pub fn run(mut args: Args) -> CommandResult {
     }
     let plan = args.select.plan(args.jobs, true);
     let baseline = args.select.baseline()?;
+    let names = Vec::from_iter(peers.iter().map(Candidate::name));
+    if let Some(baseline) = &baseline {
+        check_peers(baseline, &Vec::from_iter(peers.iter().map(Candidate::role).zip(names.clone())))?;
+    }
+    for (option, patterns) in [("--peer", &args.peer), ("--require", &args.require)] {
+        warn_unmatched(option, patterns, &names, "peer with the selected roles and cases")?;
+    }
+    warn_unused(args.all && !args.peer.is_empty(), "--all", "with --peer");
     let named: Vec<String> = args.peer.iter().chain(&args.require).cloned().collect();
     let (folder, mut results) = judged(&cases, &plan, selected, &args.select, |session| {
         output::tell(session.about());
@@ -355,17 +370,6 @@ fn mark_required(results: &mut Results, required: &[String]) -> Result<(), Failu
     let required = globs(&named)?;
     results.peers.iter_mut().for_each(|peer| peer.required = required.matches(&peer.peer));
     Ok(())
-}
-
-/// Marks the failures that `baseline` has too, and says how the run compares with it.
-pub(super) fn compare_with(baseline: &Results, results: &mut Results) {
-    report::diff::mark_baseline(baseline, results);
-    let new = results.outcomes.iter().filter(|outcome| outcome.is_new_failure()).count();
-    let diff = report::diff(baseline, results);
-    output::tell(format_args!("since the baseline: {new} new failures, {} fixed", diff.fixed.len()));
-    for change in diff.weakened() {
-        output::tell(format_args!("  no longer passes: {change}"));
-    }
 }
 
 /// Runs a session that handles Ctrl-C and appends to `results.jsonl`. Returns the report folder and the results.

@@ -15,6 +15,7 @@ pub use access::properties;
 mod access;
 pub mod adapter;
 mod audit;
+mod baseline;
 pub mod broker;
 mod certify;
 pub mod compare;

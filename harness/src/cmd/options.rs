@@ -41,3 +41,26 @@ pub(super) fn local_port(text: &str) -> anyhow::Result<u16> {
     anyhow::ensure!(address.ip() == Ipv4Addr::LOCALHOST, "this broker listens only on 127.0.0.1");
     Ok(address.port())
 }
+
+/// Warns if the user gave an option that does nothing in this situation. Earlier releases accepted it, so it is no error.
+pub(super) fn warn_unused(is_unused: bool, option: &str, situation: &str) {
+    if is_unused {
+        output::tell(format_args!("warning: {option} has no effect {situation}"));
+    }
+}
+
+/// Warns of each pattern of an option that matches none of `names`.
+pub(super) fn warn_unmatched(
+    option: &str,
+    patterns: &[String],
+    names: &[impl AsRef<str>],
+    what: &str,
+) -> Result<(), super::Failure> {
+    let literal = std::collections::HashSet::<&str>::from_iter(names.iter().map(AsRef::as_ref));
+    for pattern in patterns.iter().filter(|pattern| !literal.contains(pattern.as_str())) {
+        let glob = super::globs(std::slice::from_ref(pattern))?;
+        let is_unused = !names.iter().any(|name| glob.matches(name.as_ref()));
+        warn_unused(is_unused, &format!("{option} {pattern}"), &format!("because it matches no {what}"));
+    }
+    Ok(())
+}

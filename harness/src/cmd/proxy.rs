@@ -67,6 +67,7 @@ const QUEUE: usize = 8;
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
+    args.access.warn_unused(true, &["--guest", "--prefix"]);
     let (host, addresses) = resolved(&args.upstream)?;
     let port = addresses.first().map_or(0, SocketAddr::port);
     let access = Access::new(args.access.options()?, &host).map_err(Failure::usage)?;

@@ -10,12 +10,14 @@ use crate::clients::sessions;
 use crate::codecs::{self, Vector, judge::Observation};
 use crate::judge::{Judgement, outcome_of};
 use crate::record::{self, Line, Recorder};
+use crate::report::bundle::{Archive, EVIDENCE_LIMIT};
+use crate::report::merge::add_load;
 use crate::rows::Done;
 use crate::rows::attempts::{self, Attempt, Ran};
 use crate::rows::{Peer, Results, Role, Run, Verdict};
 use crate::secrets::Secrets;
 use crate::session::mark;
-use crate::{brokers, clients, output};
+use crate::{brokers, clients, history, output};
 use anyhow::Context as _;
 use codec::ApiVersion;
 use serde::Deserialize as _;
@@ -35,7 +37,7 @@ use std::time::Duration;
   kafka-conform rejudge kept --out report
   kafka-conform rejudge conform-report/latest/history.jsonl")]
 pub struct Args {
-    /// The folder that was given to --record, or the report folder or history.jsonl of `stress`
+    /// The folder that was given to --record, a bundle, or the report folder or history.jsonl of `stress`
     record: PathBuf,
     /// Output folder for the report
     #[arg(long, value_name = "DIR", default_value = "conform-report/rejudged")]
@@ -49,10 +51,28 @@ pub struct Args {
     adapters: Adapters,
 }
 
+/// The most attempts of one check. No release makes that many.
+const MOST_ATTEMPTS: usize = 64;
+/// The memory for the attempts of one check, in bytes.
+const ATTEMPTS_MEMORY: usize = 640 << 20;
+/// The most APIs and messages that records may name. The protocol has far fewer.
+const MOST_FAMILIES: usize = 10_000;
+
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
-    let history = if args.record.is_dir() { args.record.join(crate::history::FILE) } else { args.record.clone() };
+    if super::saved_run::is_bundle(&args.record) {
+        let judged = Archive::open(&args.record).and_then(|archive| of_bundle(&archive, &args.vectors));
+        let (cases, results) = judged.with_context(|| args.record.display().to_string()).map_err(Failure::of_usage)?;
+        return finish(&results, &cases, &args.out, &[], None);
+    }
+    let history = if args.record.is_dir() { args.record.join(history::FILE) } else { args.record.clone() };
+    if args.record.ends_with(crate::report::ROWS)
+        || !history.is_file() && args.record.join(crate::report::ROWS).is_file()
+    {
+        let remedy = "give the folder of --record or a bundle, or use `report render`";
+        return Err(Failure::usage(format!("{}: a report has no transcripts: {remedy}", args.record.display())));
+    }
     if history.is_file() {
         return super::stress::report(&history, &args.out, &args.adapters, Failure::of_usage);
     }
@@ -73,11 +93,19 @@ pub fn run(args: Args) -> CommandResult {
     finish(&results, &cases, &args.out, &[], None)
 }
 
-/// Judges the record of one peer, without its known deviations.
-pub(super) fn of_file(file: &Path) -> anyhow::Result<(Cases, Results)> {
-    let files = [file.to_owned()];
-    let cases = cases_in(&files, &[]).map_err(|failure| failure.error)?;
-    let (results, _) = judge(&cases, &files)?.context("there is no record")?;
+/// Judges the transcripts and the history of a bundle, without known deviations.
+pub(super) fn of_bundle(archive: &Archive, vectors: &[PathBuf]) -> anyhow::Result<(Cases, Results)> {
+    let name = archive.transcripts().context("the bundle has no transcripts")?;
+    let transcripts = archive.extract(name, EVIDENCE_LIMIT)?;
+    let files = [transcripts.path().to_owned()];
+    let in_bundle =
+        |error: anyhow::Error| anyhow::anyhow!(format!("{error:#}").replace(&*files[0].to_string_lossy(), name));
+    let cases = cases_in(&files, vectors).map_err(|failure| in_bundle(failure.error))?;
+    let (mut results, _) = judge(&cases, &files).map_err(in_bundle)?.context("there is no record")?;
+    if archive.has(history::FILE) {
+        let file = archive.extract(history::FILE, EVIDENCE_LIMIT)?;
+        add_load(&mut results, history::judge(file.path()).context(history::FILE)?.results)?;
+    }
     Ok((cases, results))
 }
 
@@ -87,6 +115,9 @@ fn cases_in(files: &[PathBuf], vectors: &[PathBuf]) -> Result<Cases, Failure> {
     for path in files {
         for line in record::lines(path)? {
             selected.extend(family(&line?));
+            if selected.len() > MOST_FAMILIES {
+                return Err(Failure::usage(format!("{}: too many APIs: not a file from --record", path.display())));
+            }
         }
     }
     cases_like(&Vec::from_iter(selected), vectors)
@@ -96,7 +127,7 @@ fn cases_in(files: &[PathBuf], vectors: &[PathBuf]) -> Result<Cases, Failure> {
 fn family(line: &str) -> Option<String> {
     let id = line.strip_prefix("{\"type\":\"case\",\"case\":\"")?;
     let parts: Vec<&str> = id.splitn(3, '/').collect();
-    Some(format!("{}/{}/**", parts.first()?, parts.get(1)?))
+    Some(format!("{:.100}/{:.100}/**", parts.first()?, parts.get(1)?))
 }
 
 /// Judges the records of a run. Also returns whether the run covered all cases.
@@ -176,14 +207,33 @@ impl<'c> Judge<'c> {
             recorder.outcome(attempts::settle(&all));
             stale += usize::from(is_stale);
         };
-        for line in lines {
-            // Only the last line can be truncated, which happens if the run was killed.
-            let Ok(line) = serde_json::from_str(&line?) else { break };
+        let (mut seen, mut memory) = (BTreeSet::new(), 0);
+        for (number, text) in (2_u64..).zip(lines) {
+            let text = text?;
+            let line = match serde_json::from_str(&text) {
+                Ok(line) => line,
+                Err(_) if text.trim().is_empty() => continue,
+                // The last line is truncated if the run was killed.
+                Err(_) if !text.ends_with('\n') && row.is_none() => break,
+                Err(error) => anyhow::bail!("line {number}: {error}"),
+            };
             match line {
                 Line::Case(done) => {
                     if repeated.last().is_some_and(|last| (&last.case, last.op) != (&done.case, done.op)) {
                         judge(&mut repeated, &facts);
                     }
+                    if repeated.is_empty() {
+                        memory = 0;
+                        let is_new = self.subject(role, &done).is_none() || seen.insert((done.case.clone(), done.op));
+                        anyhow::ensure!(is_new, "line {number}: {} is recorded twice", done.case);
+                    }
+                    memory += text.len() + 250 * cases::count_values(&text);
+                    anyhow::ensure!(
+                        repeated.len() < MOST_ATTEMPTS && memory <= ATTEMPTS_MEMORY,
+                        "line {number}: {:.200} has more than {MOST_ATTEMPTS} attempts, or they need more than {} MiB",
+                        done.case,
+                        ATTEMPTS_MEMORY >> 20
+                    );
                     repeated.push(done);
                 }
                 Line::Met { facts: met } => {

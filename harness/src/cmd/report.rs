@@ -1,7 +1,8 @@
 //! `report`: compare, merge and render runs.
 
 use super::audit::audit;
-use super::saved_run::{load, load_counting};
+use super::options::warn_unmatched;
+use super::saved_run::{is_bundle, load_counting, load_verdicts};
 use super::selection::{cases_of, infos_of, tell_changes};
 use super::{CommandResult, Exit, Failure, globs};
 use crate::peer::{Manifest, manifests, withhold_all};
@@ -15,8 +16,8 @@ use anyhow::anyhow;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fmt::Display;
-use std::fs::{self, File};
-use std::io::{Read as _, Write as _};
+use std::fs;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 /// Compare, merge and render the results of runs.
@@ -30,7 +31,7 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum What {
-    /// Show the changes between two runs, each given as a results.jsonl file or a report folder
+    /// Show the changes between two runs, each given as a report folder, its results.jsonl or a bundle
     Diff {
         /// The earlier run
         before: PathBuf,
@@ -53,7 +54,7 @@ enum What {
         /// The HTML file to write
         #[arg(long, value_name = "FILE", default_value = "conform-report/history.html")]
         out: PathBuf,
-        /// The report folders. Defaults to all report folders next to the output file
+        /// The report folders, results.jsonl files or bundles. Defaults to all report folders next to the output file
         folders: Vec<PathBuf>,
     },
     /// Print each finding of a run as an issue draft: how it affects users, and how to repeat it. A known deviation also has its proof
@@ -65,22 +66,17 @@ enum What {
         /// maintainers first
         #[arg(long)]
         private: bool,
-        /// The results.jsonl, or the folder of the report
+        /// The report folder, its results.jsonl or a bundle
         run: PathBuf,
     },
-    /// Regenerate the report from a results.jsonl file
+    /// Regenerate the report from the results of a run
     Render {
         /// Output folder for the report
         #[arg(long, value_name = "DIR", default_value = "conform-report/rendered")]
         out: PathBuf,
-        /// The results.jsonl file
+        /// The report folder, its results.jsonl or a bundle
         file: PathBuf,
     },
-}
-
-fn is_bundle(path: &Path) -> bool {
-    let mut start = [0; 2];
-    path.is_file() && File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == *b"PK"
 }
 
 /// Returns what the transcripts of a bundle give today. Nothing that its author chose can excuse a fault or affect another peer.
@@ -119,8 +115,8 @@ fn write(out: &Path, mut results: Results, mut repeats: Repeats) -> CommandResul
     Ok(Exit::Expected)
 }
 
-fn success_of(results: &Results) -> Success {
-    success::of(&Matrix::of(results))
+fn success_of(results: &Results, repeats: &Repeats) -> Success {
+    success::of(&Matrix::with(results, repeats.with(results).into_iter()))
 }
 
 /// Loads the runs in `folders`, or in the folders next to `page` if `folders` is empty.
@@ -141,10 +137,22 @@ fn past(page: &Path, folders: Vec<PathBuf>) -> Result<Vec<Past>, Failure> {
     };
     let one = |folder: PathBuf| {
         let path = folder.join("matrix.json");
-        let text = files::read_text(&path).map_err(|error| cannot(&path, &error))?;
+        let text = if path.is_file() {
+            files::read_text(&path).map_err(|error| cannot(&path, &error))?
+        } else {
+            let mut repeats = Repeats::default();
+            let results = load_verdicts(&folder, &mut repeats)?;
+            Matrix::with(&results, repeats.with(&results).into_iter()).to_json()
+        };
         let mut past: Past = crate::format::from_json(&text).map_err(|error| cannot(&path, &error))?;
         let folder = folder.canonicalize().map_err(|error| cannot(&folder, &error))?;
-        past.page = folder.strip_prefix(&beside).unwrap_or(&folder).join("index.html").display().to_string();
+        let page = if folder.ends_with(report::ROWS) {
+            folder.with_file_name("index.html")
+        } else {
+            folder.join("index.html")
+        };
+        let page = if folder.is_dir() || page.is_file() { page } else { folder };
+        past.page = page.strip_prefix(&beside).unwrap_or(&page).display().to_string();
         Ok(past)
     };
     folders.into_iter().map(one).collect()
@@ -155,10 +163,11 @@ pub fn run(args: Args) -> CommandResult {
     args.output.apply();
     match args.what {
         What::Diff { before, after } => {
-            let (before, after) = (load(&before)?, load(&after)?);
-            let diff = report::diff(&before, &after);
+            let (mut of_before, mut of_after) = Default::default();
+            let (before, after) = (load_verdicts(&before, &mut of_before)?, load_verdicts(&after, &mut of_after)?);
+            let diff = report::diff::diff_with((&before, &of_before), (&after, &of_after));
             output::result(&format!("{diff}\n"), || json!(diff))?;
-            match success_of(&before).incomplete.or(success_of(&after).incomplete) {
+            match success_of(&before, &of_before).incomplete.or(success_of(&after, &of_after).incomplete) {
                 _ if !diff.is_empty() => Ok(Exit::Failed),
                 Some(why) => Err(anyhow::anyhow!("the runs are incomplete: {why}").into()),
                 None => Ok(Exit::Expected),
@@ -167,7 +176,10 @@ pub fn run(args: Args) -> CommandResult {
         What::Merge { out, files } => {
             if let Some(files) = files.iter().map(|file| interop::rows_of(file)).collect::<Option<Vec<_>>>() {
                 interop::merge(&out, &files)?;
-                output::print(&format!("report: {}\n", out.join("index.html").display()))?;
+                output::result(
+                    &format!("report: {}\n", out.join("index.html").display()),
+                    || json!({ "report": out.display().to_string() }),
+                )?;
                 return Ok(Exit::Expected);
             }
             let mut repeats = Repeats::default();
@@ -183,26 +195,38 @@ pub fn run(args: Args) -> CommandResult {
             }
             let written = files::create(&out).and_then(|mut file| file.write_all(history::render(runs).as_bytes()));
             written.map_err(|error| report::explain(&out, error))?;
-            output::print(&format!("history: {}\n", out.display()))?;
+            output::result(
+                &format!("history: {}\n", out.display()),
+                || json!({ "history": out.display().to_string() }),
+            )?;
             Ok(Exit::Expected)
         }
         What::Findings { peer, private, run } => {
-            let mut results = load(&run)?;
+            let mut repeats = Repeats::default();
+            let mut results = load_counting(&run, &mut repeats)?;
             let globs = globs(&peer)?;
             results.outcomes.retain(|outcome| peer.is_empty() || globs.matches(&outcome.peer));
             results.peers.retain(|row| peer.is_empty() || globs.matches(&row.peer));
             if !peer.is_empty() && results.peers.is_empty() && results.outcomes.is_empty() {
                 return Err(Failure::nothing_selected("--peer selects no peer of this run"));
             }
+            warn_unmatched(
+                "--peer",
+                &peer,
+                &Vec::from_iter(results.peers.iter().map(|row| &row.peer)),
+                "peer of this run",
+            )?;
+            let outcomes =
+                repeats.with(&results).into_iter().filter(|(name, _)| peer.is_empty() || globs.matches(name));
+            let matrix = Matrix::with(&results, outcomes);
             let mut text = String::new();
             if !output::is_json() {
                 let manifests = manifests(&[])?;
                 let manifests: Vec<&Manifest> = manifests.iter().map(|manifest| &**manifest).collect();
                 let cases = infos_of(&results, &cases_of(&results)?);
-                text = report::issues::render_with_cases(&results, &cases, &manifests, private);
+                text = report::issues::render_matrix(&matrix, &cases, &manifests, private);
             }
             output::result(&text, || {
-                let matrix = Matrix::of(&results);
                 let finding = |finding: report::findings::Finding| {
                     let one = finding.one();
                     // The rest of an outcome, and the case of a fault that ends a peer, could be an exploit.
@@ -214,7 +238,7 @@ pub fn run(args: Args) -> CommandResult {
                 };
                 json!({ "findings": Vec::from_iter(matrix.rows().flat_map(report::findings::of).map(finding)) })
             })?;
-            Ok(Exit::of_reading(&success_of(&results)))
+            Ok(Exit::of_reading(&success::of(&matrix)))
         }
         What::Render { out, file } => {
             let mut repeats = Repeats::default();

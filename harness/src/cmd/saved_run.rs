@@ -1,29 +1,52 @@
-//! Opens the results of an earlier run.
+//! Opens the results of an earlier run: its report folder, its results.jsonl or its bundle.
 
 use super::Failure;
-use crate::rows::{Repeats, Results};
+use crate::report::ROWS;
+use crate::report::bundle::{self, Archive};
+use crate::rows::{Outcome, Repeats, Results, Row};
 use std::fs::File;
-use std::io::BufReader;
+use std::io::{BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
-/// Loads a run from its results.jsonl file or its report folder.
+/// Loads a run. Only `verify` and `report merge` compare the rows of a bundle with its transcripts.
 pub(super) fn load(path: &Path) -> Result<Results, Failure> {
-    open(path, Results::from_jsonl)
+    open(path, |rows| Results::from_jsonl(rows).map_err(anyhow::Error::msg))
 }
 
 /// Like [`load`], but leaves the outcomes that repeat earlier ones to `repeats`.
 pub(super) fn load_counting(path: &Path, repeats: &mut Repeats) -> Result<Results, Failure> {
-    open(path, |rows| Results::from_jsonl_counting(rows, repeats).map_err(|error| error.to_string()))
+    open(path, |rows| Results::from_jsonl_counting(rows, repeats))
+}
+
+/// Like [`load_counting`], and drops the evidence and the times as it reads.
+pub(super) fn load_verdicts(path: &Path, repeats: &mut Repeats) -> Result<Results, Failure> {
+    let mut shorten = |row: &mut Row| {
+        if let Row::Outcome(Outcome { sent, given, want, got, frames, story, elapsed_ms, .. }) = row {
+            (*sent, *given, *want, *got) = (None, None, None, None);
+            (*frames, *story, *elapsed_ms) = (Vec::new(), None, 0);
+        }
+        Ok(())
+    };
+    open(path, |rows| Results::from_jsonl_counting_with(rows, &mut shorten, repeats))
 }
 
 /// The results.jsonl of a run that is given as that file or as its report folder.
 pub(super) fn rows_of(path: &Path) -> PathBuf {
-    if path.is_dir() { path.join("results.jsonl") } else { path.to_owned() }
+    if path.is_dir() { path.join(ROWS) } else { path.to_owned() }
 }
 
-fn open(path: &Path, parse: impl FnOnce(BufReader<File>) -> Result<Results, String>) -> Result<Results, Failure> {
+pub(super) fn is_bundle(path: &Path) -> bool {
+    let mut start = [0; 2];
+    path.is_file() && File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == *b"PK"
+}
+
+fn open(path: &Path, parse: impl FnOnce(BufReader<File>) -> anyhow::Result<Results>) -> Result<Results, Failure> {
     let path = &rows_of(path);
-    let read = File::open(path).map_err(|error| error.to_string());
-    read.and_then(|file| parse(BufReader::new(file)))
-        .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
+    let read = || match is_bundle(path) {
+        true => bundle::whole_rows(&Archive::open(path)?),
+        false => parse(BufReader::new(File::open(path)?)),
+    };
+    let is_other_file = path.extension().is_some_and(|extension| extension != "jsonl" && extension != "zip");
+    let advice = if is_other_file { "; give a report folder, its results.jsonl or a bundle" } else { "" };
+    read().map_err(|error| Failure::usage(format!("{}: {error:#}{advice}", path.display())))
 }

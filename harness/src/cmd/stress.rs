@@ -319,6 +319,13 @@ pub fn run(args: Args) -> CommandResult {
         .map(ByCommand::new)
         .transpose()
         .map_err(|why| Failure::usage(format!("--control: {why}")))?;
+    args.access.warn_unused(args.is_external(), &["--guest"]);
+    let is_named = args.is_external() && args.client.is_none() && args.command.is_empty();
+    for (option, is_given) in
+        [("--name", args.name != "broker"), ("--broker-version", args.broker_version != "unknown")]
+    {
+        super::options::warn_unused(is_given && !is_named, option, "unless the run judges a broker at an address");
+    }
     let options = args.access.options()?;
     interrupt::catch_interrupts()?;
     let select = Select { out: args.out.clone(), seed: args.seed, level: args.level, ..Select::default() };

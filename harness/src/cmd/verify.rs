@@ -1,12 +1,15 @@
 //! `verify`: checks a report bundle from someone else.
 
 use super::audit::{Audit, audit};
+use super::options::warn_unused;
 use super::selection::{cases_like, infos_of, tell_changes};
 use super::{Cli, Command, CommandResult, Exit, Failure, certify};
 use crate::output;
-use crate::pattern::is_glob;
+use crate::pattern::{is_glob, name_and_version};
+use crate::profile::{Claim, Standing};
 use crate::report::certificate::SELF_CERTIFIED;
 use crate::report::matrix::Matrix;
+use crate::report::profiles::Claimed;
 use crate::report::{self, success, terminal, words};
 use crate::rows::{PROGRAM, Peer, Results, Role, Run, Verdict};
 use anyhow::anyhow;
@@ -16,24 +19,29 @@ use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
-/// Check that the results and the certificate of a bundle follow from its transcripts, and optionally repeat a sample.
+/// Check that the results, the pages and the certificate of a bundle follow from its transcripts, and optionally repeat a sample.
 ///
 /// A bundle comes from `certify --bundle`. It is self-certified: only --run shows how the product itself behaves.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform certify broker 127.0.0.1:9092 --bundle broker.zip
   kafka-conform verify broker.zip
+  kafka-conform verify certificate.zip --profile core
   kafka-conform verify broker.zip --run 100 -- 127.0.0.1:9092 --allow-writes
   kafka-conform verify codec.zip --run 100 -- python3 my_codec.py
 
 A bundle never starts a program or connects to an address by itself. Give the peer after `--`. Without that, `--run`
 shows the bundle's command on a terminal and asks you first.
 
-Exit codes: 0 the bundle is verified; 1 it was modified, or the new results differ; 2 usage error, or `--run` has no
-peer; 3 the bundle's run or the new one is incomplete.")]
+Exit codes: 0 the bundle is verified; 1 it was modified, it does not meet `--profile`, or the new results differ;
+2 usage error, or `--run` has no peer; 3 the bundle's run or the new one is incomplete.")]
 pub struct Args {
     /// The bundle
     file: PathBuf,
+    /// Exit with 0 only if the bundle certifies this profile, and its transcripts confirm that; repeatable. NAME@EDITION
+    /// also demands an edition
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    profile: Vec<String>,
     /// Run N of the bundle's cases again, or `all`
     #[arg(long, value_name = "N|all", value_parser = sample)]
     run: Option<usize>,
@@ -57,6 +65,7 @@ fn sample(text: &str) -> anyhow::Result<usize> {
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
+    warn_unused(args.seed != 1 && args.run.is_none(), "--seed", "without --run");
     let audit = audit(&args.file)?;
     let checked = what_was_checked(&args.file, &audit);
     // A bundle may truly report failures, but an incomplete one vouches for nothing.
@@ -66,7 +75,8 @@ pub fn run(args: Args) -> CommandResult {
         .map(|results| Exit::of_reading(&success::of(&Matrix::of(results))))
         .find(|exit| *exit != Exit::Expected)
         .unwrap_or(Exit::Expected);
-    let ending = of_certificate(&audit);
+    let (exit, demanded) = if args.profile.is_empty() { (exit, String::new()) } else { demand(&audit, &args.profile)? };
+    let ending = of_certificate(&audit) + &demanded;
     // The summary describes only a few cases. A glob, or no pattern at all, would load every case.
     let is_id = |case: &&str| case.matches('/').count() == 3 && !is_glob(case);
     let shown = terminal::shown_cases(results).into_iter().filter(is_id).chain(["none/"]).map(str::to_owned);
@@ -74,7 +84,8 @@ pub fn run(args: Args) -> CommandResult {
     let summary = terminal::summary(results, &infos_of(results, &cases), None);
     let json = || {
         serde_json::json!({ "type": "bundle", "peers": results.peers, "result": success::of(&Matrix::of(results)),
-            "unconfirmed": audit.unconfirmed, "certificate": audit.certificate })
+            "unconfirmed": audit.unconfirmed, "unchecked": BTreeSet::from_iter(audit.unchecked.values().flatten()),
+            "certificate": audit.certificate })
     };
     output::result(&format!("{checked}{summary}{ending}"), json)?;
     let before = audit.stated;
@@ -109,7 +120,50 @@ fn what_was_checked(file: &Path, audit: &Audit) -> String {
              between releases."
         ),
     };
-    format!("{name} is unchanged. {evidence}\n")
+    if audit.unchecked.is_empty() {
+        return format!("{name} is unchanged. {evidence}\n");
+    }
+    let mut text = format!("{name} is verified only in part. {evidence}\n");
+    for (why, files) in &audit.unchecked {
+        let (evidence, mut named): (Vec<_>, Vec<_>) =
+            files.iter().cloned().partition(|file| file.starts_with("evidence/"));
+        named.extend((!evidence.is_empty()).then(|| format!("{} in evidence/", counted(evidence.len(), "file"))));
+        text += &format!("  not checked: {} ({})\n", named.join(", "), visible_line(why));
+    }
+    if audit.judged.is_some() {
+        let file = shell_words::quote(&name.to_string()).into_owned();
+        text += &format!("  To read a report that follows from the transcripts alone, run: {PROGRAM} rejudge {file}\n");
+    }
+    text
+}
+
+/// Decides `--profile` from the transcripts. Returns the exit status, and the line that explains it.
+fn demand(audit: &Audit, words: &[String]) -> Result<(Exit, String), Failure> {
+    let line = |exit, what: &str| Ok((exit, format!("--profile {}: {what}\n", words.join(","))));
+    let parse =
+        |role, words: &[String]| Claim::parse(role, words).map_err(|why| Failure::usage(format!("--profile: {why}")));
+    let (Some(certificate), Some(judged)) = (&audit.certificate, &audit.judged) else {
+        audit.stated.peers.first().map(|peer| parse(peer.role, words)).transpose()?;
+        return line(Exit::Failed, "not met, because the bundle has no certificate");
+    };
+    let with_edition =
+        |word: &String| if word.contains('@') { word.clone() } else { format!("{word}@{}", certificate.edition) };
+    let claim = parse(certificate.role, &Vec::from_iter(words.iter().map(with_edition)))?;
+    let is_certified = |name: &str| {
+        claim.edition.name == certificate.edition && certificate.profiles.iter().any(|entry| entry.name == name)
+    };
+    if let Some((profile, _)) = claim.profiles.iter().find(|(profile, _)| !is_certified(&profile.name)) {
+        return line(Exit::Failed, &format!("not met, because the certificate is not for {}", profile.title()));
+    }
+    let peer = judged.peers.first().ok_or_else(|| anyhow!("the bundle names no peer"))?;
+    let profiles = claim.profiles.iter().map(|(profile, _)| *profile);
+    let claimed =
+        Claimed { standings: Standing::in_each(profiles, (&judged.run, peer), judged.outcomes.iter()), claim };
+    match (claimed.is_met(), claimed.is_refuted()) {
+        (true, _) => line(Exit::Expected, "met"),
+        (_, true) => line(Exit::Failed, &format!("not met ({})", claimed.summary())),
+        _ => line(Exit::Environment, &format!("undecided ({})", claimed.summary())),
+    }
 }
 
 /// The last lines: the certificate as the transcripts give it.
@@ -176,7 +230,7 @@ fn given(run: &Run, peer: &Peer, words: &[String]) -> Vec<String> {
     let mut defaults = vec![("--level", words::word(run.level)), ("--seed", run.seed.to_string())];
     let is_broker = peer.role == Role::Broker;
     if is_broker {
-        let (name, version) = peer.peer.split_once('@').unwrap_or((&peer.peer, "unknown"));
+        let (name, version) = name_and_version(&peer.peer);
         defaults.extend([("--name", name.to_owned()), ("--broker-version", version.to_owned())]);
         defaults.retain(|(option, _)| !words.iter().any(|word| word.split('=').next() == Some(option)));
     }

@@ -260,7 +260,7 @@ const WITHHELD: &str = "The report omits the bytes until the maintainers have th
 /// manifest says that they were reported.
 pub fn withhold(results: &mut Results, manifest: &Manifest) {
     for outcome in &mut results.outcomes {
-        if outcome.peer.split_once('@').is_some_and(|(name, _)| name == manifest.name) {
+        if crate::pattern::name_and_version(&outcome.peer).0 == manifest.name {
             withhold_one(outcome, &manifest.known);
         }
     }
@@ -283,7 +283,7 @@ fn classes(outcome: &Outcome) -> [Option<Class>; 2] {
 }
 
 fn withhold_one(outcome: &mut Outcome, known: &[Known]) {
-    let (_, version) = outcome.peer.split_once('@').unwrap_or_default();
+    let (_, version) = crate::pattern::name_and_version(&outcome.peer);
     let lists = |entry: &&Known| {
         let matches = || Globs::new(&entry.cases).is_ok_and(|globs| globs.matches(&outcome.case));
         classes(outcome).iter().any(|class| entry.is_of(*class)) && entry.is_for(version) && matches()

@@ -1,24 +1,27 @@
 //! A report as one file that others can verify: a zip archive whose comment is a hash of all its other bytes.
 
+mod archive;
 mod rows;
-mod unpack;
 
-pub(crate) use self::unpack::{Unpacked, unpack};
-use super::{OF_CERTIFICATE, PAGES, captures, terminal, words};
+pub(crate) use self::archive::Archive;
+use super::certificate::{self, Issued};
+use super::matrix::Matrix;
+use super::{PAGES, ROWS, captures, success, terminal, words};
 use crate::files;
-use crate::rows::{CaseInfo, PROGRAM, Results, Role};
+use crate::rows::{CaseInfo, PROGRAM, Results, Role, Run};
 use anyhow::{Context as _, ensure};
 use codec::hex;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufRead as _, BufReader, Cursor, Read as _, Seek as _, Write as _};
+use std::io::{BufRead, BufReader, Cursor, Write as _};
 use std::path::Path;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
-/// The file with the rows. The pages are derived from it.
-const ROWS: &str = "results.jsonl";
+pub(crate) const README: &str = "README.txt";
+/// The most bytes that the transcripts, or the history, may have on disk.
+pub(crate) const EVIDENCE_LIMIT: u64 = 1 << 30;
 /// The folder with the record of the run.
 const TRANSCRIPTS: &str = "transcripts";
 /// The maximum unpacked size of the rows. It is enough for a run of one peer, and it stops zip bombs.
@@ -51,27 +54,34 @@ pub fn write(
     let size = std::fs::metadata(folder.join(ROWS))?.len();
     let most = ROWS_LIMIT >> 20;
     ensure!(size <= ROWS_LIMIT, "{ROWS} exceeds the bundle limit of {most} MiB: select fewer cases with --case");
-    rows::read(BufReader::new(File::open(folder.join(ROWS))?)).map_err(|error| {
+    let open = || File::open(folder.join(ROWS)).map(BufReader::new);
+    let stored = rows::read(open()?).map(drop).and_then(|()| rows::read_whole(open()?)).map_err(|error| {
         anyhow::anyhow!("{ROWS} is too large for a bundle ({error}): select fewer cases with --case")
     })?;
-    let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
-    archive.start_file("README.txt", SimpleFileOptions::default())?;
-    archive.write_all(about(results, cases, selection).as_bytes())?;
-    let of_certificate = OF_CERTIFICATE.into_iter().filter(|name| folder.join(name).is_file());
-    let history = results.peers.iter().any(|peer| peer.timeline.is_some()).then_some(crate::history::FILE);
-    for name in std::iter::once(ROWS).chain(PAGES).chain(of_certificate).chain(history) {
-        archive.start_file(name, SimpleFileOptions::default())?;
-        std::io::copy(&mut File::open(folder.join(name))?, &mut archive)?;
+    let mut copied = vec![(ROWS.to_owned(), folder.join(ROWS))];
+    if results.peers.iter().any(|peer| peer.timeline.is_some()) {
+        copied.push((crate::history::FILE.to_owned(), folder.join(crate::history::FILE)));
     }
-    let evidence = Some(folder.join(captures::FOLDER)).filter(|evidence| evidence.is_dir());
-    for (name, from) in [(TRANSCRIPTS, record), (captures::FOLDER, evidence.as_deref())] {
-        for entry in from.map(std::fs::read_dir).transpose()?.into_iter().flatten() {
-            let entry = entry?;
-            if entry.file_type()?.is_file() {
-                archive.start_file(format!("{name}/{}", entry.file_name().display()), SimpleFileOptions::default())?;
-                std::io::copy(&mut File::open(entry.path())?, &mut archive)?;
-            }
+    for entry in record.map(std::fs::read_dir).transpose()?.into_iter().flatten() {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            copied.push((format!("{TRANSCRIPTS}/{}", entry.file_name().display()), entry.path()));
         }
+    }
+    // `verify` renders the stored rows too, and must get the same bytes.
+    let pages = pages(&stored, cases, selection)?;
+    ensure!(
+        pages.len() + copied.len() <= archive::MOST_FILES,
+        "the report has too many files: select fewer cases with --case"
+    );
+    let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
+    for (name, path) in copied {
+        archive.start_file(name, SimpleFileOptions::default())?;
+        std::io::copy(&mut File::open(path)?, &mut archive)?;
+    }
+    for (name, bytes) in pages {
+        archive.start_file(name, SimpleFileOptions::default())?;
+        archive.write_all(&bytes)?;
     }
     archive.set_raw_comment(Box::new(NO_HASH))?;
     let mut bytes = archive.finish()?.into_inner();
@@ -89,35 +99,55 @@ pub fn write(
 
 /// Verifies the hash of a bundle and returns its rows. Large evidence is left out, so that memory stays bounded.
 pub fn read(path: &Path) -> anyhow::Result<Results> {
-    let mut file = BufReader::new(File::open(path)?);
-    let size = file.get_ref().metadata()?.len();
-    ensure!(size <= files::MESSAGE_LIMIT, "the file exceeds the limit of {} MiB", files::MESSAGE_LIMIT >> 20);
-    let comment = size.checked_sub(NO_HASH.len() as u64).context("the file is too short for a bundle")?;
-    let (mut claimed, mut digest) = (NO_HASH, Sha256::new());
-    let mut hashed = file.by_ref().take(comment);
-    while let chunk @ [_, ..] = hashed.fill_buf()? {
-        let length = chunk.len();
-        digest.update(chunk);
-        hashed.consume(length);
+    short_rows(&Archive::open(path)?)
+}
+
+/// Like [`read`], for an open bundle.
+pub(crate) fn short_rows(archive: &Archive) -> anyhow::Result<Results> {
+    rows::read(open_rows(archive)?).map_err(|error| anyhow::anyhow!("{ROWS}: {error}"))
+}
+
+/// Returns the rows with all their evidence.
+pub(crate) fn whole_rows(archive: &Archive) -> anyhow::Result<Results> {
+    rows::read_whole(open_rows(archive)?).context(ROWS)
+}
+
+fn open_rows(archive: &Archive) -> anyhow::Result<impl BufRead> {
+    let mut lines = BufReader::new(archive.extract(ROWS, ROWS_LIMIT)?);
+    match lines.fill_buf()?.split(|byte| *byte == b'\n').next().and_then(crate::format::newer_json) {
+        Some(why) => Err(Newer(why).into()),
+        None => Ok(lines),
     }
-    file.read_exact(&mut claimed)?;
-    let hash = hex(&digest.chain_update(NO_HASH).finalize());
-    ensure!(hash.as_bytes() == claimed, "hash mismatch: the file was changed or is not a bundle");
-    // Read the entries in order, because the archive's directory may list millions of them.
-    file.rewind()?;
-    while let Some(entry) = zip::read::read_zipfile_from_stream(&mut file)? {
-        if entry.name() == ROWS {
-            ensure!(entry.size() <= ROWS_LIMIT, "{ROWS} unpacks to more than {} MiB", ROWS_LIMIT >> 20);
-            // The size that the archive declares may be false.
-            let mut lines = BufReader::new(entry.take(ROWS_LIMIT));
-            if let Some(why) = lines.fill_buf()?.split(|byte| *byte == b'\n').next().and_then(crate::format::newer_json)
-            {
-                return Err(Newer(why).into());
-            }
-            return rows::read(lines).map_err(|error| anyhow::anyhow!("{ROWS}: {error}"));
-        }
-    }
-    anyhow::bail!("the archive has no {ROWS}")
+}
+
+/// Renders each file of a bundle that follows from its rows. Returns them by name.
+pub(crate) fn pages(
+    results: &Results,
+    cases: &BTreeMap<String, CaseInfo>,
+    selection: &str,
+) -> std::io::Result<BTreeMap<String, Vec<u8>>> {
+    let results = results.sorted();
+    let matrix = Matrix::of(&results);
+    let issued = Issued::of(&matrix);
+    let rendered = super::pages(&matrix, cases, issued.as_ref(), &success::of(&matrix)).map(|page| page());
+    let mut texts = Vec::from_iter(PAGES.into_iter().zip(rendered));
+    texts.push((README, about(&results, cases, selection)));
+    texts.extend(
+        issued.iter().flat_map(|issued| [(certificate::JSON, issued.json()), (certificate::PAGE, issued.page())]),
+    );
+    let mut pages = BTreeMap::from_iter(texts.into_iter().map(|(name, text)| (name.to_owned(), text.into_bytes())));
+    captures::render(&matrix, cases, &mut |name, bytes| {
+        pages.insert(name, bytes);
+        Ok(())
+    })?;
+    Ok(pages)
+}
+
+/// The options that select the checks of a run again, with the edition of each profile.
+pub(crate) fn selection(run: &Run) -> String {
+    let profiles = run.profiles.iter().map(|word| format!("--profile {}", shell_words::quote(word)));
+    Vec::from_iter(super::selection::quoted(run, &["--case", "--skip", "--aspect"]).into_iter().chain(profiles))
+        .join(" ")
 }
 
 fn hash(bytes: &[u8]) -> String {

@@ -44,15 +44,26 @@ pub fn remove(out: &Path) -> io::Result<()> {
 /// Writes the files of all deviations into the report folder `out`.
 pub fn write(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
     remove(out)?;
+    render(matrix, cases, &mut |name, bytes| {
+        fs::create_dir_all(out.join(FOLDER))?;
+        files::create(&out.join(name))?.write_all(&bytes)
+    })
+}
+
+/// Gives the path and the bytes of each file to `keep`.
+pub fn render(
+    matrix: &Matrix,
+    cases: &BTreeMap<String, CaseInfo>,
+    keep: &mut dyn FnMut(String, Vec<u8>) -> io::Result<()>,
+) -> io::Result<()> {
     let advised = findings::advised(&Vec::from_iter(matrix.rows().flat_map(findings::of)));
     for (row, outcome) in matrix.rows().flat_map(|row| row.outcomes().map(move |outcome| (row, outcome))) {
         let Some(stem) = stem(outcome) else { continue };
-        fs::create_dir_all(out.join(FOLDER))?;
         let pcap = pcap(outcome)?;
         let advice = advised.get(&std::ptr::from_ref(outcome)).map_or("", String::as_str);
         let text = transcript(row, outcome, cases.get(&outcome.case), advice, &pcap)?;
-        files::create(&out.join(format!("{stem}.pcap")))?.write_all(&pcap)?;
-        files::create(&out.join(format!("{stem}.txt")))?.write_all(text.as_bytes())?;
+        keep(format!("{stem}.pcap"), pcap)?;
+        keep(format!("{stem}.txt"), text.into_bytes())?;
     }
     Ok(())
 }
@@ -60,7 +71,7 @@ pub fn write(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) ->
 /// Uses made-up addresses. Wireshark recognizes Kafka by the port 9092.
 fn pcap(outcome: &Outcome) -> io::Result<Vec<u8>> {
     let (mut file, mut open) = (Vec::new(), BTreeSet::new());
-    let mut writer = capture::Writer::new(&mut file)?;
+    let mut writer = capture::Writer::new(&mut file)?.without_times();
     for frame in &outcome.frames {
         let [client, broker] =
             [50_000 + u16::from(frame.connection), 9092].map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));

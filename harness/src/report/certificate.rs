@@ -1,5 +1,9 @@
 //! The certificate of a run with `--profile`: `certificate.json`, its printable page, and its badge.
 
+mod check;
+
+pub(crate) use self::check::is_same_json;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
@@ -14,7 +18,7 @@ use super::matrix::{Matrix, Row};
 use super::profiles::{self, Claimed};
 use super::words::{ranges, sign, word};
 use crate::format::Format;
-use crate::profile::{Conformance, Standing};
+use crate::profile::{Claim, Conformance, Standing};
 use crate::rows::{Outcome, Role};
 
 pub(crate) const JSON: &str = "certificate.json";
@@ -62,7 +66,7 @@ pub(crate) struct Entry {
 impl Product {
     /// `None` if the peer's name or version is only a default.
     pub fn of(role: Role, peer: &str) -> Option<Product> {
-        let (name, version) = peer.split_once('@')?;
+        let (name, version) = crate::pattern::name_and_version(peer);
         let is_default = role == Role::Broker && name == "broker" || ["", "unknown"].contains(&version);
         (!is_default).then(|| Product { name: name.to_owned(), version: version.to_owned() })
     }
@@ -72,8 +76,6 @@ impl Product {
 pub(crate) struct Issued<'a> {
     pub certificate: Certificate,
     claimed: Claimed<'a>,
-    /// The versions at which checks of the conformant profiles pass, by API.
-    versions: BTreeMap<String, String>,
 }
 
 impl<'a> Issued<'a> {
@@ -94,9 +96,7 @@ impl<'a> Issued<'a> {
             errata: errata.collect(),
             verdicts_sha256: digest(row.outcomes()),
         };
-        let conformant = claimed.standings.iter().filter(|one| one.conformance() == Conformance::Conformant);
-        let versions = passed_versions(row, conformant);
-        Some(Issued { certificate, claimed, versions })
+        Some(Issued { certificate, claimed })
     }
 
     /// Whether the run has each check of this profile, with any verdict.
@@ -105,37 +105,67 @@ impl<'a> Issued<'a> {
     }
 
     pub fn json(&self) -> String {
-        visible_json(&serde_json::to_string_pretty(&self.certificate).expect("a certificate is plain data")) + "\n"
+        self.certificate.json()
     }
 
-    /// It is green only if each profile that the run demands is conformant.
     pub fn badge(&self) -> String {
-        let label = format!("Kafka {} {}", word(self.certificate.role), self.certificate.edition);
-        let message = format!("{} (self-certified)", self.claimed.summary());
-        let color = if self.claimed.is_met() { "brightgreen" } else { "red" };
-        format!("{}\n", json!({ "schemaVersion": 1, "label": label, "message": message, "color": color }))
+        self.certificate.badge(&self.claimed.claim)
     }
 
     pub fn page(&self) -> String {
-        let line = |(entry, standing): (&'_ Entry, &Standing)| {
-            let look = profiles::look(entry.result);
-            Line {
-                about: &standing.profile.about,
-                class: word(look),
-                sign: sign(look),
-                obstacle: profiles::obstacles(standing).into_iter().next(),
-            }
-        };
-        let certificate = &self.certificate;
+        let obstacles = self.claimed.standings.iter().map(|standing| profiles::obstacles(standing).into_iter().next());
+        self.certificate.page(&self.claimed.claim, obstacles)
+    }
+}
+
+// `verify` demands the same bytes from the certificates of earlier releases. So keep their form, or keep the old one too.
+impl Certificate {
+    fn json(&self) -> String {
+        visible_json(&serde_json::to_string_pretty(self).expect("a certificate is plain data")) + "\n"
+    }
+
+    /// It is green only if each profile that the run demands is conformant.
+    fn badge(&self, claim: &Claim) -> String {
+        let all = self.profiles.iter().zip(&claim.profiles);
+        let demanded = all.filter(|(entry, (_, is_named))| *is_named || entry.result != Conformance::NotOffered);
+        let results = Vec::from_iter(demanded.map(|(entry, _)| (&*entry.name, entry.result)));
+        let label = format!("Kafka {} {}", word(self.role), self.edition);
+        let message = format!("{} (self-certified)", profiles::summary(&results));
+        let is_met = results.iter().all(|(_, result)| *result == Conformance::Conformant);
+        let color = if is_met { "brightgreen" } else { "red" };
+        format!("{}\n", json!({ "schemaVersion": 1, "label": label, "message": message, "color": color }))
+    }
+
+    /// `obstacles` has the worst one of each profile.
+    fn page(&self, claim: &Claim, obstacles: impl Iterator<Item = Option<String>>) -> String {
+        let lines =
+            self.profiles.iter().zip(&claim.profiles).zip(obstacles).map(|((entry, (profile, _)), obstacle)| {
+                let look = profiles::look(entry.result);
+                (entry, Line { about: &profile.about, class: word(look), sign: sign(look), obstacle })
+            });
+        let conformant = || self.profiles.iter().filter(|entry| entry.result == Conformance::Conformant);
+        let mut versions: BTreeMap<&str, BTreeSet<i16>> = BTreeMap::new();
+        for (api, listed) in conformant().flat_map(|entry| &entry.versions) {
+            versions.entry(api).or_default().extend(versions_in(listed));
+        }
         let page = Page {
-            certificate,
-            role: word(certificate.role),
-            conformant: self.claimed.named(Conformance::Conformant),
-            lines: certificate.profiles.iter().zip(&self.claimed.standings).map(|both| (both.0, line(both))).collect(),
-            versions: &self.versions,
+            certificate: self,
+            role: word(self.role),
+            conformant: conformant().map(|entry| &*entry.name).collect(),
+            lines: lines.collect(),
+            versions: versions.into_iter().map(|(api, all)| (api, ranges(&Vec::from_iter(all)))).collect(),
         };
         visible(&page.render().expect("the template writes plain data into memory"))
     }
+}
+
+/// The inverse of [`ranges`]. It skips what is no range.
+fn versions_in(text: &str) -> impl Iterator<Item = i16> {
+    let range = |text: &str| {
+        let (first, last) = text.split_once('-').unwrap_or((text, text));
+        Some(first.parse::<i16>().ok()?..=last.parse().ok()?)
+    };
+    text.split(',').filter_map(range).flatten()
 }
 
 fn entry(row: &Row, standing: &Standing) -> Entry {
@@ -147,14 +177,14 @@ fn entry(row: &Row, standing: &Standing) -> Entry {
         not_applicable: standing.inapplicable,
         failed: standing.violations.len(),
         without_verdict: standing.gaps.values().map(BTreeSet::len).sum(),
-        versions: passed_versions(row, [standing].into_iter()),
+        versions: passed_versions(row, standing),
     }
 }
 
 /// A case with trouble also runs on a client that speaks only a lower version, so the version that was sent counts.
-fn passed_versions<'s>(row: &Row, standings: impl Iterator<Item = &'s Standing<'s>>) -> BTreeMap<String, String> {
+fn passed_versions(row: &Row, standing: &Standing) -> BTreeMap<String, String> {
     let mut by_api: BTreeMap<&str, BTreeSet<i16>> = BTreeMap::new();
-    for outcome in standings.filter(|standing| standing.profile.load.is_none()).flat_map(|standing| &standing.passed) {
+    for outcome in standing.passed.iter().filter(|_| standing.profile.load.is_none()) {
         let (api, version) = outcome.column();
         by_api.entry(api).or_default().insert(version);
     }
@@ -178,9 +208,9 @@ fn digest<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> String {
 struct Page<'c> {
     certificate: &'c Certificate,
     role: String,
-    conformant: Vec<&'static str>,
+    conformant: Vec<&'c str>,
     lines: Vec<(&'c Entry, Line)>,
-    versions: &'c BTreeMap<String, String>,
+    versions: BTreeMap<&'c str, String>,
 }
 
 impl Page<'_> {

@@ -1,11 +1,12 @@
 //! Compares two runs.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::words::{rank, word};
 use crate::case::history::{self, Release};
-use crate::rows::{Class, Op, Outcome, Reason, Results, Role, Status, Verdict};
+use crate::rows::{Class, Named, Op, Outcome, Reason, Repeats, Results, Role, Status, Verdict};
 use show::text::visible_line;
 
 /// Identifies an outcome across runs.
@@ -23,12 +24,27 @@ pub struct Key {
     pub op: Op,
 }
 
-impl Key {
+/// A [`Key`] that borrows its texts. A run may have a million.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct KeyRef<'r> {
+    role: Role,
+    peer: &'r str,
+    case: Cow<'r, str>,
+    version: i16,
+    op: Op,
+}
+
+impl<'r> KeyRef<'r> {
     /// The key of `outcome`, with `peer` as the peer's name. A retired case goes by the id of its successor.
-    fn of(outcome: &Outcome, peer: &str) -> Key {
+    fn of(outcome: &'r Outcome, peer: &'r str) -> KeyRef<'r> {
         let Outcome { role, case, version, op, .. } = outcome;
-        let case = history::successor(case).unwrap_or_else(|| case.clone());
-        Key { role: *role, peer: peer.to_owned(), case, version: *version, op: *op }
+        let case = history::successor(case).map_or(Cow::Borrowed(&**case), Cow::Owned);
+        KeyRef { role: *role, peer, case, version: *version, op: *op }
+    }
+
+    fn to_key(&self) -> Key {
+        let KeyRef { role, peer, version, op, .. } = *self;
+        Key { role, peer: peer.to_owned(), case: self.case.to_string(), version, op }
     }
 }
 
@@ -88,12 +104,17 @@ pub struct Diff {
 
 /// Compares run `b` with the earlier run `a`.
 pub fn diff(a: &Results, b: &Results) -> Diff {
+    diff_with((a, &Repeats::default()), (b, &Repeats::default()))
+}
+
+/// Like [`diff`], for runs of which the repeats have a part.
+pub(crate) fn diff_with((a, of_a): (&Results, &Repeats), (b, of_b): (&Results, &Repeats)) -> Diff {
     let upgraded = upgraded(a, b);
     let mut diff = Diff { cautions: cautions(a, b), peers: peer_changes(a, b, &upgraded), ..Diff::default() };
     diff.cautions.extend(upgraded.iter().map(|((_, old), new)| format!("{new} is compared with {old}")));
-    let (before, after) = (judgements(a, &upgraded), judgements(b, &Upgraded::new()));
+    let (before, after) = (judgements(of_a.with(a), &upgraded), judgements(of_b.with(b), &Upgraded::new()));
     for (key, &now) in &after {
-        let change = Change { key: key.clone(), before: before.get(key).copied(), after: Some(now) };
+        let change = Change { key: key.to_key(), before: before.get(key).copied(), after: Some(now) };
         match change.before {
             Some(then) if then == now => {}
             Some(then) if is_fail(now.verdict) && !is_fail(then.verdict) => diff.new_fails.push(change),
@@ -104,13 +125,13 @@ pub fn diff(a: &Results, b: &Results) -> Diff {
         }
     }
     // A peer that was removed or did not run gets one line, instead of one per outcome.
-    let lost = |key: &Key| {
+    let lost = |key: &KeyRef| {
         diff.peers
             .iter()
-            .any(|peer| (peer.role, &peer.peer, peer.after != Some(Status::Ran)) == (key.role, &key.peer, true))
+            .any(|peer| (peer.role, &*peer.peer, peer.after != Some(Status::Ran)) == (key.role, key.peer, true))
     };
     let vanished = before.iter().filter(|(key, _)| !after.contains_key(key) && !lost(key));
-    let vanished = vanished.map(|(key, &then)| Change { key: key.clone(), before: Some(then), after: None }).collect();
+    let vanished = vanished.map(|(key, &then)| Change { key: key.to_key(), before: Some(then), after: None }).collect();
     diff.vanished = vanished;
     diff.changed_cases = changed_cases(a, b);
     diff
@@ -138,11 +159,11 @@ fn changed_cases(a: &Results, b: &Results) -> BTreeSet<String> {
 /// Marks the failures of `results` that `baseline` has too. A check that fails in another way is a new failure, and
 /// so is one that passed there and that the peer no longer supports.
 pub fn mark_baseline(baseline: &Results, results: &mut Results) {
-    let before = judgements(baseline, &upgraded(baseline, results));
+    let before = in_baseline(baseline, results);
     // The machine decides whether an exhausted peer crashes, hangs or runs out of memory.
     let kind = |class: Option<Class>| class.map(|class| if class.severity() == 1 { Class::Crash } else { class });
-    for outcome in &mut results.outcomes {
-        let Some(then) = before.get(&Key::of(outcome, &outcome.peer)) else { continue };
+    for (outcome, then) in results.outcomes.iter_mut().zip(before) {
+        let Some(then) = then else { continue };
         if outcome.is_new_failure() {
             // The same deviation only differs in a run at a lower level.
             let is_by_level = then.verdict == Verdict::Differs && outcome.level > baseline.run.level;
@@ -156,6 +177,18 @@ pub fn mark_baseline(baseline: &Results, results: &mut Results) {
             outcome.severity = outcome.class.map(Class::severity);
         }
     }
+}
+
+/// The judgement that `baseline` has for each outcome of `results`.
+fn in_baseline(baseline: &Results, results: &Results) -> Vec<Option<Judgement>> {
+    let before = judgements(baseline.named(), &upgraded(baseline, results));
+    results.named().map(|(peer, outcome)| before.get(&KeyRef::of(outcome, peer)).copied()).collect()
+}
+
+/// The peers of `results` that have a check in common with `baseline`.
+pub(crate) fn covered_peers<'r>(baseline: &Results, results: &'r Results) -> BTreeSet<(Role, &'r str)> {
+    let both = results.outcomes.iter().zip(in_baseline(baseline, results)).filter(|(_, then)| then.is_some());
+    both.map(|(outcome, _)| (outcome.role, &*outcome.peer)).collect()
 }
 
 /// Whether the peer itself lacks what a check is about. The options of a run, or its timing, can also make one `unsupported`.
@@ -185,7 +218,7 @@ fn upgraded<'r>(a: &'r Results, b: &'r Results) -> Upgraded<'r> {
     let of = |results: &'r Results| {
         let mut versions: BTreeMap<(Role, &'r str), Vec<&'r str>> = BTreeMap::new();
         for peer in &results.peers {
-            let name = peer.peer.split('@').next().unwrap_or_default();
+            let name = crate::pattern::name_and_version(&peer.peer).0;
             versions.entry((peer.role, name)).or_default().push(&peer.peer);
         }
         versions
@@ -198,14 +231,16 @@ fn upgraded<'r>(a: &'r Results, b: &'r Results) -> Upgraded<'r> {
     of(a).into_iter().filter_map(pair).collect()
 }
 
-fn judgements(results: &Results, upgraded: &Upgraded) -> BTreeMap<Key, Judgement> {
-    let judged = |outcome: &Outcome| {
-        let peer = &*outcome.peer;
-        let key = Key::of(outcome, upgraded.get(&(outcome.role, peer)).copied().unwrap_or(peer));
+fn judgements<'r>(
+    outcomes: impl IntoIterator<Item = Named<'r>>,
+    upgraded: &Upgraded<'r>,
+) -> BTreeMap<KeyRef<'r>, Judgement> {
+    let judged = |(peer, outcome): Named<'r>| {
+        let key = KeyRef::of(outcome, upgraded.get(&(outcome.role, peer)).copied().unwrap_or(peer));
         (key, Judgement { verdict: outcome.verdict, class: outcome.class })
     };
     // Several retired cases may have one successor. The worst judgement stands for them.
-    let mut all: Vec<(Key, Judgement)> = results.outcomes.iter().map(judged).collect();
+    let mut all: Vec<(KeyRef, Judgement)> = outcomes.into_iter().map(judged).collect();
     all.sort_by_key(|(_, judgement)| std::cmp::Reverse(rank(judgement.verdict)));
     all.into_iter().collect()
 }
@@ -242,7 +277,7 @@ fn peer_changes(a: &Results, b: &Results, upgraded: &Upgraded) -> Vec<PeerChange
 impl Diff {
     /// Whether an outcome of the second run is among [`Diff::new_fails`].
     pub fn is_new(&self, outcome: &Outcome) -> bool {
-        let key = Key::of(outcome, &outcome.peer);
+        let key = KeyRef::of(outcome, &outcome.peer).to_key();
         self.new_fails.binary_search_by(|change| change.key.cmp(&key)).is_ok()
     }
 

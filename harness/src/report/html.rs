@@ -11,6 +11,8 @@ mod places;
 mod profiles;
 mod timeline;
 
+pub(crate) use self::packed::is_same_page;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 

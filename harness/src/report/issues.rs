@@ -27,7 +27,15 @@ pub fn render_with_cases(
     manifests: &[&Manifest],
     told: bool,
 ) -> String {
-    let matrix = Matrix::of(results);
+    render_matrix(&Matrix::of(results), cases, manifests, told)
+}
+
+pub(crate) fn render_matrix(
+    matrix: &Matrix,
+    cases: &BTreeMap<String, CaseInfo>,
+    manifests: &[&Manifest],
+    told: bool,
+) -> String {
     let mut faults: Vec<(&Row, Finding)> =
         matrix.rows().flat_map(|row| findings::of(row).into_iter().map(move |finding| (row, finding))).collect();
     faults.retain(|(_, finding)| finding.is_fault());
@@ -36,7 +44,7 @@ pub fn render_with_cases(
     for (row, finding) in &faults {
         text += &section(row, finding, cases.get(&finding.one().case), manifests, told);
     }
-    match success::of(&matrix).incomplete {
+    match success::of(matrix).incomplete {
         Some(why) => visible(&format!("{text}The run is incomplete, so faults may be missing: {}\n", escaped(&why))),
         None if faults.is_empty() => "No peer breaks a rule that others rely on.\n".to_owned(),
         None => visible(&text),
@@ -49,7 +57,7 @@ fn severity(finding: &Finding) -> u8 {
 
 fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&Manifest], told: bool) -> String {
     let one = finding.one();
-    let (name, version) = row.peer.peer.split_once('@').unwrap_or((&row.peer.peer, ""));
+    let (name, version) = crate::pattern::name_and_version(&row.peer.peer);
     let listed: Vec<&Known> = manifests
         .iter()
         .filter(|manifest| manifest.name == name)

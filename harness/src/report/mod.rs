@@ -55,7 +55,7 @@ pub const NON_AFFILIATION: &str = "Apache Kafka is a trademark of the Apache Sof
                                    independent conformance report, not a certificate of the ASF.";
 
 /// The results of a run, one row per line. Reports are generated from this file.
-const ROWS: &str = "results.jsonl";
+pub(crate) const ROWS: &str = "results.jsonl";
 
 /// The generated reports.
 const PAGES: [&str; 5] = ["matrix.json", "matrix.md", "junit.xml", "index.html", BADGE];
@@ -112,13 +112,7 @@ pub(crate) fn write_with(
     let matrix = Matrix::with(&results, outcomes.iter().copied());
     files::check_report(out).and_then(|()| fs::create_dir_all(out)).map_err(|error| explain(out, error))?;
     let (issued, success) = (certificate::Issued::of(&matrix), success::of(&matrix));
-    let pages: [Page<'_>; 5] = [
-        Box::new(|| matrix.to_json()),
-        Box::new(|| markdown::render(&matrix, cases)),
-        Box::new(|| junit::render_with_cases(&matrix, cases)),
-        Box::new(|| html::render(&matrix, cases)),
-        Box::new(|| issued.as_ref().map_or_else(|| success.badge(), certificate::Issued::badge)),
-    ];
+    let pages = pages(&matrix, cases, issued.as_ref(), &success);
     let pages = std::thread::scope(|scope| {
         pages
             .map(|page| scope.spawn(page))
@@ -151,6 +145,22 @@ pub(crate) fn write_with(
         }
     }
     written.map(|()| success)
+}
+
+/// What renders each of [`PAGES`].
+fn pages<'p>(
+    matrix: &'p Matrix,
+    cases: &'p BTreeMap<String, CaseInfo>,
+    issued: Option<&'p certificate::Issued>,
+    success: &'p success::Success,
+) -> [Page<'p>; 5] {
+    [
+        Box::new(|| matrix.to_json()),
+        Box::new(|| markdown::render(matrix, cases)),
+        Box::new(|| junit::render_with_cases(matrix, cases)),
+        Box::new(|| html::render(matrix, cases)),
+        Box::new(move || issued.map_or_else(|| success.badge(), certificate::Issued::badge)),
+    ]
 }
 
 /// Adds the path and a remedy to an error, and keeps its kind.

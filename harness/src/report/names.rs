@@ -26,7 +26,7 @@ pub(super) fn of_bundled(peer: &Peer) -> Option<&'static str> {
 
 /// Returns a heading for a peer, and what tells it from others with that heading: `("franz-go", "kadm 1.20.0")`.
 pub(super) fn heading(peer: &Peer) -> (&str, String) {
-    let (name, version) = peer.peer.split_once('@').unwrap_or((&peer.peer, ""));
+    let (name, version) = crate::pattern::name_and_version(&peer.peer);
     let version = match version {
         "unknown" => "",
         // A version of Go may end with a date and a commit.

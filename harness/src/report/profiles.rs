@@ -51,28 +51,27 @@ impl<'a> Claimed<'a> {
         Some(format!("{}: {}", open.profile.title(), obstacles(open).swap_remove(0)))
     }
 
-    /// The names of the profiles that end this way.
-    pub fn named(&self, conformance: Conformance) -> Vec<&'static str> {
-        let standings = self.standings.iter().filter(|one| one.conformance() == conformance);
-        standings.map(|one| &*one.profile.name).collect()
-    }
-
     /// `conformant to core, configs; not conformant to acls`. It has no text of the peer.
     pub fn summary(&self) -> String {
-        let mut parts = Vec::new();
-        for (conformance, start) in [
-            (Conformance::Conformant, "conformant to"),
-            (Conformance::NotConformant, "not conformant to"),
-            (Conformance::NotOffered, "does not offer"),
-            (Conformance::Incomplete, "incomplete in"),
-        ] {
-            let mut shown = self.demanded().filter(|one| one.conformance() == conformance).peekable();
-            if shown.peek().is_some() {
-                parts.push(format!("{start} {}", Vec::from_iter(shown.map(|one| &*one.profile.name)).join(", ")));
-            }
-        }
-        parts.join("; ")
+        summary(&Vec::from_iter(self.demanded().map(|one| (&*one.profile.name, one.conformance()))))
     }
+}
+
+/// Like [`Claimed::summary`], for these profiles and results.
+pub(super) fn summary(results: &[(&str, Conformance)]) -> String {
+    let mut parts = Vec::new();
+    for (conformance, start) in [
+        (Conformance::Conformant, "conformant to"),
+        (Conformance::NotConformant, "not conformant to"),
+        (Conformance::NotOffered, "does not offer"),
+        (Conformance::Incomplete, "incomplete in"),
+    ] {
+        let names = Vec::from_iter(results.iter().filter(|(_, result)| *result == conformance).map(|(name, _)| *name));
+        if !names.is_empty() {
+            parts.push(format!("{start} {}", names.join(", ")));
+        }
+    }
+    parts.join("; ")
 }
 
 /// The standings that reports show. A run of `certify` has only those that it asked for, unless it came as a checked bundle.

@@ -31,9 +31,14 @@ fn values(run: &Run, option: &str) -> Vec<String> {
 
 /// The run's `--case`, `--skip`, `--aspect` and `--profile`, quoted for a shell.
 pub(crate) fn options(run: &Run) -> String {
+    quoted(run, &["--case", "--skip", "--aspect", "--profile"]).join(" ")
+}
+
+/// Each use of these options in the run's command line, quoted for a shell.
+pub(super) fn quoted(run: &Run, options: &[&str]) -> Vec<String> {
     let quoted =
         |option| values(run, option).into_iter().map(move |glob| format!("{option} {}", shell_words::quote(&glob)));
-    ["--case", "--skip", "--aspect", "--profile"].into_iter().flat_map(quoted).collect::<Vec<_>>().join(" ")
+    options.iter().copied().flat_map(quoted).collect()
 }
 
 /// Says how many bundled broker checks `--skip` names.

@@ -26,7 +26,10 @@ pub fn name(row: &Row) -> String {
         let (title, about) = names::heading(&row.peer);
         return format!("{title} ({}, {})", word(row.peer.role), visible_line(&about));
     }
-    let name = peer.strip_suffix("@unknown").unwrap_or(&peer).replacen('@', " ", 1);
+    let name = match crate::pattern::name_and_version(&peer) {
+        (name, "" | "unknown") => name.to_owned(),
+        (name, version) => format!("{name} {version}"),
+    };
     let address = row.peer.options.iter().find(|option| !option.starts_with('-'));
     match address
         .filter(|_| row.peer.certified && row.peer.role == Role::Broker)

@@ -80,13 +80,22 @@ impl Results {
 
     /// Like [`Results::from_jsonl`], but leaves the outcomes that repeat earlier ones to `repeats`.
     pub(crate) fn from_jsonl_counting(rows: impl BufRead, repeats: &mut Repeats) -> anyhow::Result<Results> {
+        Results::from_jsonl_counting_with(rows, &mut |_| Ok(()), repeats)
+    }
+
+    /// Like [`Results::from_jsonl_counting`]. `admit` may shorten or reject each row first.
+    pub(crate) fn from_jsonl_counting_with(
+        rows: impl BufRead,
+        admit: Admit,
+        repeats: &mut Repeats,
+    ) -> anyhow::Result<Results> {
         // The first outcome of each peer stays, because a killed run names a peer only in its outcomes.
         let mut named = HashSet::new();
         let mut keep = |outcome: Outcome| {
             let is_first = named.insert((outcome.role, outcome.peer.clone()));
             if is_first { Some(outcome) } else { repeats.count(outcome) }
         };
-        Results::read(rows, &mut |_| Ok(()), &mut keep)
+        Results::read(rows, admit, &mut keep)
     }
 
     fn read(

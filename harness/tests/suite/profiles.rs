@@ -16,16 +16,16 @@ use crate::judge::ROOT;
 use crate::promises::suite;
 
 /// The files of a bundle, by name.
-type Files = BTreeMap<String, String>;
+pub(crate) type Files = BTreeMap<String, String>;
 
-const TRANSCRIPTS: &str = "transcripts/broker-acme@1.0.jsonl";
+pub(crate) const TRANSCRIPTS: &str = "transcripts/broker-acme@1.0.jsonl";
 
 fn broker(fault: Option<&str>, script: Json) -> String {
     let fault = fault.map(|name| fake_broker::FAULTS.iter().find(|fault| fault.name == name).unwrap());
     fake_broker::play(0, fault, serde_json::from_value(script).unwrap()).unwrap().0.to_string()
 }
 
-fn run(folder: &Path, words: &str) -> (i32, String) {
+pub(crate) fn run(folder: &Path, words: &str) -> (i32, String) {
     let (code, printed, said) = suite(folder, &Vec::from_iter(words.split(' ')));
     (code.unwrap(), printed + &said)
 }
@@ -43,7 +43,14 @@ fn bundle_of(fault: Option<&str>) -> Files {
     let folder = tempfile::tempdir().unwrap();
     let (code, said) = certify(folder.path(), &broker(fault, json!({})), "--profile core --bundle b.zip");
     assert_eq!(code, i32::from(fault.is_some()), "{said}");
-    let mut archive = zip::ZipArchive::new(std::fs::File::open(folder.path().join("b.zip")).unwrap()).unwrap();
+    let (_, said) = run(folder.path(), "verify b.zip");
+    assert!(said.contains("b.zip is unchanged"), "{said}");
+    unpack(&folder.path().join("b.zip"))
+}
+
+/// The text files of a bundle.
+pub(crate) fn unpack(bundle: &Path) -> Files {
+    let mut archive = zip::ZipArchive::new(std::fs::File::open(bundle).unwrap()).unwrap();
     let mut files = Files::new();
     for index in 0..archive.len() {
         let (mut file, mut text) = (archive.by_index(index).unwrap(), String::new());
@@ -54,32 +61,36 @@ fn bundle_of(fault: Option<&str>) -> Files {
     files
 }
 
-static SOUND: LazyLock<Files> = LazyLock::new(|| bundle_of(None));
-static FAULTY: LazyLock<Files> = LazyLock::new(|| bundle_of(Some("headers-dropped")));
+pub(crate) static SOUND: LazyLock<Files> = LazyLock::new(|| bundle_of(None));
+pub(crate) static FAULTY: LazyLock<Files> = LazyLock::new(|| bundle_of(Some("headers-dropped")));
 
 /// Packs files as a forger would, with a correct hash.
-fn pack(path: &Path, files: &Files) {
+pub(crate) fn pack(path: &Path, files: &Files) {
     let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
     for (name, text) in files {
         archive.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
         archive.write_all(text.as_bytes()).unwrap();
     }
     archive.set_raw_comment(Box::new([b'0'; 64])).unwrap();
-    let mut bytes = archive.finish().unwrap().into_inner();
+    std::fs::write(path, rehash(archive.finish().unwrap().into_inner())).unwrap();
+}
+
+pub(crate) fn rehash(mut bytes: Vec<u8>) -> Vec<u8> {
+    bytes.splice(bytes.len() - 64.., [b'0'; 64]);
     let hash = codec::hex(&Sha256::digest(&bytes));
     bytes.splice(bytes.len() - 64.., hash.bytes());
-    std::fs::write(path, bytes).unwrap();
+    bytes
 }
 
 /// Changes the JSON lines of one file. `false` drops a line.
-fn edit(files: &mut Files, name: &str, change: impl Fn(&mut Json) -> bool) {
+pub(crate) fn edit(files: &mut Files, name: &str, change: impl Fn(&mut Json) -> bool) {
     let mut lines = Vec::from_iter(files[name].lines().map(|line| serde_json::from_str::<Json>(line).unwrap()));
     lines.retain_mut(|line| change(line));
     files.insert(name.to_owned(), lines.iter().map(|line| format!("{line}\n")).collect());
 }
 
 /// Lets the suite itself make the certificate and the pages for edited results.
-fn render_again(files: &mut Files) {
+pub(crate) fn render_again(files: &mut Files) {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("results.jsonl"), &files["results.jsonl"]).unwrap();
     assert_eq!(run(folder.path(), "report render results.jsonl --out out").0, 0);
@@ -88,7 +99,7 @@ fn render_again(files: &mut Files) {
     }
 }
 
-fn verify(files: &Files) -> (i32, String) {
+pub(crate) fn verify(files: &Files) -> (i32, String) {
     let folder = tempfile::tempdir().unwrap();
     pack(&folder.path().join("b.zip"), files);
     run(folder.path(), "verify b.zip")
@@ -332,7 +343,9 @@ fn verify_refuses_each_edit_although_the_hash_is_mended() {
 fn merge_takes_bundles_as_submitted_and_refuses_a_forged_one() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let other = Files::from_iter(FAULTY.iter().map(|(name, text)| (name.clone(), text.replace("acme", "other"))));
+    let other = Files::from_iter(
+        FAULTY.iter().map(|(name, text)| (name.replace("acme", "other"), text.replace("acme", "other"))),
+    );
     let mut forged = other.clone();
     edit(&mut forged, "results.jsonl", |line| line["verdict"] != "fail");
     for (name, files) in [("sound.zip", &*SOUND), ("faulty.zip", &other), ("forged.zip", &forged)] {

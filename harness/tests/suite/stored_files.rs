@@ -129,7 +129,8 @@ fn bundles_and_recordings_open() {
     let folder = tempfile::tempdir().unwrap();
     for bundle in samples("bundle.zip") {
         let (code, printed, said) = suite(folder.path(), &["verify", &bundle]);
-        assert!(code == Some(0) && printed.contains("is unchanged"), "{bundle}: {printed}{said}");
+        assert!(code == Some(0) && printed.contains("Its transcripts "), "{bundle}: {printed}{said}");
+        assert!(printed.contains("is unchanged") != printed.contains("not checked: "), "{bundle}: {printed}");
     }
     for record in samples("record") {
         suite(folder.path(), &["rejudge", &record, "--out", "out"]);
@@ -148,10 +149,11 @@ fn a_certificate_of_the_first_edition_verifies() {
 }
 
 #[test]
-fn the_history_and_the_client_recording_of_the_third_release_pass_again() {
+fn the_histories_and_the_client_recordings_of_releases_pass_again() {
     let folder = tempfile::tempdir().unwrap();
-    for name in ["history.jsonl", "client-record"] {
-        let (code, printed, said) = suite(folder.path(), &["rejudge", &format!("{RELEASES}/2d8ad440/{name}")]);
+    for name in ["2d8ad440/history.jsonl", "2d8ad440/client-record", "1b67da34/history.jsonl", "1b67da34/client-record"]
+    {
+        let (code, printed, said) = suite(folder.path(), &["rejudge", &format!("{RELEASES}/{name}")]);
         assert_eq!(code, Some(0), "{name}: {printed}{said}");
     }
 }

@@ -1,5 +1,6 @@
 //! What the settings of a client's properties file mean.
 
+use super::foreign::Lines;
 use super::{properties, providers};
 use crate::brokers::live::{MECHANISMS, Options};
 use crate::files;
@@ -31,11 +32,13 @@ pub struct Config {
     pub settings: HashMap<String, String>,
     /// The options of `sasl.jaas.config`.
     pub jaas: HashMap<String, String>,
+    pub(super) lines: Lines,
 }
 
 impl Config {
     pub fn read(path: &Path) -> anyhow::Result<Config> {
-        let mut settings = properties::parse(&files::read(path, files::TEXT_LIMIT)?)?;
+        let content = files::read(path, files::TEXT_LIMIT)?;
+        let mut settings = properties::parse(&content)?;
         providers::fill(&mut settings)?;
         let mut jaas = properties::jaas_options(settings.get("sasl.jaas.config").map_or("", String::as_str))?;
         jaas.extend(unsecured_options(&settings));
@@ -45,7 +48,7 @@ impl Config {
         {
             bail!("write {key} in lower case");
         }
-        let config = Config { settings, jaas };
+        let config = Config { settings, jaas, lines: Lines::of(&properties::decoded(&content)) };
         match config.protocol().as_str() {
             "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL" => Ok(config),
             protocol => Err(anyhow!("security.protocol is {protocol}, which does not exist")),
@@ -54,6 +57,13 @@ impl Config {
 
     pub fn get(&self, key: &str) -> Option<&str> {
         self.settings.get(key).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    pub fn has_security_setting(&self) -> bool {
+        let is_one = |key: &String| {
+            ["security.protocol", "ssl.", "sasl.", CHECKS_CERTIFICATE].iter().any(|start| key.starts_with(start))
+        };
+        self.settings.keys().any(is_one)
     }
 
     pub fn protocol(&self) -> String {
@@ -105,8 +115,11 @@ impl Config {
             let is_of_extensions = key == "sasl.oauthbearer.extensions" && mechanism == "OAUTHBEARER";
             is_used && (FOLLOWED.contains(&key) || is_of_store || is_of_extensions || is_of_token(key))
         };
-        let is_about_security =
-            |key: &&String| ["ssl.", "sasl.", "oauth."].iter().any(|word| key.to_lowercase().contains(word));
+        let is_about_security = |key: &&String| {
+            let dotted = key.to_lowercase().replace(['_', '-'], ".");
+            *key != "security.protocol"
+                && ["ssl.", "sasl.", "oauth.", "security.protocol"].iter().any(|word| dotted.contains(word))
+        };
         let keys = self.settings.keys().filter(is_about_security).filter(|key| !is_followed(key));
         let is_credential =
             |name: &str| ["username", "password"].contains(&name) || extension(name, mechanism).is_some();

@@ -21,9 +21,7 @@ const LIBRDKAFKA: [(&str, &str); 10] = [
 /// Returns the settings of a file, as `Properties.load` and Kafka read them. Values are trimmed. Two sections
 /// of an INI file must not describe different connections, or one cluster would get the password of another.
 pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
-    // Java's own encoding for these files is ISO 8859-1.
-    let text = show::text::decoded(content).unwrap_or_else(|| content.iter().map(|byte| char::from(*byte)).collect());
-    let text = text.replace("\r\n", "\n");
+    let text = decoded(content).replace("\r\n", "\n");
     let mut lines = text.split(['\n', '\r']).map(str::trim_start).zip(1..);
     let mut settings = Settings::default();
     while let Some((first, number)) = lines.next() {
@@ -54,6 +52,11 @@ pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
         settings.insert(unescaped(key)?, unescaped(value)?.trim().to_owned())?;
     }
     Ok(settings.values.into_iter().map(|(key, (value, _))| (key, value)).collect())
+}
+
+pub(super) fn decoded(content: &[u8]) -> std::borrow::Cow<'_, str> {
+    // Java's own encoding for these files is ISO 8859-1.
+    show::text::decoded(content).unwrap_or_else(|| content.iter().map(|byte| char::from(*byte)).collect())
 }
 
 #[derive(Default)]

@@ -12,6 +12,8 @@ use std::io::BufRead;
 const OUTCOMES: usize = 144 << 20;
 /// The memory for all evidence, in bytes. Later outcomes lose theirs.
 const EVIDENCE: usize = 16 << 20;
+/// The memory for all evidence if none may be left out, in bytes.
+const WHOLE: usize = 1 << 30;
 /// The size of the largest evidence that an outcome keeps, in bytes.
 const ONE_EVIDENCE: usize = 16 << 10;
 /// The size limit for the run's row and for the peer's row, in bytes.
@@ -42,7 +44,8 @@ pub fn read(rows: impl BufRead) -> anyhow::Result<Results> {
             Row::Peer(peer) => is_only(peer.role, &peer.peer)?,
             Row::Outcome(outcome) => {
                 is_only(outcome.role, &outcome.peer)?;
-                (outcome.frames, outcome.first) = (Vec::new(), None);
+                outcome.frames = Vec::new();
+                outcome.first.iter_mut().for_each(|first| first.got = None);
                 match evidence_memory(outcome).and_then(|takes| evidence_left.checked_sub(takes)) {
                     Some(left) => evidence_left = left,
                     None => (outcome.sent, outcome.given, outcome.want, outcome.got) = (None, None, None, None),
@@ -63,6 +66,20 @@ pub fn read(rows: impl BufRead) -> anyhow::Result<Results> {
             }
         }
         if row.to_line().len() > HEAD { Err(anyhow!("this row exceeds {} KiB", HEAD >> 10)) } else { Ok(()) }
+    })
+}
+
+/// Returns the results with all their evidence, unless that needs too much memory.
+pub fn read_whole(rows: impl BufRead) -> anyhow::Result<Results> {
+    let mut left = WHOLE;
+    Results::from_jsonl_with(rows, &mut |row| {
+        let Row::Outcome(outcome) = row else { return Ok(()) };
+        let of_first = outcome.first.iter().map(|first| &first.got);
+        let evidence = [&outcome.given, &outcome.want, &outcome.got].into_iter().chain(of_first).flatten();
+        let values: usize = evidence.map(|json| cases::count_values(&json.to_string())).sum();
+        let too_much = || format!("the evidence needs more than {} MiB of memory", WHOLE >> 20);
+        left = left.checked_sub(VALUE * values).with_context(too_much)?;
+        Ok(())
     })
 }
 

@@ -1,4 +1,3 @@
-
 use super::*;
 use crate::rows::tests::outcome;
 use serde_json::json;

@@ -1,0 +1,96 @@
+//! Compares the rows of a bundle with those that its transcripts give.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{bail, ensure};
+use show::text::counted;
+
+use super::Audit;
+use crate::brokers::transcript::WITHHELD;
+use crate::case::history::Release;
+use crate::report::ROWS;
+use crate::rows::{Op, Outcome, Results, Verdict, word};
+
+fn by_check(results: &Results) -> BTreeMap<(&str, Op), &Outcome> {
+    results.outcomes.iter().map(|outcome| ((&*outcome.case, outcome.op), outcome)).collect()
+}
+
+impl Audit {
+    /// Returns the number of verdicts that stay unconfirmed.
+    pub(super) fn compare_verdicts(&self) -> anyhow::Result<usize> {
+        let Some(judged) = &self.judged else { return Ok(self.stated.outcomes.len()) };
+        let (stated, again) = (by_check(&self.stated), by_check(judged));
+        ensure!(stated.len() == self.stated.outcomes.len(), "its results were edited: a check has two results");
+        let has_passed = !self.stated.run.partial && !self.stated.outcomes.iter().any(Outcome::is_new_failure);
+        let is_corrected = |case| Release::of(&self.stated.run).differs_in(&Release::current(), case);
+        let (mut edits, mut unconfirmed) = (Vec::new(), 0);
+        for key @ (case, _) in BTreeSet::from_iter(stated.keys().chain(again.keys())) {
+            let [said, shown] = [&stated, &again].map(|all| all.get(key).map(|one| one.verdict.without_known()));
+            match (said, shown) {
+                _ if said == shown => {}
+                // A baseline fails a check whose feature is gone.
+                (Some(Verdict::Fail), Some(Verdict::Unsupported)) => {}
+                (Some(_), Some(Verdict::NotRun)) if again[key].detail.as_deref() == Some(WITHHELD) => unconfirmed += 1,
+                // A later release looks for more anomalies in the same history.
+                (None, _)
+                    if !self.has_same_rules
+                        && again[key].api == crate::history::API
+                        && shown != Some(Verdict::Fail) => {}
+                (None | Some(Verdict::Pass | Verdict::Variant), Some(Verdict::Fail))
+                    if !self.has_same_rules && has_passed && !is_corrected(case) =>
+                {
+                    bail!(
+                        "it reports no failure, but the transcript of {case} fails: it was edited, or its release missed the fault"
+                    );
+                }
+                // Rules change between releases, and Ctrl-C ends a check without its retries.
+                _ if !self.has_same_rules || self.stated.run.partial => unconfirmed += 1,
+                (Some(said), Some(shown)) => {
+                    edits.push(format!("{case} is `{}`, but its transcript gives `{}`", word(said), word(shown)));
+                }
+                (Some(_), None) => edits.push(format!("{case} has no transcript")),
+                (None, _) => edits.push(format!("{case} has a transcript, but no result")),
+            }
+        }
+        match edits.first() {
+            Some(first) => bail!("its results were edited in {}: {first}", counted(edits.len(), "check")),
+            None => Ok(unconfirmed),
+        }
+    }
+
+    /// Names what the rows say beside their verdicts, and the transcripts do not. `rows` has all evidence.
+    pub(super) fn compare_details(&mut self, rows: &Results) {
+        let Some(judged) = &self.judged else { return };
+        let again = by_check(judged);
+        let is_excused = |one: &&Outcome| {
+            one.in_baseline
+                || one.known.is_some()
+                || one.declared.is_some()
+                || one.verdict != one.verdict.without_known()
+        };
+        let differs = |one: &&Outcome| again.get(&(&*one.case, one.op)).is_some_and(|own| !has_same_details(one, own));
+        let mut doubts = Vec::new();
+        for (outcomes, what) in [
+            (Vec::from_iter(rows.outcomes.iter().filter(is_excused)), "its author's baseline or known deviations mark"),
+            (Vec::from_iter(rows.outcomes.iter().filter(differs)), "the transcripts give other details in"),
+        ] {
+            let checks = counted(outcomes.len(), "check");
+            doubts.extend(outcomes.first().map(|first| format!("{what} {checks}, such as {}", first.case)));
+        }
+        let [said, shown] = [rows, judged].map(|all| (&all.run.command, &all.run.submitted, &all.peers));
+        if said != shown {
+            doubts.push("the transcripts describe the run or the peer differently".to_owned());
+        }
+        for doubt in doubts {
+            self.leave_unchecked(ROWS, &doubt);
+        }
+    }
+}
+
+fn has_same_details(stated: &Outcome, judged: &Outcome) -> bool {
+    let Outcome { verdict, elapsed_ms, .. } = *judged;
+    let unmarked = Outcome { verdict, elapsed_ms, known: None, declared: None, in_baseline: false, ..stated.clone() };
+    // A file cannot tell a null from an absent value.
+    let stored = || serde_json::to_value(judged).and_then(serde_json::from_value::<Outcome>);
+    unmarked == *judged || stored().is_ok_and(|stored| stored == unmarked)
+}

@@ -345,6 +345,11 @@ pub fn run(args: Args) -> CommandResult {
     side.target.control = control.map(|control| Arc::new(control) as _).or(side.target.control);
     let tell = |line: &str| bar.suspend(|| super::ending::tell(line));
     let lease = Lease::open(side.target.clone(), interop::settings(), &tell)?;
+    if args.control.is_some()
+        && let Err(why) = lease.broker().check_no_owner_records()
+    {
+        return Err(anyhow::anyhow!("a fault of a node could cost other people's records, and {why}").into());
+    }
     let entry = Entry::of(&side.target)?;
     let (faults, peer) = (bar.suspend(|| args.faults(&side, &entry))?, of_client.map_or_else(|| args.peer(&side), Ok)?);
     let plan = Plan {

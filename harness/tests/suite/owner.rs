@@ -14,7 +14,7 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 /// Each command, and words that show that it did its work or refused it. A consent only adds cases, so the widest one runs
 /// all cases. The others run those about configs, of which they allow different parts.
-const COMMANDS: [(&str, &str); 10] = [
+const COMMANDS: [(&str, &str); 11] = [
     ("certify broker BROKER --allow-writes --case CONFIGS", "requires --allow-any-writes"),
     ("certify broker BROKER --allow-broker-writes --case CONFIGS", "requires --allow-any-writes"),
     ("certify broker BROKER --allow-writes --allow-broker-writes --case CONFIGS", "requires --allow-any-writes"),
@@ -27,6 +27,7 @@ const COMMANDS: [(&str, &str); 10] = [
     ("diff-brokers BROKER MODEL --allow-writes --inputs 100 --case broker/{alter-configs,*-topics}/v1/*", "difference"),
     ("diff-brokers BROKER BROKER --allow-writes --sequences 3", "3 sequences"),
     ("stress BROKER --allow-writes --seconds 5 --rate 200 --faults network", "judged"),
+    ("stress BROKER --allow-writes --faults kill --allow-node-faults --control true", "without records"),
     ("interop --broker BROKER --allow-writes --client kafka-admin-client@4.4.0", "kafka-admin-client"),
 ];
 

@@ -186,6 +186,20 @@ fn files_of_format_5_have_the_commits_and_the_frames_of_a_client() {
     assert!(results.contains("sequences 3-5) -> no response"), "{results}");
 }
 
+#[test]
+fn files_of_format_6_have_the_circumstances_of_attempts_and_a_lost_broker() {
+    let folder = tempfile::tempdir().unwrap();
+    for (command, sample, exit, words) in [
+        ("rejudge", "race-6/record", 0, "flaky result"),
+        ("report findings", "race-6/results.jsonl", 0, "of 15 attempts"),
+        ("rejudge", "history-6.jsonl", 1, "crash"),
+    ] {
+        let path = format!("{RELEASES}/{sample}");
+        let (code, printed, said) = suite(folder.path(), &Vec::from_iter(command.split(' ').chain([&*path])));
+        assert!(code == Some(exit) && printed.contains(words), "{sample}: {printed}{said}");
+    }
+}
+
 /// Runs `certify broker` with a journal of a killed run. Returns what it said, and whether the journal is left.
 fn after_killed_run(journal: &str) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();
@@ -234,8 +248,8 @@ fn manifests_cases_and_scripts_load() {
 /// The same file as a later release might write it, with a key that this one does not know.
 fn newer(text: &str) -> String {
     assert!(["\"format\":3", "\"format\": 3", "format = 3"].iter().any(|key| text.contains(key)), "{text}");
-    let json = text.replace("\"format\": 3", "\"format\":3").replace("\"format\":3", "\"new\":1,\"format\":6");
-    json.replace("format = 3", "new = 1\nformat = 6")
+    let json = text.replace("\"format\": 3", "\"format\":3").replace("\"format\":3", "\"new\":1,\"format\":7");
+    json.replace("format = 3", "new = 1\nformat = 7")
 }
 
 #[test]
@@ -256,6 +270,6 @@ fn a_file_of_a_newer_release_gets_an_error_that_says_so() {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(&path, newer(&read(format!("{RELEASES}/0.2.0/{file}")))).unwrap();
         let (code, _, said) = suite(folder.path(), &command.split(' ').collect::<Vec<_>>());
-        assert!(code >= Some(2) && said.contains("format 6 of a newer release"), "{command}: {said}");
+        assert!(code >= Some(2) && said.contains("format 7 of a newer release"), "{command}: {said}");
     }
 }

@@ -262,6 +262,7 @@ impl Judge<'_> {
         let readable = answer.and_then(Result::ok);
         let judged = self.compare(expect, request, round_trip, answer);
         let judged = judged.and_then(|()| self.has_kept(step, request, readable));
+        let judged = judged.and_then(|()| readable.map_or(Ok(()), |one| has_usable_values(expect, &request.api, one)));
         // An ACL, policy or quota error does not excuse a violation that is always a `must`.
         let breaks = judged.as_ref().is_err_and(|mismatch| mismatch.must);
         if let Some(answer) = readable
@@ -437,9 +438,6 @@ impl Judge<'_> {
             if let Err(found) = matcher.check(&path, body) {
                 wrong.push(WrongValue { path, matcher, found });
             }
-        }
-        if wrong.is_empty() && !values.is_empty() && !values.keys().any(|path| path.contains("Error")) {
-            return has_usable_values(&request.api, answer);
         }
         let lacking = wrong.iter().all(|wrong| self.lacks_config(&wrong.path, answer));
         if wrong.is_empty() { Ok(()) } else { Err(Mismatch { lacking, ..Mismatch::of_values(wrong) }) }

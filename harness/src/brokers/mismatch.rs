@@ -2,7 +2,7 @@
 
 use super::message::Answer;
 use crate::api;
-use crate::case::expect::{Datum, Found, Matcher, Path};
+use crate::case::expect::{Datum, Expect, Found, Matcher, Path};
 use crate::rows::Class;
 use serde_json::Value as Json;
 use show::error_name;
@@ -106,8 +106,12 @@ pub(super) fn has_error(api: &str, answer: &Answer, code: i16) -> Result<(), Mis
     Err(Mismatch::of_values(vec![WrongValue { path, matcher: Matcher::Is(code.into()), found }]))
 }
 
-/// Checks that no fatal error makes a client discard the values that a step has found.
-pub(super) fn has_usable_values(api: &str, answer: &Answer) -> Result<(), Mismatch> {
+/// Checks that no fatal error makes a client discard the values that a step has found, if the step says nothing about errors.
+pub(super) fn has_usable_values(expect: &Expect, api: &str, answer: &Answer) -> Result<(), Mismatch> {
+    let Expect::Values(values) = expect else { return Ok(()) };
+    if values.is_empty() || values.keys().any(|path| path.contains("Error")) {
+        return Ok(());
+    }
     let Some(facts) = api::named(api).filter(|facts| facts.values_need_success) else { return Ok(()) };
     let is_fatal = |code: i64| code != 0 && !facts.is_retriable(code) && !facts.earlier_errors.contains(&code);
     let body = answer.body();

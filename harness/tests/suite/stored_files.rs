@@ -190,14 +190,15 @@ fn files_of_format_5_have_the_commits_and_the_frames_of_a_client() {
 fn files_of_format_6_have_the_circumstances_of_attempts_and_a_lost_broker() {
     let folder = tempfile::tempdir().unwrap();
     for (command, sample, exit, words) in [
-        ("rejudge", "race-6/record", 0, "flaky result"),
-        ("report findings", "race-6/results.jsonl", 0, "of 15 attempts"),
+        ("rejudge", "race-6/recording", 0, "flaky result"),
+        ("report render --out out", "race-6/results.jsonl", 0, "passed"),
         ("rejudge", "history-6.jsonl", 1, "crash"),
     ] {
         let path = format!("{RELEASES}/{sample}");
         let (code, printed, said) = suite(folder.path(), &Vec::from_iter(command.split(' ').chain([&*path])));
         assert!(code == Some(exit) && printed.contains(words), "{sample}: {printed}{said}");
     }
+    assert!(read(folder.path().join("out/index.html")).contains("in 2 of 30 attempts"));
 }
 
 /// Runs `certify broker` with a journal of a killed run. Returns what it said, and whether the journal is left.

@@ -1187,7 +1187,7 @@ mod tests {
         let pass = |level| (level, Verdict::Pass, None);
         let differs = (Level::Should, Verdict::Differs, Some(Class::WrongAnswer));
         // The case expects any error, or ignores the error code.
-        for indifferent in [json!({ "ErrorCode": { "not": 0 } }), json!({ "ApiKeys[].ApiKey": [18] })] {
+        for indifferent in [json!({ "ErrorCode": { "not": 0 } }), json!({})] {
             assert_eq!(judge("must", &indifferent, |frame| answering(frame, -1)), pass(Level::Must));
             assert_eq!(judge("must", &indifferent, |frame| answering(frame, 136)), pass(Level::Must));
             assert_eq!(judge("must", &indifferent, |frame| answering(frame, 999)), differs);
@@ -1196,6 +1196,8 @@ mod tests {
         // The case expects a different code.
         let fail = (Level::Must, Verdict::Fail, Some(Class::WrongAnswer));
         assert_eq!(judge("must", &json!(42), |frame| answering(frame, 999)), fail);
+        // A client discards the values beside a fatal error.
+        assert_eq!(judge("must", &json!({ "ApiKeys[].ApiKey": [18] }), |frame| answering(frame, -1)), fail);
         assert_eq!(judge("must", &json!(0), |frame| answering(frame, 999)), fail);
         // A variant may expect an unlisted code that a newer release defines.
         assert_eq!(judge("must", &json!(42), |frame| answering(frame, 138)), differs);

@@ -60,7 +60,11 @@ struct Aim {
 /// One attempt is enough here: the tests below show that no later attempt turns a fault into a plain pass.
 #[test]
 fn a_fatal_error_in_any_step_of_core_is_never_a_plain_pass() {
-    const EXCEPTIONS: [(&str, &str); 3] = [
+    const EXCEPTIONS: [(&str, &str); 4] = [
+        (
+            "produce/{old-producer-epoch,sequence-begins-again} 2",
+            "The step is a precondition, so the check is unsupported.",
+        ),
         ("*/harmless-request* 1", "The request names nothing that exists, and the case judges only the format."),
         ("metadata/auto-creation-is-declined 1", "The step asks for a missing topic, so any error is right."),
         ("list-offsets/end-in-version-0 1", "The in-memory broker lacks this version."),
@@ -90,7 +94,8 @@ fn a_fatal_error_in_any_step_of_core_is_never_a_plain_pass() {
         let mut unnoticed = Vec::new();
         for (name, versions, step) in std::iter::from_fn(|| steps.lock().unwrap().pop()) {
             let broker = connect(address);
-            let version = versions.intersect(broker.advertised(&case(name).head.api)).highest().or(versions.highest());
+            let advertised = versions.intersect(broker.advertised(&case(name).head.api));
+            let version = if case(name).unadvertised || advertised.is_none() { versions } else { advertised }.highest();
             *aim.lock().unwrap() = Aim { step: Some(step), ids: Vec::new() };
             if broker.judge(case(name), version.unwrap(), None).0.verdict.is_expected() {
                 unnoticed.push(format!("{name} {}", step + 1));

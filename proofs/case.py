@@ -1,9 +1,12 @@
-"""Reads the work and the trouble from the id of a session case."""
+"""Reads a session case from the JSON that `kafka-conform explain` prints. docs/session-cases.md describes it."""
 
+import functools
+import json
 import re
-import tomllib
-from dataclasses import dataclass, replace
+import subprocess
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
 TRANSACTIONS = ("commit", "abort", "offsets")
@@ -11,29 +14,107 @@ PRODUCERS = ("producer", "idempotent", "login", *TRANSACTIONS)
 CONSUMERS = ("consumer", "group", "new-group", "new-member")
 # Members that commit their offsets in transactions.
 COPIERS = ("copy", "new-copy")
-ID = re.compile(
-    rf"""client/(?P<api>.+)/v(?P<version>\d+)/session
-    (-(?P<work>{'|'.join(PRODUCERS + CONSUMERS + COPIERS)}))?
-    (-in-(?P<call>finish|unflushed-end|seek|pause|close|(early-)?(position|committed|end-offset)))?
-    (-(?P<trouble>.+?))??
-    (-(?P<length>once|lasting))?
-    (-(?P<moment>applied|on-retry))?
-    (?P<options>(-with-.+?)?)
-    (?P<tv2>-tv2)?""",
-    re.VERBOSE,
-)
-# The variables that stand for the call and the settings in an id. The others have no script.
+# The folders of `--vectors`.
+FOLDERS: list[Path] = []
+# The steps of the usual work, which each application does by itself.
+USUAL_STEPS = {
+    "open", "arm", "pause", "send", "send-to", "flush", "transact", "append", "assign", "subscribe", "drain", "settle", "stay",
+    "stay-busy", "linger", "await-faults", "await-recovery", "change", "overtake",
+}
+# The settings that the work decides.
+USUAL_SETTINGS = {
+    "idempotent", "transactional_id", "group", "protocol", "session_timeout_ms", "rebalance_timeout_ms", "heartbeat_ms",
+    "read_committed",
+}
+# The variables from which the applications read the other settings and steps. The rest have no script.
 VARIABLES = {
-    "unflushed-end": {"END_AFTER_MS": "100"},
-    "rack": {"RACK": "rack-1"},
-    "slow-polls": {"POLL_GAP_MS": "400"},
+    "request_timeout_ms": "REQUEST_MS", "delivery_timeout_ms": "DELIVERY_MS", "metadata_age_ms": "METADATA_MS", "rack": "RACK",
+    "work_ms": "POLL_GAP_MS", "transact-unflushed": "END_AFTER_MS", "send_gap_ms": "SEND_GAP_MS", "mechanism": "MECHANISM",
 }
-# What a client has to do, by the API without its dashes and the error.
-DUTIES = {
-    (request["api"].lower(), error["code"].lower().replace("_", "-")): error["client"]
-    for request in tomllib.loads((ROOT / "vectors/client-errors.toml").read_text())["request"]
-    for error in request.get("errors", [])
-}
+# These are set only to make a fault or a change show, so the control does without them.
+OF_TROUBLE = ("request_timeout_ms", "delivery_timeout_ms", "metadata_age_ms", "send_gap_ms")
+Step = tuple[str, Any]
+
+
+@dataclass(frozen=True)
+class Fault:
+    """Has the keys of the JSON, but the API as ids spell it."""
+
+    api: str
+    error: str | int | None = None
+    close: bool = False
+    silent: bool = False
+    delay_ms: int = 0
+    applied: bool = False
+    times: int = 1
+    for_ms: int = 0
+    until_reported: bool = False
+    since_version: int = 0
+    skip: int = 0
+    change: str | None = None
+    after_fault: int | None = None
+    same_node: bool = False
+    optional: bool = False
+
+
+def kebab(api: str) -> str:
+    return re.sub("(?<=.)(?=[A-Z])", "-", api).lower()
+
+
+def named(step: str | dict[str, Any]) -> Step:
+    """A step or a change is its name, or an object with that one key."""
+    return (step, None) if isinstance(step, str) else next(iter(step.items()))
+
+
+def event_of(case: dict[str, Any], steps: list[Step]) -> str:
+    """Names what happens beside the faults. `trial.py` has the scripts."""
+    names = [name for name, _ in steps]
+    # The script of a change also ends it.
+    changes = {named(change)[0] for name, change in steps if name == "change"} - {"elect", "catch-up"}
+    if changes:
+        return " and ".join(sorted(changes)) + ("-at-start" if names.index("change") < names.index("open") else "")
+    if log := case.get("log"):
+        if "Magic" in log[0]:
+            return f"log-magic-{log[0]['Magic']}"
+        return "log" if log[0]["Records"] else "log-empty-marker" if log[0].get("IsControl") else "log-empty"
+    if "overtake" in names:
+        return "overtake"
+    if ("open", "second") in steps:
+        return "idle-member" if case.get("partitions") == 1 else "second-member"
+    for one in (transaction for name, transaction in steps if name == "transact"):
+        if one["has_offsets"] and not (one["has_records"] and one["commits"]):
+            return "offsets-without-commit"
+        if not one["has_records"]:
+            return "empty"
+    longest_pause = max((time for name, time in steps if name == "pause"), default=0)
+    return "overrun" if longest_pause > case.get("settings", {}).get("rebalance_timeout_ms", longest_pause) else ""
+
+
+def options_of(case: dict[str, Any], steps: list[Step]) -> dict[str, Any]:
+    """How the application differs from the plain one."""
+    options = {key: value for key, value in case.get("settings", {}).items() if key not in USUAL_SETTINGS}
+    options |= {name: True for name, value in steps if name not in USUAL_STEPS and value != "second"}
+    options |= case.get("login", {}) | {"work_ms": case.get("work_ms"), "pattern": "pattern" in case["needs"]}
+    if "mechanism" in options:
+        options["mechanism"] = options["mechanism"].upper()
+    if "transact-unflushed" in options:
+        options["transact-unflushed"] = 100
+    for (before, _), (name, time), (after, _) in zip(steps, steps[1:], steps[2:]):
+        if (before, name, after) == ("send-to", "pause", "send-to"):
+            options["send_gap_ms"] = time
+    return {key: value for key, value in options.items() if value}
+
+
+@functools.cache
+def explained(case_id: str) -> dict[str, Any]:
+    command = [f"{ROOT}/target/release/kafka-conform", "explain", "--format=json", *(f"--vectors={one}" for one in FOLDERS)]
+    printed = subprocess.run([*command, "--", case_id], capture_output=True, text=True, check=False)
+    if printed.returncode != 0:
+        raise ValueError(printed.stderr.strip().removeprefix("error: "))
+    check: dict[str, Any] = json.loads(printed.stdout)
+    if "work" not in (check["case"] or {}):
+        raise ValueError(f"{case_id} is not a session case")
+    return check
 
 
 @dataclass(frozen=True)
@@ -42,16 +123,14 @@ class Case:
     api: str
     version: int
     work: str
-    trouble: str
-    is_applied: bool
-    is_on_retry: bool
-    # `once` or `lasting`, if the error does not have its usual duration.
-    length: str
-    # The call during which the trouble strikes.
-    call: str
-    # The settings in the id.
-    options: tuple[str, ...]
     transaction_version: int
+    options: tuple[tuple[str, Any], ...]
+    faults: tuple[Fault, ...] = ()
+    expect: str = "retry"
+    is_quiet: bool = False
+    # Whether the faults begin before the application is at work.
+    is_armed_at_start: bool = False
+    event: str = ""
     # Whether this is the longer try, which tells a client that is stuck from a slow one.
     is_long: bool = False
     # Whether the claim is about the abort of a transaction that has timed out.
@@ -60,48 +139,46 @@ class Case:
     harm: str | None = None
 
     @staticmethod
-    def parse(text: str) -> "Case":
-        found = ID.fullmatch(text)
-        if not found:
-            raise ValueError(f"{text} is not the id of a session case")
-        part = found.groupdict("")
+    def load(case_id: str) -> "Case":
+        check = explained(case_id)
+        case = check["case"]
+        steps = list(map(named, case["steps"]))
+        faults = tuple(Fault(**fault | {"api": kebab(fault["api"])}) for fault in case.get("faults", []))
+        starts_armed = next(name for name, _ in steps if name in ("arm", "open")) == "arm"
         return Case(
-            text, part["api"], int(part["version"]), part["work"] or "consumer", part["trouble"],
-            is_applied=part["moment"] == "applied" or part["trouble"] == "expiry-in-one-partition",
-            is_on_retry=part["moment"] == "on-retry",
-            length=part["length"],
-            call=part["call"],
-            options=tuple(part["options"].split("-with-")[1:]),
-            transaction_version=2 if part["tv2"] else 1,
+            case_id, kebab(check["api"]), check["version"], case["work"], case.get("transaction_version", 1),
+            options=tuple(options_of(case, steps).items()),
+            faults=faults,
+            expect=case["expect"],
+            is_quiet=case.get("quiet", False),
+            # An application's first round takes the place of the requests that a fault skips.
+            is_armed_at_start=starts_armed and not any(fault.skip for fault in faults),
+            event=event_of(case, steps),
         )
 
     def calm(self) -> "Case":
-        """The same work without trouble."""
+        """The same work without trouble, and at any version."""
         # If there is no trouble, the group protocol is what the case is about.
-        work = "copy" if self.work == "new-copy" and not self.trouble else self.work
-        call = f"-in-{self.call}" if self.call else ""
-        options = "".join(f"-with-{option}" for option in self.options)
-        version = "-tv2" if self.transaction_version == 2 else ""
-        return replace(Case.parse(f"client/metadata/v13/session-{work}{call}{options}{version}"), harm=self.harm)
+        work = "copy" if self.work == "new-copy" and not self.faults and not self.event else self.work
+        options = tuple((key, value) for key, value in self.options if key not in OF_TROUBLE)
+        return Case(f"the work {work} without trouble", "", 0, work, self.transaction_version, options, harm=self.harm)
 
     @property
     def variations(self) -> set[str]:
-        """How the application differs from the plain one."""
-        return {self.call, *self.options, "rack" if self.trouble.startswith("replica-") else ""} - {""}
+        return {key for key, _ in self.options}
 
     @property
-    def usual_duty(self) -> str | None:
-        """The duty about the error in its usual form. None unless the trouble is an error."""
-        return DUTIES.get((self.api.replace("-", ""), self.trouble), "either" if self.trouble == "unknown-server-error" else None)
+    def error(self) -> str | int | None:
+        """The error of the last fault that has one."""
+        return next((fault.error for fault in reversed(self.faults) if fault.error), None)
 
     @property
-    def duty(self) -> str | None:
-        """None unless the trouble is an error."""
-        return "either" if self.usual_duty and (self.length or self.is_on_retry) else self.usual_duty
+    def only_closes(self) -> bool:
+        return [fault.close for fault in self.faults] == [True]
 
     @property
     def lasts_until_reported(self) -> bool:
-        return (self.usual_duty, self.length) == ("report", "") or (self.trouble, self.length) == ("unknown-server-error", "lasting")
+        return any(fault.until_reported for fault in self.faults)
 
     def aborts_round(self, number: int) -> bool:
         """Commits in between show what an abort has left behind."""
@@ -110,60 +187,42 @@ class Case:
     @property
     def has_pause_at_expiry(self) -> bool:
         """Whether the application is paused while its first batch expires, and a later batch has time left."""
-        return (self.trouble, self.harm) == ("expiry-timed-out", "duplicates")
+        expires = "delivery_timeout_ms" in self.variations and not any(fault.applied for fault in self.faults)
+        return expires and (self.error, self.harm) == ("REQUEST_TIMED_OUT", "duplicates")
 
     @property
     def has_retry_queued_at_abort(self) -> bool:
         """Whether a batch that was written still waits for a new connection when the application aborts."""
-        return (self.work, self.call, self.trouble, self.harm) == ("abort", "unflushed-end", "closed", "loses")
+        return (self.work, self.harm) == ("abort", "loses") and "transact-unflushed" in self.variations and self.only_closes
 
     @property
     def has_fetch_under_way(self) -> bool:
         """Whether the coordinator closes the connection of a heartbeat while it still owes the response to a fetch."""
-        return self.api == "heartbeat" and self.trouble.endswith("closed") and self.is_long
+        return self.api == "heartbeat" and self.only_closes and self.is_long
 
     @property
     def has_pause_in_login(self) -> bool:
         """Whether the application's thread is slow to read during the login that follows a closed heartbeat."""
-        return self.has_fetch_under_way and self.mechanism is not None
-
-    @property
-    def mechanism(self) -> str | None:
-        """The login that the trouble is about."""
-        found = re.fullmatch("(plain|scram-sha-256|scram-sha-512)-closed", self.trouble)
-        return found[1].upper() if found else None
+        return self.has_fetch_under_way and "mechanism" in self.variations
 
     @property
     def may_end(self) -> bool:
         """Whether it is enough that the client reports an error."""
-        is_final = self.trouble.startswith(("expiry", "denied", "topic-created-again", "log-truncated"))
-        return is_final or self.duty in ("report", "either") or self.api.startswith("sasl")
+        return self.expect in ("report", "either")
 
     def settings(self) -> dict[str, str]:
-        settings = {"WORK": self.work.replace("new-member", "new-group"), "RECORDS": "0" if self.trouble == "empty" else "6"}
-        for variation in self.variations:
-            settings |= VARIABLES.get(variation, {})
+        settings = {"WORK": self.work.replace("new-member", "new-group"), "RECORDS": "0" if self.event == "empty" else "6"}
         if self.is_long:
             settings["METADATA_MS"] = "25000"
-        if self.mechanism or self.work == "login":
-            settings["MECHANISM"] = self.mechanism or "PLAIN"
+        settings |= {VARIABLES[key]: str(value) for key, value in self.options if key in VARIABLES}
         if self.has_retry_queued_at_abort:
             # After a batch that it drops as a duplicate, Apache Kafka rejects the partition's next one in the same transaction.
             settings["RECORDS"] = "2"
         if self.has_pause_in_login:
             settings["LOGIN_PAUSE_MS"] = "500"
-        if self.trouble == "expiry-in-one-partition":
-            settings |= {"REQUEST_MS": "1000", "DELIVERY_MS": "5000", "SEND_GAP_MS": "3500"}
-        elif self.trouble == "nodes-return-elsewhere":
+        if self.has_pause_at_expiry:
+            settings["LAST_GAP_MS"] = "600"
+        if self.event == "readdress":
             # A second AddPartitionsToTxn would make up for a lost first one.
             settings["RECORD_GAP_MS"] = "0"
-        elif self.trouble == "always-slow":
-            settings["POLL_GAP_MS"] = "500"
-        elif self.trouble == "unanswered":
-            settings["REQUEST_MS"] = "2000"
-        elif self.trouble.startswith("expiry"):
-            settings |= {"REQUEST_MS": "1000", "DELIVERY_MS": "3000"}
-            settings |= {"LAST_GAP_MS": "600"} if self.has_pause_at_expiry else {}
-        elif self.trouble.startswith(("leaderless", "new-partition", "topic-created-again")):
-            settings["METADATA_MS"] = "1000"
         return settings

@@ -14,14 +14,14 @@ Check = tuple[str, Case]
 def with_controls(peer: str, case: Case) -> list[Check]:
     """The application has to work without the trouble, and the Java client with it."""
     is_java = peer.partition("@")[0] == CONTROL.partition("@")[0]
-    is_shared = case.api in HIDDEN_BY_JAVA and (case.trouble, case.length) == ("unknown-server-error", "lasting")
+    is_shared = case.api in HIDDEN_BY_JAVA and case.error == "UNKNOWN_SERVER_ERROR" and case.lasts_until_reported
     # A relay can stall any client. For harm, the broker's log is the witness, and Java may do the same harm.
     return [(peer, case), (peer, case.calm()), *([] if is_java or is_shared or case.harm else [(CONTROL, case)])]
 
 
 def lacks_control(case: Case) -> bool:
     """Whether the Java client stalls in this case too. Then nothing shows that the relay is not the cause."""
-    return (case.api, case.work, case.trouble, case.length) == ("metadata", "group", "unknown-server-error", "")
+    return (case.api, case.work, case.error) == ("metadata", "group", "UNKNOWN_SERVER_ERROR") and not case.lasts_until_reported
 
 
 def cases_of(claim: Claim, attempt: int) -> list[Case]:

@@ -15,6 +15,7 @@ from pathlib import Path
 import clients
 import report
 from broker import HOST, JAVA, Broker, reserved_ports
+from case import FOLDERS
 from harm import HARMS
 from judge import Check, cases_of, lacks_control, result, with_controls
 from report import Claim
@@ -128,7 +129,9 @@ def main() -> int:
     parser.add_argument("--peer", action="append", metavar="GLOB", help="only these clients; repeatable")
     parser.add_argument("--case", action="append", metavar="GLOB", help="only these cases; repeatable")
     parser.add_argument("--verbose", action="store_true", help="show the first lines and requests of each application")
+    parser.add_argument("--vectors", action="append", type=Path, metavar="DIR", help="the folder of your own cases; repeatable")
     given = parser.parse_args()
+    FOLDERS.extend(given.vectors or [])
     if given.program:
         return run_program(given.program[0], Path(given.program[1]))
     try:

@@ -75,7 +75,7 @@ class Relay:
         for node in self.nodes:
             await self.listen(node)
         # With more addresses, several logins would race for the one error.
-        has_one_error = self.case.api.startswith("sasl") and self.case.duty and not self.case.lasts_until_reported
+        has_one_error = self.case.api.startswith("sasl") and self.case.error and not self.case.lasts_until_reported
         first = self.nodes[:1] if has_one_error else self.nodes
         return ",".join(f"{HOST}:{self.address(node)['port']}" for node in first)
 

@@ -2,16 +2,21 @@
 
 import json
 import re
+import sys
 from dataclasses import dataclass, replace
 from fnmatch import fnmatch
 from pathlib import Path
 
 import harm
-from case import Case
+from case import Case, Fault
 
 # In any group case, a poll may end during a rebalance. The first of these cases forces that once, the second every time.
-SLOW_REBALANCE = Case.parse("client/sync-group/v5/session-group-new-partition-late")
-SLOW_REBALANCES = Case.parse("client/sync-group/v5/session-group-always-slow")
+SLOW_REBALANCE = Case.load("client/sync-group/v5/session-group-new-partition-late")
+# The delay is longer than one poll, and shorter than the time until the next.
+SLOW_REBALANCES = Case(
+    "each SyncGroup is slow", SLOW_REBALANCE.api, SLOW_REBALANCE.version, "group", 1, options=(("work_ms", 500),),
+    faults=(Fault("sync-group", delay_ms=300, times=sys.maxsize),), is_armed_at_start=True,
+)
 # A report shortens a long list of events, but keeps the last 15.
 LAST_EVENTS = 15
 # The findings that an application's output cannot show, by their start.
@@ -48,7 +53,7 @@ def stand_in(events: object) -> Case | None:
 
 def stuck(peer: str, case: str, events: object = None) -> Claim:
     other = stand_in(events)
-    return Claim(peer, replace(Case.parse(case), is_long=True), "stuck", replace(other, is_long=True) if other else None)
+    return Claim(peer, replace(Case.load(case), is_long=True), "stuck", replace(other, is_long=True) if other else None)
 
 
 def named(kind: str, peer: str, case: str) -> Claim:
@@ -57,8 +62,8 @@ def named(kind: str, peer: str, case: str) -> Claim:
     if kind == "stalls":
         return replace(stuck(peer, case), kind="no-answer")
     if kind == "gives-up":
-        return Claim(peer, Case.parse(case), "too-strict")
-    return Claim(peer, replace(Case.parse(case), harm=kind), kind)
+        return Claim(peer, Case.load(case), "too-strict")
+    return Claim(peer, replace(Case.load(case), harm=kind), kind)
 
 
 def is_stuck(row: dict) -> bool:
@@ -71,7 +76,7 @@ def claim(row: dict) -> Claim:
         # A case that commits comes to an abort only after an error.
         awaits_abort = found.case.work == "commit" and "abort_transaction does not return" in row["detail"]
         return replace(found, case=replace(found.case, awaits_abort=awaits_abort))
-    case, finding = Case.parse(row["case"]), str(row.get("detail"))
+    case, finding = Case.load(row["case"]), str(row.get("detail"))
     if kind := harm.claimed_by(finding):
         return named(kind, row["peer"], row["case"])
     if finding.startswith(UNSEEN):

@@ -71,8 +71,8 @@ class Seen:
 
     def given_up(self, case: Case) -> str | None:
         """The first error that a retry would have spared the application."""
-        may_fail, has_failed = case.duty == "abort" or case.awaits_abort, False
-        counts = {"poll": case.trouble == "coordinator-load-in-progress", "commit": case.api == "offset-commit" and case.duty != "rejoin"}
+        may_fail, has_failed = case.expect == "abort" or case.awaits_abort, False
+        counts = {"poll": case.is_quiet, "commit": case.api == "offset-commit" and case.expect != "rejoin"}
         for line in self.lines:
             if line == "round" and has_failed:
                 may_fail = False
@@ -97,7 +97,7 @@ class Seen:
         if case.may_end and errors:
             late = "error-hidden" if case.lasts_until_reported else "no-answer"
             return Symptom(late if is_slow else "works", f"after {seconds}: {errors[0]}")
-        if case.duty == "report" or case.lasts_until_reported and self.is_stuck:
+        if case.expect == "report" or case.lasts_until_reported and self.is_stuck:
             return self.ending() or Symptom("error-hidden", f"no error in {seconds}")
         if error := self.given_up(case):
             return Symptom("too-strict", f"after {seconds}: {error}", is_slow)

@@ -1,4 +1,4 @@
-"""Tests the parts of tools/prove-sessions that need no broker."""
+"""Tests the parts of tools/prove-sessions that need no broker. They need a release build."""
 
 import asyncio
 import json
@@ -10,13 +10,13 @@ from pathlib import Path
 
 import harm
 import report
-from case import ROOT, Case
+from case import ROOT, Case, Fault
 from judge import CONTROL, cases_of, result
 from report import SLOW_REBALANCE, SLOW_REBALANCES, Claim
 from symptom import Seen, Symptom
 
-CLOSED = Case.parse("client/heartbeat/v4/session-group-closed")
-DENIED = Case.parse("client/fetch/v18/session-consumer-topic-authorization-failed")
+CLOSED = Case.load("client/heartbeat/v4/session-group-closed")
+DENIED = Case.load("client/fetch/v18/session-consumer-topic-authorization-failed")
 WORKS, STALLS = Symptom("works"), Symptom("no-answer", "no progress")
 
 
@@ -35,35 +35,34 @@ def lines(*rows):
 
 
 class Cases(unittest.TestCase):
-    def test_an_id_has_the_work_and_the_trouble(self):
-        for text, parts in {
-            "end-txn/v4/session-commit-not-coordinator-applied": ("commit", "not-coordinator", True, None),
-            "fetch/v4/session-log-empty": ("consumer", "log-empty", False, None),
-            "metadata/v13/session-new-member-new-partition": ("new-member", "new-partition", False, None),
-            "heartbeat/v4/session-group-scram-sha-256-closed": ("group", "scram-sha-256-closed", False, "SCRAM-SHA-256"),
+    def test_the_steps_tell_what_happens_beside_the_faults(self):
+        for text, event in {
+            "end-txn/v4/session-commit-not-coordinator-applied": "", "end-txn/v4/session-abort-empty": "empty",
+            "fetch/v4/session-log-empty": "log-empty", "metadata/v13/session-new-member-new-partition": "grow",
+            "metadata/v13/session-group-leaderless-while-busy": "leaderless-at-start",
         }.items():
-            case = Case.parse(f"client/{text}")
-            self.assertEqual((case.work, case.trouble, case.is_applied, case.mechanism), parts)
+            self.assertEqual(Case.load(f"client/{text}").event, event)
 
-    def test_each_part_of_an_id_is_kept_out_of_the_trouble(self):
-        case = Case.parse("client/produce/v13/session-abort-in-unflushed-end-invalid-record-once-on-retry-with-batching-with-gzip-tv2")
-        self.assertEqual((case.call, case.trouble, case.length), ("unflushed-end", "invalid-record", "once"))
-        self.assertEqual((case.is_on_retry, case.options, case.transaction_version), (True, ("batching", "gzip"), 2))
+    def test_the_control_has_the_same_application_without_the_faults(self):
+        case = Case.load("client/produce/v13/session-abort-in-unflushed-end-closed-applied-tv2")
+        self.assertEqual(case.faults, (Fault("produce", close=True, applied=True),))
         calm = case.calm()
-        self.assertEqual((calm.trouble, calm.variations, calm.transaction_version), ("", case.variations, 2))
-        self.assertEqual(Case.parse("client/txn-offset-commit/v5/session-new-copy-tv2").work, "new-copy")
+        self.assertEqual((calm.faults, calm.variations, calm.transaction_version), ((), {"transact-unflushed"}, 2))
 
-    def test_an_error_in_its_other_form_may_be_retried_or_reported(self):
-        for text, expected in {
-            "invalid-record": ("report", True), "invalid-record-once": ("either", False),
-            "corrupt-message-lasting": ("either", False), "unknown-server-error-lasting-applied": ("either", True),
-        }.items():
-            case = Case.parse(f"client/produce/v13/session-producer-{text}")
-            self.assertEqual((case.duty, case.lasts_until_reported), expected, text)
+    def test_a_case_may_have_several_faults(self):
+        lost, denied = Case.load("client/txn-offset-commit/v5/session-offsets-group-authorization-failed-on-retry").faults
+        self.assertEqual((lost.close, denied.after_fault, denied.error), (True, 0, "GROUP_AUTHORIZATION_FAILED"))
 
     def test_a_mechanism_is_set_for_every_login(self):
-        for text, mechanism in {"login": "PLAIN", "group-scram-sha-512-closed": "SCRAM-SHA-512", "group-closed": None}.items():
-            self.assertEqual(Case.parse(f"client/metadata/v13/session-{text}").settings().get("MECHANISM"), mechanism)
+        for text, mechanism in {
+            "sasl-handshake/v1/session-login-late": "PLAIN", "heartbeat/v4/session-group-closed": None,
+            "heartbeat/v4/session-group-scram-sha-512-closed": "SCRAM-SHA-512",
+        }.items():
+            self.assertEqual(Case.load(f"client/{text}").settings().get("MECHANISM"), mechanism)
+
+    def test_any_other_id_is_refused(self):
+        for text in "client/fetch/v4/session-nothing", "client/describe-configs/v1/topic":
+            self.assertRaises(ValueError, Case.load, text)
 
 
 class Reports(unittest.TestCase):
@@ -114,7 +113,7 @@ class Harms(unittest.TestCase):
             ("abort", ["round"], 0, []), ("abort", ["round"], 6, ["commits-aborted"]),
             ("idempotent", ["error send x", "round"], 3, []), ("idempotent", ["round"], 9, ["duplicates"]),
         ]:
-            case = Case.parse(f"client/produce/v13/session-{work}")
+            case = Case.load(f"client/produce/v13/session-{work}-late")
             found = harm.of_producer(case, ["round", *said], ["round0"] * 6 + ["round1"] * count)
             self.assertEqual([kind for kind, _ in found], expected, (work, said, count))
 
@@ -147,8 +146,8 @@ class Symptoms(unittest.TestCase):
         self.assertEqual([seen.symptom(case).kind for case in (CLOSED, DENIED)], ["too-strict", "works"])
 
     def test_only_the_struck_transaction_may_fail(self):
-        case = Case.parse("client/produce/v13/session-commit-transaction-abortable")
-        self.assertEqual(case.duty, "abort")
+        case = Case.load("client/produce/v13/session-commit-transaction-abortable")
+        self.assertEqual(case.expect, "abort")
         failed = ["error send fenced", "round"]
         self.assertEqual([Seen(said).symptom(case).kind for said in (failed, failed * 2)], ["works", "too-strict"])
 

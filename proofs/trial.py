@@ -11,7 +11,7 @@ import harm
 from batches import SHAPES
 from broker import TIMEOUT, Broker
 from case import PRODUCERS, Case
-from fault import LOGINS, Fault, effect_of
+from fault import LOGINS, Injector
 from relay import Relay
 from symptom import Seen, Symptom
 
@@ -24,13 +24,14 @@ TRANSACTION_TIMEOUT = 60
 
 def has_script(case: Case) -> bool:
     # No script makes an application send these.
-    if case.api in ("leave-group", "offset-for-leader-epoch"):
+    if {case.api, *(fault.api for fault in case.faults)} & {"leave-group", "offset-for-leader-epoch"}:
         return False
-    return case.trouble in (*CHANGES, *SHAPES, "", "empty") or bool(effect_of(case))
+    # kio cannot write a code that has no name.
+    return case.event in (*CHANGES, *SHAPES, "", "empty") and not any(isinstance(fault.error, int) for fault in case.faults)
 
 
 def needs_replica(case: Case) -> bool:
-    return case.trouble in (*SHAPES, "log-truncated")
+    return case.event in (*SHAPES, "truncate")
 
 
 class Over(Exception):
@@ -47,8 +48,8 @@ class Trial:
             # KafkaJS also sends heartbeats for a node without partitions, which would hide the race.
             self.relay.nodes.remove(3)
         self.seen = Seen()
-        self.relay.fault = self.fault = Fault(case, self.relay, self.seen)
-        self.partitions = 1 if case.trouble == "idle-member" else 2
+        self.relay.fault = self.fault = Injector(case, self.relay, self.seen)
+        self.partitions = 1 if case.event == "idle-member" else 2
         self.ends: dict[int, int] = {}
         self.written = 0
         self.is_at_work = False
@@ -57,12 +58,12 @@ class Trial:
 
     async def prepare(self) -> None:
         await self.broker.create(self.name, self.partitions)
-        if self.case.trouble == "log-truncated":
+        if self.case.event == "truncate":
             await self.append(self.broker)
 
     def shape(self, data: Path) -> None:
-        if self.case.trouble in SHAPES:
-            (data / f"{self.name}-0" / f"{0:020}.log").write_bytes(SHAPES[self.case.trouble])
+        if self.case.event in SHAPES:
+            (data / f"{self.name}-0" / f"{0:020}.log").write_bytes(SHAPES[self.case.event])
 
     async def run(self) -> Symptom:
         async with self.held:
@@ -87,14 +88,14 @@ class Trial:
         return next((Symptom(kind, evidence) for kind, evidence in found if kind == self.case.harm), Symptom("works"))
 
     def has_met_trouble(self) -> bool:
-        if self.case.trouble in CHANGES and not self.case.trouble.startswith("leaderless-"):
+        if self.case.event in CHANGES and self.case.event != "leaderless-at-start":
             return self.is_at_work
-        return bool(self.fault.strikes if self.fault.effect else self.relay.requests)
+        return bool(self.relay.requests) and self.fault.has_injected_all()
 
     async def play(self) -> None:
-        if self.case.trouble in SHAPES:
+        if self.case.event in SHAPES:
             await self.elect_replica()
-        elif self.case.trouble.startswith("leaderless-"):
+        elif self.case.event == "leaderless-at-start":
             self.relay.leaders[1] = -1
         await self.append(self.relay.leader)
         await self.held.enter_async_context(self.seen.watching(self.command, self.settings))
@@ -103,9 +104,9 @@ class Trial:
         self.seen.longest_wait = 0
         await self.progress()
         self.is_at_work = self.fault.is_armed = True
-        if self.case.trouble in CHANGES:
-            await CHANGES[self.case.trouble](self)
-        elif self.case.duty and self.case.api.endswith("heartbeat"):
+        if self.case.event in CHANGES:
+            await CHANGES[self.case.event](self)
+        elif self.case.error and self.case.api.endswith("heartbeat"):
             # As in the case, the next records come right after the error.
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self.fault.is_answered.wait(), LIMIT)
@@ -114,7 +115,7 @@ class Trial:
         for _ in range(3 * LOGINS if self.case.has_pause_in_login else 3):
             await self.progress()
             await asyncio.sleep(0.3)
-        if self.case.duty == "report" and not self.case.harm:
+        if self.case.expect == "report" and not self.case.harm:
             await self.until(lambda: False)
 
     async def until(self, is_reached: Callable[[], bool], meanwhile: Callable[[], Awaitable[None]] | None = None) -> None:
@@ -230,21 +231,17 @@ class Trial:
 
 
 CHANGES: dict[str, Callable[[Trial], Awaitable[None]]] = {
-    "log-truncated": Trial.truncate,
+    "truncate": Trial.truncate,
     "leaderless": Trial.lose_leader,
     "leaderless-at-start": Trial.elect,
-    "leaderless-while-busy": Trial.elect,
-    "leaders-move-without-epoch": Trial.forget_epoch,
-    "coordinators-move": Trial.move_coordinator,
-    "node-stops": Trial.stop_node,
-    "replica-falls-behind": Trial.fall_behind,
-    "replica-is-dropped": Trial.drop_replica,
-    "replica-stops": Trial.stop_node,
-    "nodes-return-elsewhere": Trial.readdress,
-    "new-partition": Trial.grow,
-    "new-partition-late": Trial.grow,
-    "topic-created-again": Trial.recreate,
-    "overtaken": Trial.overtake,
-    "overtaken-by-older": Trial.overtake,
+    "move-leaders-without-epoch": Trial.forget_epoch,
+    "move-coordinators": Trial.move_coordinator,
+    "stop-node": Trial.stop_node,
+    "fall-behind": Trial.fall_behind,
+    "drop-replica": Trial.drop_replica,
+    "readdress": Trial.readdress,
+    "grow": Trial.grow,
+    "recreate": Trial.recreate,
+    "overtake": Trial.overtake,
     "idle-member": Trial.add_member,
 }

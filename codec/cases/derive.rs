@@ -111,9 +111,10 @@ pub fn derive(
         return Ok(Vec::new());
     }
     let protocol = definitions::home(protocol, &spec.name);
+    let layout = layout_as_of(protocol, spec, version)?;
+    let spec = layout.spec();
     let layouts = spec.valid_versions.iter().map(|version| protocol.layout(&spec.name, version));
     let layouts = layouts.collect::<Result<Vec<_>, _>>()?;
-    let layout = protocol.layout(&spec.name, version)?;
     let next = layouts.iter().find(|next| next.version().0 == version.0 + 1);
     // Large cases are worth their cost only at the last version of each encoding.
     let edge = next.is_none_or(|next| next.flexible() != layout.flexible());
@@ -157,13 +158,18 @@ pub fn changes(
     many: HowMany,
     base: &Value,
 ) -> Result<Vec<Derived>, codec::SpecError> {
-    let layout = protocol.layout(&spec.name, version)?;
-    let mut maker = Maker::new(&layout, &[], unused_tag(spec), many);
+    let layout = layout_as_of(protocol, spec, version)?;
+    let mut maker = Maker::new(&layout, &[], unused_tag(layout.spec()), many);
     maker.bytes = codec::encode(&layout, base).unwrap_or_default();
     maker.smallest = base.clone();
     maker.bytes_only = true;
     maker.all(false);
     Ok(maker.made)
+}
+
+/// The layout of a version, whose definition lacks what later releases have added.
+fn layout_as_of(protocol: &Protocol, spec: &MessageSpec, version: ApiVersion) -> Result<Layout, codec::SpecError> {
+    Layout::new(&crate::releases::as_of(protocol.layout(&spec.name, version)?.spec(), version), version)
 }
 
 /// Whether this version is flexible and lacks a tagged field of another version.

@@ -5,9 +5,11 @@ mod derive;
 pub mod ledger;
 mod part;
 pub mod recipe;
+mod releases;
 
 pub use derive::{Derived, HowMany, changes, derive, fields_of, highest_tag};
 pub use part::{JsonText, Part, PartDecoded, PartLayout};
+pub use releases::once_newest;
 
 /// Converts `DescribeConfigs` to `describe-configs`.
 pub fn kebab(name: &str) -> String {

@@ -1,10 +1,15 @@
 //! Loads the cases of all three roles, both bundled and from external folders.
 
+#[cfg(test)]
+mod next_release;
+
 use crate::brokers::{self, generated_cases, oracle, releases, tables};
 use crate::case::bundled::{text, texts};
 use crate::case::{Lint, cite, file, repeated_keys};
+use crate::clients::sessions::SessionCase;
 use crate::clients::{self, ClientCase, derived, sessions};
 use crate::codecs::{self, Files, Vector, Vectors};
+use crate::parallel::locked;
 use crate::pattern::{is_glob, literal_start};
 use crate::rows::{Aspect, CaseInfo, Level, Outcome, Role};
 use crate::{api, files, history, output};
@@ -18,7 +23,10 @@ use serde_json::Value as Json;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex};
+
+/// The written session cases, by [`Cases::sha256`]. Callers can build [`Cases`] as a literal, so it gains no field.
+static WRITTEN_SESSIONS: Mutex<BTreeMap<String, &[SessionCase]>> = Mutex::new(BTreeMap::new());
 
 /// All cases, loaded and linted.
 pub struct Cases {
@@ -72,6 +80,10 @@ pub struct Texts<'t> {
 fn may_match(patterns: &[String], start: &str) -> bool {
     let is_near = |literal: &str| start.starts_with(literal) || literal.starts_with(start);
     patterns.is_empty() || patterns.iter().any(|pattern| is_near(literal_start(pattern)))
+}
+
+fn described(lints: Vec<Lint>) -> Vec<String> {
+    lints.iter().map(Lint::to_string).collect()
 }
 
 impl<'t> Texts<'t> {
@@ -164,6 +176,15 @@ impl<'t> Texts<'t> {
         self
     }
 
+    /// Loads the written session cases, for [`Cases::sessions`].
+    fn load_sessions(&self, protocol: &Protocol) -> Result<(), Vec<String>> {
+        let written = sessions::load(&self.client, protocol).map_err(described)?;
+        if !written.is_empty() {
+            locked(&WRITTEN_SESSIONS).entry(self.sha256()).or_insert_with(|| written.leak());
+        }
+        Ok(())
+    }
+
     /// The codec cases.
     fn files(&self) -> anyhow::Result<Files<'t>> {
         let ledger = Ledger::parse(&self.derived).map_err(|what| anyhow!("{}: {what}", ledger::FILE))?;
@@ -217,6 +238,7 @@ impl<'t> Texts<'t> {
             .files()
             .map_err(|error| vec![error.to_string()])?
             .with_unrecorded(&definitions::with_payloads(protocol).collect::<Vec<_>>());
+        self.load_sessions(protocol)?;
         let sha256 = self.sha256();
         let cases = Cases::load(
             protocol,
@@ -298,6 +320,7 @@ impl Cases {
         for folder in outside {
             texts.add(folder).map_err(|error| vec![error.to_string()])?;
         }
+        texts.load_sessions(protocol)?;
         let all = texts.clone();
         let texts = of(texts.with_ids_like(patterns));
         let files = texts.files().map_err(|error| vec![error.to_string()])?;
@@ -312,20 +335,27 @@ impl Cases {
         linted: bool,
         sha256: Box<dyn FnOnce() -> String + Send + Sync>,
     ) -> Result<Cases, Vec<String>> {
-        let said = |lints: Vec<Lint>| lints.iter().map(Lint::to_string).collect::<Vec<_>>();
-        let vectors = Vectors::load(protocol, texts.rules, texts.sources, files).map_err(said)?;
+        let vectors = Vectors::load(protocol, texts.rules, texts.sources, files).map_err(described)?;
         let (brokers, clients): (fn(&_, &_) -> _, fn(&_, &_) -> _) = match linted {
             true => (brokers::load_linted, clients::load_linted),
             false => (brokers::load, clients::load),
         };
-        let brokers = brokers(&texts.broker, protocol).map_err(said)?;
-        let clients = clients(&texts.client, protocol).map_err(said)?;
+        let brokers = brokers(&texts.broker, protocol).map_err(described)?;
+        let clients = clients(&texts.client, protocol).map_err(described)?;
         Ok(Cases { vectors, brokers, clients, sha256: LazyLock::new(sha256) })
     }
 
     /// The ids of cases as they were recorded, `vectors/ids.txt`.
     pub fn bundled_ids() -> &'static str {
         text("ids.txt")
+    }
+
+    /// The session cases, generated and written.
+    pub(crate) fn sessions(&self) -> impl Iterator<Item = &'static SessionCase> + use<> {
+        // Most runs have no written one, and need not wait for the hash.
+        let written =
+            locked(&WRITTEN_SESSIONS).iter().find(|(hash, _)| **hash == *self.sha256).map(|(_, cases)| *cases);
+        sessions::all().iter().chain(written.unwrap_or_default())
     }
 
     /// Every case at every version, by id.
@@ -339,7 +369,7 @@ impl Cases {
             info: case.info.clone(),
         });
         let heads = self.brokers.iter().map(|case| &case.head).chain(self.clients.iter().map(|case| &case.head));
-        let others = heads.chain(sessions::all().iter().map(|case| &case.head)).flat_map(|head| {
+        let others = heads.chain(self.sessions().map(|case| &case.head)).flat_map(|head| {
             head.versions.iter().map(|version| Listed {
                 id: head.id(version),
                 role: head.role,
@@ -400,8 +430,19 @@ impl Cases {
 
     /// The JSON source of a broker or client case.
     pub fn raw(&self, case: &Listed) -> Option<Json> {
-        let id = std::slice::from_ref(&case.id);
-        let texts = Texts::bundled().with_ids_like(id).with_cells(id);
+        self.raw_with(case, &[])
+    }
+
+    /// Like [`Cases::raw`], also for a case in the folders `outside`.
+    pub(crate) fn raw_with(&self, case: &Listed, outside: &[PathBuf]) -> Option<Json> {
+        let is_it =
+            |one: &&SessionCase| one.head.versions.contains(case.version) && one.head.id(case.version) == case.id;
+        if let Some(session) = self.sessions().find(is_it) {
+            return Some(session.to_json());
+        }
+        let (id, mut texts) = (std::slice::from_ref(&case.id), Texts::bundled());
+        outside.iter().try_for_each(|folder| texts.add(folder)).ok()?;
+        let texts = texts.with_ids_like(id).with_cells(id);
         let texts = if case.role == Role::Broker { texts.broker } else { texts.client };
         let slug = case.id.rsplit('/').next()?;
         texts.into_iter().find_map(|(_, text)| {

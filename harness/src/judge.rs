@@ -1,6 +1,6 @@
 //! Turns a judgement into an outcome. Each role determines what a peer did, but only [`outcome_of`] applies the level.
 
-use crate::rows::{About, Aspect, At, Class, Frame, Level, Op, Outcome, Reason, Role, Verdict};
+use crate::rows::{About, Aspect, At, CaseKind, Class, Frame, Level, Op, Outcome, Reason, Role, Symptom, Verdict};
 use codec::ApiVersion;
 use serde_json::Value as Json;
 use std::time::Duration;
@@ -96,6 +96,39 @@ impl Judgement {
     /// The peer deviates from what the case requires.
     pub fn against(class: Class, detail: impl Into<String>) -> Judgement {
         Judgement { class: Some(class), ..Judgement::of(Verdict::Fail, detail) }
+    }
+
+    /// Like [`Judgement::against`], with what the judge found as data. The role's judge ends with [`Judgement::placed`].
+    pub(crate) fn showing(class: Class, symptom: impl Into<Symptom>) -> Judgement {
+        let symptom = symptom.into();
+        let judgement = Judgement::against(class, symptom.sentence());
+        judgement.with_symptom(Symptom { text: None, ..symptom })
+    }
+
+    pub(crate) fn with_symptom(mut self, symptom: Symptom) -> Judgement {
+        self.about.get_or_insert_with(|| About::of_case("", 0)).symptom = Some(symptom.into());
+        self
+    }
+
+    pub(crate) fn symptom_mut(&mut self) -> Option<&mut Symptom> {
+        self.about.as_mut()?.symptom.as_deref_mut()
+    }
+
+    /// Names the request that the judgement is about, if there is one.
+    pub(crate) fn about_request(self, request: Option<About>) -> Judgement {
+        let Some(request) = request else { return self };
+        Judgement { about: Some(About { symptom: self.about.and_then(|about| about.symptom), ..request }), ..self }
+    }
+
+    /// Completes a symptom with what its case is about.
+    pub(crate) fn placed(mut self, api: &str, version: ApiVersion, case_kind: Option<CaseKind>) -> Judgement {
+        if let Some(about) = self.about.as_mut().filter(|about| about.symptom.is_some()) {
+            about.case_kind = case_kind;
+            if about.assumed {
+                (about.api, about.version) = (api.to_owned(), version.0);
+            }
+        }
+        self
     }
 
     /// The peer uses an alternative that the case allows.

@@ -106,8 +106,12 @@ static BUNDLED: LazyLock<Vec<Edition>> = LazyLock::new(|| {
 });
 
 impl Edition {
+    pub fn all() -> &'static [Edition] {
+        &BUNDLED
+    }
+
     pub fn latest() -> &'static Edition {
-        BUNDLED.last().expect("there is an edition")
+        Edition::all().last().expect("there is an edition")
     }
 
     fn named(name: &str) -> Option<&'static Edition> {

@@ -6,22 +6,28 @@ mod basis;
 mod blocked_by;
 mod cause;
 mod circumstances;
+mod kind;
 mod rate;
 mod reason;
 mod repeats;
 mod results;
 mod story;
+mod symptom;
+mod untyped;
 
+pub(crate) use self::aspect::CaseKind;
 pub use self::aspect::{About, Aspect};
 pub use self::attempts::with_retries;
 pub use self::basis::Basis;
-pub(crate) use self::cause::WrongField;
+pub(crate) use self::cause::{Cause, WrongField};
 pub(crate) use self::circumstances::Circumstances;
+pub(crate) use self::kind::Kind;
 pub(crate) use self::rate::Rate;
 pub use self::reason::Reason;
 pub(crate) use self::repeats::{Named, Repeats};
 pub use self::results::Results;
 pub use self::story::{Operation, Period, Story, Timeline};
+pub(crate) use self::symptom::{Stall, Symptom};
 use crate::format::Format;
 use crate::secrets::Secrets;
 use serde::{Deserialize, Serialize};
@@ -474,11 +480,23 @@ impl Outcome {
 
     /// Whether its case is a whole session of a client, and not a single call.
     pub(crate) fn is_of_session(&self) -> bool {
-        self.case.contains("/session-")
+        self.case_kind() == Some(CaseKind::Session)
+    }
+
+    /// Fails a check that the judge left without a verdict.
+    pub(crate) fn fail_because(&mut self, why: &str) {
+        self.detail = Some(format!("{why} {}", self.detail.as_deref().unwrap_or_default()));
+        self.forget_symptom();
+        self.verdict = Verdict::Fail;
+        self.class = Some(Class::TooStrict);
+        self.severity = self.class.map(Class::severity);
     }
 
     /// Redacts secrets from the expected and actual results, the path and the details.
-    pub fn without(self, secrets: &Secrets) -> Outcome {
+    pub fn without(mut self, secrets: &Secrets) -> Outcome {
+        if let Some(symptom) = self.symptom_mut() {
+            symptom.map_texts(|text| secrets.blanked_text(&text));
+        }
         let [want, got] = [self.want, self.got].map(|json| json.map(|json| secrets.blanked_json(json)));
         let text = |text: String| secrets.blanked_text(&text);
         let at = self.at.map(|at| At { path: text(at.path), ..at });
@@ -496,7 +514,10 @@ impl Outcome {
     /// Limits each piece of evidence to `most` bytes, and also returns its estimated memory use. Longer evidence
     /// becomes a truncated string that ends with the original length. A peer may return megabytes for every case, and
     /// all outcomes of a run stay in memory.
-    pub fn bounded(self, most: usize) -> (Outcome, usize) {
+    pub fn bounded(mut self, most: usize) -> (Outcome, usize) {
+        if let Some(symptom) = self.symptom_mut() {
+            symptom.map_texts(|text| kept(text, SENTENCE_KEPT));
+        }
         let mut taken = 0;
         let mut evidence = |json: Json| {
             let (json, takes) = bounded(json, most);

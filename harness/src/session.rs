@@ -493,6 +493,9 @@ pub fn mark(results: &mut Results, candidates: &[Candidate], whole: bool, publis
         .collect();
     for manifest in manifests.into_values() {
         peer::mark_known(results, &manifest.name, &manifest.known, whole);
+        if let Some(gaps) = manifest.allowed_gaps() {
+            peer::fail_unlisted_gaps(results, &manifest.name, gaps);
+        }
         if publish {
             peer::withhold(results, manifest);
         }

@@ -10,7 +10,7 @@ from .releases import News, described, is_fixed, shortened
 from .runs import DEVIATES, Finding, Run
 from .shards import Ending
 
-FORMAT = 1
+FORMAT = 2
 # A finding's title may name another example each night, so some of its cases identify it too.
 SAMPLE = 8
 # Flaky checks are counted over this many nights.
@@ -25,7 +25,7 @@ class Unreadable(Exception):
 class State:
     """What the next night is compared with. A shard without a result keeps its earlier state."""
 
-    # By shard: the peer, why it had no whole run, and the findings of its last whole run.
+    # By shard: the peer, why it had no whole run, and the findings and the baseline of its last whole run.
     peers: dict[str, dict[str, Any]] = field(default_factory=dict)
     # By shard: what is to say about the latest release.
     releases: dict[str, list[dict[str, str]]] = field(default_factory=dict)
@@ -47,8 +47,8 @@ def load(file: Path) -> list[dict[str, Any]]:
         return []
     try:
         held = json.loads(file.read_text())
-        if held["format"] != FORMAT:
-            raise Unreadable(f"{file} has format {held['format']}, and this checkout reads format {FORMAT}")
+        if held["format"] not in range(1, FORMAT + 1):
+            raise Unreadable(f"{file} has format {held['format']}, and this checkout reads up to {FORMAT}")
         return sorted(held["nights"], key=lambda night: night["date"])
     except (ValueError, KeyError, TypeError) as error:
         raise Unreadable(f"{file} is damaged ({error!r}): restore it, or remove it to start a new history") from error
@@ -101,25 +101,30 @@ def update_peers(state: State, tonight: Tonight) -> list[News]:
     retired = {shard.partition("@")[0]: state.peers.pop(shard) for shard in list(state.peers) if shard not in listed}
     for shard, run in tonight.runs.items():
         before = state.peers.get(shard) or retired.get(shard.partition("@")[0]) or {}
-        findings = before.get("findings")
         if run.trouble and not before.get("trouble"):
             news.append(News("no run", run.peer, shortened(run.trouble)))
+        state.peers[shard] = {"findings": None, **before, "peer": run.peer, "trouble": bool(run.trouble)}
         if not run.trouble:
-            news += changes([Finding(**one) for one in findings], run) if findings is not None else []
+            if before.get("findings") is not None:
+                news += changes([Finding(**one) for one in before["findings"]], before.get("baseline"), run)
             findings = [{**asdict(one), "cases": one.cases[:SAMPLE]} for one in run.findings]
-        state.peers[shard] = {"peer": run.peer, "trouble": bool(run.trouble), "findings": findings}
+            state.peers[shard] |= {"findings": findings, "baseline": run.packed()}
     return news
 
 
-def changes(before: list[Finding], run: Run) -> list[News]:
+def changes(before: list[Finding], baseline: str | None, run: Run) -> list[News]:
     def is_among(finding: Finding, others: list[Finding]) -> bool:
         shown = [one for one in others if one.verdict != "unexpected-pass"]
         return any(one.title == finding.title or set(one.cases) & set(finding.cases) for one in shown)
 
-    added = [one for one in run.findings if one.verdict in DEVIATES and not is_among(one, before)]
+    if baseline:
+        added = run.new_since_packed(baseline, before)
+    else:
+        # Format 1 has no baseline.
+        added = [one for one in run.findings if one.verdict in DEVIATES and not is_among(one, before)]
     gone = [one for one in before if one.verdict in DEVIATES and not is_among(one, run.findings)]
-    fixed = [one for one in gone if is_fixed(one, run)]
-    return [News(kind, run.peer, described(one)) for kind, some in (("new", added), ("fixed", fixed)) for one in some]
+    news = [News("new", run.peer, described(one), f"matrix/index.html#{one.anchor}" if one.anchor else "") for one in added]
+    return news + [News("fixed", run.peer, described(one)) for one in gone if is_fixed(one, run)]
 
 
 def update_shards(state: State, tonight: Tonight) -> list[News]:

@@ -72,7 +72,12 @@ def label(word: str) -> str:
 
 
 def news_table(news: list[dict[str, str]]) -> str:
-    return table(["", "where", "what"], ([label(one["kind"]), escape(one["subject"]), escape(one["text"])] for one in news))
+    return table(["", "where", "what"], ([label(one["kind"]), escape(one["subject"]), news_text(one)] for one in news))
+
+
+def news_text(one: dict[str, str]) -> str:
+    link = one.get("link")
+    return escape(one["text"]) + (f' <a href="{escape(link)}">evidence</a>' if link else "")
 
 
 def tally(night: dict[str, Any]) -> str:

@@ -18,6 +18,8 @@ class News:
     kind: str
     subject: str
     text: str
+    # The evidence, relative to the first page.
+    link: str = ""
 
     def gist(self) -> tuple[str, str, str]:
         """What makes it the same news on another night. An example, or the words of an error, may differ each time."""
@@ -35,18 +37,9 @@ def compare(pinned: Run | None, latest: Run) -> list[News]:
     if pinned is None or pinned.trouble:
         return [News("release", latest.peer, "The pinned release has no whole run to compare it with")]
     news = [News("release", latest.peer, f"It is published, and {pinned.peer} is pinned")]
-    news += [News("new", latest.peer, described(one)) for one in latest.findings if is_new(one, pinned)]
+    news += [News("new", latest.peer, described(one)) for one in latest.new_since(pinned.report, pinned.findings)]
     news += [News("fixed", latest.peer, described(one) + remainder(one, latest)) for one in pinned.findings if is_fixed(one, latest)]
     return news
-
-
-def is_new(finding: Finding, pinned: Run) -> bool:
-    if finding.verdict not in ("fail", "differs"):
-        return False
-    if not finding.cases:
-        return all(one.title != finding.title for one in pinned.findings)
-    is_the_same = any(one.title == finding.title for one in pinned.findings if one.verdict in DEVIATES)
-    return any(map(pinned.passes, finding.cases)) and (finding.verdict == "fail" or not is_the_same)
 
 
 def is_fixed(finding: Finding, latest: Run) -> bool:

@@ -1,7 +1,10 @@
 """Reads what one run says about its one peer."""
 
+import base64
 import json
 import re
+import tempfile
+import zlib
 from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,6 +16,10 @@ DEVIATES = {"fail", "known", "differs"}
 PASSES = {"pass", "variant", "unexpected-pass"}
 # These verdicts say nothing about the peer.
 NEUTRAL = {"unsupported"}
+# The keys of an outcome that the suite needs in a baseline. The others are evidence.
+COMPARED = (
+    "type", "peer", "role", "message", "api", "version", "case", "op", "level", "verdict", "class", "about", "detail", "known",
+)
 
 
 @dataclass(frozen=True)
@@ -21,6 +28,8 @@ class Finding:
     title: str
     # It is empty for a severe fault, because a case leads to the bytes.
     cases: list[str]
+    # The id of its evidence in the page of the matrix.
+    anchor: str | None = None
 
 
 @dataclass(frozen=True)
@@ -32,6 +41,7 @@ class Run:
     findings: list[Finding]
     # The cases that pass, and with `*` for the version those that pass in each version that the peer has.
     passed: set[str]
+    report: Path
 
     @property
     def name(self) -> str:
@@ -40,6 +50,33 @@ class Run:
     def passes(self, case: str) -> bool:
         """Another release may use another version of the API, and so have the case under another id."""
         return case in self.passed or at_any_version(case) in self.passed
+
+    def new_since(self, baseline: Path, earlier: list[Finding]) -> list[Finding]:
+        """Asks the suite what is new. A public baseline lacks the severe faults, so `earlier` tells which of those are old."""
+        printed = json_lines("report", "findings", "--baseline", baseline, self.report)
+        # Nothing is old if the suite cannot read the baseline.
+        found = list(map(finding, printed[0]["findings"])) if printed else self.findings
+        # A race can bring out a listed fault at any time.
+        unlisted = [one for one in found if one.verdict in ("fail", "differs")]
+        return [one for one in unlisted if one.cases or all(other.title != one.title for other in earlier)]
+
+    def new_since_packed(self, packed: str, earlier: list[Finding]) -> list[Finding]:
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, "results.jsonl").write_bytes(zlib.decompress(base64.b64decode(packed)))
+            return self.new_since(Path(folder), earlier)
+
+    def packed(self) -> str:
+        """The run as the next night's baseline: its rows without evidence, and without the checks of severe faults."""
+        public = {case for one in self.findings for case in one.cases}
+        kept = []
+        with (self.report / "results.jsonl").open() as lines:
+            for row in map(json.loads, lines):
+                if row["type"] != "outcome":
+                    kept.append(row | {"command": None})
+                elif row["verdict"] in PASSES or row["case"] in public and "symptom" in row.get("about", {}):
+                    first = row.get("first") and {key: row["first"][key] for key in ("verdict", "class")}
+                    kept.append({key: row.get(key) for key in COMPARED} | {"first": first, "elapsed_ms": 0})
+        return base64.b64encode(zlib.compress("".join(json.dumps(row) + "\n" for row in kept).encode())).decode()
 
 
 def at_any_version(case: str) -> str:
@@ -70,9 +107,11 @@ def read(report: Path) -> Run | None:
         return None
     trouble = peers[0]["why"] or ("the run was interrupted" if is_partial else None)
     passed = {case for case, seen in verdicts.items() if seen <= PASSES}
-    return Run(peers[0]["peer"], trouble, peers[0]["status"] == "ran", list(map(finding, printed[0]["findings"])), passed)
+    findings = list(map(finding, printed[0]["findings"]))
+    return Run(peers[0]["peer"], trouble, peers[0]["status"] == "ran", findings, passed, report)
 
 
 def finding(printed: dict[str, Any]) -> Finding:
     kind = "known severe fault" if printed["verdict"] == "known" else "severe fault"
-    return Finding(printed["verdict"], printed["title"] or f"A {kind}, whose details are withheld", printed["cases"])
+    title = printed["title"] or f"A {kind}, whose details are withheld"
+    return Finding(printed["verdict"], title, printed["cases"], printed["anchor"])

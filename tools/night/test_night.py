@@ -1,25 +1,47 @@
-"""Tests the shards, the news and the memory of the nightly, without the suite's binary."""
+"""Tests the shards, the news and the memory of the nightly. The news needs a release build."""
 
+import base64
 import json
 import tempfile
 import tomllib
 import unittest
+import zlib
 from datetime import date
 from pathlib import Path
 
 from . import memory, page, releases, runs, shards
-from .runs import Finding, Run
+from .runs import Finding
 from .shards import Ending, Shard
 from .suite import ROOT
 
+FOLDER = tempfile.TemporaryDirectory()
 LOSES = Finding("known", "It loses a record", ["client/produce/v9/a"])
 STALLS = Finding("fail", "It stalls <b>", ["client/fetch/v12/b"])
-ALL = {"client/produce/*/a", "client/fetch/*/b"}
+ALL = ["client/produce/v9/a", "client/fetch/v12/b", "client/fetch/v13/b"]
 
 
-def run(peer, *findings, passed=None, trouble=None):
-    deviating = {runs.at_any_version(case) for one in findings for case in one.cases}
-    return Run(peer, trouble, trouble is None, list(findings), ALL - deviating if passed is None else passed)
+def tearDownModule():
+    FOLDER.cleanup()
+
+
+def run(peer, *findings, passed=ALL, trouble=None, fault="lossy"):
+    """Writes a report that has these findings, and reads it as the nightly does."""
+    outcomes = {case: {"verdict": "pass"} for case in passed}
+    for one in findings:
+        about = {"api": "Fetch", "version": 1, "symptom": {"kind": "gives-up", "message": one.title}}
+        known = one.title if one.verdict == "known" else None
+        row = {"verdict": one.verdict, "class": fault, "detail": one.title, "known": known}
+        outcomes |= dict.fromkeys(one.cases, row if fault == "crash" else row | {"about": about})
+    who = {"peer": peer, "role": "client"}
+    check = {"type": "outcome", "message": "M", "api": "Fetch", "version": 1, "op": "drive", "level": "must", "elapsed_ms": 0}
+    rows = [
+        {"type": "run", "suite": "0.4.0", "cases_sha256": "", "seed": 1, "level": "must"},
+        {"type": "peer", "language": "c", "status": "not-run" if trouble else "ran", "why": trouble, **who},
+        *({**who, **check, "case": case, **row} for case, row in outcomes.items() if not trouble),
+    ]
+    report = Path(tempfile.mkdtemp(dir=FOLDER.name))
+    (report / "results.jsonl").write_text("".join(json.dumps(row) + "\n" for row in rows))
+    return runs.read(report)
 
 
 def kinds(news):
@@ -62,28 +84,26 @@ class Shards(unittest.TestCase):
 
 
 class Releases(unittest.TestCase):
-    def test_a_fix_and_a_regression_are_news_also_at_another_version_of_the_api(self):
+    def test_a_fix_and_a_regression_are_news(self):
         news = releases.compare(run("c@1", LOSES), run("c@2", STALLS))
         self.assertEqual(kinds(news), ["release", "new", "fixed"])
-        self.assertEqual([one.text.split(" (")[0] for one in news[1:]], [STALLS.title, LOSES.title])
+        self.assertEqual([one.text.split(" (")[0] for one in news[1:]], [f"Fetch: {STALLS.title}", LOSES.title])
 
     def test_a_fault_is_fixed_although_a_few_of_its_checks_have_another(self):
         wide = Finding("fail", "It gives up", ["client/produce/v9/a", "client/fetch/v12/b", "client/fetch/v13/b"])
         _, fixed = releases.compare(run("c@1", wide), run("c@2", LOSES))
         self.assertTrue(fixed.kind == "fixed" and fixed.text.endswith("1 of its 3 cases still do not pass"))
-        self.assertEqual(kinds(releases.compare(run("c@1", wide), run("c@2", STALLS))), ["release"])
+        other = Finding("fail", STALLS.title, ALL[1:])
+        self.assertEqual(kinds(releases.compare(run("c@1", wide), run("c@2", other))), ["release", "new"])
 
-    def test_what_was_not_judged_is_neither_fixed_nor_new(self):
-        self.assertEqual(kinds(releases.compare(run("c@1", LOSES, passed=set()), run("c@2", STALLS, passed=set()))), ["release"])
+    def test_what_was_not_judged_is_not_fixed(self):
+        self.assertEqual(kinds(releases.compare(run("c@1", LOSES), run("c@2", passed=ALL[1:]))), ["release"])
         self.assertEqual(kinds(releases.compare(run("c@1", LOSES), run("c@2", trouble="error: x"))), ["no build"])
         self.assertEqual(kinds(releases.compare(None, run("c@2", STALLS))), ["release"])
         self.assertEqual(releases.compare(run("c@1"), run("c@1", STALLS)), [])
 
     def test_a_new_severe_fault_is_told_without_its_details(self):
-        def crash(verdict):
-            return runs.finding({"verdict": verdict, "title": None, "cases": [], "api": "Fetch", "class": "crash"})
-
-        news = releases.compare(run("c@1", crash("known")), run("c@2", crash("known"), crash("fail")))
+        news = releases.compare(run("c@1", LOSES, fault="crash"), run("c@2", LOSES, STALLS, fault="crash"))
         self.assertEqual([(one.kind, one.text) for one in news[1:]], [("new", "A severe fault, whose details are withheld")])
 
     def test_versions_that_we_lack_are_news(self):
@@ -105,6 +125,29 @@ class Memory(unittest.TestCase):
             nights = night(nights, 3, [run("c@2", STALLS)], run("c@2", STALLS))
             self.assertEqual(kinds(nights[-1]["news"]), ["new", "fixed", "shard"])
         self.assertEqual(["state" in one for one in nights], [False, True, True])
+
+    def test_a_new_cause_in_a_check_that_already_failed_is_news_with_its_evidence(self):
+        other = Finding("fail", "It reads int32 as unsigned", STALLS.cases)
+        nights = night(night([], 1, [run("c@1", STALLS)]), 2, [run("c@1", STALLS)])
+        self.assertEqual(nights[-1]["news"], [])
+        (news,) = night(nights, 3, [run("c@1", other)])[-1]["news"]
+        self.assertIn(other.title, news["text"])
+        self.assertIn('href="matrix/index.html#client/c@1/Fetch/1"', page.news_table([news]))
+
+    def test_a_check_that_is_no_longer_judged_is_news(self):
+        dropped = run("c@1", Finding("unsupported", "It lacks Fetch", STALLS.cases), fault=None)
+        self.assertEqual(kinds(night(night([], 1, [run("c@1")]), 2, [dropped])[-1]["news"]), ["new"])
+
+    def test_a_severe_fault_is_news_once_and_its_case_is_not_stored(self):
+        crashes = run("c@1", STALLS, fault="crash")
+        nights = night(night(night([], 1, [run("c@1")]), 2, [crashes]), 3, [crashes])
+        self.assertEqual([kinds(one["news"]) for one in nights], [[], ["new"], []])
+        self.assertNotIn(STALLS.cases[0].encode(), zlib.decompress(base64.b64decode(crashes.packed())))
+
+    def test_a_stored_file_of_format_2_is_continued(self):
+        nights = memory.load(ROOT / "harness/tests/releases/nights-2.json")
+        wider = Finding("fail", STALLS.title, ALL[1:])
+        self.assertEqual([kinds(night(nights, 3, [run("c@1", one)])[-1]["news"]) for one in (STALLS, wider)], [[], ["new"]])
 
     def test_a_night_without_a_whole_run_forgets_nothing(self):
         nights = night([], 1, [run("c@1", LOSES)])
@@ -128,13 +171,13 @@ class Memory(unittest.TestCase):
     def test_a_stored_file_of_format_1_is_shown_and_continued(self):
         nights = memory.load(ROOT / "harness/tests/releases/nights-1.json")
         self.assertEqual(memory.often_flaky(nights), [("c@1", "client/a/v1/x", ["2027-01-01", "2027-01-02"])])
-        nights = night(nights, 4, [run("c@1")], run("c@2", STALLS))
+        nights = night(nights, 4, [run("c@1")])
         self.assertEqual([(one["kind"], one["subject"]) for one in nights[-1]["news"]], [("fixed", "c@1"), ("shard", "tests")])
         self.assertIn("It stalls &lt;b&gt;", page.render(nights, [], {}))
 
     def test_a_file_that_cannot_be_read_is_refused(self):
         with tempfile.TemporaryDirectory() as name:
             file = Path(name, "nights.json")
-            for text in ("", "<html>", "[]", '{"format": 2, "nights": []}'):
+            for text in ("", "<html>", "[]", '{"format": 3, "nights": []}'):
                 file.write_text(text)
                 self.assertRaises(memory.Unreadable, memory.load, file)

@@ -11,7 +11,7 @@ use super::mismatch::{ERROR_CODE, Mismatch};
 use crate::api;
 use crate::case::expect::Datum;
 use crate::interrupt::interrupted;
-use crate::rows::Class;
+use crate::rows::{Class, Kind};
 
 /// Resource types.
 pub(super) const TOPIC: i64 = 2;
@@ -30,7 +30,8 @@ pub(super) fn has_one_value_each(answer: &Answer) -> Result<(), Mismatch> {
         for config in result.elements_of("Configs") {
             let (name, value) = (config.text_of("Name").unwrap_or_default(), config.text_of("Value"));
             if values.insert(name, value).is_some_and(|other| other != value) {
-                let what = format!("Results[{number}].Configs has a config twice, with different values");
+                let what = Kind::ConfigTwice
+                    .saying(format!("Results[{number}].Configs has a config twice, with different values"));
                 return Err(Mismatch::always_must(Class::WrongValue, what));
             }
         }
@@ -45,7 +46,8 @@ pub(super) fn has_one_range_each(answer: &Answer) -> Result<(), Mismatch> {
     for api in answer.body().elements_of("ApiKeys") {
         let (key, range) = (api.number_of("ApiKey"), (api.number_of("MinVersion"), api.number_of("MaxVersion")));
         if ranges.insert(key, range).is_some_and(|other| other != range) {
-            let what = format!("ApiKeys has API {} twice, with different versions", key.unwrap_or_default());
+            let what = Kind::ApiTwice
+                .saying(format!("ApiKeys has API {} twice, with different versions", key.unwrap_or_default()));
             return Err(Mismatch::always_must(Class::WrongValue, what));
         }
     }
@@ -61,7 +63,7 @@ pub(super) fn agrees_with_synonyms(answer: &Answer) -> Result<(), Mismatch> {
         for entry in result.elements_of("Configs") {
             if let Some(what) = contradiction(resource_type, entry) {
                 let name = entry.text_of("Name").unwrap_or("?");
-                let what = format!("Results[{number}].Configs[Name={name}] {what}");
+                let what = Kind::ContradictsSynonyms.saying(format!("Results[{number}].Configs[Name={name}] {what}"));
                 return Err(Mismatch::always_must(Class::WrongValue, what));
             }
         }

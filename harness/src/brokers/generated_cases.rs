@@ -31,8 +31,12 @@ pub(crate) fn format_check(api: &str, version: ApiVersion) -> Option<(&'static s
 /// Generates case files like those in `vectors/broker/`, as pairs of name and contents. `select` filters APIs by the
 /// name used in case ids.
 pub fn files(select: impl Fn(&str) -> bool) -> Vec<(&'static str, &'static str)> {
+    files_of(definitions::bundled(), select)
+}
+
+pub(crate) fn files_of(protocol: &Protocol, select: impl Fn(&str) -> bool) -> Vec<(&'static str, &'static str)> {
     let file = |(api, facts): (String, &ApiFacts)| {
-        let cases = cases(definitions::bundled(), facts);
+        let cases = cases(protocol, facts);
         let text = json!({ "api": facts.name, "cases": cases }).to_string();
         // Leaking is harmless: a command loads its cases once and uses them until it exits.
         (!cases.is_empty()).then(|| (&*api.leak(), &*text.leak()))
@@ -55,6 +59,7 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
             _ => bodies.push((version, version, body)),
         }
     }
+    let once_newest = cases::once_newest(request);
     let all = |(index, (first, last, (body, consent))): (usize, (ApiVersion, ApiVersion, (Json, Consent)))| {
         let id = |slug: &str| if index == 0 { slug.to_owned() } else { format!("{slug}-v{first}") };
         let versions = VersionRange::new(first, last);
@@ -97,7 +102,8 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
         });
         let has_tags = flexible.highest().is_some();
         // One widely supported version is enough, because the broker checks the login before anything version-specific.
-        let common = request.flexible_versions.lowest().or(request.valid_versions.highest()).unwrap_or(last);
+        let candidates = once_newest.iter().copied().chain(request.flexible_versions.lowest());
+        let common = candidates.min_by_key(|version| version.0).unwrap_or(last);
         let stranger = json!({
             "id": "refused-before-login",
             "versions": common.to_string(),
@@ -116,8 +122,9 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
     // Test where the layout changes most. Most brokers support the first flexible version. Bootstrap APIs also get
     // their lowest version, which has a different header.
     let lowest = request.valid_versions.lowest().filter(|_| facts.bootstrap.is_some());
-    let edges = [lowest, request.flexible_versions.lowest(), request.valid_versions.highest()];
-    let edges: BTreeSet<i16> = edges.into_iter().flatten().map(|version| version.0).collect();
+    let edges = [lowest, request.flexible_versions.lowest()];
+    let edges: BTreeSet<i16> =
+        edges.into_iter().flatten().chain(once_newest.clone()).map(|version| version.0).collect();
     let malformed = edges.iter().enumerate().map(|(index, version)| {
         json!({
             "id": if index == 0 { "malformed-requests".to_owned() } else { format!("malformed-requests-v{version}") },

@@ -26,7 +26,7 @@ use super::{Case, Consent, Listener, Send, Step, Variant, negotiation, times};
 use crate::api::{self, Waiter};
 use crate::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
 use crate::judge::Judgement;
-use crate::rows::{At, Class, Level, Verdict};
+use crate::rows::{At, CaseKind, Class, Kind, Level, Symptom, Verdict};
 use crate::secrets::Secrets;
 use crate::wire::response::Breach;
 
@@ -104,7 +104,7 @@ impl Judge<'_> {
                 Judgement { reason, ..Judgement::unasked(*verdict, self.secrets.blanked_text(why)) }
             }
             Some(Stopped::Unprepared(lack, failed)) => {
-                Judgement { about: self.blame_for_setup(transcript), ..self.unprepared(lack, failed) }
+                self.unprepared(lack, failed).about_request(self.blame_for_setup(failed))
             }
             None => self.conversation(transcript),
         };
@@ -115,7 +115,11 @@ impl Judge<'_> {
         if judgement.verdict == Verdict::Fail {
             judgement.frames = frames(self, transcript);
         }
-        Judgement { input: self.case.input(), ..judgement }
+        if let Some(symptom) = judgement.symptom_mut() {
+            symptom.map_texts(|text| self.secrets.blanked_text(&text));
+        }
+        let case_kind = self.case.is_of_oracle().then_some(CaseKind::Oracle);
+        Judgement { input: self.case.input(), ..judgement.placed(&self.case.head.api, self.version, case_kind) }
     }
 
     /// Returns a judgement with a redacted detail.
@@ -134,18 +138,20 @@ impl Judge<'_> {
                 sent: Some(sent.clone()),
                 want: Some(map_text(want, &|text| self.secrets.blanked_text(text))),
                 got: Some(got.clone()),
-                ..self.judgement(Verdict::Fail, &detail)
+                ..self.judgement(Verdict::Fail, &detail).with_symptom(self.symptom_of_setup(failed))
             },
             (Why::Error(None), _, Some(Seen { sent, got, .. })) => Judgement {
                 sent: Some(sent.clone()),
                 got: Some(got.clone()),
-                ..self.judgement(Verdict::NotRun, &detail)
+                ..self.judgement(Verdict::NotRun, &detail).with_symptom(self.symptom_of_setup(failed))
             },
+            // No definition requires a broker to support a particular config.
+            (Why::Config, ..) => {
+                self.judgement(Verdict::Unsupported, &detail).with_symptom(self.symptom_of_setup(failed))
+            }
             (why, ..) => {
                 let blocked_by = if let Why::Error(code) = why { code } else { None };
-                // No definition requires a broker to support a particular config.
-                let verdict = if why == Why::Config { Verdict::Unsupported } else { Verdict::NotRun };
-                Judgement { blocked_by, ..self.judgement(verdict, &detail) }
+                Judgement { blocked_by, ..self.judgement(Verdict::NotRun, &detail) }
             }
         }
     }
@@ -170,13 +176,17 @@ impl Judge<'_> {
                         Some(Verdict::NotRun) if deviation.path.is_some() && !deviation.again => {
                             Judgement { verdict: Verdict::NotRun, class: None, ..self.deviation(*deviation) }
                         }
+                        // The broker's own answer has shown that it lacks a feature.
+                        Some(Verdict::Unsupported) => {
+                            self.judgement(Verdict::Unsupported, &deviation.detail).with_symptom(deviation.symptom)
+                        }
                         Some(verdict) => {
                             Judgement { blocked_by: deviation.blocked_by, ..self.judgement(verdict, &deviation.detail) }
                         }
-                        None => Judgement {
-                            about: self.blame_for_step(transcript, index, deviation.class),
-                            ..self.deviation(*deviation)
-                        },
+                        None => {
+                            let request = self.blame_for_step(transcript, index, deviation.class);
+                            self.deviation(*deviation).about_request(request)
+                        }
                     };
                 }
             }
@@ -200,7 +210,7 @@ impl Judge<'_> {
             sent: Some(deviation.sent),
             want: Some(map_text(&deviation.want, &|text| self.secrets.blanked_text(text))),
             got: Some(deviation.got),
-            ..self.judgement(Verdict::Fail, &deviation.detail)
+            ..self.judgement(Verdict::Fail, &deviation.detail).with_symptom(deviation.symptom)
         }
     }
 
@@ -211,7 +221,8 @@ impl Judge<'_> {
             _ => Some(Deviation {
                 class: Class::WrongAnswer,
                 path: None,
-                detail: "the broker sent unexpected bytes after the last response".to_owned(),
+                detail: Kind::BytesAfterResponse.sentence().to_owned(),
+                symptom: Kind::BytesAfterResponse.into(),
                 sent: self.evidence(sent),
                 want: "silent".into(),
                 got: "a response".into(),
@@ -275,7 +286,7 @@ impl Judge<'_> {
             if let Some(blocker) = blocker(&request.api, answer.body(), &expected)
                 && !(takes_denial && blocker.is_of_user())
             {
-                let plain = Mismatch::at_case_level(Class::WrongAnswer, blocker.text());
+                let plain = Mismatch::at_case_level(Class::WrongAnswer, Kind::Unjudged.saying(blocker.text()));
                 let blocked = Mismatch { blocked_by: Some(blocker.code), ..plain };
                 return Err(Box::new(self.explain(index, step, request, expect, received, readable, blocked)));
             }
@@ -290,7 +301,10 @@ impl Judge<'_> {
                     (_, ..0) => (Level::Must, "but clients reject a response with a negative value there"),
                     _ => (Level::Should, "which Apache Kafka does not define"),
                 };
-                let plain = Mismatch::at_case_level(Class::WrongAnswer, format!("{path} is {number}, {what}"));
+                let plain = Mismatch::at_case_level(
+                    Class::WrongAnswer,
+                    Kind::UndefinedCode.saying(format!("{path} is {number}, {what}")).at(&path, None),
+                );
                 let deviation = self.explain(index, step, request, expect, received, readable, plain);
                 Box::new(Deviation { path: Some(path), level: Some(level), ..deviation })
             });
@@ -337,58 +351,65 @@ impl Judge<'_> {
         round_trip: &RoundTrip,
         answer: Option<Result<&Answer, &String>>,
     ) -> Result<(), Mismatch> {
-        let plain = |class: Class, what: String| Err(Mismatch::at_case_level(class, what));
+        let plain = |class: Class, what: Symptom| Err(Mismatch::at_case_level(class, what));
         if round_trip.shows_secret {
-            let what = "the response contains a secret in plaintext".to_owned();
+            let what = Kind::SecretShown.into();
             return Err(Mismatch { must: true, ..Mismatch::at_case_level(Class::WrongValue, what) });
         }
         // If the request header is valid, the response must follow the protocol, regardless of the case's level. This
         // does not apply if the bytes sent were not a Kafka request, such as HTTP.
         let is_bound = is_due(expect) || request.has_header();
         let breach =
-            |class: Class, what: String| Err(Mismatch { must: is_bound, ..Mismatch::at_case_level(class, what) });
+            |class: Class, what: Symptom| Err(Mismatch { must: is_bound, ..Mismatch::at_case_level(class, what) });
+        let received = |kind: Kind| kind.saying(round_trip.received.describe());
         let answer = match (expect, &round_trip.received, answer) {
             (Expect::Nothing, ..) => return Ok(()),
             (Expect::Closed, Received::Closed, _) | (Expect::Silent, Received::Silent, _) => return Ok(()),
             (Expect::Closed, Received::Silent, _) => {
-                return plain(Class::NoAnswer, "the broker kept the connection open".into());
+                return plain(Class::NoAnswer, Kind::ConnectionKept.into());
             }
             (Expect::Silent, Received::Closed, _) => {
-                return plain(Class::Closed, "the broker closed the connection".into());
+                return plain(Class::Closed, Kind::ConnectionClosed.into());
             }
-            (_, Received::Closed, _) => return plain(Class::Closed, "the broker closed the connection".into()),
-            (_, Received::Silent, _) => return plain(Class::NoAnswer, "no response before the timeout".into()),
+            (_, Received::Closed, _) => return plain(Class::Closed, Kind::ConnectionClosed.into()),
+            (_, Received::Silent, _) => return plain(Class::NoAnswer, Kind::NoResponse.into()),
             (Expect::Closed, Received::Alert, _) if self.case.listener == Some(Listener::Tls) => return Ok(()),
-            (_, Received::Alert, _) => return breach(Class::WrongBytes, round_trip.received.describe()),
-            (_, Received::Broken(what), _) => return breach(Class::WrongBytes, what.clone()),
+            (_, Received::Alert, _) => return breach(Class::WrongBytes, received(Kind::NoFrame)),
+            (_, Received::Broken(what), _) => return breach(Class::WrongBytes, Kind::NoFrame.saying(what)),
             (_, Received::TooLarge(_), _) => return Err(Mismatch::undecided(round_trip.received.describe())),
-            (_, Received::Cut, _) => return breach(Class::Closed, round_trip.received.describe()),
-            (Expect::Silent, Received::Unfinished, _) => return plain(Class::TooLenient, "unexpected response".into()),
-            (_, Received::Unfinished, _) => return breach(Class::NoAnswer, round_trip.received.describe()),
-            _ if !is_bound => return plain(Class::TooLenient, "unexpected response".into()),
+            (_, Received::Cut, _) => return breach(Class::Closed, received(Kind::ResponseCut)),
+            (Expect::Silent, Received::Unfinished, _) => {
+                return plain(Class::TooLenient, Kind::UnexpectedResponse.into());
+            }
+            (_, Received::Unfinished, _) => return breach(Class::NoAnswer, received(Kind::ResponseCut)),
+            _ if !is_bound => return plain(Class::TooLenient, Kind::UnexpectedResponse.into()),
             // The run has already verified the bare token with its SASL mechanism.
             (_, Received::Frame(_), None) => return Ok(()),
             (.., Some(answer)) => answer,
             (.., None) => unreachable!("every frame is decoded"),
         };
         // The response to a version without a definition may have an unknown layout.
-        let malformed = |what: String| match request.is_defined() {
+        let malformed = |what: Symptom| match request.is_defined() {
             true => breach(Class::WrongBytes, what),
             false if is_due(expect) => plain(Class::WrongBytes, what),
-            false => plain(Class::TooLenient, "unexpected response".into()),
+            false => plain(Class::TooLenient, Kind::UnexpectedResponse.into()),
         };
         let answer = match answer {
             Ok(answer) => answer,
-            Err(what) => return malformed(what.clone()),
+            Err(what) => return malformed(Kind::MalformedResponse.saying(what)),
         };
         match Breach::of_decoded(request.correlation_id, answer.correlation_id, answer.left.unwrap_or(0)) {
-            Some(found @ Breach::OtherId) => return breach(Class::WrongAnswer, found.to_string()),
-            Some(found) => return malformed(found.to_string()),
+            Some(found @ Breach::OtherId) => {
+                return breach(Class::WrongAnswer, Kind::WrongCorrelationId.saying(found.to_string()));
+            }
+            Some(found) => return malformed(Kind::MalformedResponse.saying(found.to_string())),
             None => {}
         }
         let records = match unpacked(request, answer) {
             Ok(records) => records,
-            Err(records::ReadError::Malformed(what)) => return breach(Class::WrongBytes, what),
+            Err(records::ReadError::Malformed(what)) => {
+                return breach(Class::WrongBytes, Kind::MalformedRecords.saying(what));
+            }
             Err(records::ReadError::OverBudget(what)) => {
                 return Err(Mismatch::undecided(format!("the suite cannot read so many records: {what}")));
             }
@@ -397,7 +418,7 @@ impl Judge<'_> {
             Expect::Error(code) => has_error(&request.api, answer, *code)?,
             Expect::Values(values) => self.compare_values(values, request, answer, records.as_ref())?,
             Expect::Closed | Expect::Silent | Expect::Nothing => {
-                return plain(Class::TooLenient, "unexpected response".into());
+                return plain(Class::TooLenient, Kind::UnexpectedResponse.into());
             }
         }
         answers_its_request(self.protocol, request, answer)?;
@@ -567,10 +588,16 @@ impl Judge<'_> {
         } else {
             moot.then_some(Verdict::Unsupported)
         };
+        let text = format!("{}{why}{change}", mismatch.symptom.sentence());
         Deviation {
             class: mismatch.class,
             path: mismatch.values.first().map(|wrong| wrong.path.to_string()),
-            detail: format!("{place}{}{why}{change}", mismatch.what),
+            detail: format!("{place}{text}"),
+            symptom: Symptom {
+                step: Some(index + 1),
+                text: (!place.is_empty()).then_some(text),
+                ..mismatch.symptom.in_request(&request.api)
+            },
             sent: self.evidence(&request.frame),
             want: if want.is_empty() { expect.to_json() } else { Json::Object(want) },
             got,
@@ -659,6 +686,7 @@ pub struct Deviation {
     class: Class,
     path: Option<String>,
     detail: String,
+    symptom: Symptom,
     sent: String,
     want: Json,
     got: Json,

@@ -33,6 +33,7 @@ mod scratch;
 mod settings;
 mod sound_version;
 mod static_join;
+mod traces;
 mod tunnel;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
@@ -53,12 +54,12 @@ use self::conversation::CaseRun;
 pub use self::durability::durability;
 pub(crate) use self::durability::durability_with_history;
 use self::health::Health;
-use self::leftovers::Traces;
 use self::node::Nodes;
 use self::own_request::METADATA;
 use self::quirks::Quirks;
 pub(crate) use self::scratch::USED_TOPICS;
 pub use self::scratch::{new_run_id, scratch_prefix};
+use self::traces::Traces;
 pub use super::search::fuzz::{Fault, Fuzzer};
 pub use super::search::pair::{Pair, persistent};
 use crate::api;
@@ -436,7 +437,7 @@ impl<'p> LiveBroker<'p> {
         let started = Instant::now();
         let policy = self.policy();
         let (mut transcript, mut judgement) = self.converse(case, version);
-        if self.quirks.refused_a_topic.take() || judgement.blocked_by == Some(ErrorCode::POLICY_VIOLATION.0) {
+        if self.quirks.topics.take_refusal() || judgement.blocked_by == Some(ErrorCode::POLICY_VIOLATION.0) {
             self.learn_policy();
             if self.policy() != policy {
                 (transcript, judgement) = self.converse(case, version);
@@ -539,7 +540,7 @@ impl<'p> LiveBroker<'p> {
         }
         if self.health.gone.get().is_none() {
             self.cleaning_up(|| run.clean_up());
-        } else if let Some(journal) = self.traces.journal.get() {
+        } else if let Some(journal) = self.traces.journal() {
             journal.unconfirmed.borrow_mut().append(&mut run.changes);
         }
         if interrupted() && !judgement.verdict.is_expected() {
@@ -558,7 +559,7 @@ impl<'p> LiveBroker<'p> {
 
     /// The highest version of an API that both sides support, and that is not known to have malformed responses.
     fn highest(&self, api: &str) -> Option<ApiVersion> {
-        let sound = self.quirks.sound_versions.borrow().get(api).copied().map(ApiVersion);
+        let sound = self.quirks.versions.sound(api);
         sound.or_else(|| self.facts.highest(self.protocol, api))
     }
 }

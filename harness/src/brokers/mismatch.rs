@@ -3,7 +3,7 @@
 use super::message::Answer;
 use crate::api;
 use crate::case::expect::{Datum, Expect, Found, Matcher, Path};
-use crate::rows::Class;
+use crate::rows::{Class, Kind, Symptom, WrongField};
 use serde_json::Value as Json;
 use show::error_name;
 
@@ -13,7 +13,7 @@ pub(super) const ERROR_CODE: &str = "ErrorCode";
 /// A difference between a response and its expectation.
 pub(super) struct Mismatch {
     pub class: Class,
-    pub what: String,
+    pub symptom: Box<Symptom>,
     pub values: Vec<WrongValue>,
     /// Whether the response is well-formed and only its values are wrong.
     pub well_formed: bool,
@@ -28,10 +28,10 @@ pub(super) struct Mismatch {
 }
 
 impl Mismatch {
-    pub fn at_case_level(class: Class, what: String) -> Mismatch {
+    pub fn at_case_level(class: Class, what: Symptom) -> Mismatch {
         Mismatch {
             class,
-            what,
+            symptom: what.into(),
             values: Vec::new(),
             well_formed: false,
             must: false,
@@ -43,19 +43,20 @@ impl Mismatch {
 
     /// A response that the suite cannot judge.
     pub fn undecided(why: String) -> Mismatch {
-        Mismatch { undecided: true, ..Mismatch::at_case_level(Class::WrongAnswer, why) }
+        Mismatch { undecided: true, ..Mismatch::at_case_level(Class::WrongAnswer, Kind::Unjudged.saying(why)) }
     }
 
     /// A mismatch for wrong values in a well-formed response. `values` must not be empty.
     pub fn of_values(values: Vec<WrongValue>) -> Mismatch {
         // An error code is the most informative value.
         let told = values.iter().find(|value| value.path.last_field() == ERROR_CODE).unwrap_or(&values[0]);
-        let (class, what) = (values[0].class(), told.describe());
+        let (class, mut what) = (values[0].class(), told.symptom());
+        what.fields.extend(values.iter().filter(|value| value.path != told.path).map(|value| value.path.to_string()));
         Mismatch { values, well_formed: true, ..Mismatch::at_case_level(class, what) }
     }
 
     /// A mismatch for a well-formed response that contradicts itself, which is always a `must`.
-    pub fn always_must(class: Class, what: String) -> Mismatch {
+    pub fn always_must(class: Class, what: Symptom) -> Mismatch {
         Mismatch { well_formed: true, must: true, ..Mismatch::at_case_level(class, what) }
     }
 }
@@ -76,6 +77,12 @@ impl WrongValue {
             name if name.ends_with("Offset") || self.path.to_string().contains(".Records[") => Class::WrongValue,
             _ => Class::WrongAnswer,
         }
+    }
+
+    fn symptom(&self) -> Symptom {
+        let (path, got) = (self.path.to_string(), self.found.to_json());
+        let error = WrongField { path: &path, got: &got, want: &self.matcher.to_json() }.error();
+        Kind::WrongValue.saying(self.describe()).at(&path, Some(&error.map_or(got, Json::from)))
     }
 
     pub fn describe(&self) -> String {

@@ -10,7 +10,7 @@ use super::message::{Answer, Request};
 use super::mismatch::{ERROR_CODE, Mismatch};
 use crate::api::{self, List, NO_ID};
 use crate::case::expect::Datum;
-use crate::rows::Class;
+use crate::rows::{Class, Kind};
 
 /// Checks the results of a response against the resources of a well-formed request. Their order is free.
 pub(super) fn answers_its_request(protocol: &Protocol, request: &Request, answer: &Answer) -> Result<(), Mismatch> {
@@ -25,7 +25,10 @@ pub(super) fn answers_its_request(protocol: &Protocol, request: &Request, answer
         compare(&lists, &[&sent], &[answer.body()], "")
     });
     compared.map_err(|what| {
-        Mismatch::at_case_level(Class::WrongAnswer, format!("the results do not match the requested resources: {what}"))
+        Mismatch::at_case_level(
+            Class::WrongAnswer,
+            Kind::ResultsDoNotMatch.saying(format!("the results do not match the requested resources: {what}")),
+        )
     })
 }
 
@@ -124,7 +127,7 @@ mod tests {
         let answer = Answer::read(protocol, &sent, &frame).unwrap();
         answers_its_request(protocol, &sent, &answer)
             .err()
-            .map(|mismatch| mismatch.what.split_once(": ").unwrap().1.to_owned())
+            .map(|mismatch| mismatch.symptom.sentence().split_once(": ").unwrap().1.to_owned())
     }
 
     #[test]

@@ -200,9 +200,20 @@ pub(crate) fn load<C: AsRef<Head>>(
     read: &dyn Fn(&str, &str, &Json) -> Result<C, Wrong>,
     lint: Check<C>,
 ) -> Result<Vec<C>, Vec<Lint>> {
+    load_some(files, protocol, |_| true, read, lint)
+}
+
+/// Like [`load`], for files that may have cases of several kinds.
+pub(crate) fn load_some<C: AsRef<Head>>(
+    files: &[(&str, &str)],
+    protocol: &Protocol,
+    is_of_kind: fn(&Json) -> bool,
+    read: &dyn Fn(&str, &str, &Json) -> Result<C, Wrong>,
+    lint: Check<C>,
+) -> Result<Vec<C>, Vec<Lint>> {
     let (mut cases, mut errors) = (Vec::new(), Vec::new());
-    for (file, text) in files {
-        load_file(file, text, protocol, read, lint, &mut cases, &mut errors);
+    for file in files {
+        load_file(*file, protocol, is_of_kind, read, lint, &mut cases, &mut errors);
     }
     let mut seen = BTreeMap::new();
     for case in &cases {
@@ -220,9 +231,9 @@ pub(crate) fn load<C: AsRef<Head>>(
 }
 
 fn load_file<C>(
-    file: &str,
-    text: &str,
+    (file, text): (&str, &str),
     protocol: &Protocol,
+    is_of_kind: fn(&Json) -> bool,
     read: &dyn Fn(&str, &str, &Json) -> Result<C, Wrong>,
     lint: Check<C>,
     cases: &mut Vec<C>,
@@ -239,7 +250,7 @@ fn load_file<C>(
     else {
         return errors.push(file_error("api", format!("there is no definition of {:?}", raw.api)));
     };
-    for (number, json) in raw.cases.iter().enumerate() {
+    for (number, json) in raw.cases.iter().enumerate().filter(|(_, json)| is_of_kind(json)) {
         let id = json.get("id").and_then(Json::as_str).map_or_else(|| format!("cases[{number}]"), str::to_owned);
         let error = |(place, what)| Lint { file: file.to_owned(), case: id.clone(), place, what };
         match read(file, &raw.api, json) {

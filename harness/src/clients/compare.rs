@@ -6,7 +6,7 @@ use codec::{FrameLayout, decode_frame};
 use serde_json::{Map, Value as Json, json};
 
 use crate::api::NO_ID;
-use crate::rows::{At, Class, Frame, Reason};
+use crate::rows::{At, Class, Frame, Kind, Reason, Symptom};
 use show::error_name;
 
 /// The source of a value that is Kafka's own default (KIP-226).
@@ -22,8 +22,8 @@ pub(super) struct Deviation {
     pub want: Option<Json>,
     /// The actual value.
     pub got: Option<Json>,
-    /// A one-sentence description.
-    pub detail: String,
+    /// What went wrong.
+    pub symptom: Symptom,
     /// What programs need to know about it.
     pub reason: Option<Reason>,
     /// The requests that have the wrong value.
@@ -39,15 +39,26 @@ impl Deviation {
 }
 
 /// A deviation without evidence.
-pub(super) fn deviation(class: Class, detail: impl Into<String>) -> Box<Deviation> {
-    let detail = detail.into();
-    Box::new(Deviation { class, at: None, want: None, got: None, detail, reason: None, frames: Vec::new() })
+pub(super) fn deviation(class: Class, symptom: impl Into<Symptom>) -> Box<Deviation> {
+    let symptom = symptom.into();
+    Box::new(Deviation { class, at: None, want: None, got: None, symptom, reason: None, frames: Vec::new() })
 }
 
 /// A deviation at a path.
-pub(super) fn differs(class: Class, path: &str, want: &Json, got: &Json, detail: impl Into<String>) -> Box<Deviation> {
+pub(super) fn differs(
+    class: Class,
+    path: &str,
+    want: &Json,
+    got: &Json,
+    symptom: impl Into<Symptom>,
+) -> Box<Deviation> {
     let at = Some(At { path: path.to_owned(), offset: None, length: None });
-    Box::new(Deviation { at, want: Some(want.clone()), got: Some(got.clone()), ..*deviation(class, detail) })
+    Box::new(Deviation {
+        at,
+        want: Some(want.clone()),
+        got: Some(got.clone()),
+        ..*deviation(class, symptom.into().at(path, Some(got)))
+    })
 }
 
 /// One result from the broker: its path and value, with the bytes and layout of the response.
@@ -87,37 +98,37 @@ pub(super) fn result_of(
 ) -> Result<(), Box<Deviation>> {
     let (due, got) = (error_code(truth), error_code_shown(shown));
     let path = format!("{}.ErrorCode", truth.path);
-    let wrong = |class, what: &str| Err(truth.place(differs(class, &path, &due.into(), &got.into(), what)));
+    let wrong = |class, what: Kind| Err(truth.place(differs(class, &path, &due.into(), &got.into(), what)));
     if let Some(text) = shown.get("error") {
         // The broker itself may send values with an error.
         if has_configs(shown) && !(due != 0 && has_configs(&truth.value)) {
-            let what = "the client returns values together with a failure";
+            let what = Kind::ValuesWithFailure;
             return Err(truth.place(differs(Class::InventedValue, &truth.path, &Json::Null, &shown["Configs"], what)));
         }
         // A client may report the broker's error in its own words.
         if due != 0 {
             return Ok(());
         }
-        let what = "the client reports a failure, but the broker's result has no error";
+        let what = Kind::FailsResource;
         return Err(truth.place(differs(Class::TooStrict, &truth.path, &Json::Null, text, what)));
     }
     if shown.is_null() {
-        let what = "the client drops the broker's result for a requested resource";
+        let what = Kind::DropsResult;
         return Err(truth.place(differs(Class::Lossy, &truth.path, &in_fixed_order(&truth.value), shown, what)));
     }
     match (due, got) {
         (0, 0) => {}
-        (_, 0) => return wrong(Class::ErrorHidden, "the client reports an error as success"),
-        (0, _) => return wrong(Class::WrongValue, "the client reports success as an error"),
+        (_, 0) => return wrong(Class::ErrorHidden, Kind::ErrorAsSuccess),
+        (0, _) => return wrong(Class::WrongValue, Kind::SuccessAsError),
         // A client may map an unknown error code to any error.
         _ if error_name(due).is_none() => {}
-        _ if due != got => return wrong(Class::WrongValue, "the client reports the wrong error code"),
+        _ if due != got => return wrong(Class::WrongValue, Kind::WrongErrorCode),
         _ => {}
     }
     let configs = |json: &Json| json.get("Configs").and_then(Json::as_array).is_some_and(|configs| !configs.is_empty());
     if configs(&truth.value) && shown.get("Configs").is_none() && must_show("Configs") {
         let path = format!("{}.Configs", truth.path);
-        let what = "the client drops all configs in the result";
+        let what = Kind::DropsAllConfigs;
         return Err(truth.place(differs(Class::Lossy, &path, &truth.value["Configs"], &Json::Null, what)));
     }
     let comparable = |(name, value): &(&String, &Json)| match name.as_str() {
@@ -171,7 +182,7 @@ fn compare(path: &str, want: &Json, got: &Json, must_show: &dyn Fn(&str) -> bool
                 match got.get(name) {
                     Some(shown) => compare(&path, value, shown, must_show)?,
                     None if must_show(name) => {
-                        let what = "the client drops a field of the response";
+                        let what = Kind::DropsField;
                         return Err(differs(Class::Lossy, &path, value, &Json::Null, what));
                     }
                     None => {}
@@ -179,7 +190,7 @@ fn compare(path: &str, want: &Json, got: &Json, must_show: &dyn Fn(&str) -> bool
             }
             match got.iter().find(|(name, shown)| !want.contains_key(*name) && !may_stand(name, shown, want)) {
                 Some((name, shown)) => {
-                    let what = "the client returns a field that is not in the response";
+                    let what = Kind::InventsField;
                     Err(differs(Class::InventedValue, &format!("{path}.{name}"), &Json::Null, shown, what))
                 }
                 None => Ok(()),
@@ -190,19 +201,13 @@ fn compare(path: &str, want: &Json, got: &Json, must_show: &dyn Fn(&str) -> bool
                 for (name, value) in &want {
                     let path = format!("{path}[Name={name}]");
                     let Some(shown) = got.get(name) else {
-                        return Err(differs(
-                            Class::Lossy,
-                            &path,
-                            value,
-                            &Json::Null,
-                            "the client drops a config of the response",
-                        ));
+                        return Err(differs(Class::Lossy, &path, value, &Json::Null, Kind::DropsConfig));
                     };
                     compare(&path, value, shown, must_show)?;
                 }
                 match got.iter().find(|(name, _)| !want.contains_key(*name)) {
                     Some((_, shown)) => {
-                        let what = "the client returns a config that is not in the response";
+                        let what = Kind::InventsConfig;
                         Err(differs(Class::InventedValue, path, &Json::Null, shown, what))
                     }
                     None => Ok(()),
@@ -210,8 +215,8 @@ fn compare(path: &str, want: &Json, got: &Json, must_show: &dyn Fn(&str) -> bool
             }
             _ if want.len() != got.len() => {
                 let (class, what) = match want.len() > got.len() {
-                    true => (Class::Lossy, "the client returns fewer entries than the broker sent"),
-                    false => (Class::InventedValue, "the client returns more entries than the broker sent"),
+                    true => (Class::Lossy, Kind::DropsEntries),
+                    false => (Class::InventedValue, Kind::InventsEntries),
                 };
                 Err(differs(class, path, &want.clone().into(), &got.clone().into(), what))
             }
@@ -225,13 +230,13 @@ fn compare(path: &str, want: &Json, got: &Json, must_show: &dyn Fn(&str) -> bool
         // No source defines a negative kind, so a client may keep it in an unsigned type.
         _ if is_unknown_kind(path, want) && want.as_i64() < Some(0) && is_unknown_kind(path, got) => Ok(()),
         _ if path.ends_with(".ErrorCode") && *want != json!(0) => match got.as_i64().unwrap_or(0) {
-            0 => Err(differs(Class::ErrorHidden, path, want, got, "the client reports an error as success")),
+            0 => Err(differs(Class::ErrorHidden, path, want, got, Kind::ErrorAsSuccess)),
             _ if want.as_i64().and_then(error_name).is_none() => Ok(()),
-            _ => Err(differs(Class::WrongValue, path, want, got, "the client reports the wrong error code")),
+            _ => Err(differs(Class::WrongValue, path, want, got, Kind::WrongErrorCode)),
         },
         // A client may convert invalid UTF-8 to any string.
         _ if want.get("hex").is_some() && got.is_string() => Ok(()),
-        _ => Err(differs(Class::WrongValue, path, want, got, "the client's value differs from the response")),
+        _ => Err(differs(Class::WrongValue, path, want, got, Kind::WrongResult)),
     }
 }
 

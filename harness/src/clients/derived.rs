@@ -43,11 +43,18 @@ impl Baseline {
 /// Returns case files in the format of `vectors/client/`, as (name, contents). `select` filters the APIs by their names
 /// in case ids.
 pub fn files(select: impl Fn(&str) -> bool) -> Vec<(&'static str, &'static str)> {
+    files_of(definitions::bundled(), select)
+}
+
+pub(crate) fn files_of(
+    protocol: &'static Protocol,
+    select: impl Fn(&str) -> bool,
+) -> Vec<(&'static str, &'static str)> {
     let called = operations().filter(|(name, api)| operation_facts(name, api).is_some_and(|kind| !kind.records));
     let called = called.map(|(_, api)| api).filter(|api| bootstrap().all(|first| first != *api));
     let apis = bootstrap().chain(called).map(|api| (kebab(api), api));
     let file = |(name, api): (String, &str)| {
-        let text = json!({ "api": api, "cases": cases(definitions::bundled(), api) }).to_string();
+        let text = json!({ "api": api, "cases": cases(protocol, api) }).to_string();
         // Leaking is fine: a command loads its cases once and needs them until it exits.
         (&*name.leak(), &*text.leak())
     };
@@ -77,7 +84,8 @@ pub(super) fn call(protocol: &Protocol, api: &str) -> Option<Call> {
     let (operation, called) = operations().find(is_it)?;
     let (facts, kind) = (api::named(called)?, operation_facts(operation, called)?);
     let spec = protocol.api(called, MessageKind::Response)?;
-    let layout = protocol.layout(&spec.name, spec.valid_versions.highest()?).ok()?;
+    // The fields of later releases keep their defaults, so that the cases of earlier versions stay as they are.
+    let layout = protocol.layout(&spec.name, *cases::once_newest(spec).first()?).ok()?;
     let mut answer = realistic(layout.smallest_instance().to_json());
     let result = &mut answer[facts.results_in()][0];
     for field in kind.same_by.iter().filter(|_| kind.is_asked()) {

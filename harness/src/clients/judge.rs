@@ -18,7 +18,7 @@ use crate::case::expect::{Path, map_text};
 use crate::clients::scripted_broker::ServedRequest;
 use crate::judge::Judgement;
 use crate::peer::{self, Answer, Said};
-use crate::rows::{About, Class, Level, Verdict};
+use crate::rows::{About, Class, Kind, Level, Verdict};
 
 /// Why a case did not pass.
 enum Stopped {
@@ -65,7 +65,8 @@ struct Judge<'a> {
 /// Judges a client's record for one case. The first operation that does not pass decides the verdict.
 pub fn judge(protocol: &'static Protocol, case: &ClientCase, version: ApiVersion, record: &Record) -> Judgement {
     let about = chosen_version(protocol, case, record).map(|version| About::new(&case.head.api, version));
-    Judgement { input: case.input(), about, ..judge_calls(protocol, case, version, record) }
+    let judgement = judge_calls(protocol, case, version, record).about_request(about);
+    Judgement { input: case.input(), ..judgement.placed(&case.head.api, version, None) }
 }
 
 /// The version at which the client last sent the API of the case. Some cases leave it a choice.
@@ -89,13 +90,16 @@ fn judge_calls(protocol: &'static Protocol, case: &ClientCase, version: ApiVersi
     let case = substituted.as_ref().unwrap_or(case);
     let calls = case.calls().zip(driven).enumerate();
     let judged = calls.map(|(index, (call, driven))| {
-        let judgement = judge_call(protocol, &call, version, driven);
-        match judgement.detail {
-            Some(detail) if index > 0 => {
-                Judgement { detail: Some(format!("call {}: {detail}", index + 1)), ..judgement }
+        let mut judgement = judge_call(protocol, &call, version, driven);
+        if index > 0
+            && let Some(detail) = judgement.detail.take()
+        {
+            judgement.detail = Some(format!("call {}: {detail}", index + 1));
+            if let Some(symptom) = judgement.symptom_mut() {
+                (symptom.step, symptom.text) = (Some(index + 1), Some(detail));
             }
-            _ => judgement,
         }
+        judgement
     });
     let mut judged = judged.skip_while(|judgement| judgement.verdict == Verdict::Pass);
     judged.next().unwrap_or_else(|| {
@@ -127,14 +131,18 @@ fn judge_call(protocol: &'static Protocol, case: &ClientCase, version: ApiVersio
             let what = "the client exceeds a limit for one operation: 1,000 requests, 1 MiB including responses, \
                         or 20,000 values in one request";
             // No source sets a limit, so this is at most a `should`.
-            Judgement { level: Some(case.head.level.max(Level::Should)), ..Judgement::against(Class::WrongBytes, what) }
+            Judgement {
+                level: Some(case.head.level.max(Level::Should)),
+                ..Judgement::showing(Class::WrongBytes, Kind::Flood.saying(what))
+            }
         }
         Err(Stopped::Deviation(deviation)) => {
-            let Deviation { class, at, want, got, mut detail, reason, frames } = *deviation;
+            let Deviation { class, at, want, got, mut symptom, reason, frames } = *deviation;
             // Only the client's own words tell one failed call from another.
             if let Some(error) = got.as_ref().filter(|_| class == Class::TooStrict).and_then(error_text) {
-                detail = format!("{detail}: {}", peer::cut(error.lines().next().unwrap_or_default()));
+                symptom = symptom.quoting(&peer::cut(error.lines().next().unwrap_or_default()));
             }
+            symptom.map_texts(|text| masked(&text));
             // Reading malformed bytes as they were intended is harmless, so this is at most a `should`.
             // So is a slow call in a derived case: no source sets a time limit.
             let is_harmless = class == Class::TooLenient || class == Class::NoAnswer && case.baseline.is_some();
@@ -147,7 +155,7 @@ fn judge_call(protocol: &'static Protocol, case: &ClientCase, version: ApiVersio
                 sent: sent(protocol, case, driven),
                 want: want.map(|want| without_ports(want, &driven.ports)),
                 got: got.map(|got| without_ports(map_text(&got, &masked), &driven.ports)),
-                ..Judgement::against(class, masked(&detail))
+                ..Judgement::showing(class, symptom)
             }
         }
     }
@@ -232,14 +240,18 @@ impl<'a> Judge<'a> {
     fn judge(&self) -> Result<(), Stopped> {
         let line = match &self.driven.answer {
             Answer::Line(line) => line,
-            Answer::Crashed(how) => return Err(deviation(Class::Crash, format!("the client died: {how}")).into()),
+            Answer::Crashed(how) => {
+                return Err(deviation(Class::Crash, Kind::Death.saying("the client died").quoting(how)).into());
+            }
             Answer::Hung(_) if self.driven.flooded => return Err(Stopped::Flood),
             Answer::Hung(_) => {
-                let what = "the client did not return within three times its own timeout plus 5 s";
+                let what = Kind::CallHangs;
                 return Err(deviation(Class::Hang, what).into());
             }
             Answer::Memory(_) | Answer::Reserved { .. } => {
-                return Err(deviation(Class::Memory, "the client exceeded its memory cap").into());
+                return Err(
+                    deviation(Class::Memory, Kind::OverMemory.saying("the client exceeded its memory cap")).into()
+                );
             }
             Answer::Garbage(what) => return Err(Stopped::Broken(what.clone())),
             Answer::Gone(why) => return Err(Stopped::NotRun(why.clone())),
@@ -256,7 +268,9 @@ impl<'a> Judge<'a> {
         let called = self.called().next().is_some();
         let shown = match said.map_err(Stopped::Broken)? {
             Said::Panic(panic) => {
-                return Err(deviation(Class::Panic, format!("panic: {panic}")).got(line.clone()).into());
+                return Err(deviation(Class::Panic, Kind::Panic.saying("panic").quoting(panic))
+                    .got(line.clone())
+                    .into());
             }
             Said::Refused(why) if called => Shown::Failed { text: why, code: None },
             Said::Refused(why) => Shown::Refused(why),
@@ -287,12 +301,13 @@ impl<'a> Judge<'a> {
                 && path.find(value).next().is_some()
             {
                 let path = path.to_string();
-                let what = format!("the client returns a value for {path} that does not match the response");
+                let what = Kind::WrongValue
+                    .saying(format!("the client returns a value for {path} that does not match the response"));
                 return Err(differs(Class::WrongValue, &path, &matcher.to_json(), &found.to_json(), what).into());
             }
         }
         if self.driven.elapsed > Duration::from_millis(self.case.expect.within_ms) {
-            let what = format!("the call took more than {} ms", self.case.expect.within_ms);
+            let what = Kind::SlowCall.saying(format!("the call took more than {} ms", self.case.expect.within_ms));
             return Err(deviation(Class::NoAnswer, what).into());
         }
         if self.driven.flooded { Err(Stopped::Flood) } else { Ok(()) }

@@ -399,12 +399,16 @@ enum RawOutcome {
 
 /// Loads and lints case files, given as (name, contents). On failure, returns every error found.
 pub fn load(files: &[(&str, &str)], protocol: &Protocol) -> Result<Vec<ClientCase>, Vec<Lint>> {
-    file::load(files, protocol, &read_case, &|request, case| lint::check(protocol, request, case))
+    file::load_some(files, protocol, is_call, &read_case, &|request, case| lint::check(protocol, request, case))
 }
 
 /// Loads case files that are already linted. Skipping the lint halves the time.
 pub fn load_linted(files: &[(&str, &str)], protocol: &Protocol) -> Result<Vec<ClientCase>, Vec<Lint>> {
-    file::load(files, protocol, &read_case, &|_, _| Vec::new())
+    file::load_some(files, protocol, is_call, &read_case, &|_, _| Vec::new())
+}
+
+fn is_call(case: &Json) -> bool {
+    !sessions::is_session(case)
 }
 
 fn read_case(file: &str, api: &str, json: &Json) -> Result<ClientCase, Wrong> {

@@ -10,7 +10,7 @@ use serde_json::{Value as Json, json};
 use super::ClientCase;
 use super::compare::{Deviation, deviation, differs};
 use super::record::Driven;
-use crate::rows::Class;
+use crate::rows::{Class, Kind};
 use crate::server::ServedRequest;
 use crate::wire::header::Header;
 
@@ -71,7 +71,10 @@ pub(super) fn written(protocol: &Protocol, case: &ClientCase, driven: &Driven) -
         let specs = [MessageKind::Request, MessageKind::Response].map(|kind| protocol.api_by_key(key, kind));
         let ([Some(spec), Some(answer)], Some(frame)) = (specs, &exchange.answer) else { continue };
         let body = records::unpacked(spec, request.body.clone()).map_err(|what| {
-            deviation(Class::WrongBytes, format!("{} contains malformed records: {what}", spec.name))
+            deviation(
+                Class::WrongBytes,
+                Kind::MalformedRecords.saying(format!("{} contains malformed records: {what}", spec.name)),
+            )
         })?;
         let Ok(layout) = protocol.frame_layout(answer, version) else { continue };
         let Ok(decoded) = decode_frame(&layout, frame) else { continue };
@@ -113,7 +116,13 @@ fn compare(
                 if in_part {
                     break;
                 }
-                return Err(differs(Class::Lossy, &path(number), due, &Json::Null, format!("{lacks} a record")));
+                return Err(differs(
+                    Class::Lossy,
+                    &path(number),
+                    due,
+                    &Json::Null,
+                    Kind::MissingRecord.saying(format!("{lacks} a record")),
+                ));
             };
             let Some((field, want, shown)) = difference(due, record, shows) else { continue };
             // Leave fields that the case does not state out of the evidence.
@@ -121,14 +130,30 @@ fn compare(
             let is_later = || got[number..].iter().any(|later| difference(due, later, shows).is_none());
             let order = due["Offset"].as_i64().zip(record["Offset"].as_i64()).map(|(due, got)| got.cmp(&due));
             return Err(match order.unwrap_or(if is_later() { Ordering::Less } else { Ordering::Equal }) {
-                Ordering::Less => {
-                    differs(Class::InventedValue, &path(number), due, record, format!("{has} an unexpected record"))
-                }
+                Ordering::Less => differs(
+                    Class::InventedValue,
+                    &path(number),
+                    due,
+                    record,
+                    Kind::InventsRecord.saying(format!("{has} an unexpected record")),
+                ),
                 Ordering::Equal => {
                     let at = format!("{}.{field}", path(number));
-                    differs(Class::WrongValue, &at, &want, &shown, format!("{has} the wrong {field}"))
+                    differs(
+                        Class::WrongValue,
+                        &at,
+                        &want,
+                        &shown,
+                        Kind::WrongRecordField.saying(format!("{has} the wrong {field}")),
+                    )
                 }
-                Ordering::Greater => differs(Class::Lossy, &path(number), due, record, format!("{lacks} a record")),
+                Ordering::Greater => differs(
+                    Class::Lossy,
+                    &path(number),
+                    due,
+                    record,
+                    Kind::MissingRecord.saying(format!("{lacks} a record")),
+                ),
             });
         }
         if let Some(more) = got.get(due.len()) {
@@ -137,7 +162,7 @@ fn compare(
                 &path(due.len()),
                 &Json::Null,
                 more,
-                format!("{has} an extra record"),
+                Kind::InventsRecord.saying(format!("{has} an extra record")),
             ));
         }
     }

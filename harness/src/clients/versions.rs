@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use codec::{ApiVersion, MessageKind, MessageSpec, Protocol};
+use codec::{ApiVersion, MessageKind, MessageSpec, Protocol, VersionRange};
 
 use super::derived::{self, Baseline};
 use super::record::Record;
@@ -28,8 +28,12 @@ impl Client {
         }
         for (api, versions) in &mut versions {
             let Some(spec) = protocol.api(api, MessageKind::Response) else { continue };
-            if spec.valid_versions.iter().all(|version| versions.contains(&version)) {
-                *versions = self.edges(protocol, spec, drive);
+            // An edition has all versions up to the newest of its time.
+            let highest = versions.iter().copied().max_by_key(|version| version.0);
+            let Some(newest) = highest.filter(|highest| cases::once_newest(spec).contains(highest)) else { continue };
+            let valid_versions = spec.valid_versions.intersect(VersionRange::new(ApiVersion(0), newest));
+            if valid_versions.iter().all(|version| versions.contains(&version)) {
+                *versions = self.edges(protocol, &MessageSpec { valid_versions, ..MessageSpec::clone(spec) }, drive);
             }
         }
         let runs = |(case, version): &Check| {

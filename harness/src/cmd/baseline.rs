@@ -1,10 +1,11 @@
 //! Compares a run with its `--baseline`.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use show::text::visible_line;
 
-use super::Failure;
+use super::{Failure, saved_run};
 use crate::output;
 use crate::pattern::name_and_version;
 use crate::report::success::is_judged;
@@ -53,6 +54,15 @@ fn describe(peers: &BTreeSet<(Role, &str)>) -> String {
     let names =
         Vec::from_iter(peers.iter().map(|(role, peer)| format!("{} ({})", visible_line(peer), words::word(role))));
     if names.is_empty() { "no peer".to_owned() } else { names.join(", ") }
+}
+
+/// Loads a run without the deviations that its baseline has too.
+pub(super) fn new_since(baseline: &Path, run: &Path) -> Result<Results, Failure> {
+    let (baseline, mut results) = (saved_run::load(baseline)?, saved_run::load(run)?);
+    let baseline = renamed(&baseline, &results).unwrap_or(baseline);
+    check_peers(&baseline, &Vec::from_iter(results.peers.iter().map(|peer| (peer.role, peer.peer.clone()))))?;
+    diff::keep_new(&baseline, &mut results);
+    Ok(results)
 }
 
 /// Marks the failures that `baseline` has too, and says how the run compares with it.

@@ -143,7 +143,7 @@ struct FileArgs {
 struct KnownFile {
     #[serde(default)]
     format: Format,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "crate::peer::entries::deserialize")]
     known: Vec<Known>,
 }
 

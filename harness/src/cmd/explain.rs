@@ -10,20 +10,24 @@ use show::{Message, Parts};
 
 /// Show a case in full: its requirement, citations, annotated bytes and value, and who confirmed it.
 #[derive(clap::Args)]
-#[command(after_help = "Example:
-  kafka-conform explain codec/alter-configs-request/v2/smallest")]
+#[command(after_help = "Examples:
+  kafka-conform explain codec/alter-configs-request/v2/smallest
+  kafka-conform explain client/end-txn/v4/session-commit-closed-applied")]
 pub struct Args {
     #[command(flatten)]
     output: super::options::Output,
     /// The case's id; `kafka-conform list` shows them
     #[arg(value_parser = super::selection::case_id)]
     case: String,
+    /// Also load cases from this folder, which is laid out like vectors/; repeatable
+    #[arg(long, value_name = "DIR")]
+    vectors: Vec<std::path::PathBuf>,
 }
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
-    let cases = cases_like(std::slice::from_ref(&args.case), &[])?;
+    let cases = cases_like(std::slice::from_ref(&args.case), &args.vectors)?;
     let list = cases.catalogue();
     let Some(case) = list.iter().find(|case| case.id == args.case) else {
         return Err(unknown_case(&args.case));
@@ -43,17 +47,18 @@ pub fn run(args: Args) -> CommandResult {
         if let Some(bytes) = &vector.bytes {
             text += &format!("\nbytes ({})\n{}", bytes.len(), dissect(vector, bytes)?);
         }
-    } else if let Some(json) = cases.raw(case) {
+    } else if let Some(json) = cases.raw_with(case, &args.vectors) {
         text += &format!("\n{}\n", serde_json::to_string_pretty(&json).unwrap_or_default());
     }
     output::result(&text, || {
         let mut json = super::list::as_json(case);
+        (json["api"], json["version"]) = (case.api.clone().into(), case.version.0.into());
         json["case"] = match cases.vector(&case.id) {
             Some(vector) => {
                 let bytes = vector.bytes.as_deref().map(codec::hex);
                 serde_json::json!({ "rule": vector.rule.id, "value": vector.value(), "bytes": bytes, "source": vector.source })
             }
-            None => serde_json::json!(cases.raw(case)),
+            None => serde_json::json!(cases.raw_with(case, &args.vectors)),
         };
         json
     })?;

@@ -1,9 +1,10 @@
 //! `fuzz codec` and `fuzz client`: fuzz a peer through its adapter.
 
 use super::decode::input;
+use super::ending::Ending;
 use super::layout::{check_version, messages, of_codecs, version};
 use super::peers::{build_one, selected};
-use super::{Adapters, CommandResult, Exit, Failure, message};
+use super::{Adapters, CommandResult, Failure, message};
 use crate::clients::{self, Client};
 use crate::codecs;
 use crate::interrupt::{self, interrupted};
@@ -184,10 +185,15 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
     let Found { causes, broken, .. } = found.into_inner().unwrap_or_else(PoisonError::into_inner);
     let json = || json!({ "type": "summary", "faults": causes.len(), "inputs": inputs, "given_up": given_up });
     output::result(&visible(&summary(&causes, inputs, since(), given_up.as_deref())), json)?;
-    if causes.is_empty() && !has_judged.into_inner() {
-        return Err(anyhow::anyhow!("nothing was judged: the peer got no input that it supports").into());
+    let mut ending = Ending::default();
+    // A cause without a class is a mistake of the adapter.
+    ending.has_findings = causes.keys().any(|Cause(class, ..)| class.is_some());
+    ending.require(!broken, "the adapter violated the adapter protocol");
+    ending.require(has_judged.into_inner(), "nothing was judged: the peer got no input that it supports");
+    if let Some(why) = given_up {
+        ending.stop(format!("the suite gave up on the peer: {why}"));
     }
-    Ok(if broken || given_up.is_some() { Exit::Environment } else { Exit::of_search(!causes.is_empty()) })
+    ending.exit()
 }
 
 /// Whether the library never saw the input.

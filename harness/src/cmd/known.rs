@@ -3,12 +3,12 @@
 use super::{Adapters, CommandResult, Exit, Failure, globs};
 use crate::interrupt::interrupted;
 use crate::output;
-use crate::peer::{PeerVersion, cause_of, manifests};
+use crate::peer::{PeerVersion, cause_of, manifests, symptom_pattern};
 use crate::rows::{Outcome, Verdict, word};
 use anyhow::anyhow;
 use serde_json::json;
 use show::text::visible;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -71,7 +71,12 @@ fn causes(path: &Path) -> CommandResult {
         for ((class, cause), outcomes) in groups {
             let class = class.map(word).unwrap_or_default();
             let line = format!("{:>6} {class} {cause:?}, such as {}", outcomes.len(), outcomes[0].case);
-            let json = || json!({ "peer": peer, "why": why, "class": class, "cause": cause, "count": outcomes.len(), "case": outcomes[0].case });
+            let symptoms = BTreeSet::from_iter(outcomes.iter().copied().filter_map(symptom_pattern));
+            let line = symptoms.iter().fold(line, |text, symptom| format!("{text}\n         {symptom:?}"));
+            let json = || {
+                json!({ "peer": peer, "why": why, "class": class, "cause": cause, "symptoms": symptoms,
+                "count": outcomes.len(), "case": outcomes[0].case })
+            };
             output::result(&format!("{}\n", visible(&line)), json)?;
         }
     }

@@ -159,9 +159,11 @@ struct Judge<'c> {
     sessions: HashMap<String, (&'c sessions::SessionCase, ApiVersion)>,
 }
 
-fn by_id<C: AsRef<crate::case::file::Head>>(cases: &[C]) -> HashMap<String, (&C, ApiVersion)> {
+fn by_id<'c, C: AsRef<crate::case::file::Head>>(
+    cases: impl IntoIterator<Item = &'c C>,
+) -> HashMap<String, (&'c C, ApiVersion)> {
     let versions = |case: &C| case.as_ref().versions.iter();
-    cases.iter().flat_map(|case| versions(case).map(move |v| (case.as_ref().id(v), (case, v)))).collect()
+    cases.into_iter().flat_map(|case| versions(case).map(move |v| (case.as_ref().id(v), (case, v)))).collect()
 }
 
 impl<'c> Judge<'c> {
@@ -171,7 +173,7 @@ impl<'c> Judge<'c> {
             vectors,
             exchanges: by_id(&cases.brokers),
             clients: by_id(&cases.clients),
-            sessions: by_id(sessions::all()),
+            sessions: by_id(cases.sessions()),
         }
     }
 

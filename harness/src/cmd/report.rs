@@ -66,6 +66,9 @@ enum What {
         /// maintainers first
         #[arg(long)]
         private: bool,
+        /// Include only what is new since this run: its report folder, results.jsonl or bundle
+        #[arg(long, value_name = "DIR")]
+        baseline: Option<PathBuf>,
         /// The report folder, its results.jsonl or a bundle
         run: PathBuf,
     },
@@ -201,9 +204,12 @@ pub fn run(args: Args) -> CommandResult {
             )?;
             Ok(Exit::Expected)
         }
-        What::Findings { peer, private, run } => {
+        What::Findings { peer, private, baseline, run } => {
             let mut repeats = Repeats::default();
-            let mut results = load_counting(&run, &mut repeats)?;
+            let mut results = match baseline {
+                Some(baseline) => super::baseline::new_since(&baseline, &run)?,
+                None => load_counting(&run, &mut repeats)?,
+            };
             let globs = globs(&peer)?;
             results.outcomes.retain(|outcome| peer.is_empty() || globs.matches(&outcome.peer));
             results.peers.retain(|row| peer.is_empty() || globs.matches(&row.peer));
@@ -227,16 +233,18 @@ pub fn run(args: Args) -> CommandResult {
                 text = report::issues::render_matrix(&matrix, &cases, &manifests, private);
             }
             output::result(&text, || {
-                let finding = |finding: report::findings::Finding| {
+                let finding = |row, finding: report::findings::Finding| {
                     let one = finding.one();
                     // The rest of an outcome, and the case of a fault that ends a peer, could be an exploit.
                     let is_withheld = finding.is_withheld() && !private;
                     let cases = finding.outcomes.iter().map(|outcome| &outcome.case).filter(|_| !is_withheld);
                     json!({ "peer": one.peer, "role": one.role, "verdict": one.verdict, "class": one.class, "known": one.known,
                         "api": one.api, "checks": finding.outcomes.len(), "outcome": private.then_some(one),
-                        "title": (!is_withheld).then(|| finding.title()), "cases": BTreeSet::from_iter(cases) })
+                        "title": (!is_withheld).then(|| finding.title()), "cases": BTreeSet::from_iter(cases),
+                        "anchor": (!is_withheld).then(|| report::html::cell_id(row, one)) })
                 };
-                json!({ "findings": Vec::from_iter(matrix.rows().flat_map(report::findings::of).map(finding)) })
+                let of_peer = |row| report::findings::of(row).into_iter().map(move |one| finding(row, one));
+                json!({ "findings": Vec::from_iter(matrix.rows().flat_map(of_peer)) })
             })?;
             Ok(Exit::of_reading(&success::of(&matrix)))
         }

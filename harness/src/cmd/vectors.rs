@@ -169,7 +169,7 @@ fn lint(args: Lint) -> CommandResult {
         "{} vectors, 0 errors\n{} broker cases, 0 errors\n{} client cases, 0 errors\n",
         cases.vectors.cases.len(),
         cases.brokers.len(),
-        cases.clients.len() + crate::clients::sessions::all().len()
+        cases.clients.len() + cases.sessions().count()
     ))?;
     Ok(Exit::Expected)
 }

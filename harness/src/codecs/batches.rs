@@ -7,7 +7,7 @@ use show::text::counted;
 
 use super::{Expected, Vector};
 use crate::judge::Judgement;
-use crate::rows::{At, Class, Reason, UNREADABLE, Verdict};
+use crate::rows::{At, Class, Kind, Reason, UNREADABLE, Verdict};
 
 /// The rule of the batches that a codec must also write.
 pub(super) const WELL_FORMED: &str = "batch-well-formed";
@@ -25,9 +25,9 @@ pub(super) fn decoded(case: &Vector, reply: &Json) -> Result<Judgement, EncodeEr
         // A reader may take a damaged batch for one that was cut. It invents nothing.
         (Expected::Invalid, _) if is_empty => Judgement::variant("returned neither a record nor an error"),
         (Expected::Invalid, _) if case.rule.id == "batch-past-end" => {
-            Judgement::against(Class::InventedValue, "decoded without an error")
+            Judgement::showing(Class::InventedValue, Kind::AcceptsInvalid)
         }
-        (Expected::Invalid, _) => Judgement::against(Class::TooLenient, "decoded without an error"),
+        (Expected::Invalid, _) => Judgement::showing(Class::TooLenient, Kind::AcceptsInvalid),
         _ if case.value().is_none() => Judgement::variant("accepted bytes that a codec may reject"),
         (_, Some(_)) if stops_at_another_format(case, reply) => Judgement::variant("stops where the format changes"),
         (_, Some(difference)) => wrong(Class::WrongValue, "", difference, comparison),
@@ -40,7 +40,7 @@ pub(super) fn decoded(case: &Vector, reply: &Json) -> Result<Judgement, EncodeEr
 pub(super) fn encoded(case: &Vector, bytes: &[u8]) -> Judgement {
     let unreadable = |why: String| Judgement {
         reason: Some(Reason::MalformedOutput),
-        ..Judgement::against(Class::WrongBytes, format!("{UNREADABLE}: {why}"))
+        ..Judgement::showing(Class::WrongBytes, Kind::MalformedOutput.saying(format!("{UNREADABLE}: {why}")))
     };
     let mut written = match batches::read(bytes, case.version) {
         Ok((written, 0)) => written,
@@ -50,8 +50,8 @@ pub(super) fn encoded(case: &Vector, bytes: &[u8]) -> Judgement {
     let want = value(case);
     let (due, count) = (list(&want["Batches"]), list(&written["Batches"]).len());
     if count != due.len() {
-        let detail = format!("the number of batches is {count}, expected {}", due.len());
-        return Judgement::against(Class::WrongBytes, detail);
+        let detail = Kind::WrongBatchCount.saying(format!("the number of batches is {count}, expected {}", due.len()));
+        return Judgement::showing(Class::WrongBytes, detail);
     }
     let mut other = None;
     for (batch, due) in written["Batches"].as_array_mut().into_iter().flatten().zip(due) {
@@ -95,13 +95,18 @@ fn stops_at_another_format(case: &Vector, reply: &Json) -> bool {
 
 fn wrong(class: Class, subject: &str, difference: Difference, comparison: Comparison) -> Judgement {
     let (detail, at) = match difference {
-        Difference::Count { want, got } => (format!("{subject}{}, expected {want}", counted(got, "record")), None),
+        Difference::Count { want, got } => {
+            (Kind::WrongRecordCount.saying(format!("{subject}{}, expected {want}", counted(got, "record"))), None)
+        }
         Difference::At(path) => {
             let article = if subject.is_empty() { "" } else { "a " };
-            (format!("{subject}{article}wrong value at {path}"), Some(At { path, offset: None, length: None }))
+            (
+                Kind::WrongValue.saying(format!("{subject}{article}wrong value at {path}")),
+                Some(At { path, offset: None, length: None }),
+            )
         }
     };
-    Judgement { at, want: Some(comparison.want), got: Some(comparison.got), ..Judgement::against(class, detail) }
+    Judgement { at, want: Some(comparison.want), got: Some(comparison.got), ..Judgement::showing(class, detail) }
 }
 
 /// Says how a case's bytes and value contradict its rule, if they do.

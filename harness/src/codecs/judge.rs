@@ -4,7 +4,7 @@ use crate::case::expect::Path;
 use crate::codecs::{Allowed, Expected, Vector, batches};
 use crate::judge::{Judgement, Subject, outcome_of};
 use crate::peer::{self, Answer, Said};
-use crate::rows::{At, Class, Level, Op, Outcome, Reason, Role, UNREADABLE, Verdict, word};
+use crate::rows::{At, Class, Kind, Level, Op, Outcome, Reason, Role, Symptom, UNREADABLE, Verdict, word};
 use cases::Part;
 use codec::{AbsentFields, EncodeError, EncodeErrorKind, Value};
 use serde_json::{Value as Json, json};
@@ -163,7 +163,20 @@ pub fn judge(case: &Vector, op: Op, seen: &Observation, peer: &str, fails: Level
 
 /// Judges one observation.
 pub fn judgement(case: &Vector, op: Op, seen: &Observation) -> Judgement {
-    Judgement { input: case.input(), ..judge_observation(case, op, seen) }
+    let mut judgement = judge_observation(case, op, seen);
+    if let Some(path) = judgement.at.as_ref().map(|at| at.path.clone()) {
+        let value = value_at(seen, &path);
+        if let Some(symptom) = judgement.symptom_mut() {
+            *symptom = symptom.clone().at(&path, value.as_ref());
+        }
+    }
+    Judgement { input: case.input(), ..judgement.placed(case.spec.api_name(), case.version, None) }
+}
+
+/// The value that a decoder gave a field.
+fn value_at(seen: &Observation, path: &str) -> Option<Json> {
+    let Observation::Value(value, _) = seen else { return None };
+    Path::parse(path).ok()?.find(value).next().map(|found| found.json())
 }
 
 fn judge_observation(case: &Vector, op: Op, seen: &Observation) -> Judgement {
@@ -244,20 +257,27 @@ fn find(case: &Vector, op: Op, seen: &Observation) -> Judgement {
         Observation::Gap(why) => Judgement::of(Verdict::AdapterGap, why),
         Observation::Gone(why) => Judgement::of(Verdict::NotRun, why),
         Observation::Broken(what) => Judgement::of(Verdict::HarnessError, peer::broke_protocol(what)),
-        Observation::Crashed(how) => Judgement::against(Class::Crash, format!("the process ended: {how}")),
+        Observation::Crashed(how) => Judgement::showing(Class::Crash, Symptom::from(Kind::Death).quoting(how)),
         Observation::Hung(limit) => {
-            Judgement::against(Class::Hang, format!("no reply within {} ms", limit.as_millis()))
+            Judgement::showing(Class::Hang, Kind::NoReply.saying(format!("no reply within {} ms", limit.as_millis())))
         }
-        Observation::Memory => Judgement::against(Class::Memory, "the codec exceeded its memory cap"),
+        Observation::Memory => {
+            Judgement::showing(Class::Memory, Kind::OverMemory.saying("the codec exceeded its memory cap"))
+        }
         Observation::Reserved { asked, cap } => {
             let input = match (&case.bytes, op) {
                 (Some(bytes), Op::Decode | Op::Recode) => format!(" for {} bytes", bytes.len()),
                 _ => String::new(),
             };
             let (asked, cap) = (*asked as f64 / 1e9, cap >> 30);
-            Judgement::against(Class::Memory, format!("the codec allocates {asked:.1} GB{input} (cap: {cap} GiB)"))
+            Judgement::showing(
+                Class::Memory,
+                Kind::OverMemory.saying(format!("the codec allocates {asked:.1} GB{input} (cap: {cap} GiB)")),
+            )
         }
-        Observation::Panicked(what) => Judgement::against(Class::Panic, format!("the codec panicked: {what}")),
+        Observation::Panicked(what) => {
+            Judgement::showing(Class::Panic, Kind::Panic.saying("the codec panicked").quoting(what))
+        }
         Observation::Rejected(why) => refused(case, why),
         Observation::Value(value, _) if op == Op::Decode && case.is_batches() => {
             batches::decoded(case, value).unwrap_or_else(|error| misfit(value, &error))
@@ -280,19 +300,21 @@ fn refused(case: &Vector, why: &str) -> Judgement {
     match case.rule.result {
         Expected::Invalid | Expected::Refused => Judgement::pass(),
         Expected::Acceptable if allows(case, Allowed::Refuse) => Judgement::variant("rejected, which the rule allows"),
-        Expected::Acceptable | Expected::Valid => Judgement::against(Class::TooStrict, format!("rejected: {why}")),
+        Expected::Acceptable | Expected::Valid => {
+            Judgement::showing(Class::TooStrict, Symptom::from(Kind::Rejected).quoting(why))
+        }
     }
 }
 
 fn decoded(case: &Vector, json: &Json, left: i64) -> Judgement {
-    let past_end = || format!("the codec read past the end of the input (`left` is {left})");
+    let past_end = || Kind::ReadsPastEnd.saying(format!("the codec read past the end of the input (`left` is {left})"));
     if case.rule.result == Expected::Invalid {
         // A value decoded from missing bytes is invented. A missing tag section holds no value, so that is only
         // leniency.
         let class = if case.rule.id == "truncated" { Class::InventedValue } else { Class::TooLenient };
-        return Judgement::against(class, if left < 0 { past_end() } else { "decoded without an error".to_owned() });
+        return Judgement::showing(class, if left < 0 { past_end() } else { Kind::AcceptsInvalid.into() });
     }
-    let Ok(left) = u64::try_from(left) else { return Judgement::against(Class::WrongValue, past_end()) };
+    let Ok(left) = u64::try_from(left) else { return Judgement::showing(Class::WrongValue, past_end()) };
     let got = match case.layout.from_json(json, AbsentFields::Drop) {
         // Peers return unknown tags in wire order or sorted. The adapter chooses the order, so ignore it.
         Ok(got) => by_tag(got),
@@ -308,9 +330,9 @@ fn decoded(case: &Vector, json: &Json, left: i64) -> Judgement {
         && left != due
         && !allows(case, Allowed::EitherReading)
     {
-        return Judgement::against(
+        return Judgement::showing(
             Class::WrongValue,
-            format!("the codec leaves {} unread, expected {due}", counted(left, "byte")),
+            Kind::LeavesBytes.saying(format!("the codec leaves {} unread, expected {due}", counted(left, "byte"))),
         );
     }
     read(case, &got)
@@ -324,7 +346,10 @@ fn misfit(json: &Json, error: &EncodeError) -> Judgement {
         let what = format!("the value has the wrong JSON form: {error}");
         return Judgement::of(Verdict::HarnessError, peer::broke_protocol(&what));
     }
-    Judgement::against(Class::WrongValue, format!("the value does not fit the definition: {error}"))
+    Judgement::showing(
+        Class::WrongValue,
+        Kind::ValueDoesNotFit.saying(format!("the value does not fit the definition: {error}")).at(&error.path, None),
+    )
 }
 
 /// Whether the value at `path` is a number or numeric string that is not an int64 and so is wrong in any notation.
@@ -373,7 +398,7 @@ fn read(case: &Vector, got: &[Value]) -> Judgement {
             length: span.map(|(_, length)| length as u64),
             path: path.clone(),
         }),
-        ..Judgement::against(Class::WrongValue, format!("wrong value at {path}"))
+        ..Judgement::showing(Class::WrongValue, Kind::WrongValue.saying(format!("wrong value at {path}")))
     }
 }
 
@@ -408,13 +433,13 @@ fn encoded(case: &Vector, op: Op, bytes: &[u8]) -> Judgement {
         return Judgement::pass();
     }
     let (Ok(ours), Ok(theirs)) = (case.layout.decode(want), case.layout.decode(bytes)) else {
-        return wrong_bytes(case, want, bytes, UNREADABLE);
+        return wrong_bytes(case, want, bytes, Kind::MalformedOutput);
     };
     if theirs.left > 0 {
         // If the value differs too, the rest is only a symptom, for example of a wrong length.
         return match ours.value == theirs.value {
-            true => wrong_bytes(case, want, bytes, "bytes after the end of the message"),
-            false => wrong_bytes(case, want, bytes, UNREADABLE),
+            true => wrong_bytes(case, want, bytes, Kind::TrailingBytes),
+            false => wrong_bytes(case, want, bytes, Kind::MalformedOutput),
         };
     }
     if ours.value == theirs.value && theirs.valid {
@@ -428,11 +453,11 @@ fn encoded(case: &Vector, op: Op, bytes: &[u8]) -> Judgement {
         let dropped = theirs.value.iter().all(|value| tags(value) == 0);
         return match (dropped, allows(case, Allowed::TagsDroppedOrKept), op) {
             (true, true, _) => Judgement::variant("unknown tags dropped"),
-            (true, false, _) => at_difference(case, want, bytes, Class::Lossy, "unknown tags dropped"),
-            _ => at_difference(case, want, bytes, Class::WrongBytes, "unknown tags changed"),
+            (true, false, _) => at_difference(case, want, bytes, Class::Lossy, Kind::TagsDropped),
+            _ => at_difference(case, want, bytes, Class::WrongBytes, Kind::TagsChanged),
         };
     }
-    wrong_bytes(case, want, bytes, "wrong bytes")
+    wrong_bytes(case, want, bytes, Kind::WrongBytes)
 }
 
 fn malformed(judgement: Judgement) -> Judgement {
@@ -440,7 +465,7 @@ fn malformed(judgement: Judgement) -> Judgement {
 }
 
 /// Like [`at_difference`], but does not blame unknown tags that the codec was allowed to drop.
-fn wrong_bytes(case: &Vector, want: &[u8], got: &[u8], what: &str) -> Judgement {
+fn wrong_bytes(case: &Vector, want: &[u8], got: &[u8], what: Kind) -> Judgement {
     let agreeing = |want: &[u8]| want.iter().zip(got).take_while(|(want, got)| want == got).count();
     if allows(case, Allowed::TagsDroppedOrKept)
         && let Ok(ours) = case.layout.decode(want)
@@ -461,12 +486,13 @@ fn recoded(case: &Vector, bytes: &[u8]) -> Judgement {
         return Judgement::pass();
     }
     match case.layout.decode(bytes) {
-        Err(error) => malformed(Judgement::against(Class::WrongBytes, format!("{UNREADABLE}: {error}"))),
-        Ok(theirs) if theirs.left > 0 => Judgement::against(Class::WrongBytes, "bytes after the end of the message"),
+        Err(error) => malformed(Judgement::showing(
+            Class::WrongBytes,
+            Kind::MalformedOutput.saying(format!("{UNREADABLE}: {error}")),
+        )),
+        Ok(theirs) if theirs.left > 0 => Judgement::showing(Class::WrongBytes, Kind::TrailingBytes),
         Ok(theirs) => match read(case, &by_tag(theirs.value)) {
-            Judgement { class: Some(_), at, detail, .. } => {
-                Judgement { at, ..Judgement::against(Class::WrongBytes, detail.unwrap_or_default()) }
-            }
+            wrong @ Judgement { class: Some(_), .. } => Judgement { class: Some(Class::WrongBytes), ..wrong },
             finding => finding,
         },
     }
@@ -482,18 +508,18 @@ fn must_refuse(case: &Vector, bytes: &[u8]) -> Judgement {
         return match (is(&given), is(&without_tags(&given))) {
             (true, _) => Judgement::variant("tagged fields written in ascending order"),
             (_, true) => Judgement::variant("unknown tags dropped"),
-            _ => Judgement::against(Class::WrongBytes, "tagged fields neither in ascending order nor left out"),
+            _ => Judgement::showing(Class::WrongBytes, Kind::TagsUnordered),
         };
     }
     match (is(&given), allows(case, Allowed::Value)) {
         (true, true) => Judgement::variant("omitted a field that the version lacks"),
-        (true, false) => Judgement::against(Class::TooLenient, "silently dropped a field that the version lacks"),
-        (false, _) => Judgement::against(Class::WrongBytes, "encoded a value that has no encoding"),
+        (true, false) => Judgement::showing(Class::TooLenient, Kind::DropsAbsentField),
+        (false, _) => Judgement::showing(Class::WrongBytes, Kind::EncodesInvalid),
     }
 }
 
 /// Names the field of the first difference, with its bytes: `wrong byte order at Name: got 05 00, want 00 05`.
-fn at_difference(case: &Vector, want: &[u8], got: &[u8], class: Class, what: &str) -> Judgement {
+fn at_difference(case: &Vector, want: &[u8], got: &[u8], class: Class, what: Kind) -> Judgement {
     const SHOWN: usize = 8;
     let first = want.iter().zip(got).take_while(|(want, got)| want == got).count();
     let place = case.layout.locate(want, got);
@@ -510,7 +536,7 @@ fn at_difference(case: &Vector, want: &[u8], got: &[u8], class: Class, what: &st
                 && both.is_some_and(|(want, got)| want.iter().rev().eq(got))
         });
     let (what, span) = match reversed {
-        Some(span) => ("wrong byte order", span),
+        Some(span) => (Kind::WrongByteOrder, span),
         None => (what, if first - start < SHOWN { start } else { first }..start + length),
     };
     let [got, want] = [got, want].map(|bytes| {
@@ -520,10 +546,10 @@ fn at_difference(case: &Vector, want: &[u8], got: &[u8], class: Class, what: &st
             (if span.start > start { "... " } else { "" }, if bytes.len() > SHOWN { " ..." } else { "" });
         if bytes.is_empty() { "nothing".to_owned() } else { format!("{before}{}{after}", digits.join(" ")) }
     });
-    let detail = format!("{what} at {field}: got {got}, want {want}");
+    let detail = what.saying(format!("{} at {field}: got {got}, want {want}", what.sentence()));
     let at = place.map(|(path, offset, length)| At { path, offset: Some(offset as u64), length: Some(length as u64) });
-    let judgement = Judgement { at, ..Judgement::against(class, detail) };
-    if what == UNREADABLE { malformed(judgement) } else { judgement }
+    let judgement = Judgement { at, ..Judgement::showing(class, detail) };
+    if what == Kind::MalformedOutput { malformed(judgement) } else { judgement }
 }
 
 /// Returns the values without their unknown tags.

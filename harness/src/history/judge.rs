@@ -16,7 +16,7 @@ use super::load::History;
 use super::view::{Fate, View};
 use super::{story, timeline};
 use crate::judge::{Judgement, Subject, outcome_of};
-use crate::rows::{Level, Op, Outcome, Peer, Reason, Results, Role, Run, Story, Verdict, word};
+use crate::rows::{Kind, Level, Op, Outcome, Peer, Reason, Results, Role, Run, Story, Verdict, word};
 
 /// The most events that a finding shows.
 const EVENTS: usize = 20;
@@ -139,7 +139,8 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
             None => String::new(),
         };
         let detail = format!("{} ({}{records}){excuse}", proof.what, counted(tally.count, "time"));
-        return Judgement { level: weakness.map(|_| Level::Observed), ..Judgement::against(anomaly.class, detail) };
+        let found = Judgement::showing(anomaly.class, Kind::Anomaly.saying(detail).in_call(anomaly.slug));
+        return Judgement { level: weakness.map(|_| Level::Observed), ..found.placed(API, ApiVersion(0), None) };
     }
     let is_replayed = view.faults.iter().any(|fault| fault.what == "replay");
     if head.peer.role == Role::Client && anomaly.slug.contains("poll") && !has_client_read(head, view) {

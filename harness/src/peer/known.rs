@@ -1,14 +1,17 @@
 //! Known deviations of a peer, and what reports may show of its faults.
 
 mod cause;
+pub(crate) mod entries;
+pub(super) mod gaps;
 pub(super) mod versions;
 
 pub use cause::cause_of;
+pub(crate) use cause::symptom_pattern;
 
 use super::{Manifest, PeerVersion};
 use crate::pattern::Globs;
 use crate::rows::{Class, Outcome, Results, Role, Verdict};
-use cause::{Symptom, can_end_peer, symptoms};
+use cause::{Sentence, can_end_peer, sentences};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -96,22 +99,24 @@ impl Known {
     }
 
     /// Whether its cause matches everything that went wrong.
-    fn has_cause_of(&self, symptoms: &[Symptom]) -> bool {
+    fn has_cause_of(&self, sentences: &[Sentence]) -> bool {
         self.cause.is_empty()
-            || symptoms.iter().all(|symptom| self.cause.iter().any(|pattern| symptom.matches(pattern)))
+            || sentences.iter().all(|sentence| self.cause.iter().any(|pattern| sentence.matches(pattern)))
     }
 
     /// Whether an outcome of one of its cases shows this fault.
     fn explains(&self, outcome: &Outcome) -> bool {
         // If the fault shows as time instead of memory or the reverse, the outcome says nothing about the cause.
         let is_other_resource = outcome.class != Some(self.class) && outcome.class != Some(Class::Crash);
-        self.is_of(outcome.class) && (is_other_resource || self.has_cause_of(&symptoms(outcome)))
+        let has_symptom = || self.cause.iter().any(|pattern| cause::matches_symptom(pattern, outcome));
+        self.is_of(outcome.class) && (is_other_resource || has_symptom() || self.has_cause_of(&sentences(outcome)))
     }
 
-    /// Whether the cause alone limits what it excuses, because the number of outcomes depends on the machine.
+    /// Whether the cause alone limits what it excuses: it names symptoms, or the number of outcomes depends on the machine.
     fn is_uncounted(&self) -> bool {
         let has_count = self.count > 0 || self.count_all.is_some();
-        !has_count && !self.cause.is_empty() && (self.varies || self.class.severity() == 1)
+        let is_typed = self.cause.iter().all(|pattern| cause::names_symptom(pattern));
+        !has_count && !self.cause.is_empty() && (is_typed || self.varies || self.class.severity() == 1)
     }
 
     /// The number of outcomes that a run of the default cases must show.
@@ -167,7 +172,7 @@ impl Known {
 
 /// Returns the known deviation of `peer` that explains why an `interop` scenario with `other` failed with `what`.
 pub fn known_failure(peer: &PeerVersion, other: &str, scenario: &str, what: &str) -> Option<String> {
-    listed_for(peer, other, scenario, |entry| entry.has_cause_of(&[Symptom::of_text(what)]))
+    listed_for(peer, other, scenario, |entry| entry.has_cause_of(&[Sentence::of_text(what)]))
 }
 
 /// Returns the first known deviation of `peer` that lists an `interop` scenario with `other`, whatever its cause. To
@@ -208,9 +213,11 @@ pub fn mark_known(results: &mut Results, name: &str, known: &[Known], whole: boo
         let count = if whole { entry.default_count() } else { entry.count_all.unwrap_or(entry.count) };
         let (mut selected, mut shown, mut doubtful) = (0, 0, 0);
         let mut beyond_count = 0;
-        for outcome in
-            results.outcomes.iter_mut().filter(|outcome| outcome.peer == peer && globs.matches(&outcome.case))
-        {
+        let is_listed = |outcome: &&mut Outcome| outcome.peer == peer && globs.matches(&outcome.case);
+        let mut listed = Vec::from_iter(results.outcomes.iter_mut().filter(is_listed));
+        // At `--level should`, the lesser deviations must not use up a count that stands for the others.
+        listed.sort_by_key(|outcome| outcome.level);
+        for outcome in listed {
             selected += 1;
             doubtful += usize::from(matches!(outcome.verdict, Verdict::Flaky | Verdict::NotRun));
             // An owner may also declare a deviation that does not fail at this run's level.
@@ -274,7 +281,11 @@ pub(crate) fn withhold_all(results: &mut Results) {
 /// Whether the bytes of an outcome may end the peer, as far as its row shows. A known deviation may say so of others.
 pub(crate) fn is_severe(outcome: &Outcome) -> bool {
     let can_end_it = outcome.severity == Some(1) || classes(outcome).into_iter().flatten().any(can_end_peer);
-    can_end_it || outcome.detail.as_deref() == Some(WITHHELD)
+    can_end_it || is_withheld(outcome)
+}
+
+pub(crate) fn is_withheld(outcome: &Outcome) -> bool {
+    outcome.detail.as_deref() == Some(WITHHELD)
 }
 
 /// A flaky outcome has the bytes of its first attempt.
@@ -298,6 +309,7 @@ fn withhold_one(outcome: &mut Outcome, known: &[Known]) {
         (outcome.given, outcome.want, outcome.got) = (None, None, None);
         outcome.first.iter_mut().for_each(|first| (first.got, first.detail) = (None, None));
         outcome.detail = Some(WITHHELD.to_owned());
+        outcome.forget_symptom();
     }
 }
 
@@ -451,6 +463,29 @@ mod tests {
             mark_known(&mut run, "peer", &entry, whole);
             assert_eq!(verdicts(&run), [Verdict::Fail, Verdict::Known]);
         }
+    }
+
+    #[test]
+    fn an_entry_that_names_its_symptom_covers_new_cases_and_no_other_stall() {
+        let entry = |cause| Known { proof: None, ..caused(known(&["codec/*"], 0, "no-answer", "never"), cause) };
+        let lints = ["symptom: records-stall after Sync*", "symptom: *", "symptom: record-stall", "it stalls"];
+        assert_eq!(lints.map(|cause| entry(cause).lint(["codec/a"].into_iter()).len()), [0, 1, 1, 1]);
+        let stall = |api| {
+            let symptom = json!({ "kind": "records-stall", "stall": { "stuck": true, "repeats": [], "after": api } });
+            let about = serde_json::from_value(json!({ "api": "M", "version": 0, "symptom": symptom })).unwrap();
+            Outcome { about, ..failed("codec/a", Class::NoAnswer, "it stalls") }
+        };
+        let mut run = results(["SyncGroup", "Fetch", "SyncGroup"].map(stall).into());
+        mark_known(&mut run, "peer", &[entry(lints[0])], true);
+        assert_eq!(verdicts(&run), [Verdict::Known, Verdict::Fail, Verdict::Known]);
+    }
+
+    #[test]
+    fn a_count_goes_to_the_strictest_level_first() {
+        let must = failed("codec/b", Class::Lossy, "");
+        let mut run = results(vec![Outcome { level: crate::rows::Level::Should, ..must.clone() }, must]);
+        mark_known(&mut run, "peer", &[known(&["codec/*"], 1, "lossy", "never")], true);
+        assert_eq!(verdicts(&run), [Verdict::Fail, Verdict::Known]);
     }
 
     #[test]

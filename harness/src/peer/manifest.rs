@@ -94,8 +94,10 @@ pub struct Manifest {
     #[serde(default)]
     pub env: BTreeMap<String, String>,
     /// Its known deviations, each with a proof.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "super::entries::deserialize")]
     pub known: Vec<Known>,
+    /// The gaps that its adapter may report.
+    pub(super) gaps: Option<Vec<super::Gap>>,
     /// Set for a peer that only `interop --application` runs. It has no role.
     pub(crate) application: Option<Application>,
     /// How to find and build the releases that `versions` lacks.
@@ -126,7 +128,7 @@ pub(super) struct Cluster {
     prepare: Option<Vec<Vec<String>>>,
     run: Option<Vec<String>>,
     /// The deviations beside those of the single broker.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "super::entries::deserialize")]
     known: Vec<Known>,
 }
 
@@ -219,6 +221,12 @@ impl Manifest {
         })
     }
 
+    /// `None` if any gap is allowed, as in a user's manifest without the key.
+    pub(crate) fn allowed_gaps(&self) -> Option<&[super::Gap]> {
+        let is_bundled = self.home.as_ref().is_some_and(|home| !home.is_outside);
+        self.gaps.as_deref().or(is_bundled.then_some(&[]))
+    }
+
     /// How many nodes a broker has, and how many processes serve them.
     pub(crate) fn nodes_and_processes(&self) -> (usize, usize) {
         let cluster = self.cluster.as_ref().filter(|_| self.cluster_of.is_some());
@@ -266,6 +274,7 @@ impl Manifest {
             reserves_gib: None,
             env: BTreeMap::new(),
             known: Vec::new(),
+            gaps: None,
             releases: None,
             cluster: None,
             application: None,

@@ -20,7 +20,11 @@ pub use adapter_check::{check_adapter, without_definition};
 pub use broker::{Broker, Listeners};
 pub use embedded::cache;
 pub use known::{Known, cause_of, known_failure, known_of, mark_known, withhold};
-pub(crate) use known::{is_severe, withhold_all};
+pub(crate) use known::{
+    entries,
+    gaps::{Gap, fail_unlisted_gaps},
+    is_severe, is_withheld, symptom_pattern, withhold_all,
+};
 pub use line::{LINE_LIMIT, Said, VALUES_LIMIT, longest_line};
 pub(crate) use manifest::Application;
 pub use manifest::{Manifest, PeerVersion, Requirement, checkout, manifests};

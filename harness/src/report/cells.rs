@@ -177,7 +177,7 @@ fn of_api<'a>(api: &str, outcomes: Vec<&'a Outcome>) -> Cell<'a> {
     let offered = Offered::of(api, outcomes.iter().copied());
     let is_offered = |outcome: &Outcome| offered.contains(outcome.column().1);
     let mark = mark_of(outcomes.iter().filter(|outcome| is_offered(outcome) || deviates(outcome.verdict)));
-    let knows_choices = outcomes.iter().any(|outcome| outcome.role == Role::Client && outcome.about.is_some());
+    let knows_choices = outcomes.iter().any(|outcome| outcome.role == Role::Client && outcome.names_request());
     let versions = |keep: &dyn Fn(&Outcome) -> bool| {
         let kept = outcomes
             .iter()
@@ -197,7 +197,7 @@ fn of_api<'a>(api: &str, outcomes: Vec<&'a Outcome>) -> Cell<'a> {
 /// Whether its version was sent. Earlier releases did not note a client's choice, and a session only offers that of its id.
 fn has_version(outcome: &Outcome, knows_choices: bool) -> bool {
     let is_open = knows_choices || outcome.is_of_session();
-    outcome.api != crate::history::API && (outcome.about.is_some() || !is_open)
+    outcome.api != crate::history::API && (outcome.names_request() || !is_open)
 }
 
 fn of_input(outcomes: Vec<&Outcome>) -> Cell<'_> {

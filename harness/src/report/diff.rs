@@ -1,12 +1,12 @@
 //! Compares two runs.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::words::{rank, word};
+use super::comparison::{Age, Comparison, KeyRef, Upgraded, passes};
+use super::words::{deviates, rank, word};
 use crate::case::history::{self, Release};
-use crate::rows::{Class, Named, Op, Outcome, Reason, Repeats, Results, Role, Status, Verdict};
+use crate::rows::{Class, Op, Outcome, Repeats, Results, Role, Status, Verdict};
 use show::text::visible_line;
 
 /// Identifies an outcome across runs.
@@ -24,24 +24,7 @@ pub struct Key {
     pub op: Op,
 }
 
-/// A [`Key`] that borrows its texts. A run may have a million.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct KeyRef<'r> {
-    role: Role,
-    peer: &'r str,
-    case: Cow<'r, str>,
-    version: i16,
-    op: Op,
-}
-
-impl<'r> KeyRef<'r> {
-    /// The key of `outcome`, with `peer` as the peer's name. A retired case goes by the id of its successor.
-    fn of(outcome: &'r Outcome, peer: &'r str) -> KeyRef<'r> {
-        let Outcome { role, case, version, op, .. } = outcome;
-        let case = history::successor(case).map_or(Cow::Borrowed(&**case), Cow::Owned);
-        KeyRef { role: *role, peer, case, version: *version, op: *op }
-    }
-
+impl KeyRef<'_> {
     fn to_key(&self) -> Key {
         let KeyRef { role, peer, version, op, .. } = *self;
         Key { role, peer: peer.to_owned(), case: self.case.to_string(), version, op }
@@ -55,6 +38,12 @@ pub struct Judgement {
     pub verdict: Verdict,
     /// The class of fault.
     pub class: Option<Class>,
+}
+
+impl Judgement {
+    fn of(outcome: &Outcome) -> Judgement {
+        Judgement { verdict: outcome.verdict, class: outcome.class }
+    }
 }
 
 /// An outcome that changed.
@@ -88,11 +77,12 @@ pub struct Diff {
     pub cautions: Vec<String>,
     /// Peers that were added or removed, or whose status changed.
     pub peers: Vec<PeerChange>,
-    /// Checks that fail now and did not before, sorted by key. Includes new cases and new peers.
+    /// Checks that fail with a new cause, or that the peer now keeps from being judged, sorted by key. Includes new cases
+    /// and new peers.
     pub new_fails: Vec<Change>,
     /// Checks that deviated and are now `pass` or `variant`.
     pub fixed: Vec<Change>,
-    /// Every other change of verdict or class.
+    /// Every other change of verdict, class or cause.
     pub other: Vec<Change>,
     /// Outcomes that are missing from the second run although their peer ran.
     pub vanished: Vec<Change>,
@@ -109,19 +99,22 @@ pub fn diff(a: &Results, b: &Results) -> Diff {
 
 /// Like [`diff`], for runs of which the repeats have a part.
 pub(crate) fn diff_with((a, of_a): (&Results, &Repeats), (b, of_b): (&Results, &Repeats)) -> Diff {
-    let upgraded = upgraded(a, b);
-    let mut diff = Diff { cautions: cautions(a, b), peers: peer_changes(a, b, &upgraded), ..Diff::default() };
+    let comparison = Comparison::new((a, of_a), (b, of_b));
+    let Comparison { upgraded, before, after, .. } = &comparison;
+    let mut diff = Diff { cautions: cautions(a, b), peers: peer_changes(a, b, upgraded), ..Diff::default() };
     diff.cautions.extend(upgraded.iter().map(|((_, old), new)| format!("{new} is compared with {old}")));
-    let (before, after) = (judgements(of_a.with(a), &upgraded), judgements(of_b.with(b), &Upgraded::new()));
-    for (key, &now) in &after {
-        let change = Change { key: key.to_key(), before: before.get(key).copied(), after: Some(now) };
-        match change.before {
-            Some(then) if then == now => {}
-            Some(then) if is_fail(now.verdict) && !is_fail(then.verdict) => diff.new_fails.push(change),
-            Some(then) if is_good(now.verdict) && rank(then.verdict) < rank(Verdict::NotRun) => diff.fixed.push(change),
-            Some(_) => diff.other.push(change),
-            None if is_fail(now.verdict) => diff.new_fails.push(change),
-            None => diff.added += 1,
+    for (key, outcome) in after {
+        let (then, now) = (before.get(key).copied().map(Judgement::of), Judgement::of(outcome));
+        let change = || Change { key: key.to_key(), before: then, after: Some(now) };
+        match (comparison.age(key, outcome), then) {
+            (Age::NoLongerJudged, _) => diff.new_fails.push(change()),
+            (Age::NewFault, _) if is_fail(now.verdict) => diff.new_fails.push(change()),
+            (Age::OldFault | Age::NoFault, Some(then)) if then == now => {}
+            (_, Some(then)) if passes(now.verdict) && rank(then.verdict) < rank(Verdict::NotRun) => {
+                diff.fixed.push(change())
+            }
+            (_, None) if !is_fail(now.verdict) => diff.added += 1,
+            _ => diff.other.push(change()),
         }
     }
     // A peer that was removed or did not run gets one line, instead of one per outcome.
@@ -131,7 +124,9 @@ pub(crate) fn diff_with((a, of_a): (&Results, &Repeats), (b, of_b): (&Results, &
             .any(|peer| (peer.role, &*peer.peer, peer.after != Some(Status::Ran)) == (key.role, key.peer, true))
     };
     let vanished = before.iter().filter(|(key, _)| !after.contains_key(key) && !lost(key));
-    let vanished = vanished.map(|(key, &then)| Change { key: key.to_key(), before: Some(then), after: None }).collect();
+    let vanished = vanished
+        .map(|(key, &then)| Change { key: key.to_key(), before: Some(Judgement::of(then)), after: None })
+        .collect();
     diff.vanished = vanished;
     diff.changed_cases = changed_cases(a, b);
     diff
@@ -156,93 +151,46 @@ fn changed_cases(a: &Results, b: &Results) -> BTreeSet<String> {
     ids.into_iter().filter_map(changed).collect()
 }
 
-/// Marks the failures of `results` that `baseline` has too. A check that fails in another way is a new failure, and
-/// so is one that passed there and that the peer no longer supports.
+/// Marks the failures of `results` whose cause `baseline` has too. A check that passed there fails if the peer or its
+/// adapter now keeps it from being judged.
 pub fn mark_baseline(baseline: &Results, results: &mut Results) {
-    let before = in_baseline(baseline, results);
-    // The machine decides whether an exhausted peer crashes, hangs or runs out of memory.
-    let kind = |class: Option<Class>| class.map(|class| if class.severity() == 1 { Class::Crash } else { class });
-    for (outcome, then) in results.outcomes.iter_mut().zip(before) {
-        let Some(then) = then else { continue };
-        if outcome.is_new_failure() {
-            // The same deviation only differs in a run at a lower level.
-            let is_by_level = then.verdict == Verdict::Differs && outcome.level > baseline.run.level;
-            let verdict = if is_by_level { Verdict::Fail } else { then.verdict };
-            outcome.in_baseline = (verdict, kind(then.class)) == (outcome.verdict, kind(outcome.class));
-        } else if is_good(then.verdict) && lacks_feature(outcome) {
-            let why = outcome.detail.take().unwrap_or_default();
-            outcome.detail = Some(format!("the check passed in the baseline, but now {why}"));
-            outcome.verdict = Verdict::Fail;
-            outcome.class = Some(Class::TooStrict);
-            outcome.severity = outcome.class.map(Class::severity);
-        }
-    }
+    mark(baseline, results);
 }
 
-/// The judgement that `baseline` has for each outcome of `results`.
-fn in_baseline(baseline: &Results, results: &Results) -> Vec<Option<Judgement>> {
-    let before = judgements(baseline.named(), &upgraded(baseline, results));
-    results.named().map(|(peer, outcome)| before.get(&KeyRef::of(outcome, peer)).copied()).collect()
+/// Removes the deviations that are not new since `baseline`, at any level.
+pub(crate) fn keep_new(baseline: &Results, results: &mut Results) {
+    let mut ages = mark(baseline, results).into_iter();
+    results
+        .outcomes
+        .retain(|one| matches!(ages.next(), Some(Age::NewFault | Age::NoLongerJudged)) || !deviates(one.verdict));
+}
+
+/// Returns the age of each outcome.
+fn mark(baseline: &Results, results: &mut Results) -> Vec<Age> {
+    let no_repeats = Repeats::default();
+    let comparison = Comparison::new((baseline, &no_repeats), (results, &no_repeats));
+    let ages =
+        Vec::from_iter(results.named().map(|(peer, outcome)| comparison.age(&KeyRef::of(outcome, peer), outcome)));
+    for (outcome, age) in results.outcomes.iter_mut().zip(&ages) {
+        match age {
+            Age::OldFault => outcome.in_baseline |= outcome.is_new_failure(),
+            Age::NoLongerJudged => outcome.fail_because("the check passed in the baseline, but now"),
+            Age::NewFault | Age::NoFault => outcome.in_baseline = false,
+        }
+    }
+    ages
 }
 
 /// The peers of `results` that have a check in common with `baseline`.
 pub(crate) fn covered_peers<'r>(baseline: &Results, results: &'r Results) -> BTreeSet<(Role, &'r str)> {
-    let both = results.outcomes.iter().zip(in_baseline(baseline, results)).filter(|(_, then)| then.is_some());
-    both.map(|(outcome, _)| (outcome.role, &*outcome.peer)).collect()
-}
-
-/// Whether the peer itself lacks what a check is about. The options of a run, or its timing, can also make one `unsupported`.
-fn lacks_feature(outcome: &Outcome) -> bool {
-    let detail = outcome.detail.as_deref().unwrap_or_default();
-    // These details are about the client's handshake.
-    let is_undeclared = || detail.starts_with("the client does not support ") || detail.starts_with("the client's ");
-    outcome.verdict == Verdict::Unsupported
-        && (outcome.role == Role::Codec
-            || matches!(outcome.reason(), Some(Reason::LacksApi | Reason::LacksVersion))
-            || is_undeclared())
+    let no_repeats = Repeats::default();
+    let Comparison { before, .. } = Comparison::new((baseline, &no_repeats), (results, &no_repeats));
+    let both = results.named().filter(|(peer, outcome)| before.contains_key(&KeyRef::of(outcome, peer)));
+    both.map(|(peer, outcome)| (outcome.role, peer)).collect()
 }
 
 fn is_fail(verdict: Verdict) -> bool {
     matches!(verdict, Verdict::Fail | Verdict::UnexpectedPass | Verdict::HarnessError)
-}
-
-fn is_good(verdict: Verdict) -> bool {
-    matches!(verdict, Verdict::Pass | Verdict::Variant)
-}
-
-/// Maps the role and `name@version` of a peer in the first run to its `name@version` in the second.
-type Upgraded<'r> = BTreeMap<(Role, &'r str), &'r str>;
-
-/// Finds upgraded peers: each run has exactly one version of the peer, and the versions differ.
-fn upgraded<'r>(a: &'r Results, b: &'r Results) -> Upgraded<'r> {
-    let of = |results: &'r Results| {
-        let mut versions: BTreeMap<(Role, &'r str), Vec<&'r str>> = BTreeMap::new();
-        for peer in &results.peers {
-            let name = crate::pattern::name_and_version(&peer.peer).0;
-            versions.entry((peer.role, name)).or_default().push(&peer.peer);
-        }
-        versions
-    };
-    let after = of(b);
-    let pair = |((role, name), old): ((Role, &'r str), Vec<&'r str>)| match (&*old, &**after.get(&(role, name))?) {
-        (&[old], &[new]) if old != new => Some(((role, old), new)),
-        _ => None,
-    };
-    of(a).into_iter().filter_map(pair).collect()
-}
-
-fn judgements<'r>(
-    outcomes: impl IntoIterator<Item = Named<'r>>,
-    upgraded: &Upgraded<'r>,
-) -> BTreeMap<KeyRef<'r>, Judgement> {
-    let judged = |(peer, outcome): Named<'r>| {
-        let key = KeyRef::of(outcome, upgraded.get(&(outcome.role, peer)).copied().unwrap_or(peer));
-        (key, Judgement { verdict: outcome.verdict, class: outcome.class })
-    };
-    // Several retired cases may have one successor. The worst judgement stands for them.
-    let mut all: Vec<(KeyRef, Judgement)> = outcomes.into_iter().map(judged).collect();
-    all.sort_by_key(|(_, judgement)| std::cmp::Reverse(rank(judgement.verdict)));
-    all.into_iter().collect()
 }
 
 fn cautions(a: &Results, b: &Results) -> Vec<String> {
@@ -283,8 +231,10 @@ impl Diff {
 
     /// The checks that passed, and now neither pass nor fail.
     pub(crate) fn weakened(&self) -> impl Iterator<Item = &Change> {
-        let passes = |judgement: Option<Judgement>| judgement.is_some_and(|judgement| is_good(judgement.verdict));
-        self.other.iter().filter(move |change| passes(change.before) && !passes(change.after))
+        self.other.iter().filter(|change| match (change.before, change.after) {
+            (Some(then), Some(now)) => passes(then.verdict) && !passes(now.verdict) && !is_fail(now.verdict),
+            _ => false,
+        })
     }
 
     /// Whether both runs have the same checks with the same judgements.
@@ -346,6 +296,7 @@ impl fmt::Display for Change {
             Some(Judgement { verdict, class: None }) => word(verdict),
             Some(Judgement { verdict, class: Some(class) }) => format!("{} ({})", word(verdict), word(class)),
         };
-        write!(f, "{} -> {}", side(self.before), side(self.after))
+        let note = if self.before == self.after { ", with another cause" } else { "" };
+        write!(f, "{} -> {}{note}", side(self.before), side(self.after))
     }
 }

@@ -8,7 +8,7 @@ use super::matrix::Row;
 use super::words::{self, deviates, rank};
 use super::{advice, title};
 use crate::case::input::Input;
-use crate::rows::{Class, Op, Outcome, Rate, Reason, Role, UNREADABLE, Verdict, kept};
+use crate::rows::{CaseKind, Class, Op, Outcome, Rate, Reason, Role, UNREADABLE, Verdict, kept};
 use cases::kebab;
 use show::text::{counted, visible_line};
 
@@ -56,7 +56,7 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
         // No rule stands behind the oracle.
         (
             group,
-            one.case.contains("/oracle-"),
+            one.case_kind() == Some(CaseKind::Oracle),
             Harm::of(one),
             one.invalid_input().is_some(),
             !is_silent,
@@ -81,14 +81,14 @@ fn wrong_layouts<'a>(deviations: &[&'a Outcome]) -> BTreeMap<(&'a str, i16), &'a
 fn faults_of_framing(deviations: &[&Outcome]) -> BTreeSet<String> {
     let mut apis: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     for outcome in deviations.iter().filter(|outcome| outcome.breaks_protocol()) {
-        apis.entry(outcome.symptom()).or_default().insert(outcome.failed_api());
+        apis.entry(outcome.gist()).or_default().insert(outcome.failed_api());
     }
     apis.into_iter().filter(|(_, apis)| apis.len() >= FRAMING).map(|(symptom, _)| symptom).collect()
 }
 
 /// [`Outcome::cause`], without the API for a fault of framing.
 fn cause(outcome: &Outcome, framing: &BTreeSet<String>) -> String {
-    if outcome.breaks_protocol() && framing.contains(&outcome.symptom()) { outcome.symptom() } else { outcome.cause() }
+    if outcome.breaks_protocol() && framing.contains(&outcome.gist()) { outcome.gist() } else { outcome.cause() }
 }
 
 /// Counts findings by their standing: `1 fault and 2 known faults`.

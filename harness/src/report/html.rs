@@ -30,7 +30,8 @@ use crate::case::expect::Path;
 use crate::case::input::Input;
 use crate::rows::{CaseInfo, Class, Operation, Outcome, Role, Run, Verdict};
 use grid::Grid;
-use places::{api_id, cell_id, input_id, peer_id};
+pub(crate) use places::cell_id;
+use places::{api_id, input_id, peer_id};
 use show::text;
 
 /// Roughly how much evidence the page holds, in characters of HTML.

@@ -10,6 +10,7 @@ mod bytes;
 mod captures;
 mod cells;
 pub(crate) mod certificate;
+mod comparison;
 pub mod diff;
 pub mod evidence;
 pub mod failure;

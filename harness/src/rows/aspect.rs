@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, Rate};
+use super::{Outcome, Rate, Symptom};
 
 /// The question that a case asks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -33,15 +33,54 @@ pub struct About {
     /// How often the fault showed, if the attempts of the check disagree or could not be finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) rate: Option<Rate>,
+    /// What the judge found. Formats before 7 have it only in the words of `detail`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) symptom: Option<Box<Symptom>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) case_kind: Option<CaseKind>,
+    /// Whether the API and the version are only those of the case, because the judge named no request.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) assumed: bool,
+}
+
+/// The kinds of case that reports treat apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum CaseKind {
+    /// A whole session of a client, and not a single call.
+    Session,
+    /// A recorded sequence, behind which no rule stands.
+    Oracle,
 }
 
 impl About {
     pub(crate) fn new(api: impl Into<String>, version: i16) -> About {
-        About { api: api.into(), version, rate: None }
+        About { api: api.into(), version, rate: None, symptom: None, case_kind: None, assumed: false }
+    }
+
+    pub(crate) fn of_case(api: &str, version: i16) -> About {
+        About { assumed: true, ..About::new(api, version) }
     }
 }
 
 impl Outcome {
+    pub(crate) fn symptom(&self) -> Option<&Symptom> {
+        self.about.as_ref()?.symptom.as_deref()
+    }
+
+    pub(super) fn symptom_mut(&mut self) -> Option<&mut Symptom> {
+        self.about.as_mut()?.symptom.as_deref_mut()
+    }
+
+    pub(crate) fn forget_symptom(&mut self) {
+        self.about.iter_mut().for_each(|about| about.symptom = None);
+    }
+
+    /// Whether the judge named the request that the outcome is about.
+    pub(crate) fn names_request(&self) -> bool {
+        self.about.as_ref().is_some_and(|about| !about.assumed)
+    }
+
     /// The API and the version that get the credit or the blame.
     pub(crate) fn column(&self) -> (&str, i16) {
         self.about.as_ref().map_or((&self.api, self.version), |about| (&about.api, about.version))

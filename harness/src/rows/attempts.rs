@@ -23,6 +23,9 @@ const TIMEOUT_MARGIN_MS: u64 = 250;
 const TIMER_MARGIN_MS: u64 = 1000;
 /// The maximum number of attempts after faults that are quick to retry. A long timeout gets two attempts.
 const RUNS: usize = 4;
+/// The number of attempts after which a session's lost or wrong data counts as steady, and the longest that is repeated.
+const LOOKS: usize = 3;
+const LOOK_MS: u64 = 12_000;
 
 /// How an attempt runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +84,12 @@ impl Attempt {
         self.outcome.blames() && !self.shares_a_death() && (is_last || !self.outcome.may_be_chance())
     }
 
+    /// Whether a session has lost or wrong data. That stands, but a baseline has to know whether it needs a race.
+    fn may_be_proven_race(&self) -> bool {
+        let outcome = &self.outcome;
+        self.is_conclusive() && outcome.is_of_session() && outcome.severity == Some(2) && outcome.elapsed_ms < LOOK_MS
+    }
+
     /// Whether our own machine can explain its fault.
     fn is_starved(&self) -> bool {
         let margin = if self.outcome.timed_out() { TIMEOUT_MARGIN_MS } else { TIMER_MARGIN_MS };
@@ -113,6 +122,10 @@ pub(crate) fn next(so_far: &[Attempt]) -> Option<Ran> {
     let Some(last) = so_far.last() else { return Some(Ran::Alone) };
     if last.ran == Ran::InParallel {
         return (!last.passes() && !last.is_conclusive()).then_some(Ran::Alone);
+    }
+    if let Some(harm) = so_far.iter().position(Attempt::may_be_proven_race) {
+        let is_settled = last.is_lost || so_far.iter().any(Attempt::passes) || so_far.len() - harm >= LOOKS;
+        return (!is_settled).then_some(Ran::Alone);
     }
     let has_verdict = last.passes() || last.outcome.blames();
     if last.is_lost || last.is_conclusive() || !has_verdict {
@@ -235,7 +248,7 @@ fn as_reported(fault: &Attempt) -> Outcome {
 /// Adds attempts to `all` until they are enough, and settles them.
 pub(crate) fn run(all: &mut Vec<Attempt>, time: &RepeatTime, attempt: &mut dyn FnMut(Ran) -> Attempt) -> Outcome {
     while let Some(ran) = next(all) {
-        let is_repeat = all.iter().any(Attempt::passes);
+        let is_repeat = all.iter().any(|attempt| attempt.passes() || attempt.is_conclusive());
         if is_repeat && (locked(&time.0).is_zero() || interrupted()) {
             break;
         }

@@ -1,8 +1,87 @@
 //! What went wrong in an outcome, apart from what varies between the checks that show one fault.
 
+use std::collections::BTreeSet;
+use std::fmt;
+
 use serde_json::Value as Json;
 
-use super::{Class, Outcome, Reason, Role, UNREADABLE};
+use super::{CaseKind, Class, Kind, Outcome, Reason, Role, Stall, Symptom, untyped, word};
+
+/// Two outcomes show the same fault if their causes are equal. See docs/causes.md.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Cause {
+    class: Option<Class>,
+    what: String,
+}
+
+impl Cause {
+    pub fn of(outcome: &Outcome) -> Cause {
+        match outcome.symptom() {
+            None => Cause::of_words(outcome),
+            // Timing decides in which call a client reports an error, and whether it has sent its request by then.
+            Some(Symptom { message: Some(message), .. }) => Cause::new(outcome, general(message)),
+            Some(symptom) => Cause::new(outcome, symptom.to_string()),
+        }
+    }
+
+    /// The cause by which any outcome can be compared with one that has no symptom.
+    pub fn of_words(outcome: &Outcome) -> Cause {
+        let api = if outcome.role == Role::Broker { untyped::api_and_text(outcome).0 } else { "" };
+        Cause::new(outcome, format!("{api} {}", general(untyped::gist(outcome))))
+    }
+
+    /// The cause as far as a row shows it whose details are withheld.
+    pub fn of_class(outcome: &Outcome) -> Cause {
+        Cause::new(outcome, String::new())
+    }
+
+    fn new(outcome: &Outcome, what: String) -> Cause {
+        match outcome.class.or_else(|| outcome.first.as_ref()?.class) {
+            // The machine decides whether an exhausted peer crashes, hangs or runs out of memory, and with which words.
+            Some(class) if class.severity() == 1 => Cause { class: Some(Class::Crash), what: String::new() },
+            class => Cause { class, what },
+        }
+    }
+}
+
+/// The symptom without what varies between runs and cases. Known deviations match this text.
+impl fmt::Display for Symptom {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(&word(self.kind))?;
+        for place in self.api.iter().chain(&self.call) {
+            write!(f, " in {place}")?;
+        }
+        if let [first, others @ ..] = &self.fields[..] {
+            write!(f, " at {}", field_name(first))?;
+            self.value.iter().try_for_each(|value| write!(f, " = {value}"))?;
+            for name in BTreeSet::from_iter(others.iter().map(|path| field_name(path))) {
+                write!(f, ", {name}")?;
+            }
+        }
+        if let Some(Stall { repeats, after, .. }) = &self.stall {
+            after.iter().try_for_each(|api| write!(f, " after {api}"))?;
+            if !repeats.is_empty() {
+                write!(f, " repeating {}", repeats.join(", "))?;
+            }
+        }
+        self.message.iter().try_for_each(|message| write!(f, ": {}", general(message)))
+    }
+}
+
+/// The parts of a path. A selector may have dots of its own.
+fn segments(path: &str) -> Vec<&str> {
+    let mut is_in_selector = false;
+    let ends_segment = |letter| {
+        is_in_selector = letter == '[' || is_in_selector && letter != ']';
+        letter == '.' && !is_in_selector
+    };
+    path.split(ends_segment).collect()
+}
+
+/// The name of a field, which is the same in versions that nest it differently.
+fn field_name(path: &str) -> &str {
+    segments(path).pop().and_then(|last| last.split('[').next()).unwrap_or_default()
+}
 
 /// A field of a broker's response that did not meet its expectation.
 pub(crate) struct WrongField<'o> {
@@ -13,19 +92,12 @@ pub(crate) struct WrongField<'o> {
 }
 
 impl WrongField<'_> {
-    /// The parts of its path. A selector may have dots of its own.
     pub fn segments(&self) -> Vec<&str> {
-        let mut is_in_selector = false;
-        let ends_segment = |letter| {
-            is_in_selector = letter == '[' || is_in_selector && letter != ']';
-            letter == '.' && !is_in_selector
-        };
-        self.path.split(ends_segment).collect()
+        segments(self.path)
     }
 
-    /// The name of the field, which is the same in versions that nest it differently.
     pub fn name(&self) -> &str {
-        self.segments().pop().and_then(|last| last.split('[').next()).unwrap_or_default()
+        field_name(self.path)
     }
 
     pub fn is_error_code(&self) -> bool {
@@ -55,22 +127,22 @@ impl Outcome {
             return why.clone();
         }
         if self.reason == Some(Reason::BrokerGone) {
-            return self.symptom();
+            return self.gist();
         }
         let expects_close = self.want.as_ref().is_some_and(|want| want == "closed");
         match self.invalid_input() {
             // One parser serves all APIs, and a missing rejection always looks the same. So the input tells the cause.
             Some(input) if self.class == Some(Class::TooLenient) || expects_close => {
-                format!("{} ({input})", self.symptom())
+                format!("{} ({input})", self.gist())
             }
-            Some(_) if self.class.is_some_and(|class| class.severity() == 1) => self.symptom(),
-            _ if self.role == Role::Broker => format!("{}: {}", self.failed_api(), self.symptom()),
-            _ => self.symptom(),
+            Some(_) if self.class.is_some_and(|class| class.severity() == 1) => self.gist(),
+            _ if self.role == Role::Broker => format!("{}: {}", self.failed_api(), self.gist()),
+            _ => self.gist(),
         }
     }
 
     /// The cause without the API.
-    pub(crate) fn symptom(&self) -> String {
+    pub(crate) fn gist(&self) -> String {
         if let Some(field) = self.wrong_field() {
             return match field.error() {
                 Some(code) => format!("{} {code}", field.name()),
@@ -80,49 +152,41 @@ impl Outcome {
                 None => field.name().to_owned(),
             };
         }
-        let text = self.what_happened();
-        let symptom = general(match self.role {
-            // The rest of each of these is our decoder's error.
-            Role::Codec if self.reason() == Some(Reason::MalformedOutput) => UNREADABLE,
-            Role::Broker if self.class == Some(Class::WrongBytes) => text.split(": ").next().unwrap_or(text),
-            Role::Codec => text.split(" at ").next().unwrap_or(text),
-            Role::Broker | Role::Client => text,
-        });
+        let gist = match self.symptom() {
+            Some(symptom) => gist_of(symptom, self.role),
+            None => general(untyped::gist(self)),
+        };
         // A client's code for connections and versions serves all APIs.
-        if self.role == Role::Client { symptom.replace(&format!(" {} ", self.api), " # ") } else { symptom }
+        if self.role == Role::Client { gist.replace(&format!(" {} ", self.api), " # ") } else { gist }
     }
 
     /// The API of the request at which a check failed. In a broker's case, it may be that of another step.
     pub(crate) fn failed_api(&self) -> &str {
-        self.failed_request().0
+        match self.symptom() {
+            Some(Symptom { api: Some(api), .. }) if self.role == Role::Broker => api,
+            Some(_) => self.column().0,
+            None => untyped::api_and_text(self).0,
+        }
     }
 
     /// The detail, without the step or call that it names.
     pub(crate) fn what_happened(&self) -> &str {
-        // A setup has shorter words than a step.
-        match self.failed_request().1 {
-            "closed" if self.class == Some(Class::Closed) => "the broker closed the connection",
-            "silent" if self.class == Some(Class::NoAnswer) => "no response before the timeout",
-            text => text,
+        match self.symptom() {
+            Some(symptom) => symptom.text.as_deref().unwrap_or(self.judged_detail()),
+            None => untyped::api_and_text(self).1,
         }
     }
 
     /// The number of the step or call at which a check failed.
     pub(crate) fn failed_step(&self) -> usize {
-        let detail = self.judged_detail();
-        let rest = detail.strip_prefix("step ").or_else(|| detail.strip_prefix("call "));
-        rest.and_then(|rest| rest.split([' ', ':']).next()?.parse().ok()).unwrap_or(1)
+        self.symptom().map_or_else(|| untyped::step(self), |symptom| symptom.step).unwrap_or(1)
     }
 
-    fn failed_request(&self) -> (&str, &str) {
-        let detail = self.judged_detail();
-        let own = self.column().0;
-        let named = match self.role {
-            Role::Broker if self.class.is_some() || self.rate().is_some() => after_request(detail),
-            Role::Client if detail.starts_with("call ") => detail.split_once(": ").map(|(_, text)| (own, text)),
-            _ => None,
-        };
-        named.unwrap_or((own, detail))
+    pub(crate) fn case_kind(&self) -> Option<CaseKind> {
+        match self.about.as_deref() {
+            Some(about) if about.symptom.is_some() => about.case_kind,
+            _ => untyped::case_kind(self),
+        }
     }
 
     /// The `detail` as the judge wrote it, without the sentence that a known deviation put in front of it.
@@ -135,19 +199,31 @@ impl Outcome {
     /// The wrong field that the detail of a broker's outcome names.
     pub(crate) fn wrong_field(&self) -> Option<WrongField<'_>> {
         let values = self.got.as_ref().filter(|_| self.role == Role::Broker)?.get("values")?.as_object()?;
-        let is_named = |path: &str| self.what_happened().strip_prefix(path).is_some_and(|rest| rest.starts_with(' '));
+        let is_named = |path: &String| match self.symptom() {
+            Some(symptom) => symptom.fields.first() == Some(path),
+            None => untyped::names_field(self, path),
+        };
         let (path, got) = values.iter().find(|(path, _)| is_named(path))?;
         Some(WrongField { path, got, want: self.want.as_ref()?.get(path)? })
     }
 }
 
-/// Splits `step 2 (Fetch version 4): TEXT`, or `LACK: Fetch version 4: TEXT` for a setup, into the API and the text.
-fn after_request(detail: &str) -> Option<(&str, &str)> {
-    let (before, after) = detail.split_once(" version ")?;
-    let (version, text) = after.split_once(": ")?;
-    version.trim_end_matches(')').parse::<i16>().ok()?;
-    let api = before.rsplit([' ', '(']).next().filter(|api| api.starts_with(char::is_uppercase))?;
-    Some((api, text))
+/// What the checks of one finding share. That is less than their [`Cause`], because one fault shows in many fields.
+fn gist_of(symptom: &Symptom, role: Role) -> String {
+    let mut gist = word(symptom.kind).replace('-', " ");
+    gist.extend(symptom.call.as_ref().map(|call| format!(" in {call}")));
+    if [Kind::WrongRequestField, Kind::WrongRecordField, Kind::UndefinedCode].contains(&symptom.kind) {
+        gist.extend(symptom.fields.first().map(|path| format!(" {}", field_name(path))));
+    }
+    if symptom.stall.as_ref().is_some_and(|stall| stall.stuck) {
+        gist += " for good";
+    }
+    if let Some(message) = &symptom.message {
+        // A codec's error often ends with the place in the message.
+        let message = if role == Role::Codec { message.split(" at ").next().unwrap_or(message) } else { message };
+        gist += &format!(": {}", general(message));
+    }
+    gist
 }
 
 /// Replaces what is quoted or in brackets, and each word that has a digit or is a checksum, with `#`.

@@ -45,9 +45,8 @@ impl Outcome {
         self.about.as_ref()?.rate
     }
 
-    pub(super) fn with_rate(self, rate: Rate) -> Outcome {
-        let (api, version) = self.column();
-        let about = About { rate: Some(rate), ..About::new(api, version) };
-        Outcome { about: Some(Box::new(about)), ..self }
+    pub(super) fn with_rate(mut self, rate: Rate) -> Outcome {
+        self.about.get_or_insert_with(|| About::of_case(&self.api, self.version).into()).rate = Some(rate);
+        self
     }
 }

@@ -123,7 +123,10 @@ impl Session<'_> {
     }
 
     pub(super) fn session_cases(&self) -> impl Iterator<Item = (&'static SessionCase, ApiVersion)> {
-        sessions::checks().filter(|(case, version)| self.selected.contains(&case.head.id(*version)))
+        self.cases
+            .sessions()
+            .flat_map(SessionCase::checks)
+            .filter(|(case, version)| self.selected.contains(&case.head.id(*version)))
     }
 
     /// Returns the reason if the suite gave up.

@@ -46,6 +46,43 @@ fn a_finding_tells_its_events_and_is_judged_again_from_its_record() {
     }
 }
 
+fn write_cases(folder: &Path, text: &str) {
+    std::fs::create_dir_all(folder.join("mine/client")).unwrap();
+    std::fs::write(folder.join("mine/client/cases.json"), text).unwrap();
+}
+
+#[test]
+fn the_case_in_the_manual_injects_both_faults() {
+    let folder = tempfile::tempdir().unwrap();
+    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/session-cases.md")).unwrap();
+    write_cases(folder.path(), manual.split("```").nth(1).unwrap().strip_prefix("json").unwrap());
+    let certify = "certify client --vectors mine --case */session-commit-lost-then-moved --record record --out out";
+    let (exit, said) = run(folder.path(), &Vec::from_iter(certify.split(' ')), Some("has-sessions"));
+    assert!(exit == Some(0) && said.contains("the only check passes"), "{said}");
+    let record = std::fs::read_to_string(folder.path().join("record/client-fake-client@1.jsonl")).unwrap();
+    let (_, after_first) = record.split_once("EndTxn is applied, and meets a closed connection").unwrap();
+    assert!(after_first.contains("EndTxn gets NOT_COORDINATOR") && after_first.contains("move-coordinators"));
+    assert_eq!(run(folder.path(), &["rejudge", "record", "--vectors", "mine"], None).0, Some(0));
+}
+
+#[test]
+fn what_explain_prints_runs_under_a_new_id_and_a_fault_that_never_comes_is_no_pass() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_, text) = run(folder.path(), &["explain", "client/produce/v13/session-idempotent-closed-applied"], None);
+    let copy = text[text.find('{').unwrap()..].replace("session-idempotent-closed-applied", "session-my-copy");
+    let unmet = r#"{ "id": "session-my-unmet", "versions": "13", "work": "idempotent", "expect": "retry",
+        "faults": [{ "api": "Produce", "delay_ms": 1 }, { "api": "EndTxn", "close": true }] }"#;
+    write_cases(folder.path(), &format!(r#"{{ "api": "Produce", "cases": [{copy}, {unmet}] }}"#));
+    let certify = ["certify", "client", "--vectors", "mine", "--case", "client/produce/*/session-my-*", "--out", "out"];
+    let (_, said) = run(folder.path(), &certify, Some("new-id-for-a-retry"));
+    let details = Vec::from_iter(outcomes(&folder.path().join("out")).into_iter().filter_map(|one| one.detail));
+    let expected = [
+        "an idempotent producer writes a record twice",
+        "the client sends no EndTxn request that this fault applies to",
+    ];
+    assert_eq!(details, expected, "{said}");
+}
+
 #[test]
 fn an_adapter_without_sessions_is_unsupported_and_cannot_be_stressed() {
     let folder = tempfile::tempdir().unwrap();

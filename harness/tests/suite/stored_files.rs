@@ -201,6 +201,26 @@ fn files_of_format_6_have_the_circumstances_of_attempts_and_a_lost_broker() {
     assert!(read(folder.path().join("out/index.html")).contains("in 2 of 30 attempts"));
 }
 
+#[test]
+fn files_of_format_7_have_symptoms_and_a_written_session() {
+    let folder = tempfile::tempdir().unwrap();
+    let client = "--vectors SAMPLE/vectors --case client/produce/v13/session-sample -- SUITE fake client --fault new-id-for-a-retry";
+    for (command, exit, words) in [
+        ("rejudge SAMPLE/recording --vectors SAMPLE/vectors", 1, "writes a record twice"),
+        ("known causes SAMPLE/results.jsonl", 0, "symptom: duplicate-record"),
+        (&format!("certify client --baseline SAMPLE/results.jsonl {client}"), 0, "1 baseline fault"),
+        (&format!("certify client --known SAMPLE/known.toml {client}"), 0, "1 known fault"),
+        ("peers list --adapters SAMPLE/adapter", 0, "sample@1"),
+    ] {
+        let filled = |word: &str| {
+            word.replace("SAMPLE", &format!("{RELEASES}/format-7/session")).replace("SUITE", &crate::binary())
+        };
+        let arguments = Vec::from_iter(command.split(' ').map(filled));
+        let (code, printed, said) = suite(folder.path(), &Vec::from_iter(arguments.iter().map(String::as_str)));
+        assert!(code == Some(exit) && printed.contains(words), "{command}: {printed}{said}");
+    }
+}
+
 /// Runs `certify broker` with a journal of a killed run. Returns what it said, and whether the journal is left.
 fn after_killed_run(journal: &str) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();

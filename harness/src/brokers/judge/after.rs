@@ -5,12 +5,18 @@ use std::io::ErrorKind;
 use super::Judge;
 use crate::brokers::transcript::{After, MEMORY_BOUND, Presence, Why};
 use crate::judge::Judgement;
-use crate::rows::{Class, Level, Verdict};
+use crate::rows::{Class, Kind, Level, Symptom, Verdict};
 
 impl Judge<'_> {
     /// Fails the case if the broker went down or used too much memory.
-    pub(super) fn afterwards(&self, judgement: Judgement, after: &After) -> Judgement {
+    pub(super) fn afterwards(&self, mut judgement: Judgement, after: &After) -> Judgement {
         let Some((class, what)) = after.fault() else { return judgement };
+        let kind = match class {
+            Some(Class::Memory) => Kind::OverMemory,
+            Some(Class::Crash) => Kind::Death,
+            _ => Kind::StopsServing,
+        };
+        let symptom = Symptom { api: judgement.symptom_mut().and_then(|earlier| earlier.api.take()), ..kind.into() };
         let before = judgement.detail.map(|detail| format!("{detail}; ")).unwrap_or_default();
         let by = match &after.wrong {
             Some(wrong) => format!("; the request had this fault: {wrong}"),
@@ -27,7 +33,7 @@ impl Judge<'_> {
                 _ => "a response to ApiVersions on a new connection".into(),
             }),
             got: Some(what.as_str().into()),
-            ..Judgement::of(verdict, format!("{before}afterwards: {what}{by}"))
+            ..Judgement::of(verdict, format!("{before}afterwards: {what}{by}")).with_symptom(symptom)
         }
     }
 }

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use anyhow::{anyhow, bail};
+use anyhow::{anyhow, bail, ensure};
 use codec::{ApiVersion, NodeRef};
 use sha2::{Digest, Sha256};
 
 use super::journal::Change;
 use super::own_request::{CREATE_TOPICS, DELETE_TOPICS, FETCH, LEAVE_GROUP, PRODUCE};
 use super::owner_configs::altered;
-use super::patience::{Patience, Pending, Wait};
+use super::patience::{Action, Attempts, Responses, next_action};
 use super::retry::{THROTTLED, Transient, is_retriable, throttle_of};
 use super::{LiveBroker, timeout_for};
 use crate::api;
@@ -61,6 +61,19 @@ fn variables(broker: &LiveBroker, case: &Case, version: ApiVersion) -> (Variable
         ..Variables::default()
     };
     (variables, times)
+}
+
+/// Steps that are sent together.
+struct Group<'c> {
+    /// The index of the first in its case.
+    first: usize,
+    steps: &'c [Step],
+    requests: Vec<Request>,
+    pieces: Vec<Piece>,
+    /// The frame of a login's request. A token is a secret, so reports show the request without it.
+    with_token: Option<Vec<u8>>,
+    /// How long the case allows a change to take.
+    within: Duration,
 }
 
 /// One case at one version on one broker.
@@ -255,7 +268,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
         let lack = "no coordinator could be used";
         self.coordinate().map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
-        self.transcript.variables.sound_versions = self.broker.quirks.sound_versions.borrow().clone();
+        self.transcript.variables.sound_versions = self.broker.quirks.versions.all_sound();
         self.prepare().map_err(|error| unasked(error.to_string()))
     }
 
@@ -288,10 +301,11 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             if let Err(why) = self.before(first, connections) {
                 return self.stop(Verdict::NotRun, why.to_string());
             }
-            if !self.group(connections, first, &steps[first..end]) {
-                return;
+            match self.group(connections, first, &steps[first..end]) {
+                Ok(true) => first = end,
+                Ok(false) => return,
+                Err(why) => return self.stop(Verdict::NotRun, why.to_string()),
             }
-            first = end;
         }
         if let Some(failed) = self.wrong_heartbeat.take() {
             self.transcript.stopped = Some(Stopped::Unprepared("while a second member joined".to_owned(), failed));
@@ -301,162 +315,162 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
     }
 
-    /// Sends a group's requests together and reads the responses in order. Returns false on a mismatch.
-    fn group(&mut self, connections: &mut [Connection], first: usize, group: &[Step]) -> bool {
+    /// Runs a group of steps. Returns false on a mismatch. The error says why the case gets no verdict.
+    fn group(&mut self, connections: &mut [Connection], first: usize, steps: &[Step]) -> anyhow::Result<bool> {
         let request = |(offset, step)| self.request(first + offset, step);
         // The judge reports a request that cannot be encoded.
-        let Some(requests) = group.iter().enumerate().map(request).collect::<Option<Vec<Request>>>() else {
-            return false;
+        let Some(requests) = steps.iter().enumerate().map(request).collect::<Option<Vec<Request>>>() else {
+            return Ok(false);
         };
-        if matches!(group[0].send, Send::Malformed) {
+        if matches!(steps[0].send, Send::Malformed) {
             let id = self.case.head.id(self.version);
-            match self.broker.send_malformed_requests(&id, &group[0].api, self.version) {
-                Ok(presence) => self.presence = presence,
-                Err(what) => {
-                    self.stop(Verdict::NotRun, what.to_string());
-                    return false;
-                }
-            }
+            self.presence = self.broker.send_malformed_requests(&id, &steps[0].api, self.version)?;
             self.transcript.steps.push(RoundTrip { sent: Vec::new(), received: Received::Silent, shows_secret: false });
-            return true;
+            return Ok(true);
         }
         if self.alters_external_broker() {
             // The owner may have set a config since the case began.
-            if let Err(why) = requests.iter().try_for_each(|request| self.broker.spares_owner(request, &self.changes)) {
-                self.stop(Verdict::NotRun, why.to_string());
-                return false;
-            }
+            requests.iter().try_for_each(|request| self.broker.spares_owner(request, &self.changes))?;
         }
         let consents = &self.broker.settings.consents;
-        if let Err(why) = requests.iter().try_for_each(|request| self.added_groups.permit(consents, &request.frame)) {
-            self.stop(Verdict::NotRun, why.to_string());
-            return false;
-        }
-        let mut pieces = pieces(group, &requests);
-        // A token is a secret: reports show the request without it.
-        let with_token = match &group[0].send {
-            Send::Token(token) => {
-                let sent = self.next_token(token).map_err(|error| error.to_string()).and_then(|sent| {
-                    self.judge(&self.broker.secrets.borrow()).request_with(first, &group[0], Some(&sent))
-                });
-                match sent {
-                    Ok(request) => Some(request.frame),
-                    Err(what) => {
-                        self.stop(Verdict::NotRun, what);
-                        return false;
-                    }
-                }
-            }
-            _ => None,
-        };
-        let within = Duration::from_millis(group.iter().map(|step| step.within_ms).max().unwrap_or(0));
-        let (began, head, propagation) = (Instant::now(), &self.case.head, &self.broker.quirks.propagation);
+        requests.iter().try_for_each(|request| self.added_groups.permit(consents, &request.frame))?;
+        let with_token = self.frame_with_token(first, &steps[0])?;
+        let within = Duration::from_millis(steps.iter().map(|step| step.within_ms).max().unwrap_or(0));
+        self.settle(connections, Group { first, steps, pieces: pieces(steps, &requests), requests, with_token, within })
+    }
+
+    fn frame_with_token(&mut self, index: usize, step: &Step) -> anyhow::Result<Option<Vec<u8>>> {
+        let Send::Token(token) = &step.send else { return Ok(None) };
+        let token = self.next_token(token)?;
+        let request = self.judge(&self.broker.secrets.borrow()).request_with(index, step, Some(&token));
+        Ok(Some(request.map_err(anyhow::Error::msg)?.frame))
+    }
+
+    /// Sends a group until its responses are final. Returns whether they match.
+    fn settle(&mut self, connections: &mut [Connection], mut group: Group) -> anyhow::Result<bool> {
+        let (began, propagation) = (Instant::now(), &self.broker.quirks.propagation);
+        let mut attempts = Attempts::default();
         // The change that was missing in the last response, and since when.
         let mut awaited: Option<(String, Duration)> = None;
-        let mut patience = Patience::new();
-        let mut may_lag = true;
         // The first retriable error after which a part of a write was sent again.
-        let mut spoiled: Option<Transient> = None;
+        let mut spoiler: Option<Transient> = None;
         loop {
-            let throttles = self.broker.quirks.throttles.get();
-            for Piece { offset, connection, after, bytes } in &mut pieces {
-                let muted = self.muted.remove(connection).map(|until| until.saturating_duration_since(Instant::now()));
-                if muted > Some(LONGEST_THROTTLE) {
-                    self.stop(Verdict::NotRun, THROTTLED);
-                    return false;
+            let unexpected = self.exchange(connections, &mut group)?;
+            let change = unexpected.as_deref().map(|found| self.missing_change(found)).unwrap_or_default();
+            let responses = match unexpected.as_deref() {
+                None => Responses::Expected,
+                Some(found) if let Some(transient) = self.transient(found, &group, began) => {
+                    self.discard_responses(connections, &group);
+                    spoiler = spoiler.or(transient.is_partial.then_some(transient));
+                    Responses::Retriable
                 }
-                pause(muted.unwrap_or_default());
-                // The delay applies only to the first attempt.
-                pause(std::mem::take(after));
-                if let Err(failed) = self.await_open_join(first + *offset, connections) {
-                    self.wrong_heartbeat.get_or_insert(failed);
+                Some(found) => self.meaning(found, &change, &group),
+            };
+            attempts.waited = began.elapsed();
+            attempts.is_spoiled = spoiler.as_ref().is_some_and(|transient| !transient.has_lasted(self.broker));
+            match next_action(responses, attempts) {
+                Action::NextGroup => break,
+                Action::Fail => return Ok(false),
+                Action::Skip => bail!(spoiler.map(|transient| transient.spoiled()).unwrap_or_default()),
+                Action::RepeatAfter(time) if responses == Responses::Retriable => pause(time),
+                Action::RepeatAfter(time) => {
+                    awaited = (responses != Responses::Contradictory).then_some((change, attempts.waited));
+                    self.broker.release_instance_of(&group.requests[0]);
+                    pause(time);
                 }
-                connections[*connection].send_as(with_token.as_ref().unwrap_or(bytes), bytes);
+                Action::AwaitNode if self.let_node_catch_up() => attempts.has_awaited_node = true,
+                Action::AwaitNode | Action::TimeOut => {
+                    if responses != Responses::Contradictory {
+                        propagation.borrow_mut().miss(&change, &self.case.head.slug, self.version);
+                    }
+                    if unexpected.is_some_and(|found| found.is_contradiction()) {
+                        propagation.borrow_mut().miss_agreement();
+                    }
+                    return Ok(false);
+                }
             }
-            self.transcript.steps.truncate(first);
-            let unexpected = group.iter().zip(&requests).enumerate().find_map(|(offset, (step, request))| {
+            attempts.repeats += 1;
+        }
+        if group.within <= VISIBLE
+            && let Some((change, delay)) = awaited
+        {
+            propagation.borrow_mut().see(&change, delay);
+        }
+        Ok(true)
+    }
+
+    /// Sends a group's requests together, and reads the responses in order up to the first mismatch.
+    fn exchange(
+        &mut self,
+        connections: &mut [Connection],
+        group: &mut Group,
+    ) -> anyhow::Result<Option<Box<Deviation>>> {
+        let throttles = self.broker.quirks.throttles.count();
+        for Piece { offset, connection, after, bytes } in &mut group.pieces {
+            let muted = self.muted.remove(connection).map(|until| until.saturating_duration_since(Instant::now()));
+            ensure!(muted <= Some(LONGEST_THROTTLE), THROTTLED);
+            pause(muted.unwrap_or_default());
+            // The delay applies only to the first attempt.
+            pause(std::mem::take(after));
+            if let Err(failed) = self.await_open_join(group.first + *offset, connections) {
+                self.wrong_heartbeat.get_or_insert(failed);
+            }
+            connections[*connection].send_as(group.with_token.as_ref().unwrap_or(bytes), bytes);
+        }
+        self.transcript.steps.truncate(group.first);
+        let unexpected =
+            (group.first..).zip(group.steps.iter().zip(&group.requests)).find_map(|(index, (step, request))| {
                 let round_trip = self.round_trip(&mut connections[step.connection], step, request);
-                let judged = self.judge(&self.broker.secrets.borrow()).step(first + offset, step, request, &round_trip);
+                let judged = self.judge(&self.broker.secrets.borrow()).step(index, step, request, &round_trip);
                 self.keep(step, request, &round_trip);
                 self.transcript.steps.push(round_trip);
                 judged.err()
             });
-            if let Some(last) = self.transcript.steps.pop_if(|last| matches!(last.received, Received::TooLarge(_))) {
-                self.stop(Verdict::NotRun, last.received.describe());
-                return false;
-            }
-            if self.was_throttled(&requests, throttles, unexpected.as_deref()) {
-                self.stop(Verdict::NotRun, THROTTLED);
-                return false;
-            }
-            let may_pass = unexpected.as_ref().is_some_and(|found| !found.is_always_must()) && !interrupted();
-            if may_pass && let Some(transient) = self.transient(first, group, &requests, began) {
-                // The responses to the rest of the group precede those to the next attempt.
-                for step in &group[self.transcript.steps.len() - first..] {
-                    if step.expect.as_ref().is_some_and(is_due) {
-                        connections[step.connection].receive(timeout_for(&step.api));
-                    }
-                }
-                spoiled = spoiled.or(Some(transient).filter(|transient| transient.is_partial));
-                pause(patience.back_off());
-                continue;
-            }
-            if let Some(transient) = spoiled.as_ref().filter(|transient| !transient.has_lasted(self.broker)) {
-                self.stop(Verdict::NotRun, transient.spoiled());
-                return false;
-            }
-            let Some(found) = unexpected else {
-                if let Some((change, delay)) = awaited.filter(|_| within <= VISIBLE) {
-                    propagation.borrow_mut().see(&change, delay);
-                }
-                return true;
-            };
-            let change = format!("{} {}", head.api, found.expectation()).replace(&self.transcript.variables.prefix, "");
-            let Some(pending) = self.pending(&found, &change, &requests, within) else { return false };
-            let was_full_wait = matches!(pending, Pending::Change(time) if time >= within);
-            match patience.after(pending, began.elapsed()) {
-                Wait::For(time) => {
-                    awaited = (pending != Pending::Agreement).then(|| (change, began.elapsed()));
-                    self.broker.release_instance_of(&requests[0]);
-                    pause(time);
-                }
-                Wait::Over if was_full_wait && may_lag && self.let_node_catch_up() => {
-                    may_lag = false;
-                }
-                Wait::Over => {
-                    if pending != Pending::Agreement {
-                        propagation.borrow_mut().miss(&change, &head.slug, self.version);
-                    }
-                    self.broker.quirks.contradicts.update(|before| before || found.is_contradiction());
-                    return false;
-                }
+        if let Some(last) = self.transcript.steps.pop_if(|last| matches!(last.received, Received::TooLarge(_))) {
+            bail!(last.received.describe());
+        }
+        ensure!(!self.was_throttled(&group.requests, throttles, unexpected.as_deref()), THROTTLED);
+        Ok(unexpected)
+    }
+
+    /// The responses to the rest of a group precede those to its next attempt.
+    fn discard_responses(&self, connections: &mut [Connection], group: &Group) {
+        for step in &group.steps[self.transcript.steps.len() - group.first..] {
+            if step.expect.as_ref().is_some_and(is_due) {
+                connections[step.connection].receive(timeout_for(&step.api));
             }
         }
     }
 
-    /// Returns what an unexpected response may be waiting for, or `None` if it is final.
-    fn pending(&self, found: &Deviation, change: &str, requests: &[Request], within: Duration) -> Option<Pending> {
-        let quirks = &self.broker.quirks;
-        // If an earlier contradiction outlasted its retries, retrying is pointless.
-        if !found.again || interrupted() || found.is_contradiction() && quirks.contradicts.get() {
-            None
-        } else if within.is_zero() {
-            let only_reads = matches!(requests, [one] if self.broker.only_reads(&one.frame));
-            (found.is_contradiction() && only_reads).then_some(Pending::Agreement)
+    /// Names what a response lacks, in the same way for all cases.
+    fn missing_change(&self, found: &Deviation) -> String {
+        format!("{} {}", self.case.head.api, found.expectation()).replace(&self.transcript.variables.prefix, "")
+    }
+
+    /// Says what an unexpected response may be waiting for.
+    fn meaning(&self, found: &Deviation, change: &str, group: &Group) -> Responses {
+        let propagation = self.broker.quirks.propagation.borrow();
+        if !found.again || interrupted() || found.is_contradiction() && propagation.never_agrees() {
+            Responses::Wrong
+        } else if !group.within.is_zero() {
+            let timeout = propagation.timeout(change, &self.case.head.slug, self.version, group.within);
+            Responses::LackChange { timeout, is_shortened: timeout < group.within }
+        } else if found.is_contradiction() && matches!(&group.requests[..], [one] if self.broker.only_reads(&one.frame))
+        {
+            Responses::Contradictory
         } else {
-            Some(Pending::Change(quirks.propagation.borrow().timeout(
-                change,
-                &self.case.head.slug,
-                self.version,
-                within,
-            )))
+            Responses::Wrong
         }
     }
 
     /// Returns the retriable error in the last response of a group, if the suite still waits for it to pass.
-    fn transient(&self, first: usize, group: &[Step], requests: &[Request], began: Instant) -> Option<Transient> {
+    fn transient(&self, found: &Deviation, group: &Group, began: Instant) -> Option<Transient> {
+        if found.is_always_must() || interrupted() {
+            return None;
+        }
+        let Group { first, steps, requests, .. } = group;
         let at = self.transcript.steps.len().checked_sub(first + 1)?;
-        let (step, request) = (&group[at], &requests[at]);
+        let (step, request) = (&steps[at], &requests[at]);
         let RoundTrip { received: Received::Frame(frame), .. } = self.transcript.steps.last()? else { return None };
         let answer = Answer::read(self.broker.protocol, request, frame).ok()?;
         let is_expected = |code: &i64| step.expect.as_ref().is_some_and(|expect| names(expect, *code));
@@ -476,7 +490,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     /// Whether a quota explains what a group of requests got. A broker empties the Fetch response that it throttles, and
     /// mutes a connection without notice after a request that has no response. `before` is the earlier number of throttles.
     fn was_throttled(&self, requests: &[Request], before: u64, unexpected: Option<&Deviation>) -> bool {
-        let throttles = self.broker.quirks.throttles.get();
+        let throttles = self.broker.quirks.throttles.count();
         let is_emptied = throttles > before && requests.iter().any(|request| request.api == FETCH);
         let timed_out =
             unexpected.is_some() && self.transcript.steps.last().is_some_and(|last| last.received == Received::Silent);
@@ -590,7 +604,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 Ok(answer) => {
                     self.broker.secrets.borrow_mut().shown_in(&answer);
                     if let Some(throttle) = throttle_of(&answer).filter(|_| !self.case.tests_throttling()) {
-                        self.broker.quirks.throttles.update(|count| count + 1);
+                        self.broker.quirks.throttles.note();
                         self.muted.insert(step.connection, Instant::now() + throttle);
                     }
                 }
@@ -630,7 +644,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             self.broker.set_back(&self.changes);
         }
         if self.case.coordinated.transaction {
-            self.broker.traces.last_transaction.set(Some(Instant::now()));
+            self.broker.traces.used_topics.note_end_of_transaction();
         }
         if self.topic_asked {
             self.broker.discard_topic(self.transcript.variables.topic());

@@ -12,6 +12,7 @@ use super::LiveBroker;
 use super::conversation::CaseRun;
 use super::own_request::{DESCRIBE_CONFIGS, JOIN_GROUP, LIST_OFFSETS, PRODUCE, unsent};
 use super::policy::{ENDLESS_RETENTION, REFUSALS, as_configs};
+use super::quirks::CoordinatorType;
 use super::retry::is_retriable;
 use super::settings::TOPIC;
 use crate::api::Blocker;
@@ -29,40 +30,35 @@ impl LiveBroker<'_> {
     /// Returns the member that cases share, or creates one in a group whose name starts with `prefix`. They share it
     /// because a group takes three seconds to form with a broker's default settings.
     fn member(&self, prefix: &str) -> Result<Member, FailedRequest> {
-        let known = self.traces.member.borrow().clone();
-        if let Some(member) = known {
+        if let Some(member) = self.traces.member.get() {
             match self.own(|broker| member.heartbeat(broker)) {
                 Err(FailedRequest { why: Why::Error(_), .. }) => {}
                 heard => return heard.map(|()| member),
             }
         }
-        if let Some(failed) = self.quirks.no_member.get() {
-            return Err(failed.clone());
-        }
-        let joined = self.join(prefix);
-        match &joined {
-            Ok(member) => drop(self.traces.member.replace(Some(member.clone()))),
-            // Cache the failure: joining can take seconds, and the next case would get the same undecodable response.
-            Err(failed) if failed.why == Why::Misread => drop(self.quirks.no_member.set(failed.clone())),
-            Err(_) => {}
-        }
-        joined
+        self.traces.member.renew(|| self.join(prefix))
     }
 
     /// Finds a group id or a transactional id with this start and end, which this broker coordinates.
     fn coordinated(&self, prefix: &str, end: &str, route: fn(String) -> Route) -> Result<String, FailedRequest> {
         const TRIES: usize = 32;
-        let (own, is_group) = (self.nodes()?.own, matches!(route(String::new()), Route::Group(_)));
-        let has_waited = self.quirks.no_coordinator.borrow().contains(&is_group);
+        let own = self.nodes()?.own;
+        let kind = if let Route::Group(_) = route(String::new()) {
+            CoordinatorType::Group
+        } else {
+            CoordinatorType::Transaction
+        };
+        let has_waited = self.quirks.readiness.lacks_coordinator(kind);
         let deadline = Instant::now() + if has_waited { Duration::ZERO } else { COORDINATOR };
         // The broker may still be creating the coordinator's internal topic.
         let is_missing = |error: &Error| error.code() == Some(ErrorCode::COORDINATOR_NOT_AVAILABLE);
         for name in (0..TRIES).map(|number| format!("{prefix}-{number}{end}")) {
             let coordinator = self.own(|broker| {
                 let found = retrying(deadline, is_missing, || admin::coordinator(broker, &route(name.clone())));
-                found.inspect_err(|error| {
-                    self.quirks.no_coordinator.borrow_mut().extend(is_missing(error).then_some(is_group))
-                })
+                if found.as_ref().is_err_and(is_missing) {
+                    self.quirks.readiness.miss_coordinator(kind);
+                }
+                found
             })?;
             if own.is_none_or(|own| own == i64::from(coordinator)) {
                 return Ok(name);
@@ -151,7 +147,7 @@ impl CaseRun<'_, '_> {
     pub(super) fn topic_configs(&self, own: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         let mut configs = own.clone();
         if self.needs_log() {
-            let plain = self.broker.quirks.plain_log.get().into_iter().flatten();
+            let plain = self.broker.quirks.topics.plain_log().into_iter().flatten();
             let plain = plain.map(|(name, value)| (&**name, &**value)).chain([ENDLESS_RETENTION]);
             let sets_all = !self.broker.policy().refuses_precautions;
             for (name, value) in plain.filter(|(name, _)| sets_all || self.depends_on(name)) {
@@ -237,12 +233,12 @@ impl CaseRun<'_, '_> {
         }
         let mut code = None;
         let created = self.broker.own(|broker| {
-            let version = self.broker.quirks.creates_at.get();
+            let version = self.broker.quirks.versions.of_create_topics();
             let mut create = || self.broker.at_controller(broker, |broker| admin::create_topic(broker, &topic));
             match create() {
                 // The response to a higher version was malformed, but the broker had created the topic.
                 Err(Error::Refused(_, ErrorCode::TOPIC_ALREADY_EXISTS))
-                    if version != self.broker.quirks.creates_at.get() =>
+                    if version != self.broker.quirks.versions.of_create_topics() =>
                 {
                     Ok([0; 16])
                 }
@@ -255,7 +251,7 @@ impl CaseRun<'_, '_> {
             }
             .inspect_err(|error| code = error.code())
         });
-        self.broker.quirks.refused_a_topic.set(code.is_some_and(|code| REFUSALS.contains(&code)));
+        self.broker.quirks.topics.set_refused(code.is_some_and(|code| REFUSALS.contains(&code)));
         let is_of_config = code == Some(ErrorCode::INVALID_CONFIG) && !own.is_empty();
         let id = created
             .map_err(|failed| if is_of_config { FailedRequest { why: Why::Config, ..failed } } else { failed })?;

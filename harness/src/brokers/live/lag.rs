@@ -21,11 +21,10 @@ impl CaseRun<'_, '_> {
     pub(super) fn let_node_catch_up(&self) -> bool {
         let broker = self.broker;
         let is_cluster = || broker.nodes().is_ok_and(|nodes| nodes.count > 1);
-        if interrupted() || broker.quirks.never_catches_up.get() || !broker.may(Consent::Writes) || !is_cluster() {
+        if interrupted() || broker.quirks.lag.never_catches_up() || !broker.may(Consent::Writes) || !is_cluster() {
             return false;
         }
-        broker.quirks.markers.update(|count| count + 1);
-        let name = format!("{}-marker-{}", self.transcript.variables.prefix, broker.quirks.markers.get());
+        let name = format!("{}-marker-{}", self.transcript.variables.prefix, broker.quirks.lag.next_marker());
         let replication_factor = broker.policy().replicas.unwrap_or(1);
         let marker = CreatableTopic { name: name.clone(), num_partitions: 1, replication_factor, ..Default::default() };
         let created = broker.own(|node| broker.at_controller(node, |node| admin::create_topic(node, &marker)));
@@ -58,7 +57,7 @@ impl CaseRun<'_, '_> {
                 Err(_) => return false,
             }
         }
-        self.broker.quirks.never_catches_up.set(true);
+        self.broker.quirks.lag.miss_marker();
         false
     }
 }

@@ -2,7 +2,6 @@
 //!
 //! A scratch name contains the id of its run, and the run's journal says whether it is still alive.
 
-use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::fs;
 use std::time::{Duration, Instant};
@@ -16,7 +15,6 @@ use super::journal::{Change, Journal, Note, Run, folder, runs};
 use super::scratch::{Deletion, Kind, Listing, Scratch, age, summary};
 use crate::brokers::Consent;
 use crate::driver::admin;
-use crate::driver::group::Member;
 use crate::driver::transactions::{self, OFFSETS_TOPIC};
 use crate::interrupt::pause;
 use crate::rows::NOT_RESTORED;
@@ -24,21 +22,6 @@ use crate::timeouts::MARKERS;
 
 /// A run without a local journal belongs to another machine. It is assumed to have ended after this time.
 const LONGEST_RUN: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// What a run has on a broker until its cleanup.
-#[derive(Debug, Default)]
-pub(super) struct Traces {
-    /// The group member that cases share.
-    pub member: RefCell<Option<Member>>,
-    /// What the suite could not undo, and the owner has to repair.
-    pub unrestored: OnceCell<String>,
-    /// The journal that lets the next run clean up if this one is killed. Only for an external broker.
-    pub journal: OnceCell<Journal>,
-    /// Scratch topics that wait to be deleted together. `None` if each is deleted after its case.
-    pub used_topics: RefCell<Option<Vec<String>>>,
-    /// When the last case with a transaction ended.
-    pub last_transaction: Cell<Option<Instant>>,
-}
 
 impl LiveBroker<'_> {
     /// Cleans up after killed runs on an external broker, within the owner's consents, and then starts this run's
@@ -69,7 +52,7 @@ impl LiveBroker<'_> {
         }
         if self.may(Consent::Writes) || self.may(Consent::BrokerWrites) {
             match Journal::begin(&folder, run, broker) {
-                Ok(journal) => drop(self.traces.journal.set(journal)),
+                Ok(journal) => self.traces.start_journal(journal),
                 Err(error) => told.push(format!("cannot write the cleanup journal in {}: {error}", folder.display())),
             }
         }
@@ -134,7 +117,7 @@ impl LiveBroker<'_> {
     /// Returns the message for changes that remain, with the commands that undo them. The run then counts as incomplete.
     fn not_restored(&self, changes: &[Change]) -> String {
         let what = format!("could not restore the broker's configs ({})", names(changes));
-        let _ = self.traces.unrestored.set(format!("configs of the broker were {NOT_RESTORED}: {}", names(changes)));
+        self.traces.note_unrestored(format!("configs of the broker were {NOT_RESTORED}: {}", names(changes)));
         let commands: BTreeSet<String> =
             changes.iter().map(|change| change.command(&self.address.to_string())).collect();
         let commands = Vec::from_iter(commands).join("\n  ");
@@ -143,7 +126,7 @@ impl LiveBroker<'_> {
 
     /// Says what the owner has to repair: configs with a value of the suite, or hanging transactions. Call it after [`Self::clean_up`].
     pub fn unrestored(&self) -> Option<String> {
-        self.traces.unrestored.get().cloned()
+        self.traces.unrestored()
     }
 
     /// Removes everything that this run created on an external broker, and returns a message for anything that remains.
@@ -154,7 +137,7 @@ impl LiveBroker<'_> {
     }
 
     fn remove_traces_of(&self, run: &str) -> Vec<String> {
-        let mut left = self.traces.journal.get().map(|journal| journal.unconfirmed.take()).unwrap_or_default();
+        let mut left = self.traces.journal().map(|journal| journal.unconfirmed.take()).unwrap_or_default();
         if !self.is_gone() {
             left.retain(|change| self.remains(change));
             left = self.set_back(&left);
@@ -180,7 +163,7 @@ impl LiveBroker<'_> {
         if self.may(Consent::Writes) && !self.is_gone() {
             told.extend(self.report_hanging_transactions(run));
         }
-        if let Some(journal) = self.traces.journal.get().filter(|_| told.is_empty()) {
+        if let Some(journal) = self.traces.journal().filter(|_| told.is_empty()) {
             let _ = fs::remove_file(&journal.path);
         }
         told
@@ -213,7 +196,7 @@ impl LiveBroker<'_> {
             pause(Duration::from_millis(200));
         };
         let what = format!("the run left {} in {OFFSETS_TOPIC}", counted(hanging.len(), "hanging transaction"));
-        let _ = self.traces.unrestored.set(what.clone());
+        self.traces.note_unrestored(what.clone());
         let abort = format!("kafka-transactions.sh --bootstrap-server {} abort --topic {OFFSETS_TOPIC}", self.address);
         let command = |(partition, offset)| format!("\n  {abort} --partition {partition} --start-offset {offset}");
         let commands: String = hanging.into_iter().map(command).collect();

@@ -45,7 +45,7 @@ impl CaseRun<'_, '_> {
             }
             _ => None,
         };
-        broker.quirks.partitions_on_demand.get().and_then(obstacle).map_or(Ok(()), Err)?;
+        broker.quirks.topics.partitions_on_demand().and_then(obstacle).map_or(Ok(()), Err)?;
         let demanded = broker.own(|broker| {
             match retrying(Instant::now() + VISIBLE, is_not_yet, || admin::demand_topic(broker, &name)) {
                 Err(error) if is_not_yet(&error) => Ok(Vec::new()),
@@ -53,7 +53,7 @@ impl CaseRun<'_, '_> {
             }
         });
         let partitions = demanded.map_err(unprepared)?;
-        broker.quirks.partitions_on_demand.set(Some(partitions.len()));
+        broker.quirks.topics.note_created_on_demand(partitions.len());
         obstacle(partitions.len()).map_or(Ok(()), Err)?;
         let id = partitions.first().map(|partition| partition.topic_id).filter(|id| *id != [0; 16]);
         self.transcript.variables.topic_id = id.map(|id| codec::uuid_text(&id));

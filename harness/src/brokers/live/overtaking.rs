@@ -10,7 +10,7 @@ use messages::owned::{HeartbeatRequest, Request as _};
 
 use super::conversation::CaseRun;
 use super::own_request::JOIN_GROUP;
-use super::patience::Patience;
+use super::patience::back_off;
 use crate::brokers::Send;
 use crate::brokers::transcript::FailedRequest;
 use crate::driver::Error;
@@ -29,7 +29,7 @@ impl CaseRun<'_, '_> {
         }
         let Some(member) = self.member_before(index) else { return Ok(()) };
         let deadline = Instant::now() + ANSWER;
-        let mut patience = Patience::new();
+        let mut repeats = 0;
         let mut result = Ok(());
         while connections[join.connection].is_quiet() && Instant::now() < deadline && !interrupted() {
             match self.is_rebalancing(&member) {
@@ -38,7 +38,8 @@ impl CaseRun<'_, '_> {
                 Err(failed) if failed.why.fault().is_none() => break,
                 answer => result = result.and(answer.map(drop)),
             }
-            pause(patience.back_off());
+            pause(back_off(repeats));
+            repeats += 1;
         }
         result
     }

@@ -156,7 +156,7 @@ impl LiveBroker<'_> {
     fn ask(&self, api: &str, build: Build) -> Result<Asked, FailedRequest> {
         let version = match api {
             API_VERSIONS => Some(ApiVersion(0)),
-            CREATE_TOPICS => self.quirks.creates_at.get().or_else(|| self.highest(api)),
+            CREATE_TOPICS => self.quirks.versions.of_create_topics().or_else(|| self.highest(api)),
             _ => self.highest(api),
         };
         let version = version.ok_or_else(|| FailedRequest::unsent(format!("{api} is not advertised")))?;
@@ -169,7 +169,7 @@ impl LiveBroker<'_> {
             let mut lower =
                 (0..version.0).rev().map(ApiVersion).filter(|version| self.advertised(api).contains(*version));
             let asked = lower.find_map(|version| self.ask_at(version, build).ok()).ok_or(failed)?;
-            self.quirks.creates_at.set(Some(asked.request.version));
+            self.quirks.versions.create_topics_at(asked.request.version);
             return Ok(asked);
         }
         let may_repeat = self.urgency.get() == Urgency::CleaningUp || self.only_reads(&build(version)?.frame);
@@ -214,13 +214,13 @@ impl LiveBroker<'_> {
         let granted = if [CREATE_TOPICS, PRODUCE].contains(&&*request.api) { GRANTED } else { Duration::ZERO };
         let (mut node, timeout) = (self.node.borrow_mut(), granted + timeout_for(&request.api));
         let came = node.exchange((&request.api, request.version), &request.frame, timeout, self.urgency.get());
-        let throttles = self.quirks.throttles.get();
+        let throttles = self.quirks.throttles.count();
         let asked = match came {
             Ok(frame) => self.learn_from(request, frame),
             Err(error) => Err(self.lost(&request, &error, timeout)),
         };
         // A broker does not read from a connection while it throttles it.
-        if asked.is_err() || !self.shares_connection.get() || self.quirks.throttles.get() > throttles {
+        if asked.is_err() || !self.shares_connection.get() || self.quirks.throttles.count() > throttles {
             node.hang_up();
         }
         asked
@@ -229,7 +229,9 @@ impl LiveBroker<'_> {
     fn learn_from(&self, request: Request, frame: Vec<u8>) -> Result<Asked, FailedRequest> {
         let answer = Answer::read(self.protocol, &request, &frame).map_err(unsent)?;
         self.secrets.borrow_mut().shown_in(&answer);
-        self.quirks.throttles.update(|count| count + u64::from(throttle_of(&answer).is_some()));
+        if throttle_of(&answer).is_some() {
+            self.quirks.throttles.note();
+        }
         let has_trailing_bytes = answer.left.is_some();
         Ok(Asked { request, frame, has_trailing_bytes })
     }

@@ -82,8 +82,7 @@ impl LiveBroker<'_> {
         if resources.is_empty() {
             return Ok(Vec::new());
         }
-        let journal =
-            self.traces.journal.get().context("cannot write the journal that restores the broker's configs")?;
+        let journal = self.traces.journal().context("cannot write the journal that restores the broker's configs")?;
         ensure!(!journal.shared, "another run is using this broker");
         ensure!(!journal.is_stuck.get(), "the configs of an earlier case could not be restored");
         if self.highest(INCREMENTAL_ALTER_CONFIGS).is_none() {
@@ -172,7 +171,7 @@ impl LiveBroker<'_> {
             left.extend(remains.then(|| change.clone()));
             unconfirmed.extend((remains || !is_accepted).then(|| change.clone()));
         }
-        if let Some(journal) = self.traces.journal.get() {
+        if let Some(journal) = self.traces.journal() {
             journal.is_stuck.set(journal.is_stuck.get() || !left.is_empty());
             let mut kept = journal.unconfirmed.take();
             kept.retain(|earlier| !unconfirmed.contains(earlier));

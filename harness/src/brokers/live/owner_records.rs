@@ -14,15 +14,13 @@ impl LiveBroker<'_> {
         if !self.is_external() {
             return Ok(());
         }
-        if let Some(why) = self.quirks.owner_records.get() {
-            return Err(why.clone());
-        }
-        let why = match retrying(Instant::now() + VISIBLE, Error::is_transient, || self.owner_topic_with_records()) {
-            Ok(None) => return Ok(()),
-            Ok(Some(topic)) => format!("the topic {topic} has some: use a broker without records"),
-            Err(error) => format!("the suite cannot tell whether there are any: {error}"),
-        };
-        Err(self.quirks.owner_records.get_or_init(|| why).clone())
+        self.quirks.probes.check_no_owner_records(|| {
+            match retrying(Instant::now() + VISIBLE, Error::is_transient, || self.owner_topic_with_records()) {
+                Ok(None) => Ok(()),
+                Ok(Some(topic)) => Err(format!("the topic {topic} has some: use a broker without records")),
+                Err(error) => Err(format!("the suite cannot tell whether there are any: {error}")),
+            }
+        })
     }
 
     fn owner_topic_with_records(&self) -> Result<Option<String>, Error> {

@@ -29,15 +29,12 @@ impl CaseRun<'_, '_> {
                     "another node leads the scratch topic, and an election would end its first epoch: test a single node to run the case"
                 ));
             }
-            // Each failure can take seconds. If no leader has moved before, the next would be the same.
-            let failed = broker.quirks.immovable.get().cloned().flatten().or_else(|| {
+            let moved = broker.quirks.topics.move_leader(|| {
                 let (tries, deadline) = (listed.brokers.len(), Instant::now() + MOVE);
-                let moved = cluster::place(&mut broker.driver(), &partition, &replicas, tries, deadline);
-                let why = moved.err().map(|why| why.to_string());
-                broker.quirks.immovable.get_or_init(|| why.clone());
-                why
+                cluster::place(&mut broker.driver(), &partition, &replicas, tries, deadline)
+                    .map_err(|why| why.to_string())
             });
-            if let Some(why) = failed {
+            if let Err(why) = moved {
                 return Err(anyhow!(
                     "another node leads the scratch topic, and the leader did not move ({why}): test a single node to run the case"
                 ));

@@ -91,10 +91,7 @@ impl LiveBroker<'_> {
         /// So many probes miss a loss of one connection in twenty less than once in a hundred times.
         const PROBES: usize = 100;
         let probe = || self.round_trip(self.encoded(API_VERSIONS, ApiVersion(0), &json!({}))?);
-        *self
-            .quirks
-            .has_bad_network
-            .get_or_init(|| (0..PROBES).any(|_| probe().is_err_and(|failed| failed.why.is_lost())))
+        self.quirks.probes.has_bad_network(|| (0..PROBES).any(|_| probe().is_err_and(|failed| failed.why.is_lost())))
     }
 
     /// Measures the baseline memory growth under well-formed requests, each on a new connection.

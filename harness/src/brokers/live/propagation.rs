@@ -23,6 +23,7 @@ pub(super) struct Propagation {
     slowest: Duration,
     /// For each change, the cases and versions that waited for it in vain since it last became visible.
     missed: BTreeMap<String, Vec<(String, ApiVersion)>>,
+    never_agrees: bool,
 }
 
 impl Propagation {
@@ -46,6 +47,16 @@ impl Propagation {
     /// Records that `change` did not become visible in time.
     pub fn miss(&mut self, change: &str, case: &str, version: ApiVersion) {
         self.missed.entry(change.to_owned()).or_default().push((case.to_owned(), version));
+    }
+
+    /// Records that a response still contradicted itself after all retries.
+    pub fn miss_agreement(&mut self) {
+        self.never_agrees = true;
+    }
+
+    /// Whether it is pointless to wait for the end of a contradiction.
+    pub fn never_agrees(&self) -> bool {
+        self.never_agrees
     }
 
     /// Records that `change` became visible, after it was still missing at `delay`.

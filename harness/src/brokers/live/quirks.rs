@@ -6,42 +6,189 @@ use std::collections::{BTreeMap, BTreeSet};
 use codec::ApiVersion;
 
 use super::propagation::Propagation;
-use crate::brokers::transcript::FailedRequest;
 
 #[derive(Debug, Default)]
 pub(super) struct Quirks {
-    /// The cached failure to create the group member that cases share.
-    pub no_member: OnceCell<FailedRequest>,
-    /// Why disruptive requests could cost the owner's records, once the suite has found that.
-    pub owner_records: OnceCell<String>,
-    /// Whether connections are lost whatever their request, once the suite had a reason to ask.
-    pub has_bad_network: OnceCell<bool>,
-    /// Why the first attempt to move a leader failed, if it did.
-    pub immovable: OnceCell<Option<String>>,
-    /// How many partitions a topic gets that the broker creates on demand: 0 if it creates none.
-    pub partitions_on_demand: Cell<Option<usize>>,
-    /// The coordinators that stayed unavailable: true for that of groups, false for that of transactions. Later cases do not wait for it again.
-    pub no_coordinator: RefCell<BTreeSet<bool>>,
-    /// Topic configs that make this broker store records unchanged, where it does not by default.
-    pub plain_log: OnceCell<BTreeMap<String, String>>,
-    /// Whether the broker has refused the form of the last case's scratch topic.
-    pub refused_a_topic: Cell<bool>,
-    /// The fallback version of CreateTopics, if responses at the highest version cannot be decoded.
-    pub creates_at: Cell<Option<ApiVersion>>,
-    /// Whether a response still contradicted itself after all retries.
-    pub contradicts: Cell<bool>,
-    /// How long its changes take to become visible.
     pub propagation: RefCell<Propagation>,
-    /// How many topics were created to see whether the node lags behind its cluster.
-    pub markers: Cell<u32>,
-    /// Whether such a topic never showed. Later cases do not wait for one.
-    pub never_catches_up: Cell<bool>,
-    /// The retriable errors that did not pass, each with its API. They get no more retries.
-    pub never_ready: RefCell<BTreeSet<(String, i64)>>,
-    /// The number of responses with a throttle time, apart from those that a case provoked.
-    pub throttles: Cell<u64>,
+    pub lag: Lag,
+    pub readiness: Readiness,
+    pub throttles: Throttles,
+    pub versions: Versions,
+    pub topics: Topics,
+    pub probes: Probes,
+}
+
+/// Whether the node lags behind its cluster.
+#[derive(Debug, Default)]
+pub(super) struct Lag {
+    markers: Cell<u32>,
+    never_catches_up: Cell<bool>,
+}
+
+impl Lag {
+    /// Numbers a topic that shows when the node has caught up.
+    pub fn next_marker(&self) -> u32 {
+        self.markers.update(|count| count + 1);
+        self.markers.get()
+    }
+
+    pub fn miss_marker(&self) {
+        self.never_catches_up.set(true);
+    }
+
+    pub fn never_catches_up(&self) -> bool {
+        self.never_catches_up.get()
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum CoordinatorType {
+    Group,
+    Transaction,
+}
+
+/// What the suite has waited for in vain. Later cases do not wait for it again.
+#[derive(Debug, Default)]
+pub(super) struct Readiness {
+    missing_coordinators: RefCell<BTreeSet<CoordinatorType>>,
+    /// Retriable errors, each with its API.
+    lasting_errors: RefCell<BTreeSet<(String, i64)>>,
+}
+
+impl Readiness {
+    pub fn miss_coordinator(&self, kind: CoordinatorType) {
+        self.missing_coordinators.borrow_mut().insert(kind);
+    }
+
+    pub fn lacks_coordinator(&self, kind: CoordinatorType) -> bool {
+        self.missing_coordinators.borrow().contains(&kind)
+    }
+
+    pub fn note_lasting_error(&self, api: &str, code: i64) {
+        self.lasting_errors.borrow_mut().insert((api.to_owned(), code));
+    }
+
+    pub fn has_lasted(&self, api: &str, code: i64) -> bool {
+        self.lasting_errors.borrow().contains(&(api.to_owned(), code))
+    }
+}
+
+/// Counts the responses with a throttle time, apart from those that a case provoked.
+#[derive(Debug, Default)]
+pub(super) struct Throttles(Cell<u64>);
+
+impl Throttles {
+    pub fn note(&self) {
+        self.0.update(|count| count + 1);
+    }
+
+    pub fn count(&self) -> u64 {
+        self.0.get()
+    }
+}
+
+/// The versions that the suite uses in place of those with malformed responses.
+#[derive(Debug, Default)]
+pub(super) struct Versions {
+    sound: RefCell<BTreeMap<String, i16>>,
+    of_create_topics: Cell<Option<ApiVersion>>,
+}
+
+impl Versions {
+    pub fn note_sound(&self, api: &str, version: i16) {
+        self.sound.borrow_mut().insert(api.to_owned(), version);
+    }
+
+    /// The highest version without malformed responses, if a higher one has them.
+    pub fn sound(&self, api: &str) -> Option<ApiVersion> {
+        self.sound.borrow().get(api).copied().map(ApiVersion)
+    }
+
+    pub fn all_sound(&self) -> BTreeMap<String, i16> {
+        self.sound.borrow().clone()
+    }
+
+    pub fn create_topics_at(&self, version: ApiVersion) {
+        self.of_create_topics.set(Some(version));
+    }
+
+    pub fn of_create_topics(&self) -> Option<ApiVersion> {
+        self.of_create_topics.get()
+    }
+}
+
+/// How the broker treats scratch topics.
+#[derive(Debug, Default)]
+pub(super) struct Topics {
+    /// Why the first attempt to move a leader failed, if it did.
+    first_move: OnceCell<Result<(), String>>,
+    partitions_on_demand: Cell<Option<usize>>,
+    plain_log: OnceCell<BTreeMap<String, String>>,
+    was_refused: Cell<bool>,
+}
+
+impl Topics {
+    /// Each failure can take seconds. If the first leader did not move, no other is tried.
+    pub fn move_leader(&self, attempt: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
+        match self.first_move.get() {
+            Some(Ok(())) => attempt(),
+            _ => self.first_move.get_or_init(attempt).clone(),
+        }
+    }
+
+    pub fn note_created_on_demand(&self, partitions: usize) {
+        self.partitions_on_demand.set(Some(partitions));
+    }
+
+    /// How many partitions a topic gets that the broker creates on demand: 0 if it creates none.
+    pub fn partitions_on_demand(&self) -> Option<usize> {
+        self.partitions_on_demand.get()
+    }
+
+    pub fn note_plain_log(&self, configs: BTreeMap<String, String>) -> &BTreeMap<String, String> {
+        self.plain_log.get_or_init(|| configs)
+    }
+
+    /// Topic configs that make this broker store records unchanged, where it does not by default.
+    pub fn plain_log(&self) -> Option<&BTreeMap<String, String>> {
+        self.plain_log.get()
+    }
+
+    pub fn set_refused(&self, was_refused: bool) {
+        self.was_refused.set(was_refused);
+    }
+
+    /// Whether the broker has refused the form of a scratch topic since the last call.
+    pub fn take_refusal(&self) -> bool {
+        self.was_refused.take()
+    }
+}
+
+/// The answers of probes that hold for the rest of the run.
+#[derive(Debug, Default)]
+pub(super) struct Probes {
+    configs: OnceCell<BTreeMap<String, String>>,
+    owner_records: OnceCell<String>,
+    has_bad_network: Cell<bool>,
+}
+
+impl Probes {
     /// The broker's configs by name, as far as it describes them.
-    pub configs: OnceCell<BTreeMap<String, String>>,
-    /// For APIs whose highest versions have malformed responses: the highest version that has not.
-    pub sound_versions: RefCell<BTreeMap<String, i16>>,
+    pub fn configs(&self, read: impl FnOnce() -> BTreeMap<String, String>) -> &BTreeMap<String, String> {
+        self.configs.get_or_init(read)
+    }
+
+    /// Only a refusal is kept, because the owner may write at any time.
+    pub fn check_no_owner_records(&self, check: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
+        match self.owner_records.get() {
+            Some(why) => Err(why.clone()),
+            None => check().map_err(|why| self.owner_records.get_or_init(|| why).clone()),
+        }
+    }
+
+    /// Only a loss is kept, because a network may turn bad at any time.
+    pub fn has_bad_network(&self, probe: impl FnOnce() -> bool) -> bool {
+        self.has_bad_network.update(|is_bad| is_bad || probe());
+        self.has_bad_network.get()
+    }
 }

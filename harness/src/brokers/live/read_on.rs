@@ -63,7 +63,9 @@ impl LiveBroker<'_> {
             connection.send(&header.request(&asked.encode(version).ok()?));
             let Received::Frame(frame) = connection.receive(ANSWER) else { return None };
             let mut more = read(&frame)?;
-            self.quirks.throttles.update(|count| count + u64::from(more.throttle_time_ms > 0));
+            if more.throttle_time_ms > 0 {
+                self.quirks.throttles.note();
+            }
             // A response that gets no further would show as duplicates, which the broker does not have.
             let more = records(&mut more).filter(|more| behind(more) > behind(all))?;
             all.append(more);

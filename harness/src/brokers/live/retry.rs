@@ -27,7 +27,7 @@ pub(super) struct Transient {
 impl Transient {
     /// Whether the error outlasted all retries, so that it is the broker's answer.
     pub fn has_lasted(&self, broker: &LiveBroker) -> bool {
-        broker.quirks.never_ready.borrow().contains(&(self.api.clone(), self.code))
+        broker.quirks.readiness.has_lasted(&self.api, self.code)
     }
 
     /// The reason for skipping a case that had to repeat a write.
@@ -65,11 +65,10 @@ impl LiveBroker<'_> {
 
     /// Whether to try again after a retriable error. If an error outlasts its time once, later cases do not wait for it.
     pub(super) fn waits_out(&self, api: &str, code: i64, began: Instant) -> bool {
-        let error = (api.to_owned(), code);
         if began.elapsed() >= if Waiter::Step.waits_for(code) { READY } else { VISIBLE } {
-            self.quirks.never_ready.borrow_mut().insert(error.clone());
+            self.quirks.readiness.note_lasting_error(api, code);
         }
-        let waits = !self.quirks.never_ready.borrow().contains(&error);
+        let waits = !self.quirks.readiness.has_lasted(api, code);
         crate::output::verbose(format_args!(
             "{} after: {api}: error {code}",
             if waits { "retrying" } else { "giving up" }

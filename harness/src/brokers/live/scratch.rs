@@ -287,15 +287,15 @@ impl LiveBroker<'_> {
     /// Deletes the scratch topics of the cases in `work` in batches. For Apache Kafka, each deletion is an update of
     /// every group coordinator, however many topics it names.
     pub fn deleting_in_batches(&self, work: impl FnOnce()) {
-        self.traces.used_topics.replace(Some(Vec::new()));
+        self.traces.used_topics.set_batching(true);
         work();
         self.delete_used_topics();
-        self.traces.used_topics.take();
+        self.traces.used_topics.set_batching(false);
     }
 
     /// Deletes the topics that wait for their batch.
     pub(crate) fn delete_used_topics(&self) {
-        let used = self.traces.used_topics.borrow_mut().as_mut().map(std::mem::take).unwrap_or_default();
+        let used = self.traces.used_topics.take();
         if !used.is_empty() && !self.is_gone() && self.given_up().is_none() {
             self.delete_batch(&used);
         }
@@ -303,18 +303,17 @@ impl LiveBroker<'_> {
 
     /// Deletes the scratch topic of a case, now or with the next batch.
     pub(super) fn discard_topic(&self, name: String) {
-        let Some(used) = &mut *self.traces.used_topics.borrow_mut() else {
-            return self.delete_topics(&[name]);
-        };
-        used.push(name);
-        if used.len() == USED_TOPICS {
-            self.delete_batch(&std::mem::take(used));
+        let used = &self.traces.used_topics;
+        if !used.is_batching() {
+            self.delete_topics(&[name]);
+        } else if used.add(name) == USED_TOPICS {
+            self.delete_batch(&used.take());
         }
     }
 
     /// A transaction's markers are written after its end. Deleting its topic before that can delay other cases' transactions.
     fn delete_batch(&self, names: &[String]) {
-        if let Some(ended) = self.traces.last_transaction.take() {
+        if let Some(ended) = self.traces.used_topics.take_end_of_transaction() {
             pause(MARKERS_WAIT.saturating_sub(ended.elapsed()));
         }
         self.delete_topics(names);

@@ -46,7 +46,7 @@ impl LiveBroker<'_> {
     /// The broker's value of a config, if it describes it.
     pub(crate) fn config(&self, name: &str) -> Option<&String> {
         let read = || self.configs_of(BROKER, &self.nodes().ok()?.own?.to_string());
-        self.quirks.configs.get_or_init(|| read().unwrap_or_default()).get(name)
+        self.quirks.probes.configs(|| read().unwrap_or_default()).get(name)
     }
 
     /// The broker's limits for requests of these APIs, by config name.
@@ -57,10 +57,10 @@ impl LiveBroker<'_> {
 
     /// Learns from a new topic which configs all topics for records need. Returns them the first time that it succeeds.
     pub(super) fn learn_plain_log(&self, topic: &str) -> Option<&BTreeMap<String, String>> {
-        if self.quirks.plain_log.get().is_some() {
+        if self.quirks.topics.plain_log().is_some() {
             return None;
         }
-        self.lacks_of_plain_log(topic).map(|missing| self.quirks.plain_log.get_or_init(|| missing))
+        self.lacks_of_plain_log(topic).map(|missing| self.quirks.topics.note_plain_log(missing))
     }
 
     /// Returns the configs that a topic with the broker's defaults needs to accept and store records unchanged.

@@ -11,7 +11,7 @@ impl LiveBroker<'_> {
     /// Probes an API with its harmless request, after one of its responses was malformed. Returns whether the suite now
     /// uses a lower version. It does not if the probe's response is sound, because no other case would report the fault.
     pub(super) fn avoid_malformed_versions(&self, api: &str) -> bool {
-        if self.quirks.sound_versions.borrow().contains_key(api) {
+        if self.quirks.versions.sound(api).is_some() {
             return false;
         }
         let Some(highest) = self.highest(api) else { return false };
@@ -20,7 +20,9 @@ impl LiveBroker<'_> {
             versions.map(|version| (version, self.is_malformed(api, version))).find(|(_, is)| *is != Some(true));
         let sound =
             probed.filter(|(version, is)| *is == Some(false) && *version != highest).map(|(version, _)| version.0);
-        self.quirks.sound_versions.borrow_mut().extend(sound.map(|version| (api.to_owned(), version)));
+        if let Some(version) = sound {
+            self.quirks.versions.note_sound(api, version);
+        }
         sound.is_some()
     }
 

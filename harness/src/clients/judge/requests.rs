@@ -11,7 +11,7 @@ use crate::case::expect::{Found, Matcher, Path};
 use crate::clients::compare::{Deviation, deviation, differs, error_code, without_empty_keys};
 use crate::clients::scripted_broker::{Request, ServedRequest};
 use crate::clients::{Due, OPTIONS, has_any_version};
-use crate::rows::{Class, Frame};
+use crate::rows::{Class, Frame, Kind, Symptom};
 
 impl Judge<'_> {
     fn name(&self, exchange: &ServedRequest) -> Option<&str> {
@@ -26,14 +26,18 @@ impl Judge<'_> {
         }
         for api in &self.case.expect.sent_none {
             if let Some(exchange) = self.driven.exchanges.iter().find(|exchange| exchange.is_of(self.protocol, api)) {
-                let what = format!("the client sends {api}, which this case does not allow");
+                let what = Kind::ForbiddenRequest
+                    .saying(format!("the client sends {api}, which this case does not allow"))
+                    .in_request(api);
                 return Err(deviation(Class::WrongBytes, what).got(evidence(exchange)));
             }
         }
         for (api, most) in &self.case.expect.at_most {
             let sent = self.driven.exchanges.iter().filter(|exchange| exchange.is_of(self.protocol, api)).count();
             if sent > *most {
-                let what = format!("the client sends too many {api} requests: expected at most {most}");
+                let what = Kind::TooManyRequests
+                    .saying(format!("the client sends too many {api} requests: expected at most {most}"))
+                    .in_request(api);
                 return Err(deviation(Class::WrongBytes, what).got(sent.into()));
             }
         }
@@ -41,7 +45,10 @@ impl Judge<'_> {
             let of_api = self.driven.exchanges.iter().filter(|exchange| exchange.is_of(self.protocol, api));
             let mut requests = of_api.filter_map(with_request).peekable();
             if requests.peek().is_none() {
-                return Err(deviation(Class::WrongBytes, format!("{api} was not sent")));
+                return Err(deviation(
+                    Class::WrongBytes,
+                    Kind::MissingRequest.saying(format!("{api} was not sent")).in_request(api),
+                ));
             }
             for (exchange, request) in requests {
                 holds(expected, &request.body, &format!("{api} was sent with")).map_err(shown_in([exchange]))?;
@@ -80,7 +87,8 @@ impl Judge<'_> {
         if let Some(nodes) = &expect.sent_to
             && let Some(exchange) = self.called().filter(asks).find(|exchange| !nodes.contains(&exchange.node))
         {
-            let what = format!("the request went to node {}, expected one of {nodes:?}", exchange.node);
+            let what = Kind::WrongNode
+                .saying(format!("the request went to node {}, expected one of {nodes:?}", exchange.node));
             return Err(deviation(Class::WrongBytes, what).got(evidence(exchange)));
         }
         // A client need not carry a throttle time over to a new connection.
@@ -88,27 +96,35 @@ impl Judge<'_> {
             && let Some(before) = self.driven.last_before.filter(|(connection, _)| *connection == first.connection)
             && first.at_ms.saturating_sub(before.1) < waits
         {
-            let what = format!("the broker throttled the client, but the next request arrived in less than {waits} ms");
+            let what = Kind::IgnoresThrottle.saying(format!(
+                "the broker throttled the client, but the next request arrived in less than {waits} ms"
+            ));
             return Err(deviation(Class::WrongBytes, what).got(evidence(first)));
         }
         Ok(())
     }
 
     fn request(&self, exchange: &ServedRequest) -> Result<(), Box<Deviation>> {
-        let wrong = |what: String| deviation(Class::WrongBytes, what).got(evidence(exchange));
+        let wrong = |what: Symptom| deviation(Class::WrongBytes, what).got(evidence(exchange));
         let Some((key, version)) = exchange.api else {
             let what = exchange.decoded.as_ref().err().map_or("", String::as_str);
-            return Err(wrong(format!("malformed request: {what}")));
+            return Err(wrong(Kind::MalformedRequest.saying(format!("malformed request: {what}"))));
         };
         let Some(api) = self.name(exchange) else {
-            return Err(wrong(format!("the client calls API {key}, which the broker did not advertise")));
+            return Err(wrong(
+                Kind::UnadvertisedApi.saying(format!("the client calls API {key}, which the broker did not advertise")),
+            ));
         };
         let range = self.advertised.get(api).copied().unwrap_or(VersionRange::NONE);
         if !range.contains(version) {
             // KIP-511: a client may start with a newer version of ApiVersions than the broker supports.
             let above = has_any_version(api) && range.highest().is_some_and(|highest| version.0 > highest.0);
             if !above {
-                return Err(wrong(format!("the client sends {api} v{version}, but the broker advertised {range}")));
+                return Err(wrong(
+                    Kind::UnadvertisedVersion
+                        .saying(format!("the client sends {api} v{version}, but the broker advertised {range}"))
+                        .in_request(api),
+                ));
             }
             let known = self.protocol.api_by_key(key, MessageKind::Request);
             if !known.is_some_and(|spec| spec.valid_versions.contains(version)) {
@@ -116,10 +132,18 @@ impl Judge<'_> {
             }
         }
         match &exchange.decoded {
-            Err(what) => Err(wrong(format!("{api} version {version} does not decode: {what}"))),
+            Err(what) => Err(wrong(
+                Kind::MalformedRequest
+                    .saying(format!("{api} version {version} does not decode: {what}"))
+                    .in_request(api),
+            )),
             Ok(request) => {
                 if let Some(anomaly) = request.anomalies.first() {
-                    return Err(wrong(format!("{api} version {version} has an anomaly: {anomaly}")));
+                    return Err(wrong(
+                        Kind::IrregularRequest
+                            .saying(format!("{api} version {version} has an anomaly: {anomaly}"))
+                            .in_request(api),
+                    ));
                 }
                 // KIP-511: real brokers reject an invalid software name or version with INVALID_REQUEST (42).
                 let names = ["ClientSoftwareName", "ClientSoftwareVersion"].into_iter();
@@ -127,7 +151,11 @@ impl Judge<'_> {
                 match names.filter_map(|field| Some((field, text(field)?))).find(|(_, text)| !names_software(text)) {
                     Some((field, text)) => {
                         let what = "use only letters, digits, `-` and `.`, and start and end with a letter or digit";
-                        Err(wrong(format!("{field} is {text:?}: {what} (KIP-511)")))
+                        Err(wrong(
+                            Kind::WrongRequestField
+                                .saying(format!("{field} is {text:?}: {what} (KIP-511)"))
+                                .at(field, None),
+                        ))
                     }
                     None => Ok(()),
                 }
@@ -146,7 +174,8 @@ impl Judge<'_> {
         if *sent == Json::Bool(asked) || harmless && !asked {
             return Ok(());
         }
-        let what = format!("the call has {option}: {asked}, but the client sends {field}: {sent}");
+        let what = Kind::WrongRequestField
+            .saying(format!("the call has {option}: {asked}, but the client sends {field}: {sent}"));
         Err(differs(Class::WrongBytes, field, &asked.into(), sent, what))
     }
 
@@ -168,7 +197,7 @@ impl Judge<'_> {
             texts.filter_map(|text| serde_json::from_str::<Json>(text).ok()).collect()
         };
         let asked = list(&asked.unwrap_or_default());
-        let wrong = |got: &[String], what: &str| {
+        let wrong = |got: &[String], what: Kind| {
             let field = facts.asks_in(spec, version).unwrap_or_default();
             differs(Class::WrongBytes, field, &json(&mut asked.iter()), &json(&mut got.iter()), what)
         };
@@ -177,7 +206,7 @@ impl Judge<'_> {
             let resources = list(&request.body);
             let distinct: BTreeSet<&String> = resources.iter().collect();
             if distinct.len() < resources.len() {
-                return Err(wrong(&resources, "the request names a resource twice"));
+                return Err(wrong(&resources, Kind::ResourceTwice));
             }
             sent.extend(resources);
         }
@@ -194,7 +223,7 @@ impl Judge<'_> {
         };
         if !is_right {
             let sent: Vec<String> = sent.into_iter().collect();
-            return Err(wrong(&sent, "the resources, keys or configs in the request differ from those in the call"));
+            return Err(wrong(&sent, Kind::OtherResources));
         }
         Ok(())
     }
@@ -221,7 +250,7 @@ impl Judge<'_> {
             if called.any(|exchange| exchange.read && alters(&exchange) && told(exchange))
                 && let Some(again) = called.find(alters)
             {
-                let what = "the client alters a resource again after reading a successful response";
+                let what = Kind::AltersAgain;
                 return Err(deviation(Class::WrongBytes, what).got(evidence(again)));
             }
         }
@@ -241,7 +270,13 @@ fn holds(expected: &[(Path, Matcher)], body: &Json, what: &str) -> Result<(), Bo
     expected.iter().try_for_each(|(path, matcher)| {
         let differs = |found: Found| {
             let (want, got) = (matcher.to_json(), found.to_json());
-            differs(Class::WrongBytes, &path.to_string(), &want, &got, format!("{what} the wrong value for {path}"))
+            differs(
+                Class::WrongBytes,
+                &path.to_string(),
+                &want,
+                &got,
+                Kind::WrongRequestField.saying(format!("{what} the wrong value for {path}")),
+            )
         };
         matcher.check(path, body).map_err(differs)
     })

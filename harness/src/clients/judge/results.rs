@@ -13,7 +13,7 @@ use crate::clients::compare::{
 use crate::clients::scripted_broker::ServedRequest;
 use crate::clients::tls::Certificate;
 use crate::clients::{self, Due, OPTIONS};
-use crate::rows::{Class, Reason};
+use crate::rows::{Class, Kind, Reason};
 use show::error_name;
 
 impl<'a> Judge<'a> {
@@ -27,7 +27,7 @@ impl<'a> Judge<'a> {
             Shown::Results(results) => clients::records::shown(results),
             Shown::Refused(text) | Shown::Failed { text, .. } if !called => return self.not_sent((*text).into()),
             Shown::Refused(text) | Shown::Failed { text, .. } if !due.contains(&Due::Failed) => {
-                return Err(deviation(Class::TooStrict, "the call fails, but it should succeed").got((*text).into()));
+                return Err(deviation(Class::TooStrict, Kind::CallFails).got((*text).into()));
             }
             Shown::Refused(_) | Shown::Failed { .. } => return Ok(()),
         };
@@ -35,7 +35,7 @@ impl<'a> Judge<'a> {
         match error {
             Some(error) if !called => return self.not_sent(error.clone()),
             None if *due == [Due::Failed] => {
-                return Err(deviation(Class::ErrorHidden, "the call should fail, but the client reports no error"));
+                return Err(deviation(Class::ErrorHidden, Kind::CallSucceeds));
             }
             _ => {}
         }
@@ -47,16 +47,13 @@ impl<'a> Judge<'a> {
         match (judged, error) {
             // A consumer may report an error and carry on. A producer must not report one for records that it wrote.
             (Ok(()), Some(error)) if !reads && !may_fail => {
-                Err(deviation(Class::TooStrict, "the client reports a failure, but all records were written")
-                    .got(error.clone()))
+                Err(deviation(Class::TooStrict, Kind::FailsAfterWriting).got(error.clone()))
             }
-            (Err(_), Some(error)) if !may_fail => {
-                Err(deviation(Class::TooStrict, "the call fails, but it should succeed").got(error.clone()))
-            }
+            (Err(_), Some(error)) if !may_fail => Err(deviation(Class::TooStrict, Kind::CallFails).got(error.clone())),
             // A case that allows failure has malformed bytes.
             (Err(shown), _) if may_fail && shown.class == Class::InventedValue => {
-                let detail = "the client returns records from malformed bytes".to_owned();
-                Err(Box::new(Deviation { class: Class::TooLenient, detail, ..*shown }))
+                let symptom = Kind::AcceptsMalformedRecords.into();
+                Err(Box::new(Deviation { class: Class::TooLenient, symptom, ..*shown }))
             }
             (Err(lack), _) if reads && self.driven.elapsed >= Duration::from_millis(self.case.operation.timeout_ms) => {
                 Err(self.after_timeout(lack))
@@ -73,7 +70,7 @@ impl<'a> Judge<'a> {
         lack.reason = Some(Reason::TimedOut);
         if !self.called().any(|exchange| clients::records::fetches_past(exchange, offset)) {
             lack.class = Class::NoAnswer;
-            lack.detail = "the call times out before the client has read all records".to_owned();
+            lack.symptom = Kind::ReadTimesOut.into();
         }
         lack
     }
@@ -105,9 +102,9 @@ impl<'a> Judge<'a> {
             Shown::Results(results) => {
                 let other = self.case.replies.iter().any(|reply| reply.wrong_correlation || reply.stray.is_some());
                 let (class, what) = if other {
-                    (Class::WrongValue, "the client accepts a response with the wrong correlation id")
+                    (Class::WrongValue, Kind::AcceptsWrongCorrelationId)
                 } else {
-                    self.made_up("the client reports success without a complete response")
+                    self.made_up(Kind::InventsSuccess)
                 };
                 Err(deviation(class, what).got(results.iter().map(in_fixed_order).collect()))
             }
@@ -130,7 +127,7 @@ impl<'a> Judge<'a> {
     fn not_sent(&self, got: Json) -> Result<(), Box<Deviation>> {
         let due = &self.case.expect.outcome;
         if !due.contains(&Due::Refused) {
-            return Err(deviation(Class::TooStrict, "the client gives up before it sends the request").got(got));
+            return Err(deviation(Class::TooStrict, Kind::GivesUpUnsent).got(got));
         }
         // A client must ask the broker to learn which versions it supports. It may refuse an operation at once, but
         // that proves nothing if it never sends this operation at all.
@@ -139,7 +136,7 @@ impl<'a> Judge<'a> {
         let is_impostor = self.case.tls.is_some_and(|certificate| certificate != Certificate::Right);
         let asked_nothing = self.driven.exchanges.is_empty() && self.driven.before == 0 && !is_impostor;
         if asked_nothing && (of_the_broker || !self.driven.sends) {
-            let what = "the client gives up without asking the broker which versions it supports";
+            let what = Kind::GivesUpUnasked;
             return Err(deviation(Class::TooStrict, what).got(got));
         }
         Ok(())
@@ -155,11 +152,11 @@ impl<'a> Judge<'a> {
                 match result.get(name) {
                     Some(got) if got == want => {}
                     Some(got) => {
-                        let what = "the client attributes a result to the wrong resource";
+                        let what = Kind::WrongResource;
                         return Err(differs(Class::WrongValue, &path, want, got, what));
                     }
                     None => {
-                        let what = "a result is missing or does not name its resource";
+                        let what = Kind::MissingResult;
                         return Err(differs(Class::Lossy, &path, want, &Json::Null, what));
                     }
                 }
@@ -186,27 +183,23 @@ impl<'a> Judge<'a> {
     }
 
     /// Classifies a result that no valid response explains. The client accepted a malformed response or invented it.
-    fn made_up(&self, what: &'static str) -> (Class, &'static str) {
+    fn made_up(&self, what: Kind) -> (Class, Kind) {
         let responses = self.called().filter_map(|exchange| self.response(exchange));
         let errors: Vec<_> = responses.filter_map(|(layout, frame)| decode_frame(&layout, frame).err()).collect();
-        let what = if errors.is_empty() { what } else { "the client returns values from a malformed response" };
+        let what = if errors.is_empty() { what } else { Kind::AcceptsMalformedResponse };
         let mut taken = errors.into_iter().filter_map(|error| match error.kind {
-            DecodeErrorKind::TagSectionMissing => Some("the client accepts a response that lacks its tag section"),
+            DecodeErrorKind::TagSectionMissing => Some(Kind::AcceptsMissingTags),
             // The error is located after all results.
-            _ if error.path.is_empty() || error.path.starts_with("_tags") => {
-                Some("the client accepts a response whose last tagged fields are malformed")
-            }
-            DecodeErrorKind::NullNotAllowed | DecodeErrorKind::NegativeLength(_) => {
-                Some("the client accepts null in a non-nullable field")
-            }
+            _ if error.path.is_empty() || error.path.starts_with("_tags") => Some(Kind::AcceptsMalformedTags),
+            DecodeErrorKind::NullNotAllowed | DecodeErrorKind::NegativeLength(_) => Some(Kind::AcceptsNull),
             // These values are negative as signed 32-bit integers.
             DecodeErrorKind::LengthExceedsInput { claimed, .. }
             | DecodeErrorKind::CountExceedsInput { claimed, .. }
                 if claimed > i32::MAX as u64 =>
             {
-                Some("the client treats a negative length as null or empty")
+                Some(Kind::AcceptsNegativeLength)
             }
-            DecodeErrorKind::VarintTooLong => Some("the client accepts a varint that is too long"),
+            DecodeErrorKind::VarintTooLong => Some(Kind::AcceptsLongVarint),
             _ => None,
         });
         taken.next().map_or((Class::InventedValue, what), |what| (Class::TooLenient, what))
@@ -222,21 +215,21 @@ impl<'a> Judge<'a> {
         };
         let got = json!({ "error": text, "code": code });
         if !self.case.operation.is_asked() && codes == [0] && code.is_some_and(|code| code > 0) {
-            let what = "an error in one entry fails the whole call, so the other entries are lost";
+            let what = Kind::FailsAllEntries;
             return Err(deviation(Class::Lossy, what).got(got));
         }
         if codes.is_empty() || codes.iter().all(|code| *code == 0) {
-            return Err(deviation(Class::TooStrict, "the call failed, but the response has no error").got(got));
+            return Err(deviation(Class::TooStrict, Kind::FailsWithoutError).got(got));
         }
         if codes.contains(&0) {
-            let what = "the whole call failed, so the successful results are lost";
+            let what = Kind::FailsAllResults;
             return Err(deviation(Class::Lossy, what).got(got));
         }
         // A client may map an unknown error code to any error.
         let is_other = |code: &i64| !codes.contains(code) && codes.iter().all(|code| error_name(*code).is_some());
         match code.filter(is_other) {
             Some(_) => {
-                let what = "the call failed with an error code that differs from the broker's";
+                let what = Kind::FailsWithOtherCode;
                 Err(differs(Class::WrongValue, "ErrorCode", &codes.into(), &got, what))
             }
             None => Ok(()),
@@ -298,12 +291,12 @@ impl<'a> Judge<'a> {
     /// Compares the result of a list operation with the broker's list.
     fn listed(&self, shown: &[Json]) -> Result<(), Box<Deviation>> {
         let Some(list) = self.list() else {
-            let (class, what) = self.made_up("the client returns a list without a complete response");
+            let (class, what) = self.made_up(Kind::InventsList);
             return Err(deviation(class, what).got(shown.iter().map(in_fixed_order).collect()));
         };
         let code = error_code_shown(&list);
         if code != 0 {
-            let what = "the client returns a list, but the broker answered with an error";
+            let what = Kind::ErrorAsList;
             return Err(differs(Class::ErrorHidden, "ErrorCode", &code.into(), &0.into(), what));
         }
         let must_show = |field: &str| self.must_show(field);
@@ -341,7 +334,7 @@ impl<'a> Judge<'a> {
         };
         match shown.iter().find(|result| !came(result)) {
             Some(more) => {
-                let what = "the client lists an entry that the broker did not send, or duplicates one";
+                let what = Kind::InventsListEntry;
                 Err(deviation(Class::InventedValue, what).got(in_fixed_order(more)))
             }
             None => Ok(()),
@@ -379,13 +372,13 @@ impl<'a> Judge<'a> {
                 None if is_failure(std::slice::from_ref(result)) && self.case.expect.outcome.contains(&Due::Partly) => {
                 }
                 None if is_failure(std::slice::from_ref(result)) => {
-                    let what = "the client reports a failure, but the broker answers every requested resource";
+                    let what = Kind::FailsAnsweredResource;
                     return Err(deviation(Class::TooStrict, what).got(in_fixed_order(result)));
                 }
                 None => {
                     let what = match shown.get(index) {
-                        Some(_) => "the client returns a result for a resource that is not in the response",
-                        None => "the client reports success without a complete response",
+                        Some(_) => Kind::InventsResult,
+                        None => Kind::InventsSuccess,
                     };
                     let (class, what) = self.made_up(what);
                     return Err(deviation(class, what).got(in_fixed_order(result)));
@@ -411,7 +404,7 @@ impl<'a> Judge<'a> {
             match came {
                 Some(truth) => result_of(truth, result, &must_show, &is_identity)?,
                 None => {
-                    let what = "the client returns an extra result that the broker did not send, or duplicates one";
+                    let what = Kind::InventsExtraResult;
                     let (class, what) = self.made_up(what);
                     return Err(deviation(class, what).got(in_fixed_order(result)));
                 }

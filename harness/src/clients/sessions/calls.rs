@@ -6,15 +6,15 @@ use messages::owned::{
     OffsetFetchRequest, ProduceRequest, Request as _,
 };
 
+use super::fault::LATE_ERROR_MS;
 use super::plan::Step::{self, *};
 use super::plan::{Due, Lookup, Plan, Who};
-use super::trap::Effect;
 use super::troubles::{self, Trouble};
 use super::works::{ABORT, COMMIT, Work};
 use super::{About, SessionCase, errors};
 use crate::peer::session::Feature;
 
-/// A session that sets its trap right before one call.
+/// A session that arms its faults right before one call.
 struct Call {
     name: &'static str,
     work: Work,
@@ -36,8 +36,7 @@ impl Call {
     }
 
     fn calm(&self) -> SessionCase {
-        let version = errors::request(self.api).version;
-        let about = About { api: self.api, versions: version..=version, cite: "guide:network" };
+        let about = About::new(self.api, "guide:network");
         self.work.case(&about, (&format!("in-{}", self.name), &self.when()), self.plan.clone())
     }
 
@@ -45,7 +44,9 @@ impl Call {
     fn with(&self, mut trouble: Trouble) -> SessionCase {
         trouble.slug = format!("in-{}-{}", self.name, trouble.slug);
         trouble.when = self.when() + &trouble.when;
-        trouble.trap.is_late = matches!(trouble.trap.effect, Effect::Error(_));
+        for fault in trouble.faults.iter_mut().filter(|fault| fault.error().is_some()) {
+            fault.delay_ms = Some(LATE_ERROR_MS);
+        }
         // A call may fail if its member has lost its partitions.
         if trouble.due == Due::Rejoin {
             trouble.due = Due::Either;
@@ -81,7 +82,7 @@ fn of_producers() -> Vec<SessionCase> {
 
 /// The consumer changes its mind while it has a fetch under way.
 fn of_fetches() -> Vec<SessionCase> {
-    let fetches = [Arm, Append, Append, AwaitTrap];
+    let fetches = [Arm, Append, Append, AwaitFaults];
     let seeks = [&fetches[..], &[Seek(1), Drain, Append, Drain]].concat();
     let pauses = [&fetches[..], &[SetPaused(true), Append, Drain, Linger(600), SetPaused(false), Drain]].concat();
     let seek = Call::new("seek", Work::Consumer, FetchRequest::API, &seeks).needing(Feature::Seek);
@@ -100,7 +101,8 @@ fn at_work(name: &'static str, work: Work, api: &'static str, lookup: Lookup) ->
 /// A new member looks up an offset while it waits for the same answer itself.
 fn at_start(name: &'static str, work: Work, api: &'static str, lookup: Lookup) -> Call {
     let who = Who::Consumer;
-    let steps = vec![Arm, Append, Append, Open(who), Subscribe(who), AwaitTrap, LookUp(lookup), Settle, LookUp(lookup)];
+    let steps =
+        vec![Arm, Append, Append, Open(who), Subscribe(who), AwaitFaults, LookUp(lookup), Settle, LookUp(lookup)];
     let mut plan = Plan { steps, partitions: 1, ..work.blank() }.needing(lookup.feature());
     // Only a member without an offset asks for the start of the log.
     if api == ListOffsetsRequest::API {

@@ -13,12 +13,10 @@ use crate::peer::session::Feature;
 use crate::rows::Level;
 use crate::server::model::Change::*;
 
-pub(super) const ROUTING: About =
-    About { api: MetadataRequest::API, versions: 13..=13, cite: "guide:partitioning-and-bootstrapping" };
-const COORDINATORS: About =
-    About { api: FindCoordinatorRequest::API, versions: 6..=6, cite: "FindCoordinatorRequest.KeyType" };
-const LOGINS: About = About { api: SaslAuthenticateRequest::API, versions: 2..=2, cite: "KIP-368" };
-const EPOCHS: About = About { api: FetchRequest::API, versions: 18..=18, cite: "KIP-320" };
+pub(super) const ROUTING: About = About::new(MetadataRequest::API, "guide:partitioning-and-bootstrapping");
+const COORDINATORS: About = About::new(FindCoordinatorRequest::API, "FindCoordinatorRequest.KeyType");
+const LOGINS: About = About::new(SaslAuthenticateRequest::API, "KIP-368");
+const EPOCHS: About = About::new(FetchRequest::API, "KIP-320");
 
 /// How long a login lasts, in milliseconds.
 const LIFETIME_MS: u64 = 1_000;
@@ -36,7 +34,7 @@ fn of_roles() -> Vec<SessionCase> {
     let (all, told) =
         ([Producer, Consumer, Idempotent, Commit, Group, NewMember], ("leaders-move", " when the leaders move"));
     // Leader epochs came with version 7, and topic ids with version 10.
-    add(&all[..2], &About { versions: 4..=13, ..ROUTING }, told, &[Undergo(MoveLeaders)]);
+    add(&all[..2], &About { since: Some(4), ..ROUTING }, told, &[Undergo(MoveLeaders)]);
     add(&all[2..], &ROUTING, told, &[Undergo(MoveLeaders)]);
     let told = ("leaders-move-without-epoch", " when the leaders move and their epoch becomes unknown");
     let epochs = About { cite: "MetadataResponse.Topics.Partitions.LeaderEpoch", ..ROUTING };
@@ -157,13 +155,13 @@ fn of_replicas() -> Vec<SessionCase> {
 /// A group fences the transactions of its former members, and a new member waits for those that are open (KIP-447).
 fn of_fencing() -> Vec<SessionCase> {
     let mut cases = Vec::new();
-    let about = About { api: TxnOffsetCommitRequest::API, versions: 5..=5, cite: "TxnOffsetCommitRequest.MemberId" };
+    let about = About::new(TxnOffsetCommitRequest::API, "TxnOffsetCommitRequest.MemberId");
     for work in [Work::Copy, Work::NewCopy] {
         cases.push(work.case(&about, ("", ""), work.around(&[], &[])));
         let plan = Plan { due: Due::Either, ..work.around(&[], &[Undergo(Evict)]) };
         cases.push(work.case(&about, ("evicted", ", and commits none once the group has dropped that member"), plan));
     }
-    let about = About { api: OffsetFetchRequest::API, versions: 10..=10, cite: "OffsetFetchRequest.RequireStable" };
+    let about = About::new(OffsetFetchRequest::API, "OffsetFetchRequest.RequireStable");
     for work in [Group, Work::NewGroup] {
         let joins = [Open(Who::Consumer), Subscribe(Who::Consumer), Stay(500)];
         let steps = [&[Append, Append, Append, Undergo(PendOffset(6))], &joins[..], &[Undergo(CommitPending), Settle]];

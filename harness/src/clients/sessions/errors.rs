@@ -75,8 +75,12 @@ pub fn table() -> &'static [Request] {
     &TABLE
 }
 
+pub fn find(api: &str) -> Option<&'static Request> {
+    table().iter().find(|request| request.api == api)
+}
+
 pub fn request(api: &str) -> &'static Request {
-    table().iter().find(|request| request.api == api).expect("the table has each request of a session")
+    find(api).expect("the table has each request of a session")
 }
 
 impl Request {

@@ -6,6 +6,7 @@ mod consumed;
 mod gist;
 mod manners;
 mod produced;
+mod stall;
 mod story;
 #[cfg(test)]
 mod tests;
@@ -13,29 +14,29 @@ mod tests;
 use codec::ApiVersion;
 use messages::owned::{OffsetCommitRequest, Request as _};
 
+use super::fault::{Fault, Lasts};
 use super::plan::{Due, Plan, Step};
 use super::record::{Event, Ran, Record};
-use super::trap::Lasts;
 use super::{SessionCase, partitioner, transactions};
 use crate::judge::Judgement;
 use crate::peer::session::NoValue;
 use crate::peer::{self, Answer};
-use crate::rows::{About, Class, Level, Reason, Verdict};
-use crate::timeouts::{PATIENCE, STUCK};
+use crate::rows::{About, CaseKind, Class, Kind, Level, Reason, Symptom, Verdict};
+use crate::timeouts::PATIENCE;
 
 /// A deviation, and the index of the event at which it shows.
 struct Wrong {
     class: Class,
-    /// The kind of deviation. Known deviations match this text, so it has nothing that varies between runs.
-    what: String,
+    /// Known deviations match its sentence, so that has nothing that varies between runs.
+    symptom: Box<Symptom>,
     /// The record or the offset that it is about.
     instance: Option<String>,
     at: usize,
 }
 
 impl Wrong {
-    fn new(class: Class, what: impl Into<String>, at: usize) -> Wrong {
-        Wrong { class, what: what.into(), instance: None, at }
+    fn new(class: Class, symptom: impl Into<Symptom>, at: usize) -> Wrong {
+        Wrong { class, symptom: Box::new(symptom.into()), instance: None, at }
     }
 
     fn about(self, instance: String) -> Wrong {
@@ -50,14 +51,15 @@ pub fn judge(case: &SessionCase, version: ApiVersion, record: &Record) -> Judgem
     };
     let judgement = judge_events(case, version, ran);
     let chosen = ran.versions.get(&case.head.api).filter(|_| judgement.verdict != Verdict::Unsupported);
-    Judgement { about: chosen.map(|&version| About::new(&case.head.api, version)), ..judgement }
+    let request = chosen.map(|&version| About::new(&case.head.api, version));
+    judgement.about_request(request).placed(&case.head.api, version, Some(CaseKind::Session))
 }
 
 fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement {
     let plan = &case.plan;
     let against = |wrong: Wrong| {
         let (lines, frames) = story::of(plan, ran, &wrong);
-        Judgement { got: Some(lines.into()), frames, ..Judgement::against(wrong.class, wrong.what) }
+        Judgement { got: Some(lines.into()), frames, ..Judgement::showing(wrong.class, *wrong.symptom) }
     };
     let at_most_should = |wrong| Judgement { level: Some(case.head.level.max(Level::Should)), ..against(wrong) };
     let api = &case.head.api;
@@ -81,19 +83,18 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
             Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) }
         }
         (Err(Wrong { class: Class::NoAnswer, at, .. }), _) if let Some(what) = &ran.stuck => {
-            let what = format!("stuck for {} s on a healthy cluster: {what}", STUCK.as_secs());
-            against(Wrong::new(Class::NoAnswer, what, at))
+            against(Wrong::new(Class::NoAnswer, stall::for_good(ran, at, what), at))
         }
         (Err(wrong), _) if plan.is_calm() && wrong.class != Class::NoAnswer => against(wrong),
         (Err(mut wrong), _) => {
-            if plan.trap.is_some() && strike.is_none_or(|strike| strike > wrong.at) {
-                wrong.what += ", before the fault of this case";
+            if !plan.faults.is_empty() && strike.is_none_or(|strike| strike > wrong.at) {
+                wrong.symptom.text = Some(format!("{}, before the fault of this case", wrong.symptom.sentence()));
             }
             at_most_should(wrong)
         }
         (Ok(()), _) if let Err(wrong) = manners::check(plan, ran) => at_most_should(wrong),
-        (Ok(()), None) if plan.trap.is_some() => {
-            let why = format!("the client sends no {api} request that this fault applies to");
+        (Ok(()), _) if let Some(fault) = unmet_fault(plan, ran) => {
+            let why = format!("the client sends no {} request that this fault applies to", fault.api);
             Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::Unsupported, why) }
         }
         (Ok(()), _) => {
@@ -103,17 +104,30 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
     }
 }
 
+/// The index of the event at which a fault was first injected.
+fn first_injection(ran: &Ran, index: usize) -> Option<usize> {
+    ran.events.iter().position(|event| matches!(event, Event::Struck { fault, .. } if *fault == index))
+}
+
+/// The first fault that the case needs, and that no request got.
+fn unmet_fault<'p>(plan: &'p Plan, ran: &Ran) -> Option<&'p Fault> {
+    let is_unmet = |(index, fault): &(usize, &Fault)| !fault.is_optional && first_injection(ran, *index).is_none();
+    plan.faults.iter().enumerate().find(is_unmet).map(|(_, fault)| fault)
+}
+
 /// Returns the deviation if a call ended the client, and the judgement if it leaves nothing to judge.
 fn loss(at: usize, event: &Event) -> Option<Result<Wrong, Box<Judgement>>> {
     let Event::Call { op, failure: Some(failure), .. } = event else { return None };
-    let wrong = |class, what: String| Ok(Wrong::new(class, what, at));
+    let wrong = |class, what: Symptom| Ok(Wrong::new(class, what, at));
     let unjudged = |verdict, why: &str| Err(Box::new(Judgement::of(verdict, why)));
     Some(match failure {
         NoValue::Failed(_) | NoValue::Lost(Answer::Hung(_) | Answer::Line(_)) => return None,
-        NoValue::Panic(what) => wrong(Class::Panic, format!("panic in {op}: {what}")),
-        NoValue::Lost(Answer::Crashed(how)) => wrong(Class::Crash, format!("the client died: {how}")),
+        NoValue::Panic(what) => {
+            wrong(Class::Panic, Kind::Panic.saying(format!("panic in {op}")).in_call(op).quoting(what))
+        }
+        NoValue::Lost(Answer::Crashed(how)) => wrong(Class::Crash, Kind::Death.saying("the client died").quoting(how)),
         NoValue::Lost(Answer::Memory(_) | Answer::Reserved { .. }) => {
-            wrong(Class::Memory, "the client exceeded its memory cap".to_owned())
+            wrong(Class::Memory, Kind::OverMemory.saying("the client exceeded its memory cap"))
         }
         NoValue::Unsupported(why) => unjudged(Verdict::Unsupported, why),
         NoValue::Gap(why) => unjudged(Verdict::AdapterGap, why),
@@ -129,21 +143,22 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
     let (events, seconds) = (&ran.events, PATIENCE.as_secs());
     let trouble = strike.or_else(|| events.iter().position(|event| matches!(event, Event::Changed(_))));
     let report = trouble.and_then(|from| Some(from + events[from..].iter().position(Event::is_report)?));
-    let lasts = plan.trap.as_ref().is_some_and(|trap| trap.lasts == Lasts::UntilReported);
+    let lasts = plan.has_fault(|fault| fault.lasts == Lasts::UntilReported);
     let is_stall =
         |event: &Event| matches!(event, Event::Stalled(_) | Event::Call { failure: Some(NoValue::Lost(_)), .. });
     if let (Some(strike), None) = (strike, report)
+        && unmet_fault(plan, ran).is_none()
         && (plan.due == Due::Report || lasts && events[strike..].iter().any(is_stall))
     {
-        let what = "the client does not tell its application of an error that no retry can mend";
+        let what = Kind::SilentError;
         return Err(Wrong::new(Class::ErrorHidden, what, events.len()));
     }
-    // The transaction that the trouble strikes may fail.
+    // The transactions from the first fault to the last may fail.
+    let last = events.iter().rposition(|event| matches!(event, Event::Struck { .. }));
     let is_end = |event: &Event| matches!(event, Event::Committed(_));
     let aborts =
-        strike.filter(|_| plan.due == Due::Abort).and_then(|from| Some(from + events[from..].iter().position(is_end)?));
-    let commits_retry =
-        plan.trap.as_ref().is_some_and(|trap| trap.api == OffsetCommitRequest::API) && plan.due != Due::Rejoin;
+        last.filter(|_| plan.due == Due::Abort).and_then(|from| Some(from + events[from..].iter().position(is_end)?));
+    let commits_retry = plan.has_fault(|fault| fault.api == OffsetCommitRequest::API) && plan.due != Due::Rejoin;
     // An abort fails the records that were not sent yet.
     let mut is_aborted = false;
     for (at, event) in events.iter().enumerate().take(report.filter(|_| plan.due.may_end()).unwrap_or(usize::MAX)) {
@@ -151,10 +166,11 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
         let may_fail = Some(at) >= strike && Some(at) < aborts;
         let (op, error) = match event {
             Event::Stalled(what) => {
-                return Err(Wrong::new(Class::NoAnswer, what, at));
+                return Err(Wrong::new(Class::NoAnswer, stall::symptom(ran, at, what), at));
             }
             Event::Call { op, failure: Some(NoValue::Lost(_)), .. } => {
-                return Err(Wrong::new(Class::NoAnswer, format!("{op} does not return within {seconds} s"), at));
+                let what = format!("{op} does not return within {seconds} s");
+                return Err(Wrong::new(Class::NoAnswer, stall::symptom(ran, at, &what), at));
             }
             Event::Call { op, failure: Some(NoValue::Failed(reported)), .. } => match &**op {
                 // The suite goes on after a failed poll or commit, and sees whether the client does.
@@ -162,7 +178,8 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
                 "commit" if !commits_retry => continue,
                 op if may_fail && op != "abort_transaction" => continue,
                 op if reported.retriable && op != "poll" && !plan.due.may_end() => {
-                    let what = format!("{op} still asks for a retry after {seconds} s");
+                    let what =
+                        Kind::EndlessRetry.saying(format!("{op} still asks for a retry after {seconds} s")).in_call(op);
                     return Err(Wrong::new(Class::NoAnswer, what, at));
                 }
                 op => (op, &reported.error),
@@ -178,8 +195,11 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
             }
             _ => continue,
         };
-        let deed = if op == "poll" { "bothers its application in" } else { "gives up in" };
-        let what = format!("the client {deed} {op}: {}", error.lines().next().unwrap_or_default());
+        let what = match op {
+            "poll" => Kind::ErrorInPoll.into(),
+            _ => Kind::GivesUp.saying(format!("the client gives up in {op}")).in_call(op),
+        };
+        let what = what.quoting(error.lines().next().unwrap_or_default());
         return Err(Wrong::new(Class::TooStrict, what, at));
     }
     Ok(())

@@ -6,47 +6,55 @@
 mod calls;
 mod changes;
 mod errors;
+mod fault;
 mod faults;
+mod hash;
 mod judge;
+mod lint;
 mod partitioner;
 mod plan;
 mod record;
 mod run;
+mod schedule;
 mod settings;
 mod shapes;
 #[cfg(test)]
 mod tests;
 mod transactions;
-mod trap;
 mod troubles;
+mod versions;
 mod warm_up;
 mod watch;
 mod works;
+mod written;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use cases::kebab;
-use codec::{ApiVersion, VersionRange};
+use codec::{ApiVersion, Protocol, VersionRange};
 
 pub use self::errors::FILE;
+use self::fault::{Effect, Fault, Lasts};
 pub use self::judge::judge;
 use self::plan::{Plan, Step};
 pub use self::run::{Abilities, run, run_patiently};
-use self::trap::{Effect, Lasts, Trap};
 pub use self::warm_up::warm_up;
+pub use self::written::{is_session, load};
 use crate::case::file::Head;
-use crate::case::ids;
 use crate::rows::{Basis, Level, Role};
 
 /// The default matrix runs one in so many of the cases that strike a request.
 pub const SAMPLED_ONE_IN: u32 = 8;
 
+/// The start of each id, by which users select sessions.
+const PREFIX: &str = "session-";
+
 const HARM: &str =
     "An application loses, repeats or reorders records, or acts on a transaction that did not end as it was told.";
 
 /// A session case, covering a range of versions. The broker offers no version of its API above that of the check.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct SessionCase {
     pub head: Head,
     plan: Plan,
@@ -63,49 +71,59 @@ impl AsRef<Head> for SessionCase {
 /// What a case is about.
 struct About<'a> {
     api: &'a str,
-    versions: std::ops::RangeInclusive<i16>,
+    /// The lowest version, if the case also runs below the one in `vectors/client-errors.toml`.
+    since: Option<i16>,
     cite: &'a str,
 }
 
-impl About<'_> {
+impl<'a> About<'a> {
+    const fn new(api: &'a str, cite: &'a str) -> About<'a> {
+        About { api, since: None, cite }
+    }
+
     /// Returns a `must`. The judge lowers the level of a deviation that only costs time.
     fn case(&self, slug: &str, requires: String, plan: Plan) -> SessionCase {
+        let version = errors::request(self.api).version;
         let head = Head {
             role: Role::Client,
             file: FILE.to_owned(),
-            slug: format!("session-{slug}"),
+            slug: format!("{PREFIX}{slug}"),
             api: self.api.to_owned(),
-            versions: VersionRange::new(ApiVersion(*self.versions.start()), ApiVersion(*self.versions.end())),
+            versions: VersionRange::new(ApiVersion(self.since.unwrap_or(version)), ApiVersion(version)),
             level: Level::Must,
             cite: vec![self.cite.to_owned()],
             basis: Some(Basis::Harm(HARM.to_owned())),
             requires,
-            sends: hash(&plan),
+            sends: String::new(),
         };
-        SessionCase { head, plan, only_transactions: None }
+        SessionCase::new(head, plan)
     }
 }
 
-fn hash(plan: &Plan) -> String {
-    ids::hash(serde_json::to_value(plan).unwrap_or_default())
-}
-
 impl SessionCase {
+    fn new(head: Head, plan: Plan) -> SessionCase {
+        SessionCase { head: Head { sends: hash::of(&plan), ..head }, plan, only_transactions: None }
+    }
+
+    /// The case at each of its versions.
+    pub fn checks(&self) -> impl Iterator<Item = (&SessionCase, ApiVersion)> {
+        self.head.versions.iter().map(move |version| (self, version))
+    }
+
     /// Returns the same case under one more condition, which `plan` has.
     fn varied(&self, slug: &str, condition: &str, plan: Plan) -> SessionCase {
         let head = Head {
             slug: format!("{}-{slug}", self.head.slug),
             requires: format!("{}, with {condition}.", self.head.requires.trim_end_matches('.')),
-            sends: hash(&plan),
             ..self.head.clone()
         };
-        SessionCase { head, plan, only_transactions: self.only_transactions }
+        SessionCase { only_transactions: self.only_transactions, ..SessionCase::new(head, plan) }
     }
 
     /// Whether the default matrix runs it. The sample depends only on the ids.
     pub fn is_in_sample(&self) -> bool {
         let name = format!("{}/{}", self.head.api, self.head.slug);
-        self.plan.trap.is_none() || crc32fast::hash(name.as_bytes()).is_multiple_of(SAMPLED_ONE_IN)
+        self.plan.faults.is_empty() || crc32fast::hash(name.as_bytes()).is_multiple_of(SAMPLED_ONE_IN)
     }
 
     fn at_level(self, level: Level) -> SessionCase {
@@ -115,39 +133,46 @@ impl SessionCase {
     /// A sort key by which the cases that are most likely to wait for a timeout come first.
     pub fn turn(&self) -> impl Ord + use<> {
         use Step::{Change, Overtake, Share, Stay, Subscribe, Transact};
-        let Plan { trap, steps, log, is_about_version, .. } = &self.plan;
+        let Plan { faults, steps, log, is_about_version, .. } = &self.plan;
         let has = |is_it: fn(&Step) -> bool| steps.iter().any(is_it);
         let joins = has(|step| matches!(step, Subscribe(_)));
         // A stalled client may spin. Such stalls waste the least CPU time if they overlap.
-        let is_long = |trap: &Trap| {
-            matches!(trap.lasts, Lasts::Millis(_) | Lasts::UntilReported) || joins && trap.effect == Effect::Never
+        let is_long = |fault: &Fault| {
+            let lasts = matches!(fault.lasts, Lasts::Millis(_) | Lasts::UntilReported) && !fault.lasts.is_brief();
+            lasts || joins && fault.effect == Effect::Never
         };
-        let is_first = trap.as_ref().is_some_and(is_long) || log.iter().any(shapes::is_rare);
-        let is_slow = trap.as_ref().is_some_and(Trap::is_slow)
+        let is_first = faults.iter().any(is_long) || log.iter().any(shapes::is_rare);
+        let is_slow = faults.iter().any(Fault::is_slow)
             || has(|step| matches!(step, Stay(_) | Change(_) | Overtake(_) | Share | Transact(_)));
         (!is_first, !is_slow, !is_slow && !joins, !is_slow && *is_about_version)
     }
 }
 
+/// The generated cases. `Cases::sessions` also has the written ones.
 pub fn all() -> &'static [SessionCase] {
-    static ALL: LazyLock<Vec<SessionCase>> = LazyLock::new(|| {
-        let all = [
-            works::cases(),
-            faults::cases(),
-            changes::cases(),
-            shapes::cases(),
-            vec![partitioner::case()],
-            calls::cases(),
-            settings::cases(),
-        ];
-        all.into_iter().flatten().flat_map(transactions::in_each_version).collect()
-    });
+    static ALL: LazyLock<Vec<SessionCase>> = LazyLock::new(|| generate(definitions::bundled()));
     &ALL
 }
 
-/// Each case at each of its versions.
+pub fn generate(protocol: &Protocol) -> Vec<SessionCase> {
+    let all = [
+        works::cases(),
+        faults::cases(),
+        changes::cases(),
+        shapes::cases(),
+        vec![partitioner::case()],
+        calls::cases(),
+        settings::cases(),
+    ];
+    let mut all = Vec::from_iter(all.into_iter().flatten().flat_map(transactions::in_each_version));
+    let later = Vec::from_iter(all.iter().filter_map(|case| versions::at_later_versions(protocol, case)));
+    all.extend(later);
+    all
+}
+
+/// Each generated case at each of its versions.
 pub fn checks() -> impl Iterator<Item = (&'static SessionCase, ApiVersion)> {
-    all().iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version)))
+    all().iter().flat_map(SessionCase::checks)
 }
 
 /// The hash of each case, as `vectors/ids.txt` has it.

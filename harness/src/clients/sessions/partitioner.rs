@@ -67,7 +67,7 @@ pub fn profile(partitions: &[Vec<Stored>]) -> Json {
 }
 
 pub fn case() -> SessionCase {
-    let about = About { api: ProduceRequest::API, versions: 13..=13, cite: "guide:partitioning-and-bootstrapping" };
+    let about = About::new(ProduceRequest::API, "guide:partitioning-and-bootstrapping");
     let steps = vec![Open(Who::Producer), SendKeys, Flush, SendKeys, Flush];
     let plan = Plan { partitions: PARTITIONS as i32, steps, ..Work::Producer.blank() };
     let requires = "A producer chooses a partition for each key in any way, and the result names that way.";

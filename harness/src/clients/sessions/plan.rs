@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-use super::trap::Trap;
+use super::fault::Fault;
 use crate::peer::session::Feature;
 use crate::server::model::Change;
 
@@ -17,6 +17,9 @@ pub const HEARTBEAT_MS: i32 = 300;
 /// Its JSON identifies the case in `vectors/ids.txt`, so a new field must not show while it has its default.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Plan {
+    /// It only supplies defaults.
+    #[serde(skip)]
+    pub work: Work,
     pub needs: BTreeSet<Feature>,
     pub partitions: i32,
     /// The batches that partition 0 starts with.
@@ -28,7 +31,9 @@ pub struct Plan {
     /// The offsets that the group starts with, by partition.
     pub committed: BTreeMap<i32, i64>,
     pub login: Option<Login>,
-    pub trap: Option<Trap>,
+    /// `hash.rs` adds them to the JSON.
+    #[serde(skip)]
+    pub faults: Vec<Fault>,
     pub due: Due,
     /// Whether the case counts only for a client that speaks the version of the check.
     pub is_about_version: bool,
@@ -45,7 +50,30 @@ pub struct Plan {
     pub work_ms: Option<u64>,
 }
 
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Work {
+    #[default]
+    Producer,
+    Idempotent,
+    Login,
+    Commit,
+    Abort,
+    Offsets,
+    Consumer,
+    Group,
+    /// A group in the protocol of KIP-848, with trouble as its member joins.
+    NewGroup,
+    /// The same, with trouble after that.
+    NewMember,
+    /// A producer that sends offsets for a member of a classic group (KIP-447).
+    Copy,
+    /// The same for a member of a KIP-848 group.
+    NewCopy,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
 pub struct Login {
     pub mechanism: Feature,
     /// When it expires (KIP-368).
@@ -91,12 +119,12 @@ impl Who {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Step {
     Open(Who),
     Close(Who),
-    /// Sets the trap.
+    /// Arms the faults.
     Arm,
     Change(Change),
     Pause(u64),
@@ -133,10 +161,10 @@ pub enum Step {
     StayBusy(u64),
     /// Polls for so many milliseconds.
     Linger(u64),
-    /// Polls until the trap has struck, and until the client has reported an error if it has to.
-    AwaitTrap,
+    /// Polls until each fault was injected, and until the client has reported an error if it has to.
+    AwaitFaults,
     /// Waits until a lasting error is over.
-    AwaitCalm,
+    AwaitRecovery,
     /// Closes the producer with the call that first sends its records.
     Finish,
     /// Like `Transact`, but flushes only after the end.
@@ -170,14 +198,61 @@ impl Lookup {
 }
 
 /// One transaction. It aborts if one of its steps fails.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct Transaction {
     pub has_records: bool,
     pub has_offsets: bool,
     pub commits: bool,
 }
 
+impl Default for Transaction {
+    fn default() -> Transaction {
+        Transaction { has_records: true, has_offsets: false, commits: true }
+    }
+}
+
+/// The settings that only an adapter with a feature understands.
+const OPTIONAL_SETTINGS: [(&str, Feature); 6] = [
+    ("delivery_timeout_ms", Feature::DeliveryTimeout),
+    ("linger_ms", Feature::Linger),
+    ("compression", Feature::Compression),
+    ("auto_commit_ms", Feature::AutoCommit),
+    ("rack", Feature::Rack),
+    ("read_committed", Feature::ReadCommitted),
+];
+
 impl Plan {
+    /// The features that its steps, its settings and its login need.
+    pub fn used_features(&self) -> Vec<Feature> {
+        let of_step = |step: &Step| match step {
+            Step::Seek(_) => Some(Feature::Seek),
+            Step::Finish => Some(Feature::Finish),
+            Step::TransactUnflushed(_) => Some(Feature::EndUnflushed),
+            Step::Transact(one) if one.has_offsets && !self.uses(Feature::MemberOffsets) => Some(Feature::SendOffsets),
+            Step::SetPaused(_) => Some(Feature::Pause),
+            Step::LookUp(lookup) => Some(lookup.feature()),
+            _ => None,
+        };
+        let is_on = |setting| self.settings.get(setting).is_some_and(|value| *value != false);
+        let of_settings = OPTIONAL_SETTINGS.iter().filter(|(setting, _)| is_on(*setting)).map(|(_, feature)| *feature);
+        self.steps
+            .iter()
+            .filter_map(of_step)
+            .chain(of_settings)
+            .chain(self.login.map(|login| login.mechanism))
+            .collect()
+    }
+
+    pub fn has_fault(&self, is_it: impl Fn(&Fault) -> bool) -> bool {
+        self.faults.iter().any(is_it)
+    }
+
+    /// The API of a fault, by the index that a recording has.
+    pub fn api_of_fault(&self, index: usize) -> &str {
+        self.faults.get(index).map_or("", |fault| &fault.api)
+    }
+
     pub fn needing(mut self, feature: Feature) -> Plan {
         self.needs.insert(feature);
         self
@@ -208,15 +283,15 @@ impl Plan {
     pub fn is_calm(&self) -> bool {
         let changes = self.steps.iter().any(|step| matches!(step, Step::Change(_) | Step::Overtake(_)));
         let expires = self.login.is_some_and(|login| login.lifetime_ms.is_some());
-        self.trap.is_none() && !changes && !expires && !self.has_old_format()
+        self.faults.is_empty() && !changes && !expires && !self.has_old_format()
     }
 
-    /// Whether the trap takes a member's partitions away. A new epoch of a KIP-848 group does not.
+    /// Whether a fault takes a member's partitions away. A new epoch of a KIP-848 group does not.
     pub fn must_rejoin(&self) -> bool {
-        match self.trap.as_ref().and_then(|trap| trap.change) {
+        self.has_fault(|fault| match fault.change {
             Some(Change::Rebalance) => !self.uses(Feature::ConsumerProtocol),
             change => change == Some(Change::Evict),
-        }
+        })
     }
 
     /// Whether the log has messages of the formats 0 or 1, which a client may refuse (KIP-724).

@@ -9,6 +9,9 @@ use crate::peer::session::{NoValue, Polled, Rebalance, Receipt};
 use crate::rows::Verdict;
 use crate::server::model::{Change, Standing, Stored};
 
+/// The most requests and strikes that are noted. A client may retry without a pause.
+pub const NOTED: usize = 400;
+
 /// The offsets of the group, by partition.
 pub type Offsets = BTreeMap<i32, i64>;
 
@@ -97,9 +100,12 @@ pub enum Event {
         version: i16,
         node: i32,
     },
-    /// The trap struck a request. `body` is the response in hex, if the trap made one.
+    /// The fault struck a request. `body` is the response in hex, if the fault made one.
     Struck {
         node: i32,
+        /// The index of the fault in its case. Formats before 7 lack it.
+        #[serde(default)]
+        fault: usize,
         what: String,
         body: Option<String>,
     },

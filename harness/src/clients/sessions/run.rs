@@ -18,10 +18,10 @@ use serde_json::{Value as Json, json};
 
 use self::patience::METADATA_AGE_MS;
 use super::SessionCase;
+use super::fault::Lasts;
 use super::plan::{HEARTBEAT_MS, Plan, Step, Who};
 use super::record::{Event, Offsets, Ran, Record};
 use super::transactions::NEW_END;
-use super::trap::Lasts;
 use super::watch::Watch;
 use crate::case::expect::map_text;
 use crate::clients::judge::masked;
@@ -135,7 +135,7 @@ fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask
     }
     let (plan, name) =
         (&case.plan, format!("session-{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed)));
-    let watch = Arc::new(Watch::new(&name, plan.trap.clone()));
+    let watch = Arc::new(Watch::new(&name, &plan.faults));
     let server = match Server::hooked(script(case, version, &name), watch.clone()) {
         Ok(server) => server,
         Err(error) => return Record::Unasked(Verdict::HarnessError, format!("the cluster did not start: {error}")),
@@ -145,7 +145,7 @@ fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask
         model.transaction_version = if plan.has_new_transactions { 2 } else { 1 };
         model.has_racks = plan.uses(Feature::Rack);
         // A fetch in a session need not name a partition, and would escape an error that lasts.
-        if plan.trap.as_ref().is_some_and(|trap| !matches!(trap.lasts, Lasts::Once | Lasts::Times(_))) {
+        if plan.has_fault(|fault| !matches!(fault.lasts, Lasts::Once | Lasts::Times(_))) {
             model.session_slots = 0;
         }
         // The group and the transactions start on the first node, whatever their name.
@@ -226,7 +226,7 @@ impl Player<'_> {
         match step {
             Step::Open(who) => self.open(who)?,
             Step::Close(who) => self.close(who)?,
-            Step::Arm => self.watch.seen().is_armed = true,
+            Step::Arm => self.watch.seen().schedule.arm(),
             Step::Change(change) => self.change(change)?,
             Step::Pause(millis) => pause(Duration::from_millis(millis)),
             Step::Send => self.send(0..self.partitions())?,
@@ -248,8 +248,8 @@ impl Player<'_> {
             Step::Stay(millis) => self.stay(Duration::from_millis(millis), Self::poll)?,
             Step::StayBusy(millis) => self.stay(Duration::from_millis(millis), Self::feed)?,
             Step::Linger(millis) => self.linger(Duration::from_millis(millis))?,
-            Step::AwaitTrap => self.await_trap()?,
-            Step::AwaitCalm => pause(self.rest_of_spell()),
+            Step::AwaitFaults => self.await_faults()?,
+            Step::AwaitRecovery => pause(self.time_to_recovery()),
             Step::TransactUnflushed(transaction) => self.transact_unflushed(transaction)?,
             Step::SetPaused(is_paused) => self.set_paused(is_paused)?,
             Step::LookUp(lookup) => self.look_up(lookup)?,
@@ -320,8 +320,8 @@ impl Player<'_> {
         Ok(())
     }
 
-    fn rest_of_spell(&self) -> Duration {
-        self.watch.seen().rest_of_spell()
+    fn time_to_recovery(&self) -> Duration {
+        self.watch.seen().schedule.time_to_recovery()
     }
 
     fn partitions(&self) -> i32 {

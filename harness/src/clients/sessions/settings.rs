@@ -67,10 +67,8 @@ const STRUCK: [(Work, &str); 11] = [
 
 fn of_membership(work: Work) -> About<'static> {
     match work {
-        Work::Group => {
-            About { api: JoinGroupRequest::API, versions: 9..=9, cite: "JoinGroupRequest.RebalanceTimeoutMs" }
-        }
-        _ => About { api: ConsumerGroupHeartbeatRequest::API, versions: 1..=1, cite: "KIP-848" },
+        Work::Group => About::new(JoinGroupRequest::API, "JoinGroupRequest.RebalanceTimeoutMs"),
+        _ => About::new(ConsumerGroupHeartbeatRequest::API, "KIP-848"),
     }
 }
 

@@ -127,7 +127,7 @@ fn plan((_, _, read_committed, add): Kind) -> Plan {
 pub fn cases() -> Vec<SessionCase> {
     let case = |slug: &str, what: &str, plan| {
         let cite = if slug.starts_with("magic") { "guide:message-format" } else { "guide:record-batch" };
-        let about = About { api: FetchRequest::API, versions: if slug == "zstd" { 10..=18 } else { 4..=18 }, cite };
+        let about = About { api: FetchRequest::API, since: Some(if slug == "zstd" { 10 } else { 4 }), cite };
         about.case(
             &format!("log-{slug}"),
             format!("A consumer returns the right records from a log with {what}."),

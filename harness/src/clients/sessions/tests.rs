@@ -7,12 +7,11 @@ use codec::ErrorCode;
 use messages::owned::{FetchRequest, HeartbeatRequest, Request as _};
 use serde_json::json;
 
+use super::fault::{Effect, Fault};
 use super::plan::{Due, Who};
 use super::record::{Event, Ran, Record, Sent};
-use super::trap::{Effect, Trap};
 use super::watch::Watch;
 use super::*;
-use crate::case::cite;
 use crate::driver::consent::Consent;
 use crate::driver::group::Member;
 use crate::driver::{Driver, Node, admin, consumer};
@@ -26,10 +25,10 @@ use crate::server::model::{Call, Model, Standing, Stored};
 #[test]
 fn each_case_has_its_own_id_a_sentence_and_a_source() {
     for case in all() {
-        let lints = case.head.lint(definitions::bundled(), &|_| cite::About::Message);
+        let lints = lint::check(definitions::bundled(), case);
         assert_eq!(lints, [], "{}", case.head.slug);
     }
-    assert_eq!(contents().len(), all().len());
+    assert_eq!(BTreeSet::from_iter(checks().map(|(case, version)| case.head.id(version))).len(), checks().count());
     assert!(crate::all_cases::Cases::shared().clients.iter().all(|case| !case.head.slug.starts_with("session-")));
 }
 
@@ -61,7 +60,7 @@ fn idle_fetch(model: &mut Model) -> (Call, FetchRequest) {
 
 #[test]
 fn a_fetch_hardly_waits_while_the_last_client_closes() {
-    let (watch, mut model) = (Watch::new("t", None), Model::new([].into(), vec![1]));
+    let (watch, mut model) = (Watch::new("t", &[]), Model::new([].into(), vec![1]));
     let waits = [false, true].map(|is_closing| {
         let (mut call, fetch) = idle_fetch(&mut model);
         watch.seen().is_closing = is_closing;
@@ -73,7 +72,7 @@ fn a_fetch_hardly_waits_while_the_last_client_closes() {
 
 #[test]
 fn only_a_flood_of_requests_is_slowed_down() {
-    let (watch, mut model) = (Watch::new("t", None), Model::new([].into(), vec![1]));
+    let (watch, mut model) = (Watch::new("t", &[]), Model::new([].into(), vec![1]));
     let (call, _) = idle_fetch(&mut model);
     let first_delayed = (1..1_000).find(|_| {
         watch.reply(&mut model, &call);
@@ -85,9 +84,10 @@ fn only_a_flood_of_requests_is_slowed_down() {
 #[test]
 fn only_the_next_request_of_the_struck_api_is_held() {
     let delays = |holds_next| {
-        let trap = Trap { holds_next, skip: 1, ..Trap::new(FetchRequest::API, Effect::Close) };
-        let (watch, mut model) = (Watch::new("t", Some(trap)), Model::new([].into(), vec![1]));
-        watch.seen().is_armed = true;
+        let fault = Fault { skip: 1, ..Fault::new(FetchRequest::API, Effect::Close) };
+        let faults = if holds_next { fault.then_late() } else { vec![fault] };
+        let (watch, mut model) = (Watch::new("t", &faults), Model::new([].into(), vec![1]));
+        watch.seen().schedule.arm();
         let apis = [FetchRequest::API, FetchRequest::API, "Metadata", FetchRequest::API, FetchRequest::API];
         let delay = |(number, api)| {
             let (call, fetch) = idle_fetch(&mut model);
@@ -103,9 +103,9 @@ fn only_the_next_request_of_the_struck_api_is_held() {
 
 #[test]
 fn an_error_on_a_retry_waits_for_the_node_that_lost_the_response() {
-    let trap = Trap { is_on_retry: true, ..Trap::new(HeartbeatRequest::API, Effect::Error(30)) };
-    let (watch, mut model) = (Watch::new("t", Some(trap)), Model::new([].into(), vec![1, 2]));
-    watch.seen().is_armed = true;
+    let faults = Fault::new(HeartbeatRequest::API, Effect::Error(30)).on_retry();
+    let (watch, mut model) = (Watch::new("t", &faults), Model::new([].into(), vec![1, 2]));
+    watch.seen().schedule.arm();
     for (number, node) in (0..).zip([1, 2, 1, 1]) {
         let mut call = Call { number, ..Call::new(HeartbeatRequest::API, HeartbeatRequest::KEY, ApiVersion(4), node) };
         watch.answer(&mut model, &mut call, &HeartbeatRequest::default());
@@ -162,7 +162,7 @@ fn a_member_that_keeps_its_position_in_a_rebalance_gets_something_to_commit() {
     let steps = vec![Step::Append, Step::Open(Who::Consumer), Step::Settle];
     let plan = Plan { steps, partitions: 1, committed: [].into(), ..works::Work::Group.blank() };
     let abilities = Abilities { features: plan.needs.clone(), ..Abilities::default() };
-    let case = About { api: "Heartbeat", versions: 4..=4, cite: "" }.case("settles", String::new(), plan);
+    let case = About::new("Heartbeat", "").case("settles", String::new(), plan);
     let (mut client, mut position, mut uncommitted) = (None, 0, None);
     let record = run(&case, ApiVersion(4), &abilities, &mut |message, _| {
         let (driver, member) = client.get_or_insert_with(|| opened(&message));
@@ -195,7 +195,7 @@ fn a_member_that_keeps_its_position_in_a_rebalance_gets_something_to_commit() {
 fn a_member_that_is_away_when_the_watch_starts_is_watched_once_it_is_back() {
     let plan = Plan { steps: vec![Step::Open(Who::Consumer), Step::Stay(300)], ..works::Work::Group.blank() };
     let abilities = Abilities { features: plan.needs.clone(), ..Abilities::default() };
-    let case = About { api: "Heartbeat", versions: 4..=4, cite: "" }.case("stays", String::new(), plan);
+    let case = About::new("Heartbeat", "").case("stays", String::new(), plan);
     // The member leaves at its first poll. After two seconds, it joins in each of so many polls.
     let detail = |mut joins: u32| {
         let (mut client, mut left) = (None, None::<Instant>);
@@ -221,14 +221,14 @@ fn a_member_that_is_away_when_the_watch_starts_is_watched_once_it_is_back() {
     assert_eq!(detail(2).unwrap(), "a member leaves or joins its group again without a cause");
 }
 
-/// Judges these events as those of a case with a trap.
+/// Judges these events as those of a case with a fault.
 fn detail_of(events: Vec<Event>) -> String {
     let case = all().iter().find(|case| case.head.api == "Metadata" && case.head.slug == "session-group-closed");
     judge(case.unwrap(), ApiVersion(13), &Record::Ran(Ran { events, ..Ran::default() })).detail.unwrap()
 }
 
 fn strike() -> Event {
-    Event::Struck { node: 1, what: String::new(), body: None }
+    Event::Struck { node: 1, fault: 0, what: String::new(), body: None }
 }
 
 #[test]

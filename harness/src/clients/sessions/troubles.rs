@@ -4,8 +4,8 @@ use codec::ErrorCode;
 use messages::owned::{LeaveGroupRequest, Request as _};
 
 use super::errors::{Request, Row, UNASSIGNED};
+use super::fault::{Effect, Fault, Lasts, error_name};
 use super::plan::{Due, Plan};
-use super::trap::{Effect, Lasts, Trap, error_name};
 use super::works::Work;
 use super::{About, SessionCase};
 use crate::rows::Level;
@@ -21,7 +21,7 @@ pub struct Trouble {
     pub slug: String,
     /// Its part of the sentence of a case.
     pub when: String,
-    pub trap: Trap,
+    pub faults: Vec<Fault>,
     pub due: Due,
 }
 
@@ -36,24 +36,29 @@ enum Moment {
 }
 
 impl Trouble {
-    /// Returns the case in which it strikes a session. The steps set the trap.
+    /// Returns the case in which it strikes a session. The steps arm the faults.
     pub fn case(self, work: Work, plan: Plan) -> SessionCase {
-        let Trouble { request, row, slug, when, trap, due } = self;
+        let Trouble { request, row, slug, when, faults, due } = self;
         let cite = row.map_or("guide:network", |row| row.cite.as_deref().unwrap_or("guide:error-codes"));
-        let about = About { api: &request.api, versions: request.version..=request.version, cite };
+        let about = About::new(&request.api, cite);
+        let has_error = |code| row.is_some_and(|row| row.code == code);
         // An application can do nothing about a coordinator that is not ready.
-        let is_quiet = trap.effect == Effect::Error(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS.0) && !due.may_end();
+        let is_quiet = has_error(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) && !due.may_end();
         // No broker does this today, so it harms nobody yet.
-        let is_imagined = trap.effect == Effect::Error(UNASSIGNED.0);
-        let case = work.case(&about, (&slug, &when), Plan { is_quiet, ..with_trap(plan, trap, due) });
+        let is_imagined = has_error(UNASSIGNED);
+        let case = work.case(&about, (&slug, &when), Plan { is_quiet, ..with_faults(plan, faults, due) });
         let case = SessionCase { only_transactions: row.and_then(|row| row.transactions), ..case };
         if is_imagined { case.at_level(Level::Should) } else { case }
     }
 }
 
-pub fn with_trap(plan: Plan, trap: Trap, due: Due) -> Plan {
-    let plan = if trap.effect == Effect::Never { plan.with("request_timeout_ms", REQUEST_TIMEOUT_MS) } else { plan };
-    Plan { trap: Some(trap), due, ..plan }
+pub fn with_faults(plan: Plan, faults: Vec<Fault>, due: Due) -> Plan {
+    let plan = Plan { faults, due, ..plan };
+    if plan.has_fault(|fault| fault.effect == Effect::Never) {
+        plan.with("request_timeout_ms", REQUEST_TIMEOUT_MS)
+    } else {
+        plan
+    }
 }
 
 pub fn of_network(request: &'static Request, work: Work) -> impl Iterator<Item = Trouble> {
@@ -72,7 +77,7 @@ pub fn of_network(request: &'static Request, work: Work) -> impl Iterator<Item =
         row: None,
         slug: slug.to_owned(),
         when: format!(" if one {api} request {what}"),
-        trap: Trap { is_applied, ..Trap::new(api, effect) },
+        faults: vec![Fault { is_applied, ..Fault::new(api, effect) }],
         due,
     })
 }
@@ -118,7 +123,7 @@ fn lasting(request: &Request, row: &Row) -> Lasts {
     } else if row.is_mended_by_client() {
         Lasts::Times(3)
     } else {
-        Lasts::Spell
+        Lasts::SPELL
     }
 }
 
@@ -144,19 +149,19 @@ fn of_error(request: &'static Request, row: &'static Row, moment: Moment, lasts:
         Due::Report => "reports the error",
         Due::Either => "retries or reports the error",
     };
+    let fault = Fault {
+        is_applied: moment == Moment::After,
+        lasts,
+        since: row.since,
+        change: row.behind(),
+        ..Fault::new(api, Effect::Error(row.code.0))
+    };
     Trouble {
         request,
         row: Some(row),
         slug: format!("{}{length}{time}", name.to_lowercase().replace(['_', ' '], "-")),
         when: format!(", and {deed} if {api}{although} gets {name}{how_long}"),
-        trap: Trap {
-            is_applied: moment == Moment::After,
-            is_on_retry: moment == Moment::OnRetry,
-            lasts,
-            since: row.since,
-            change: row.behind(),
-            ..Trap::new(api, Effect::Error(row.code.0))
-        },
+        faults: if moment == Moment::OnRetry { fault.on_retry() } else { vec![fault] },
         due,
     }
 }

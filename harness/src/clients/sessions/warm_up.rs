@@ -3,11 +3,11 @@
 use codec::ApiVersion;
 use messages::owned::{MetadataRequest, Request as _};
 
-use super::About;
 use super::judge::judge;
 use super::plan::{Plan, Step, Who};
 use super::run::{Abilities, run};
 use super::works::Work;
+use super::{About, errors};
 use crate::peer::session::Ask;
 use crate::rows::Verdict;
 
@@ -17,7 +17,8 @@ pub fn warm_up(abilities: &Abilities, ask: Ask) -> bool {
     let producer = vec![Step::Open(Who::Producer), Step::Send, Step::Flush];
     let consumer = vec![Step::Append, Step::Open(Who::Consumer), Step::Assign(0), Step::Drain];
     [(Work::Producer, producer), (Work::Consumer, consumer)].into_iter().all(|(work, steps)| {
-        let (about, version) = (About { api: MetadataRequest::API, versions: 13..=13, cite: "" }, ApiVersion(13));
+        let about = About::new(MetadataRequest::API, "");
+        let version = ApiVersion(errors::request(about.api).version);
         let case = about.case("", String::new(), Plan { steps, ..work.blank() });
         let record = run(&case, version, abilities, ask);
         matches!(judge(&case, version, &record).verdict, Verdict::Pass | Verdict::Unsupported)

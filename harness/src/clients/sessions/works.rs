@@ -4,33 +4,12 @@ use messages::owned::{
     ConsumerGroupHeartbeatRequest, EndTxnRequest, FetchRequest, HeartbeatRequest, JoinGroupRequest, ProduceRequest,
     Request as _, TxnOffsetCommitRequest,
 };
-use serde::Deserialize;
 
 use super::plan::Step::{self, *};
+pub use super::plan::Work;
 use super::plan::{Plan, Transaction, Who};
 use super::{About, SessionCase};
 use crate::peer::session::Feature;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Work {
-    Producer,
-    Idempotent,
-    Login,
-    Commit,
-    Abort,
-    Offsets,
-    Consumer,
-    Group,
-    /// A group in the protocol of KIP-848, with trouble as its member joins.
-    NewGroup,
-    /// The same, with trouble after that.
-    NewMember,
-    /// A producer that sends offsets for a member of a classic group (KIP-447).
-    Copy,
-    /// The same for a member of a KIP-848 group.
-    NewCopy,
-}
 
 pub const COMMIT: Transaction = Transaction { has_records: true, has_offsets: false, commits: true };
 pub const ABORT: Transaction = Transaction { commits: false, ..COMMIT };
@@ -99,8 +78,8 @@ impl Work {
             Work::Commit => vec![Transact(COMMIT), Transact(COMMIT)],
             Work::Abort => vec![Transact(ABORT), Transact(COMMIT)],
             Work::Offsets | Work::Copy | Work::NewCopy => vec![Transact(OFFSETS), Transact(OFFSETS)],
-            Work::Consumer => vec![Append, Drain, AwaitTrap, Append, Drain],
-            Work::Group | Work::NewGroup | Work::NewMember => vec![Append, Settle, AwaitTrap, Append, Settle],
+            Work::Consumer => vec![Append, Drain, AwaitFaults, Append, Drain],
+            Work::Group | Work::NewGroup | Work::NewMember => vec![Append, Settle, AwaitFaults, Append, Settle],
         }
     }
 
@@ -110,7 +89,7 @@ impl Work {
         let plan = plan.needing(if self.is_producer() { Feature::Producer } else { Feature::Consumer });
         // Partition 1 has no offset, so the client has to find its start.
         let member = |plan: Plan| Plan { committed: [(0, 3)].into(), ..plan.with("group", true) };
-        match self {
+        let plan = match self {
             Work::Producer | Work::Consumer => plan,
             Work::Idempotent => plan.needing(Feature::Idempotent).with("idempotent", true),
             Work::Login => plan.with_login(Feature::Plain, None),
@@ -126,7 +105,8 @@ impl Work {
             Work::NewGroup | Work::NewMember => {
                 member(plan.needing(Feature::ConsumerProtocol)).with("protocol", "consumer")
             }
-        }
+        };
+        Plan { work: self, ..plan }
     }
 
     /// Returns a session with steps before the client's start, and others once it is at work.
@@ -148,20 +128,24 @@ fn with_producer(mut plan: Plan) -> Plan {
 }
 
 pub fn cases() -> Vec<SessionCase> {
-    let at_versions = |work: Work, api, versions, cite| {
-        work.case(&About { api, versions, cite }, ("", ""), Plan { is_about_version: true, ..work.around(&[], &[]) })
+    let at_versions = |work: Work, api, since, cite| {
+        work.case(
+            &About { api, since: Some(since), cite },
+            ("", ""),
+            Plan { is_about_version: true, ..work.around(&[], &[]) },
+        )
     };
     let mut cases = vec![
-        at_versions(Work::Producer, ProduceRequest::API, 3..=13, "ProduceRequest.Acks"),
-        at_versions(Work::Idempotent, ProduceRequest::API, 3..=13, "KIP-98"),
-        at_versions(Work::Commit, EndTxnRequest::API, 0..=4, "KIP-98"),
-        at_versions(Work::Abort, EndTxnRequest::API, 0..=4, "KIP-98"),
-        at_versions(Work::Offsets, TxnOffsetCommitRequest::API, 0..=5, "KIP-98"),
-        at_versions(Work::Consumer, FetchRequest::API, 4..=18, "FetchResponse.Responses.Partitions.Records"),
-        at_versions(Work::Group, JoinGroupRequest::API, 1..=9, "JoinGroupRequest.GroupId"),
-        at_versions(Work::NewGroup, ConsumerGroupHeartbeatRequest::API, 0..=1, "KIP-848"),
+        at_versions(Work::Producer, ProduceRequest::API, 3, "ProduceRequest.Acks"),
+        at_versions(Work::Idempotent, ProduceRequest::API, 3, "KIP-98"),
+        at_versions(Work::Commit, EndTxnRequest::API, 0, "KIP-98"),
+        at_versions(Work::Abort, EndTxnRequest::API, 0, "KIP-98"),
+        at_versions(Work::Offsets, TxnOffsetCommitRequest::API, 0, "KIP-98"),
+        at_versions(Work::Consumer, FetchRequest::API, 4, "FetchResponse.Responses.Partitions.Records"),
+        at_versions(Work::Group, JoinGroupRequest::API, 1, "JoinGroupRequest.GroupId"),
+        at_versions(Work::NewGroup, ConsumerGroupHeartbeatRequest::API, 0, "KIP-848"),
     ];
-    let ending = About { api: EndTxnRequest::API, versions: 4..=4, cite: "KIP-98" };
+    let ending = About::new(EndTxnRequest::API, "KIP-98");
     for (work, slug, when, first) in [
         (Work::Commit, "empty", ", also an empty one", Transaction { has_records: false, ..COMMIT }),
         (Work::Abort, "empty", ", also an empty one", Transaction { has_records: false, ..ABORT }),
@@ -171,20 +155,19 @@ pub fn cases() -> Vec<SessionCase> {
         let steps = vec![Open(Who::Producer), Transact(first), Transact(COMMIT), Transact(first), Transact(COMMIT)];
         cases.push(work.case(&ending, (slug, when), Plan { steps, ..work.blank() }));
     }
-    let fetching =
-        About { api: FetchRequest::API, versions: 18..=18, cite: "FetchRequest.Topics.Partitions.FetchOffset" };
+    let fetching = About::new(FetchRequest::API, "FetchRequest.Topics.Partitions.FetchOffset");
     let seeks = Work::Consumer.around(&[], &[Seek(1), Drain, Append, Append, Pause(200), Seek(13), Drain]);
     cases.push(Work::Consumer.case(&fetching, ("seeks", " after a seek"), seeks.needing(Feature::Seek)));
     let second = [Open(Who::Second), Subscribe(Who::Second), Share, Close(Who::Second)];
-    for (work, api, version, cite) in [
-        (Work::Group, JoinGroupRequest::API, 9, "JoinGroupRequest.GroupId"),
-        (Work::NewMember, ConsumerGroupHeartbeatRequest::API, 1, "KIP-848"),
+    for (work, api, cite) in [
+        (Work::Group, JoinGroupRequest::API, "JoinGroupRequest.GroupId"),
+        (Work::NewMember, ConsumerGroupHeartbeatRequest::API, "KIP-848"),
     ] {
         let told = ("second-member", " while a second member joins and leaves");
-        cases.push(work.case(&About { api, versions: version..=version, cite }, told, work.around(&[], &second)));
+        cases.push(work.case(&About::new(api, cite), told, work.around(&[], &second)));
     }
     let idle = [Open(Who::Second), Subscribe(Who::Second), Stay(7_000), Close(Who::Second)];
-    let about = About { api: HeartbeatRequest::API, versions: 4..=4, cite: "JoinGroupRequest.SessionTimeoutMs" };
+    let about = About::new(HeartbeatRequest::API, "JoinGroupRequest.SessionTimeoutMs");
     let told = ("idle-member", ", and a member without partitions stays in the group");
     cases.push(Work::Group.case(&about, told, Plan { partitions: 1, ..Work::Group.around(&[], &idle) }));
     cases

@@ -29,7 +29,8 @@ impl Audit {
             match (said, shown) {
                 _ if said == shown => {}
                 // A baseline fails a check whose feature is gone.
-                (Some(Verdict::Fail), Some(Verdict::Unsupported)) => {}
+                (Some(Verdict::Fail), Some(Verdict::Unsupported | Verdict::AdapterGap)) => {}
+                (Some(Verdict::Fail), Some(Verdict::NotRun)) if again[key].symptom().is_some() => {}
                 (Some(_), Some(Verdict::NotRun)) if again[key].detail.as_deref() == Some(WITHHELD) => unconfirmed += 1,
                 // A later release looks for more anomalies in the same history.
                 (None, _)
@@ -88,9 +89,18 @@ impl Audit {
 }
 
 fn has_same_details(stated: &Outcome, judged: &Outcome) -> bool {
+    let judged = &if stated.symptom().is_some() { judged.clone() } else { without_symptom(judged.clone(), stated) };
     let Outcome { verdict, elapsed_ms, .. } = *judged;
     let unmarked = Outcome { verdict, elapsed_ms, known: None, declared: None, in_baseline: false, ..stated.clone() };
     // A file cannot tell a null from an absent value.
     let stored = || serde_json::to_value(judged).and_then(serde_json::from_value::<Outcome>);
     unmarked == *judged || stored().is_ok_and(|stored| stored == unmarked)
+}
+
+/// The outcome as the formats before 7 have it.
+fn without_symptom(mut judged: Outcome, stated: &Outcome) -> Outcome {
+    if (judged.column(), judged.rate()) == (stated.column(), stated.rate()) {
+        judged.about.clone_from(&stated.about);
+    }
+    judged
 }

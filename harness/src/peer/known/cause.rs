@@ -1,13 +1,15 @@
 //! What went wrong in an outcome, and the patterns with which a known deviation matches it.
 //!
-//! A pattern is `TEXT` or `TEXT => GOT instead of WANT`. `*` matches any text and `{a,b}` either text. Everything else
-//! is literal, because field paths are full of the other characters that globs treat specially.
+//! A pattern is `TEXT`, `TEXT => GOT instead of WANT`, or `symptom: CAUSE`. `*` matches any text and `{a,b}` either text.
+//! Everything else is literal, because field paths are full of the other characters that globs treat specially.
 
 use crate::case::expect::Path;
-use crate::rows::{Class, Outcome, Role};
+use crate::rows::{Class, Kind, Outcome, Role, word};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 
+/// Begins a pattern for the cause that baselines compare, in place of the words of `detail`.
+const SYMPTOM: &str = "symptom: ";
 /// Separates the text from the values in a pattern.
 const VALUES: &str = " => ";
 /// Begins the text of each further wrong value in a broker's response.
@@ -19,28 +21,27 @@ const TRIGGERS: [&str; 2] = ["; the request had this fault", "; last sent"];
 
 /// One thing that went wrong.
 #[derive(Debug, PartialEq)]
-pub(super) struct Symptom {
+pub(super) struct Sentence {
     text: String,
     /// The actual and the expected value. `None` if the outcome has none, or if its evidence was truncated.
     values: Option<(String, String)>,
 }
 
-impl Symptom {
-    pub(super) fn of_text(text: &str) -> Symptom {
-        Symptom { text: text.to_owned(), values: None }
+impl Sentence {
+    pub(super) fn of_text(text: &str) -> Sentence {
+        Sentence { text: text.to_owned(), values: None }
     }
 
-    fn of_values(text: &str, got: Option<&Json>, want: Option<&Json>) -> Symptom {
+    fn of_values(text: &str, got: Option<&Json>, want: Option<&Json>) -> Sentence {
         let quoted = |json: Option<&Json>| {
             let text = json.map_or_else(|| "nothing".to_owned(), Json::to_string);
             text[..text.floor_char_boundary(QUOTED)].to_owned()
         };
-        Symptom { text: text.to_owned(), values: Some((quoted(got), quoted(want))) }
+        Sentence { text: text.to_owned(), values: Some((quoted(got), quoted(want))) }
     }
 
     pub(super) fn matches(&self, pattern: &str) -> bool {
         let (text, values) = pattern.split_once(VALUES).unwrap_or((pattern, "*"));
-        let is_like = |pattern: &str, text: &str| crate::pattern::matches(&as_glob(pattern), text);
         is_like(text, &self.text)
             && self.values.as_ref().is_none_or(|(got, want)| is_like(values, &format!("{got} instead of {want}")))
     }
@@ -87,6 +88,23 @@ fn is_hex(word: &str) -> bool {
     !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
+pub(super) fn is_like(pattern: &str, text: &str) -> bool {
+    crate::pattern::matches(&as_glob(pattern), text)
+}
+
+pub(super) fn names_symptom(pattern: &str) -> bool {
+    pattern.starts_with(SYMPTOM)
+}
+
+pub(super) fn matches_symptom(pattern: &str, outcome: &Outcome) -> bool {
+    names_symptom(pattern) && outcome.symptom().is_some_and(|symptom| is_like(pattern, &format!("{SYMPTOM}{symptom}")))
+}
+
+/// The pattern that matches the symptom of an outcome.
+pub(crate) fn symptom_pattern(outcome: &Outcome) -> Option<String> {
+    outcome.symptom().map(|symptom| format!("{SYMPTOM}{symptom}").replace(['{', '}'], "*"))
+}
+
 fn as_glob(pattern: &str) -> String {
     let mut glob = String::new();
     for letter in pattern.chars() {
@@ -98,32 +116,33 @@ fn as_glob(pattern: &str) -> String {
     glob
 }
 
-/// Returns everything that went wrong in an outcome. The first symptom is its `detail`.
-pub(super) fn symptoms(outcome: &Outcome) -> Vec<Symptom> {
+/// Returns everything that went wrong in an outcome. The first sentence is its `detail`.
+pub(super) fn sentences(outcome: &Outcome) -> Vec<Sentence> {
     let detail = outcome.judged_detail();
     let with_values = || {
         let (path, got, want) = (&outcome.at.as_ref()?.path, outcome.got.as_ref()?, outcome.want.as_ref()?);
         match outcome.role {
-            Role::Client => Some(vec![Symptom::of_values(detail, Some(got), Some(want))]),
+            Role::Client => Some(vec![Sentence::of_values(detail, Some(got), Some(want))]),
             Role::Codec => {
                 let path = Path::parse(path).ok()?;
                 let at = |message: &Json| path.find(message).next().map(|found| found.json());
                 let got = if got.get("left").is_some() { got.get("value")? } else { got };
                 let are_messages = got.is_object() && want.is_object();
-                are_messages.then(|| vec![Symptom::of_values(detail, at(got).as_ref(), at(want).as_ref())])
+                are_messages.then(|| vec![Sentence::of_values(detail, at(got).as_ref(), at(want).as_ref())])
             }
             // The detail names only one of the wrong values, and a new fault may be behind any other.
             Role::Broker => {
                 let (got, want) = (got.get("values")?.as_object()?, want.as_object()?);
                 let is_told = |path: &&String| detail.contains(&format!("{path} "));
-                let told = got.keys().filter(is_told).max_by_key(|path| path.len())?;
-                let of = |text: &str, path: &String| Symptom::of_values(text, got.get(path), want.get(path));
+                let of_symptom = outcome.symptom().and_then(|symptom| symptom.fields.first());
+                let told = of_symptom.or_else(|| got.keys().filter(is_told).max_by_key(|path| path.len()))?;
+                let of = |text: &str, path: &String| Sentence::of_values(text, got.get(path), want.get(path));
                 let further = got.keys().filter(|path| *path != told).map(|path| of(&format!("{FURTHER}{path}"), path));
                 Some(std::iter::once(of(detail, told)).chain(further).collect())
             }
         }
     };
-    with_values().unwrap_or_else(|| vec![Symptom::of_text(detail)])
+    with_values().unwrap_or_else(|| vec![Sentence::of_text(detail)])
 }
 
 /// Derives the `cause` of a known deviation that matches these outcomes. It quotes no numbers, bytes or values of a
@@ -131,7 +150,7 @@ pub(super) fn symptoms(outcome: &Outcome) -> Vec<Symptom> {
 pub fn cause_of<'o>(outcomes: impl IntoIterator<Item = &'o Outcome>) -> Vec<String> {
     let patterns = outcomes.into_iter().flat_map(|outcome| {
         let may_end_peer = outcome.class.is_some_and(can_end_peer);
-        symptoms(outcome).into_iter().map(move |symptom| symptom.pattern(may_end_peer))
+        sentences(outcome).into_iter().map(move |sentence| sentence.pattern(may_end_peer))
     });
     patterns.collect::<BTreeSet<_>>().into_iter().collect()
 }
@@ -146,6 +165,11 @@ pub(super) fn lint(pattern: &str, is_private: bool) -> Option<String> {
     let (text, values) = pattern.split_once(VALUES).unwrap_or((pattern, "*"));
     if [text, values].iter().any(|part| fast_glob::validate(as_glob(part)).is_err()) {
         return Some(format!("cause: {pattern:?} has an unclosed `{{`, or more than ten; use `*` for a literal brace"));
+    }
+    if let Some(kind) = pattern.strip_prefix(SYMPTOM).and_then(|rest| rest.split([' ', ':', '*']).next())
+        && Kind::ALL.iter().all(|known| word(known) != kind)
+    {
+        return Some(format!("cause: {pattern:?} starts with no kind of symptom; `known causes` shows those of a run"));
     }
     let words: Vec<&str> = pattern.split(|letter: char| !letter.is_ascii_alphanumeric()).collect();
     let has_bytes = words.iter().any(|word| word.len() >= 8 && is_hex(word.trim_start_matches("0x")))
@@ -171,16 +195,16 @@ mod tests {
     }
 
     fn matches(outcome: &Outcome, patterns: &[impl AsRef<str>]) -> bool {
-        symptoms(outcome).iter().all(|symptom| patterns.iter().any(|pattern| symptom.matches(pattern.as_ref())))
+        sentences(outcome).iter().all(|sentence| patterns.iter().any(|pattern| sentence.matches(pattern.as_ref())))
     }
 
     #[test]
     fn only_stars_and_braces_are_special() {
-        let symptom = Symptom::of_text("Topics[0].Name is a/b?, expected \"\\n\"!");
-        assert!(symptom.matches("Topics[0].Name is a/b?, expected \"\\n\"!"));
-        assert!(symptom.matches("{Groups,Topics}[*].Name is *"));
+        let sentence = Sentence::of_text("Topics[0].Name is a/b?, expected \"\\n\"!");
+        assert!(sentence.matches("Topics[0].Name is a/b?, expected \"\\n\"!"));
+        assert!(sentence.matches("{Groups,Topics}[*].Name is *"));
         for other in ["Topics0.Name *", "Topics[1].Name *", "Topics[0].Name", "!Groups*", "Topics[0].Nam? *"] {
-            assert!(!symptom.matches(other), "{other}");
+            assert!(!sentence.matches(other), "{other}");
         }
     }
 

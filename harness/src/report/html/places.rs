@@ -18,7 +18,7 @@ pub(super) fn input_id(row: &Row, input: &str) -> String {
 }
 
 /// The part that shows an outcome.
-pub(super) fn cell_id(row: &Row, outcome: &Outcome) -> String {
+pub(crate) fn cell_id(row: &Row, outcome: &Outcome) -> String {
     let (api, version) = outcome.column();
     match outcome.invalid_input() {
         Some(input) => format!("{}/{}", input_id(row, input), id_text(api)),

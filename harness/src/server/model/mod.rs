@@ -35,11 +35,9 @@ pub use log::{Log, Standing, Stored};
 pub use refusals::can_refuse;
 
 macro_rules! apis {
-    ($($request:ident $lowest:literal..=$highest:literal => $handler:ident,)*) => {
-        /// Returns the versions that the model advertises, by API key.
-        pub fn versions() -> BTreeMap<i16, VersionRange> {
-            BTreeMap::from([$(($request::KEY.0, VersionRange::new(ApiVersion($lowest), ApiVersion($highest))),)*])
-        }
+    ($($request:ident $lowest:literal..=$highest:tt => $handler:ident,)*) => {
+        /// The key of each API that the model has, with its lowest and highest version.
+        const SUPPORTED: &[(ApiKey, i16, i16)] = &[$(($request::KEY, $lowest, $highest),)*];
 
         /// Decodes the body of a request. The model also answers valid versions that it does not advertise.
         pub fn decode(key: ApiKey, version: ApiVersion, body: &[u8]) -> Result<Box<dyn AnyRequest>, Rejected> {
@@ -62,43 +60,46 @@ macro_rules! apis {
     };
 }
 
+/// Stands for the newest version that has a definition.
+const NEWEST: i16 = i16::MAX;
+
 apis! {
-    ProduceRequest 3..=13 => produce,
-    FetchRequest 4..=18 => fetch,
-    ListOffsetsRequest 1..=11 => list_offsets,
-    MetadataRequest 0..=13 => metadata,
-    OffsetCommitRequest 1..=10 => commit_offsets,
-    OffsetFetchRequest 1..=10 => fetch_offsets,
-    FindCoordinatorRequest 0..=6 => find_coordinator,
-    JoinGroupRequest 0..=9 => join_group,
-    HeartbeatRequest 0..=4 => heartbeat,
-    LeaveGroupRequest 0..=5 => leave_group,
-    SyncGroupRequest 0..=5 => sync_group,
-    ListGroupsRequest 0..=5 => list_groups,
-    SaslHandshakeRequest 0..=1 => sasl_handshake,
-    ApiVersionsRequest 0..=5 => api_versions,
-    CreateTopicsRequest 0..=7 => create_topics,
-    DeleteTopicsRequest 0..=6 => delete_topics,
-    DeleteRecordsRequest 0..=2 => delete_records,
+    ProduceRequest 3..=NEWEST => produce,
+    FetchRequest 4..=NEWEST => fetch,
+    ListOffsetsRequest 1..=NEWEST => list_offsets,
+    MetadataRequest 0..=NEWEST => metadata,
+    OffsetCommitRequest 1..=NEWEST => commit_offsets,
+    OffsetFetchRequest 1..=NEWEST => fetch_offsets,
+    FindCoordinatorRequest 0..=NEWEST => find_coordinator,
+    JoinGroupRequest 0..=NEWEST => join_group,
+    HeartbeatRequest 0..=NEWEST => heartbeat,
+    LeaveGroupRequest 0..=NEWEST => leave_group,
+    SyncGroupRequest 0..=NEWEST => sync_group,
+    ListGroupsRequest 0..=NEWEST => list_groups,
+    SaslHandshakeRequest 0..=NEWEST => sasl_handshake,
+    ApiVersionsRequest 0..=NEWEST => api_versions,
+    CreateTopicsRequest 0..=NEWEST => create_topics,
+    DeleteTopicsRequest 0..=NEWEST => delete_topics,
+    DeleteRecordsRequest 0..=NEWEST => delete_records,
     InitProducerIdRequest 0..=5 => init_producer_id,
-    OffsetForLeaderEpochRequest 2..=4 => end_of_epoch,
+    OffsetForLeaderEpochRequest 2..=NEWEST => end_of_epoch,
     AddPartitionsToTxnRequest 0..=3 => add_partitions,
-    AddOffsetsToTxnRequest 0..=4 => add_offsets,
-    EndTxnRequest 0..=5 => end_transaction,
-    TxnOffsetCommitRequest 0..=6 => commit_in_transaction,
-    DescribeAclsRequest 1..=3 => describe_acls,
-    CreateAclsRequest 1..=3 => create_acls,
-    DeleteAclsRequest 1..=3 => delete_acls,
-    DescribeConfigsRequest 0..=4 => describe_configs,
-    AlterConfigsRequest 0..=2 => replace_configs,
-    SaslAuthenticateRequest 0..=2 => sasl_authenticate,
-    CreatePartitionsRequest 0..=3 => create_partitions,
+    AddOffsetsToTxnRequest 0..=NEWEST => add_offsets,
+    EndTxnRequest 0..=NEWEST => end_transaction,
+    TxnOffsetCommitRequest 0..=NEWEST => commit_in_transaction,
+    DescribeAclsRequest 1..=NEWEST => describe_acls,
+    CreateAclsRequest 1..=NEWEST => create_acls,
+    DeleteAclsRequest 1..=NEWEST => delete_acls,
+    DescribeConfigsRequest 0..=NEWEST => describe_configs,
+    AlterConfigsRequest 0..=NEWEST => replace_configs,
+    SaslAuthenticateRequest 0..=NEWEST => sasl_authenticate,
+    CreatePartitionsRequest 0..=NEWEST => create_partitions,
     DeleteGroupsRequest 0..=2 => delete_groups,
-    IncrementalAlterConfigsRequest 0..=1 => alter_configs,
-    DescribeClientQuotasRequest 0..=1 => describe_quotas,
-    AlterClientQuotasRequest 0..=1 => alter_quotas,
-    DescribeTransactionsRequest 0..=0 => describe_transactions,
-    ConsumerGroupHeartbeatRequest 0..=1 => consumer_heartbeat,
+    IncrementalAlterConfigsRequest 0..=NEWEST => alter_configs,
+    DescribeClientQuotasRequest 0..=NEWEST => describe_quotas,
+    AlterClientQuotasRequest 0..=NEWEST => alter_quotas,
+    DescribeTransactionsRequest 0..=NEWEST => describe_transactions,
+    ConsumerGroupHeartbeatRequest 0..=NEWEST => consumer_heartbeat,
 }
 
 /// The message that goes with an error code.
@@ -108,8 +109,23 @@ fn message(code: ErrorCode) -> Option<String> {
 
 /// Returns the names and versions of the supported APIs.
 pub fn advertised(protocol: &Protocol) -> impl Iterator<Item = (String, VersionRange)> {
-    let name = |key| Some(protocol.api_by_key(ApiKey(key), MessageKind::Request)?.api_name().to_owned());
-    versions().into_iter().filter_map(move |(key, range)| Some((name(key)?, range)))
+    supported(protocol).map(|(_, name, versions)| (name.to_owned(), versions))
+}
+
+/// Returns the versions that the model advertises, by API key.
+pub fn versions() -> BTreeMap<i16, VersionRange> {
+    supported(definitions::bundled()).map(|(key, _, versions)| (key.0, versions)).collect()
+}
+
+fn supported(protocol: &Protocol) -> impl Iterator<Item = (ApiKey, &str, VersionRange)> {
+    SUPPORTED.iter().filter_map(|&(key, lowest, highest)| {
+        let spec = protocol.api_by_key(key, MessageKind::Request)?;
+        Some((
+            key,
+            spec.api_name(),
+            spec.valid_versions.intersect(VersionRange::new(ApiVersion(lowest), ApiVersion(highest))),
+        ))
+    })
 }
 
 /// Why the model does not answer a request.

@@ -9,7 +9,7 @@ use super::Wrong;
 use crate::clients::sessions::plan::{Due, Lookup, Plan, Who};
 use crate::clients::sessions::record::{Event, Offsets, Ran, name_of, offset_name};
 use crate::peer::session::{Consumed, Feature};
-use crate::rows::Class;
+use crate::rows::{Class, Kind, Symptom};
 use crate::server::model::{Change, Standing, Stored};
 
 /// How far the application has got in a partition.
@@ -43,7 +43,7 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
         |(partition, offset): (&i32, &i64)| (*partition, Place { next: *offset, floor: *offset, ..Place::default() });
     let mut reader =
         Reader { plan, ran, log: 0, places: plan.committed.iter().map(start).collect(), is_warned: false, at: 0 };
-    // Whether the last commit succeeded, and whether the trap struck it.
+    // Whether the last commit succeeded, and whether the fault struck it.
     let (mut commit, mut is_struck) = (None, false);
     for (at, event) in ran.events.iter().enumerate() {
         reader.is_warned |= reader.log > 0 && event.is_report();
@@ -61,9 +61,7 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             Event::Polled(who, polled) => {
                 polled.records.iter().try_for_each(|record| reader.take(*who, record))?;
             }
-            Event::Struck { .. } => {
-                is_struck = plan.trap.as_ref().is_some_and(|trap| trap.api == OffsetCommitRequest::API)
-            }
+            Event::Struck { fault, .. } => is_struck |= plan.api_of_fault(*fault) == OffsetCommitRequest::API,
             Event::Call { op, failure, .. } if op == "commit" => commit = Some(failure.is_none()),
             Event::Committed(offsets) => {
                 let is_struck = std::mem::take(&mut is_struck);
@@ -76,10 +74,10 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             Event::Changed(Change::PendOffset(offset)) => reader.places.extend([start((&0, offset))]),
             Event::Found { lookup: Lookup::Position, offset, .. } => reader.check_position(*offset)?,
             Event::Found { lookup, offset, actual } if offset != actual => {
-                let what = format!("{} returns another offset than the broker has", lookup.feature().name());
-                return Err(
-                    reader.wrong(&what, format!("{} instead of {}", offset_name(*offset), offset_name(*actual)))
-                );
+                let what = Kind::WrongLookup
+                    .saying(format!("{} returns another offset than the broker has", lookup.feature().name()))
+                    .in_call(&lookup.feature().name());
+                return Err(reader.wrong(what, format!("{} instead of {}", offset_name(*offset), offset_name(*actual))));
             }
             _ => {}
         }
@@ -114,7 +112,7 @@ impl<'r> Reader<'r> {
         }
     }
 
-    fn wrong(&self, what: &str, instance: String) -> Wrong {
+    fn wrong(&self, what: impl Into<Symptom>, instance: String) -> Wrong {
         Wrong::new(Class::WrongValue, what, self.at).about(instance)
     }
 
@@ -143,7 +141,7 @@ impl<'r> Reader<'r> {
         let lowest = if self.is_steady() { place.next } else { self.floor(place) };
         if position < lowest || self.missed(0, position).is_some() {
             let instance = format!("{position} instead of {}", place.next);
-            return Err(self.wrong("position is not the offset of the next record", instance));
+            return Err(self.wrong(Kind::WrongPosition, instance));
         }
         Ok(())
     }
@@ -153,23 +151,23 @@ impl<'r> Reader<'r> {
         let place = self.places.get(&partition).copied().unwrap_or_default();
         let wrong = |what| Err(self.wrong(what, self.told(partition, offset)));
         let Some(stored) = self.stored(partition).iter().find(|stored| stored.offset == offset) else {
-            return wrong("the consumer returns a record at an offset that has none");
+            return wrong(Kind::PhantomRecord);
         };
         let is_early = offset < self.floor(place);
         if (&record.key, &record.value) != (&Json::from(stored.key.clone()), &Json::from(stored.value.clone())) {
-            return wrong("the consumer returns a record with another key or value than the log has");
+            return wrong(Kind::ChangedRecord);
         } else if self.due(partition, offset) != Some(offset) {
-            return wrong("the consumer of committed records returns one of an aborted transaction");
+            return wrong(Kind::AbortedRead);
         } else if self.is_warned && self.plan.due == Due::Either {
             // The application knows that its position is void.
         } else if let Some(missed) = self.missed(partition, offset) {
-            return Err(self.wrong("the consumer skips records", missed));
+            return Err(self.wrong(Kind::SkippedRecords, missed));
         } else if is_early && is_group {
-            return wrong("the consumer returns records from before its group's committed offset");
+            return wrong(Kind::ReadBeforeCommit);
         } else if is_early && place.last.is_some() {
-            return wrong("the consumer returns a record again");
+            return wrong(Kind::RepeatedRecord);
         } else if is_early {
-            return wrong("the consumer returns a record from before the offset that it was given");
+            return wrong(Kind::ReadBeforeStart);
         }
         let last = if who == Who::Consumer { Some(offset + 1) } else { place.last };
         self.places.insert(partition, Place { next: place.next.max(offset + 1), last, ..place });
@@ -179,14 +177,14 @@ impl<'r> Reader<'r> {
     fn commit(&mut self, offsets: &Offsets, is_done: bool, is_struck: bool) -> Checked {
         let missed = offsets.iter().find_map(|(partition, stored)| self.missed(*partition, *stored));
         if let Some(missed) = missed.filter(|_| self.log == 0) {
-            return Err(self.wrong("the consumer commits an offset beyond the records that it returned", missed));
+            return Err(self.wrong(Kind::CommitAhead, missed));
         }
         for (partition, place) in self.places.clone() {
             let (Some(last), stored) = (place.last, offsets.get(&partition).copied().unwrap_or(0)) else { continue };
             // After a rebalance, a commit may leave out a partition that was taken away meanwhile.
             let is_owed = is_done && (is_struck && !self.plan.must_rejoin() || self.is_steady());
             if is_owed && stored < last {
-                let what = "the consumer reports a commit that the coordinator does not have";
+                let what = Kind::LostCommit;
                 let instance = format!("partition {partition} has {stored} instead of {last}");
                 return Err(Wrong::new(Class::ErrorHidden, what, self.at).about(instance));
             }

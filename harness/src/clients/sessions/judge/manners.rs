@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use messages::owned::{ProduceRequest, Request as _};
 
 use super::Wrong;
+use crate::clients::sessions::fault::SPELL;
 use crate::clients::sessions::plan::Plan;
 use crate::clients::sessions::record::{Event, Ran};
-use crate::clients::sessions::trap::SPELL;
 use crate::peer::session::Feature;
-use crate::rows::Class;
+use crate::rows::{Class, Kind, Symptom};
 
 /// A client that does not pause gets at least so many errors from one node within a [`SPELL`], even on very busy cores.
 const SPINS: usize = 30;
@@ -29,18 +29,18 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
 
 /// A busy machine delays most retries, but not all, and it never shortens a pause. So the quickest retries decide.
 fn check_retries(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
-    let writes = plan.trap.as_ref().is_some_and(|trap| trap.api == ProduceRequest::API);
-    let in_flight = if writes { WRITES_IN_FLIGHT } else { IN_FLIGHT };
-    let mut strikes: BTreeMap<i32, Vec<u64>> = BTreeMap::new();
+    let mut strikes: BTreeMap<(i32, &str), Vec<u64>> = BTreeMap::new();
     for (at, (event, time)) in ran.events.iter().zip(&ran.times).enumerate() {
-        let Event::Struck { node, .. } = event else { continue };
-        let times = strikes.entry(*node).or_default();
+        let Event::Struck { node, fault, .. } = event else { continue };
+        let api = plan.api_of_fault(*fault);
+        let in_flight = if api == ProduceRequest::API { WRITES_IN_FLIGHT } else { IN_FLIGHT };
+        let times = strikes.entry((*node, api)).or_default();
         times.push(*time);
         let Some(last) = times.last_chunk::<SPINS>() else { continue };
         let took = time.saturating_sub(last[0]);
         let lacks_pause = |round: &[u64]| round[in_flight].saturating_sub(round[0]) < PAUSE_MS;
         if u128::from(took) < SPELL.as_millis() && last.windows(in_flight + 1).any(lacks_pause) {
-            let wrong = Wrong::new(Class::WrongAnswer, "the client repeats a failed request without a pause", at);
+            let wrong = Wrong::new(Class::WrongAnswer, Symptom::from(Kind::NoBackoff).in_request(api), at);
             return Err(wrong.about(format!("node {node} got it {SPINS} times in {took} ms")));
         }
     }
@@ -53,7 +53,7 @@ fn check_pause(ran: &Ran) -> Result<(), Wrong> {
         if let Event::Polled(_, polled) = event
             && let Some(record) = polled.records.iter().find(|record| record.partition == 0)
         {
-            let wrong = Wrong::new(Class::WrongValue, "the consumer returns a record of a paused partition", at);
+            let wrong = Wrong::new(Class::WrongValue, Kind::IgnoresPause, at);
             return Err(wrong.about(format!("0@{}", record.offset)));
         }
     }
@@ -69,7 +69,7 @@ fn check_abort(ran: &Ran) -> Result<(), Wrong> {
             && std::mem::take(&mut has_aborted)
             && let Some(partition) = ends.iter().position(|end| end.stable < end.written)
         {
-            let wrong = Wrong::new(Class::ErrorHidden, "an abort returns while its transaction is still open", at);
+            let wrong = Wrong::new(Class::ErrorHidden, Kind::EarlyAbort, at);
             return Err(wrong.about(format!("it holds up consumers at {partition}@{}", ends[partition].stable)));
         }
     }
@@ -82,14 +82,13 @@ fn check_close(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
         match event {
             Event::Polled(_, polled) => returned.extend(polled.records.iter().map(|one| (one.partition, one.offset))),
             Event::Left { is_member: true, .. } => {
-                return Err(Wrong::new(Class::Lossy, "a closed consumer stays in its group", at));
+                return Err(Wrong::new(Class::Lossy, Kind::StaysInGroup, at));
             }
             Event::Left { offsets, .. } if plan.uses(Feature::AutoCommit) => {
                 if let Some((partition, last)) =
                     returned.iter().find(|(partition, last)| offsets.get(partition) <= Some(last))
                 {
-                    let wrong =
-                        Wrong::new(Class::Lossy, "a consumer with automatic commits closes without a commit", at);
+                    let wrong = Wrong::new(Class::Lossy, Kind::NoFinalCommit, at);
                     return Err(wrong.about(format!("the next member gets {partition}@{last} again")));
                 }
             }

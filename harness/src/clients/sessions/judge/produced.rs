@@ -6,7 +6,7 @@ use super::Wrong;
 use crate::clients::sessions::plan::Plan;
 use crate::clients::sessions::record::{End, Event, Offsets, Ran, Sent, name_of};
 use crate::peer::session::{Feature, Receipt};
-use crate::rows::{Class, word};
+use crate::rows::{Class, Kind, word};
 use crate::server::model::{Change, Standing, Stored};
 
 /// A record of the application.
@@ -114,17 +114,17 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     let mut last = BTreeMap::new();
     for record in &records {
         let is_once = is_idempotent || record.copies.iter().any(|(_, copy)| copy.is_idempotent);
-        let wrong = |(class, what): (Class, &str)| Wrong::new(class, what, record.at).about(record.told());
+        let wrong = |(class, what): (Class, Kind)| Wrong::new(class, what, record.at).about(record.told());
         check_record(record, is_once).map_err(wrong)?;
         if record.is_acknowledged()
             && ends_after(ran, record.at).is_some_and(|ends| !record.is_below(ends, |end| end.written))
         {
-            return Err(wrong((Class::ErrorHidden, "the producer acknowledges a record before the broker has it")));
+            return Err(wrong((Class::ErrorHidden, Kind::EarlyAcknowledgement)));
         }
         if let Some((place, copy)) = record.copies.first().filter(|_| is_once && record.is_acknowledged())
             && last.insert(*place, copy.offset) > Some(copy.offset)
         {
-            return Err(wrong((Class::WrongValue, "an idempotent producer writes its records out of order")));
+            return Err(wrong((Class::WrongValue, Kind::ReorderedRecords)));
         }
     }
     let ends = transactions.iter().skip(1).map(|next| next.first).chain([records.len()]);
@@ -135,7 +135,7 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
         })?;
         let ends = ends_after(ran, transaction.at).filter(|_| transaction.commit == Some(true));
         let open = ends.and_then(|ends| records.iter().find(|record| !record.is_below(ends, |end| end.stable)));
-        let what = "a commit returns before its transaction is committed";
+        let what = Kind::EarlyCommit;
         open.map_or(Ok(()), |open| Err(Wrong::new(Class::ErrorHidden, what, transaction.at).about(open.told())))
     })
 }
@@ -149,7 +149,7 @@ impl Transaction {
     }
 }
 
-fn check_record(record: &Written, is_once: bool) -> Result<(), (Class, &'static str)> {
+fn check_record(record: &Written, is_once: bool) -> Result<(), (Class, Kind)> {
     let (copies, told) = (&record.copies, record.receipt.filter(|_| record.is_acknowledged()));
     let is_at = |partition: Option<i32>, offset: Option<i64>| {
         let is_it = |((_, of), copy): &((usize, i32), &Stored)| {
@@ -158,16 +158,16 @@ fn check_record(record: &Written, is_once: bool) -> Result<(), (Class, &'static 
         copies.iter().any(is_it)
     };
     if record.receipt.is_some_and(|receipt| receipt.pending) {
-        Err((Class::ErrorHidden, "the producer's flush or close returns before a record has its result"))
+        Err((Class::ErrorHidden, Kind::EarlyFlush))
     } else if told.is_some() && copies.is_empty() {
-        Err((Class::ErrorHidden, "the producer acknowledges a record that the broker does not have"))
+        Err((Class::ErrorHidden, Kind::LostRecord))
     } else if !copies.is_empty() && !is_at(record.sent.partition, None) {
-        Err((Class::WrongValue, "the producer writes a record to another partition than the application chose"))
+        Err((Class::WrongValue, Kind::WrongPartition))
     } else if is_once && copies.iter().filter(|(_, copy)| copy.standing != Standing::Aborted).count() > 1 {
-        Err((Class::WrongValue, "an idempotent producer writes a record twice"))
+        Err((Class::WrongValue, Kind::DuplicateRecord))
     // A negative offset says that the client does not know it.
     } else if told.is_some_and(|told| !is_at(told.partition, told.offset.filter(|offset| *offset >= 0))) {
-        Err((Class::WrongValue, "the producer reports an offset at which the broker has another record, or none"))
+        Err((Class::WrongValue, Kind::WrongOffset))
     } else {
         Ok(())
     }
@@ -177,29 +177,19 @@ fn check_transaction(
     transaction: &Transaction,
     records: &[Written],
     offsets: &[&Offsets],
-) -> Result<(), (Class, &'static str)> {
+) -> Result<(), (Class, Kind)> {
     let is_stored = |(partition, offset)| offsets.iter().any(|all| all.get(&partition) == Some(&offset));
     let parts = Vec::from_iter(records.iter().map(Written::is_visible).chain(transaction.offset.map(is_stored)));
     let (has_visible, has_hidden) = (parts.contains(&true), parts.contains(&false));
     match transaction.commit {
-        Some(true) if has_hidden => {
-            Err((Class::ErrorHidden, "the producer reports a commit, but a part of the transaction is not committed"))
-        }
-        None if has_visible => {
-            Err((Class::WrongValue, "a part of a transaction that the application aborted is committed"))
-        }
+        Some(true) if has_hidden => Err((Class::ErrorHidden, Kind::LostTransaction)),
+        None if has_visible => Err((Class::WrongValue, Kind::CommitsAborted)),
         // After a commit that fails, both outcomes are possible.
-        Some(false) if has_visible && has_hidden => {
-            Err((Class::WrongValue, "only a part of a transaction is committed"))
-        }
+        Some(false) if has_visible && has_hidden => Err((Class::WrongValue, Kind::PartialTransaction)),
         // The application will write everything again.
-        Some(false) if has_visible && transaction.is_aborted => {
-            Err((Class::ErrorHidden, "the producer reports an abort, but the transaction is committed"))
-        }
+        Some(false) if has_visible && transaction.is_aborted => Err((Class::ErrorHidden, Kind::FalseAbort)),
         // The partition's new owner processes the same records.
-        _ if has_visible && transaction.is_of_zombie => {
-            Err((Class::WrongValue, "the producer commits offsets for a member that its group has dropped"))
-        }
+        _ if has_visible && transaction.is_of_zombie => Err((Class::WrongValue, Kind::ZombieCommit)),
         _ => Ok(()),
     }
 }

@@ -43,14 +43,14 @@ pub(super) fn of(plan: &Plan, ran: &Ran, wrong: &Wrong) -> (Vec<String>, Vec<Fra
         frames.extend(line.exchange.into_iter().flat_map(|exchange| frames_of(exchange, &note)));
     }
     told.dedup();
-    told.extend(wrong.instance.as_ref().map(|instance| format!("FINDING: {}: {instance}", wrong.what)));
+    told.extend(wrong.instance.as_ref().map(|instance| format!("FINDING: {}: {instance}", wrong.symptom.sentence())));
     (told, frames)
 }
 
 /// Tells the events up to `last`. What only repeats, as in a loop of retries or heartbeats, is told once.
 fn lines<'r>(plan: &Plan, ran: &'r Ran, last: usize) -> Vec<Line<'r>> {
     let exchanges = BTreeMap::from_iter(ran.exchanges.iter().map(|exchange| (exchange.at, exchange)));
-    let is_struck = |api: &str| plan.trap.as_ref().is_some_and(|trap| trap.api == api);
+    let is_struck = |api: &str| plan.has_fault(|fault| fault.api == api);
     let mut lines: Vec<Line> = Vec::new();
     // The first line that a repeat may stand for.
     let mut since = 0;

@@ -10,9 +10,9 @@ use super::patience::SHORT_PATIENCE;
 use super::{BACKOFF, Over, Player};
 use crate::clients::sessions::plan::{Due, Who};
 use crate::clients::sessions::record::Event;
-use crate::clients::sessions::trap::Lasts;
 use crate::interrupt::pause;
 use crate::peer::session::{Feature, Polled, Rebalance};
+use crate::rows::Kind;
 use crate::server::model::{Standing, Stored};
 use crate::timeouts::{BACKGROUND, REPLAY};
 
@@ -67,11 +67,7 @@ impl Player<'_> {
             }
             pause(rest);
         }
-        if self.returned > MOST_RECORDS {
-            Err(self.stalled("the consumer returns the same records again and again"))
-        } else {
-            Ok(())
-        }
+        if self.returned > MOST_RECORDS { Err(self.stalled(Kind::EndlessRecords)) } else { Ok(()) }
     }
 
     fn note_automatic_commits(&mut self) {
@@ -87,8 +83,8 @@ impl Player<'_> {
         self.poll()
     }
 
-    fn stalled(&self, what: &str) -> Over {
-        self.note(Event::Stalled(what.to_owned()));
+    fn stalled(&self, what: Kind) -> Over {
+        self.note(Event::Stalled(what.sentence().to_owned()));
         Over
     }
 
@@ -104,7 +100,7 @@ impl Player<'_> {
     pub(super) fn drain(&mut self) -> Result<(), Over> {
         let (started, last) = (Instant::now(), self.last_offsets());
         while last.iter().any(|(partition, last)| self.reached.get(partition) < Some(last)) {
-            if let Err(over) = self.check_time(started, "the consumer does not return the last records in time") {
+            if let Err(over) = self.check_time(started, Kind::RecordsStall) {
                 self.reveal_skip()?;
                 return Err(over);
             }
@@ -135,7 +131,7 @@ impl Player<'_> {
             if last.iter().all(|(partition, last)| self.offsets.get(partition) > Some(last)) {
                 return Ok(());
             }
-            self.check_time(started, "the consumer does not get its offsets committed in time")?;
+            self.check_time(started, Kind::CommitStalls)?;
             if started.elapsed() > REPLAY && std::mem::take(&mut self.has_given_up) {
                 // An application forgets its offset with the partition, but the library may keep its position.
                 self.append();
@@ -147,7 +143,7 @@ impl Player<'_> {
     pub(super) fn share(&mut self) -> Result<(), Over> {
         let started = Instant::now();
         while !self.has_second_read {
-            self.check_time(started, "the second member gets no records in time")?;
+            self.check_time(started, Kind::SecondMemberStalls)?;
             self.append();
             self.linger(Duration::from_millis(POLL_MS))?;
         }
@@ -166,7 +162,7 @@ impl Player<'_> {
             if let Some(generation) = self.generation() {
                 return Ok(generation);
             }
-            self.check_time(started, "a member does not join in time")?;
+            self.check_time(started, Kind::JoinStalls)?;
             self.poll()?;
         }
     }
@@ -179,7 +175,7 @@ impl Player<'_> {
         while started.elapsed() < time {
             work(self)?;
             if self.generation() != Some(generation) {
-                return Err(self.stalled("a member leaves or joins its group again without a cause"));
+                return Err(self.stalled(Kind::NeedlessRebalance));
             }
         }
         Ok(())
@@ -193,19 +189,20 @@ impl Player<'_> {
         Ok(())
     }
 
-    pub(super) fn await_trap(&mut self) -> Result<(), Over> {
+    pub(super) fn await_faults(&mut self) -> Result<(), Over> {
+        let started = Instant::now();
         // A client only leaves when it closes.
-        let (started, is_set) =
-            (Instant::now(), self.plan.trap.as_ref().is_some_and(|trap| trap.api != LeaveGroupRequest::API));
-        let has_struck = |player: &Player| player.watch.seen().first_strike.is_some();
-        while is_set && !has_struck(self) && started.elapsed() < BACKGROUND {
+        let is_pending =
+            |player: &Player| player.watch.seen().schedule.pending().any(|fault| fault.api != LeaveGroupRequest::API);
+        while is_pending(self) && started.elapsed() < BACKGROUND {
             self.poll()?;
         }
-        if self.plan.due == Due::Either && self.plan.trap.as_ref().is_some_and(|trap| trap.lasts != Lasts::Once) {
-            self.linger(self.rest_of_spell())?;
+        if self.plan.due == Due::Either {
+            self.linger(self.time_to_recovery())?;
         }
+        let has_struck = |player: &Player| player.watch.seen().schedule.has_injected() && !is_pending(player);
         while self.plan.due == Due::Report && has_struck(self) && !self.watch.seen().is_reported {
-            self.check_time(started, "the consumer reports no error in time")?;
+            self.check_time(started, Kind::ReportStalls)?;
             self.poll()?;
         }
         Ok(())

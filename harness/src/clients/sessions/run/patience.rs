@@ -6,9 +6,10 @@ use codec::ApiVersion;
 use serde_json::Value as Json;
 
 use super::{Over, Player};
+use crate::clients::sessions::fault::{Effect, Fault, Lasts};
 use crate::clients::sessions::record::Event;
-use crate::clients::sessions::trap::{Effect, Lasts, Trap};
 use crate::peer::Answer;
+use crate::rows::Kind;
 use crate::timeouts::{LONG_PATIENCE, PATIENCE};
 
 /// How long the suite waits once a stall no longer changes the verdict.
@@ -38,8 +39,9 @@ impl Player<'_> {
     /// Whether this is the second try, and nothing in the cluster holds the client up any longer.
     fn waits_longer(&self) -> bool {
         let is_reported = self.watch.seen().is_reported;
-        let lasts = |trap: &Trap| trap.effect == Effect::Never || trap.lasts == Lasts::UntilReported && !is_reported;
-        let is_healthy = self.leaderless.is_empty() && !self.plan.trap.as_ref().is_some_and(lasts);
+        let lasts =
+            |fault: &Fault| fault.effect == Effect::Never || fault.lasts == Lasts::UntilReported && !is_reported;
+        let is_healthy = self.leaderless.is_empty() && !self.plan.has_fault(lasts);
         self.is_patient && is_healthy && !self.may_have_ended()
     }
 
@@ -50,7 +52,8 @@ impl Player<'_> {
     }
 
     /// Ends the session if the client has had its time. `what` is the finding then.
-    pub(super) fn check_time(&mut self, since: Instant, what: &str) -> Result<(), Over> {
+    pub(super) fn check_time(&mut self, since: Instant, what: Kind) -> Result<(), Over> {
+        let what = what.sentence();
         if !self.is_overdue(since) {
             return Ok(());
         }

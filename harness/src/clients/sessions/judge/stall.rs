@@ -1,0 +1,92 @@
+//! Describes a stall by the client's last requests. Different bugs stall with the same sentence.
+
+use std::collections::BTreeMap;
+
+use messages::owned::{
+    ApiVersionsRequest, ConsumerGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
+    MetadataRequest, Request as _, SaslAuthenticateRequest, SaslHandshakeRequest, SyncGroupRequest,
+};
+
+use crate::clients::sessions::record::{Event, NOTED, Ran};
+use crate::rows::{Kind, Stall, Symptom};
+use crate::timeouts::STUCK;
+
+/// A client sends these on a timer or on each new connection, whatever its state.
+const BACKGROUND: [&str; 4] =
+    [ApiVersionsRequest::API, MetadataRequest::API, SaslHandshakeRequest::API, SaslAuthenticateRequest::API];
+/// These tell where a member has stopped, whatever its application has looked up since.
+const MEMBERSHIP: [&str; 5] = [
+    JoinGroupRequest::API,
+    SyncGroupRequest::API,
+    HeartbeatRequest::API,
+    LeaveGroupRequest::API,
+    ConsumerGroupHeartbeatRequest::API,
+];
+/// The second half of the wait, and the most requests of it that count. The work before the stall must not be among them.
+const LAST_MS: u64 = 8_000;
+const LAST_REQUESTS: usize = 60;
+
+/// `what` is the sentence that the recording has for the stall at this event. That of a call starts with its name.
+pub(super) fn symptom(ran: &Ran, at: usize, what: &str) -> Symptom {
+    let of_call = || Kind::CallStalls.saying(what).in_call(what.split(' ').next().unwrap_or_default());
+    match Kind::of_sentence(what) {
+        // These end a session at once, in the middle of its usual traffic.
+        Some(kind @ (Kind::NeedlessRebalance | Kind::EndlessRecords)) => kind.into(),
+        kind => Symptom { stall: Some(last_requests(ran, at)), ..kind.map_or_else(of_call, Symptom::from) },
+    }
+}
+
+/// The symptom of a client that the longer try has shown to be stuck.
+pub(super) fn for_good(ran: &Ran, at: usize, what: &str) -> Symptom {
+    Symptom {
+        text: Some(format!("stuck for {} s on a healthy cluster: {what}", STUCK.as_secs())),
+        stall: Some(Stall { stuck: true, ..last_requests(ran, at) }),
+        ..symptom(ran, at, what)
+    }
+}
+
+fn last_requests(ran: &Ran, at: usize) -> Stall {
+    let events = || ran.events.iter().zip(&ran.times).take(at);
+    let mut requests = Vec::from_iter(events().filter_map(|(event, time)| match event {
+        Event::Request { api, .. } => Some((api, *time)),
+        _ => None,
+    }));
+    // A recording that is full lacks the later requests.
+    let is_full = requests.len() + events().filter(|(event, _)| matches!(event, Event::Struck { .. })).count() >= NOTED;
+    let end = if is_full { requests.last().map(|(_, time)| time) } else { ran.times.get(at) };
+    let since = end.map_or(0, |end| end.saturating_sub(LAST_MS));
+    requests.retain(|(api, _)| !BACKGROUND.contains(&api.as_str()));
+
+    let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
+    for (api, _) in requests.iter().rev().take(LAST_REQUESTS).filter(|(_, time)| *time >= since) {
+        *counts.entry(api).or_default() += 1;
+    }
+    counts.retain(|_, count| *count > 1);
+    // What else a member sends between its joins is chance.
+    if counts.keys().any(|api| *api == JoinGroupRequest::API) {
+        counts.retain(|api, _| *api == JoinGroupRequest::API);
+    }
+    let last = requests.iter().rfind(|(api, _)| MEMBERSHIP.contains(&api.as_str())).or(requests.last());
+    let after = if counts.is_empty() { last.map(|(api, _)| (*api).clone()) } else { None };
+    Stall { stuck: false, repeats: counts.into_keys().cloned().collect(), after }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stall_is_named_by_what_the_client_still_sends_or_where_it_fell_silent() {
+        let described = |early: &[&str], late: &[&str]| {
+            let request = |api: &&str| Event::Request { api: (*api).to_owned(), version: 0, node: 1 };
+            let events = Vec::from_iter(early.iter().chain(late).chain(late).map(request));
+            let times = (0..=events.len()).map(|at| if at < early.len() { 0 } else { 15_000 }).collect();
+            let at = events.len();
+            symptom(&Ran { events, times, ..Ran::default() }, at, Kind::RecordsStall.sentence()).to_string()
+        };
+        assert_eq!(described(&["Fetch", "Fetch"], &["Metadata"]), "records-stall after Fetch");
+        assert_eq!(described(&["Heartbeat", "SyncGroup", "ListOffsets"], &[]), "records-stall after SyncGroup");
+        assert_eq!(described(&["SyncGroup"], &["Heartbeat", "Fetch"]), "records-stall repeating Fetch, Heartbeat");
+        assert_eq!(described(&[], &["JoinGroup", "SyncGroup", "Fetch"]), "records-stall repeating JoinGroup");
+    }
+}

@@ -1,0 +1,256 @@
+//! Finds the mistakes in a session case. Most of them would otherwise look like faults of the client.
+
+use std::collections::BTreeSet;
+
+use anyhow::{bail, ensure};
+use codec::Protocol;
+use serde_json::{Value as Json, json};
+
+use super::fault::{Fault, Lasts};
+use super::plan::{Plan, Step, Who};
+use super::{PREFIX, SessionCase, errors, versions};
+use crate::case::cite;
+use crate::case::file::{LONGEST_MS, Wrong};
+use crate::peer::session::Feature;
+use crate::rows::word;
+use crate::server::model::Change;
+
+const MOST_PARTITIONS: i32 = 16;
+const HIGHEST_OFFSET: i64 = i32::MAX as i64;
+const NODES: std::ops::RangeInclusive<i32> = 1..=3;
+/// A consumer that returns far more records than this counts as one that repeats them.
+const MOST_RECORDS: usize = 600;
+
+/// The settings that the work decides, and those that are a time.
+const OF_WORK: [&str; 4] = ["idempotent", "transactional_id", "group", "protocol"];
+const TIMES: [&str; 8] = [
+    "request_timeout_ms",
+    "metadata_age_ms",
+    "delivery_timeout_ms",
+    "linger_ms",
+    "auto_commit_ms",
+    "session_timeout_ms",
+    "heartbeat_ms",
+    "rebalance_timeout_ms",
+];
+
+type Checked = anyhow::Result<()>;
+
+pub fn of_written(protocol: &Protocol, case: &SessionCase) -> Vec<Wrong> {
+    let mut wrong = check(protocol, case);
+    if super::all().iter().any(|other| (&other.head.api, &other.head.slug) == (&case.head.api, &case.head.slug)) {
+        wrong.push(("id".to_owned(), "a bundled case has this id: choose another".to_owned()));
+    }
+    wrong
+}
+
+pub fn check(protocol: &Protocol, case: &SessionCase) -> Vec<Wrong> {
+    let (plan, mut wrong) = (&case.plan, case.head.lint(protocol, &|_| cite::About::Message));
+    let mut note = |place: String, checked: Checked| wrong.extend(checked.err().map(|what| (place, what.to_string())));
+    note(String::new(), check_head(protocol, case));
+    note(String::new(), check_cluster(plan));
+    for (key, value) in &plan.settings {
+        note(format!("settings.{key}"), check_setting(plan, key, value));
+    }
+    for (index, fault) in plan.faults.iter().enumerate() {
+        note(format!("faults[{index}]"), check_fault(index, fault));
+    }
+    let mut walk =
+        Walk { plan, partitions: plan.partitions, open: [].into(), reading: [].into(), stopped: 0, records: 0 };
+    match plan.steps.iter().enumerate().find_map(|(index, step)| Some((index, walk.take(*step).err()?))) {
+        Some((index, what)) => note(format!("steps[{index}]"), Err(what)),
+        None => note("steps".to_owned(), check_steps(plan)),
+    }
+    wrong
+}
+
+fn check_head(protocol: &Protocol, SessionCase { head, .. }: &SessionCase) -> Checked {
+    ensure!(head.slug.starts_with(PREFIX), "start the id of a session with {PREFIX:?}");
+    check_api(&head.api)?;
+    let offered = versions::of_server(protocol, &head.api);
+    ensure!(!head.versions.is_none() && offered.includes(head.versions), "versions must lie within {offered}");
+    Ok(())
+}
+
+fn check_api(api: &str) -> Checked {
+    let all = || Vec::from_iter(errors::table().iter().map(|request| &*request.api)).join(", ");
+    ensure!(errors::find(api).is_some(), "a session has no {api} request, only {}", all());
+    Ok(())
+}
+
+fn check_cluster(plan: &Plan) -> Checked {
+    ensure!((1..=MOST_PARTITIONS).contains(&plan.partitions), "partitions must be 1 to {MOST_PARTITIONS}");
+    ensure!(plan.committed.keys().all(|one| (0..plan.partitions).contains(one)), "committed names no partition");
+    plan.committed.values().chain(&plan.breaks).try_for_each(|offset| check_offset(*offset))?;
+    records::write(&json!(plan.log)).map_err(|what| anyhow::anyhow!("log: {what}"))?;
+    if let Some(login) = plan.login {
+        let mechanisms = [Feature::Plain, Feature::ScramSha256, Feature::ScramSha512];
+        ensure!(mechanisms.contains(&login.mechanism), "login.mechanism must be plain, scram-sha-256 or scram-sha-512");
+    }
+    plan.work_ms.into_iter().chain(plan.login.and_then(|login| login.lifetime_ms)).try_for_each(check_time)
+}
+
+fn check_setting(plan: &Plan, key: &str, value: &Json) -> Checked {
+    match key {
+        _ if OF_WORK.contains(&key) => {
+            ensure!(plan.work.blank().settings.get(key) == Some(value), "`work` decides this")
+        }
+        _ if TIMES.contains(&key) => {
+            ensure!(value.as_u64().is_some_and(|time| i32::try_from(time).is_ok()), "must be a number of milliseconds");
+        }
+        "read_committed" => ensure!(value.is_boolean(), "must be true or false"),
+        "compression" => ensure!(value == "gzip", "must be \"gzip\""),
+        "rack" => ensure!(value.is_string(), "must be a name, such as \"rack-1\""),
+        _ => bail!("unknown setting: use read_committed, compression, rack, {}", TIMES.join(", ")),
+    }
+    let lacks_partner = key == "delivery_timeout_ms" && !plan.settings.contains_key("request_timeout_ms");
+    ensure!(!lacks_partner, "also set a shorter request_timeout_ms");
+    Ok(())
+}
+
+fn check_fault(index: usize, fault: &Fault) -> Checked {
+    use Change::*;
+    check_api(&fault.api)?;
+    ensure!(fault.after.is_none_or(|after| after < index), "after_fault must name an earlier fault, counted from 0");
+    ensure!(fault.after.is_some() || !fault.is_at_same_node, "same_node needs after_fault");
+    ensure!(index > 0 || !fault.is_optional, "the first fault cannot be optional");
+    ensure!(fault.lasts != Lasts::Times(0), "times must be at least 1");
+    let of_faults = [MoveLeaders, MoveCoordinators, Evict, Rebalance, Fence, ForgetFetchSessions, ForgetProducers];
+    let names = || of_faults.map(word).join(", ");
+    ensure!(fault.change.is_none_or(|one| of_faults.contains(&one)), "make this change a step, or use {}", names());
+    if let Lasts::Millis(time) = fault.lasts {
+        check_time(time)?;
+    }
+    fault.delay_ms.map_or(Ok(()), check_time)
+}
+
+fn check_steps(plan: &Plan) -> Checked {
+    ensure!(plan.steps.iter().any(|step| matches!(step, Step::Open(_))), "no step opens a client");
+    ensure!(plan.faults.is_empty() || plan.steps.contains(&Step::Arm), "add the step \"arm\" where the faults begin");
+    Ok(())
+}
+
+fn check_time(millis: u64) -> Checked {
+    ensure!(millis <= LONGEST_MS, "a time must be at most {LONGEST_MS} ms");
+    Ok(())
+}
+
+fn check_offset(offset: i64) -> Checked {
+    ensure!((0..=HIGHEST_OFFSET).contains(&offset), "an offset must be 0 to {HIGHEST_OFFSET}");
+    Ok(())
+}
+
+/// What the steps so far have done.
+struct Walk<'p> {
+    plan: &'p Plan,
+    partitions: i32,
+    open: BTreeSet<Who>,
+    /// The consumers that have partitions or a subscription.
+    reading: BTreeSet<Who>,
+    stopped: i32,
+    records: usize,
+}
+
+impl Walk<'_> {
+    fn take(&mut self, step: Step) -> Checked {
+        use Step::*;
+        let has_transactions = self.plan.is_set("transactional_id");
+        match step {
+            Open(who) => self.open(who),
+            Close(who) => self.close(who),
+            Leave => self.need_member(Who::Consumer).and_then(|()| self.close(Who::Consumer)),
+            Finish => self.close(Who::Producer),
+            Arm | AwaitRecovery | AppendMarker(_) => Ok(()),
+            Change(change) => self.change(change),
+            Pause(time) => check_time(time),
+            Send | SendTo(_) | SendKeys if has_transactions => bail!("this work sends records only in \"transact\""),
+            Send | SendKeys | Flush => self.need_open(Who::Producer),
+            SendTo(partition) => self.need_open(Who::Producer).and_then(|()| self.need_partition(partition)),
+            Transact(transaction) | TransactUnflushed(transaction) => {
+                ensure!(has_transactions, "this work has no transactions");
+                ensure!(!transaction.has_offsets || self.partitions > 1, "offsets need two partitions");
+                self.need_open(Who::Producer)
+            }
+            Append | AppendOpen => self.append(1),
+            Overtake(age_ms) => {
+                ensure!(u32::try_from(age_ms).is_ok(), "the age must be 0 to {} ms", u32::MAX);
+                self.append(3)
+            }
+            Assign(offset) => {
+                ensure!(!self.plan.is_set("group"), "a member of a group takes \"subscribe\"");
+                self.reading.insert(Who::Consumer);
+                self.need_open(Who::Consumer).and_then(|()| check_offset(offset))
+            }
+            Subscribe(who) => {
+                ensure!(who != Who::Producer, "only a consumer subscribes");
+                self.reading.insert(who);
+                self.need_member(who)
+            }
+            Seek(offset) => self.need_reader(Who::Consumer).and_then(|()| check_offset(offset)),
+            Drain | AwaitFaults | SetPaused(_) | LookUp(_) => self.need_reader(Who::Consumer),
+            Linger(time) => self.need_reader(Who::Consumer).and_then(|()| check_time(time)),
+            Settle => self.need_member(Who::Consumer),
+            Share => self.need_member(Who::Second),
+            Stay(time) | StayBusy(time) => self.need_member(Who::Consumer).and_then(|()| check_time(time)),
+        }
+    }
+
+    fn open(&mut self, who: Who) -> Checked {
+        let feature = if who == Who::Producer { Feature::Producer } else { Feature::Consumer };
+        ensure!(self.plan.work.blank().uses(feature), "this work has no {}", feature.name());
+        ensure!(self.open.insert(who), "{:?} is already open", who.name());
+        Ok(())
+    }
+
+    fn close(&mut self, who: Who) -> Checked {
+        self.need_open(who)?;
+        self.open.remove(&who);
+        self.reading.remove(&who);
+        Ok(())
+    }
+
+    fn append(&mut self, batches: usize) -> Checked {
+        self.records += 3 * batches * self.partitions.unsigned_abs() as usize;
+        ensure!(self.records <= MOST_RECORDS, "a session appends at most {MOST_RECORDS} records");
+        Ok(())
+    }
+
+    fn change(&mut self, change: Change) -> Checked {
+        use Change::*;
+        match change {
+            Grow => self.partitions = self.partitions.saturating_add(1),
+            StopNode => {
+                self.stopped += 1;
+                ensure!(self.stopped < *NODES.end(), "one node must stay");
+            }
+            Leaderless(partition) => self.need_partition(partition)?,
+            Truncate(offset) | DeleteBefore(offset) | PendOffset(offset) => check_offset(offset)?,
+            FallBehind(node) | DropReplica(node) | Readdress(node) => {
+                ensure!(NODES.contains(&node) && node > self.stopped, "the cluster has no node {node}");
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn need_partition(&self, partition: i32) -> Checked {
+        ensure!((0..self.partitions).contains(&partition), "the topic has no partition {partition}");
+        Ok(())
+    }
+
+    fn need_open(&self, who: Who) -> Checked {
+        ensure!(self.open.contains(&who), "this step needs {} before it", json!(Step::Open(who)));
+        Ok(())
+    }
+
+    fn need_reader(&self, who: Who) -> Checked {
+        self.need_open(who)?;
+        ensure!(self.reading.contains(&who), "this step needs \"assign\" or \"subscribe\" before it");
+        Ok(())
+    }
+
+    fn need_member(&self, who: Who) -> Checked {
+        ensure!(self.plan.is_set("group"), "this work has no group");
+        self.need_reader(who)
+    }
+}

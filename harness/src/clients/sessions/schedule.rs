@@ -1,0 +1,121 @@
+//! Decides which fault of a session case a request gets.
+
+use std::time::{Duration, Instant};
+
+use super::fault::{Fault, Lasts, SPELL};
+use crate::server::model::{AnyRequest, Call, can_refuse};
+
+#[derive(Debug, Default)]
+pub struct Schedule {
+    entries: Vec<Entry>,
+    is_armed: bool,
+}
+
+#[derive(Debug)]
+struct Entry {
+    fault: Fault,
+    skipped: u32,
+    injections: usize,
+    /// The time and the node of the first injection.
+    first: Option<(Instant, i32)>,
+}
+
+/// The fault that one request gets.
+#[derive(Clone, Debug)]
+pub struct Injection {
+    pub index: usize,
+    /// It has its change only if that happens now.
+    pub fault: Fault,
+    pub is_first: bool,
+}
+
+impl Entry {
+    fn is_over(&self, is_reported: bool) -> bool {
+        self.first.is_some_and(|(first, _)| match self.fault.lasts {
+            Lasts::Once => true,
+            Lasts::Millis(time) => first.elapsed() >= Duration::from_millis(time),
+            Lasts::Times(times) => self.injections >= times,
+            Lasts::UntilReported => is_reported,
+        })
+    }
+}
+
+impl Schedule {
+    pub fn new(faults: &[Fault]) -> Schedule {
+        let entry = |fault: &Fault| Entry { fault: fault.clone(), skipped: 0, injections: 0, first: None };
+        Schedule { entries: faults.iter().map(entry).collect(), is_armed: false }
+    }
+
+    pub fn arm(&mut self) {
+        self.is_armed = true;
+    }
+
+    pub fn has_injected(&self) -> bool {
+        self.entries.iter().any(|entry| entry.first.is_some())
+    }
+
+    /// The faults that the case needs, and that no request has got yet.
+    pub fn pending(&self) -> impl Iterator<Item = &Fault> {
+        self.entries.iter().filter(|entry| entry.first.is_none() && !entry.fault.is_optional).map(|entry| &entry.fault)
+    }
+
+    /// How long the lasting faults go on. One without a time of its own counts for a [`SPELL`].
+    pub fn time_to_recovery(&self) -> Duration {
+        let rest = |entry: &Entry| {
+            let length = match entry.fault.lasts {
+                Lasts::Once => return None,
+                Lasts::Millis(time) => Duration::from_millis(time),
+                Lasts::Times(_) | Lasts::UntilReported => SPELL,
+            };
+            Some(length.saturating_sub(entry.first?.0.elapsed()))
+        };
+        self.entries.iter().filter_map(rest).max().unwrap_or_default()
+    }
+
+    /// Returns the first fault that is due for a request. `is_reported` says that the client has reported an error.
+    pub fn inject(&mut self, call: &Call, request: &dyn AnyRequest, is_reported: bool) -> Option<Injection> {
+        if !self.is_armed {
+            return None;
+        }
+        for index in 0..self.entries.len() {
+            if self.entries[index].is_over(is_reported)
+                || !self.has_turn(index, call)
+                || !self.fits(index, call, request)
+            {
+                continue;
+            }
+            let entry = &mut self.entries[index];
+            if entry.skipped < entry.fault.skip {
+                entry.skipped += 1;
+                continue;
+            }
+            let is_first = entry.first.is_none();
+            entry.first.get_or_insert_with(|| (Instant::now(), call.node));
+            entry.injections += 1;
+            let mut fault = entry.fault.clone();
+            if !is_first && !matches!(fault.lasts, Lasts::Times(_)) {
+                fault.change = None;
+            }
+            return Some(Injection { index, fault, is_first });
+        }
+        None
+    }
+
+    fn has_turn(&self, index: usize, call: &Call) -> bool {
+        let Entry { fault, first, .. } = &self.entries[index];
+        let Some(earlier) = fault.after else { return true };
+        let Some((_, node)) = self.entries[earlier].first else { return false };
+        first.is_some() || !fault.is_at_same_node || node == call.node
+    }
+
+    /// Whether a broker could answer the request with this fault, and its retry with the fault that waits for that.
+    fn fits(&self, index: usize, call: &Call, request: &dyn AnyRequest) -> bool {
+        let fault = &self.entries[index].fault;
+        let is_of_retry =
+            |later: &&Fault| later.after == Some(index) && later.is_at_same_node && later.api == fault.api;
+        let faults = self.entries.iter().map(|entry| &entry.fault).filter(is_of_retry).chain([fault]);
+        call.api == fault.api
+            && call.version.0 >= fault.since
+            && faults.filter_map(Fault::error).all(|code| can_refuse(request, code))
+    }
+}

@@ -1,0 +1,109 @@
+//! What a judge found, as data. Titles, groups, baselines and known deviations read it.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+use super::Kind;
+
+/// The key `about.symptom` of a row. See docs/causes.md.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Symptom {
+    pub kind: Kind,
+    /// The step or call of its case, counted from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step: Option<usize>,
+    /// The API of the request that went wrong.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub api: Option<String>,
+    /// The call of a session that went wrong, or the name of an anomaly.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub call: Option<String>,
+    /// The path of each wrong field. The sentence names the first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<String>,
+    /// The value of the first, as JSON, if it is the same in each run: an error code, a bool, null or an empty one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
+    /// The peer's own words.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stall: Option<Stall>,
+    /// The sentence, if the `detail` of the row has a place in front of it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub text: Option<String>,
+}
+
+/// What a client did while it made no progress.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Stall {
+    /// Whether it outlasted the longer try.
+    pub stuck: bool,
+    /// The APIs that it kept calling, in alphabetical order.
+    pub repeats: Vec<String>,
+    /// The API of its last request, if it fell silent. For a member, only those about its membership count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+}
+
+impl From<Kind> for Symptom {
+    fn from(kind: Kind) -> Symptom {
+        Symptom {
+            kind,
+            step: None,
+            api: None,
+            call: None,
+            fields: Vec::new(),
+            value: None,
+            message: None,
+            stall: None,
+            text: None,
+        }
+    }
+}
+
+impl Kind {
+    /// A symptom whose sentence has values in it.
+    pub fn saying(self, text: impl Into<String>) -> Symptom {
+        Symptom { text: Some(text.into()), ..self.into() }
+    }
+}
+
+impl Symptom {
+    pub fn sentence(&self) -> &str {
+        self.text.as_deref().unwrap_or(self.kind.sentence())
+    }
+
+    /// Adds the peer's own words, also to the sentence.
+    pub fn quoting(self, message: &str) -> Symptom {
+        Symptom { text: Some(format!("{}: {message}", self.sentence())), message: Some(message.to_owned()), ..self }
+    }
+
+    pub fn in_request(self, api: &str) -> Symptom {
+        Symptom { api: Some(api.to_owned()), ..self }
+    }
+
+    pub fn in_call(self, call: &str) -> Symptom {
+        Symptom { call: Some(call.to_owned()), ..self }
+    }
+
+    /// Names the wrong field, with the value that the peer gave it.
+    pub fn at(self, path: &str, got: Option<&Json>) -> Symptom {
+        let is_code = path.ends_with("ErrorCode");
+        let value = got.filter(|got| match got {
+            Json::Null | Json::Bool(_) => true,
+            Json::Number(_) => is_code,
+            Json::String(text) => text.is_empty(),
+            Json::Array(elements) => elements.is_empty(),
+            Json::Object(_) => false,
+        });
+        Symptom { fields: vec![path.to_owned()], value: value.map(Json::to_string), ..self }
+    }
+
+    /// Changes each text that may have a part from the peer.
+    pub fn map_texts(&mut self, change: impl Fn(String) -> String) {
+        for text in self.fields.iter_mut().chain(&mut self.message).chain(&mut self.text) {
+            *text = change(std::mem::take(text));
+        }
+    }
+}

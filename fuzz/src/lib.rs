@@ -4,6 +4,7 @@
 pub mod batches;
 #[cfg(feature = "harness")]
 pub mod files;
+pub mod judge;
 pub mod memory;
 pub mod mutator;
 

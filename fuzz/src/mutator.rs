@@ -1,7 +1,8 @@
 //! The mutator of `decode`.
 //!
 //! One loop decodes every message, so coverage does not lead libFuzzer to new messages or to their deeper fields. This mutator
-//! generates valid messages of every version, and damages them where a field starts or ends.
+//! generates valid messages of every version, some with a length at a varint boundary, and damages them where a field starts or
+//! ends.
 
 use crate::MESSAGES;
 use codec::properties::{arbitrary_value, choices};
@@ -72,7 +73,53 @@ impl Mutator<'_> {
         if self.below(2) == 0 {
             make_ascii(&mut value);
         }
-        self.input.extend(codec::encode(layout, &value).expect("every generated value can be encoded"));
+        if self.below(4) == 0 {
+            self.stretch(&mut value, layout.root().flexible);
+        }
+        // A stretched string may be too long for its version, and a new tag may be taken.
+        self.input.extend(codec::encode(layout, &value).unwrap_or_default());
+    }
+
+    /// Gives one string, bytes field, array or unknown tagged field a length at a boundary.
+    fn stretch(&mut self, value: &mut Value, is_flexible: bool) {
+        match value {
+            Value::String(text) => {
+                let length = self.boundary_length();
+                text.truncate(text.floor_char_boundary(length));
+                text.insert_str(0, &"a".repeat(length - text.len()));
+            }
+            Value::Bytes(bytes) => *bytes = vec![0; self.boundary_length()],
+            Value::Array(elements) if !elements.is_empty() => {
+                let index = self.below(elements.len());
+                // Long arrays are slow, so they are rare and stay at the first boundary.
+                if self.below(32) == 0 {
+                    elements.resize(126 + self.below(3), elements[index].clone());
+                } else {
+                    self.stretch(&mut elements[index], is_flexible);
+                }
+            }
+            Value::Struct(value) => {
+                let index = self.below(value.fields.len() + usize::from(is_flexible));
+                match value.fields.get_mut(index) {
+                    Some((_, field)) => self.stretch(field, is_flexible),
+                    None => value.tags.push((self.boundary_tag(), vec![0; self.boundary_length()])),
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns a length near which a varint gets its second or third byte, or an int16 ends. The seed `longest-input` makes
+    /// libFuzzer allow such inputs.
+    fn boundary_length(&mut self) -> usize {
+        let power = if self.below(8) == 0 { self.one_of(&[1 << 14, 1 << 15]) } else { 1 << 7 };
+        power - self.below(3)
+    }
+
+    /// Returns a tag near which a varint gets another byte, or an int32 or a uint32 ends.
+    fn boundary_tag(&mut self) -> u32 {
+        let power = 1_u64 << self.one_of(&[7, 14, 21, 28, 31, 32]);
+        (power - self.below(3) as u64) as u32
     }
 
     /// Returns a selector. Few messages have rare fields, so half of all choices look for one of those.

@@ -1,6 +1,6 @@
 //! Encodes one record of a batch with magic 2.
 
-use super::batch::Header;
+use super::fields::Header;
 use std::hint::cold_path;
 
 /// The length -1 as a varint.

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::fields::{Fields, Header};
 use super::usual::{usual, usual_header};
 use super::{ATTRIBUTES_AT, BEFORE, Budget, CONTROL, Codec, LOG_APPEND_TIME, ReadError, TRANSACTIONAL, crc32c};
 
@@ -50,16 +51,6 @@ pub struct Record<'b> {
     pub control_type: Option<i16>,
     /// The headers, without their count.
     headers: &'b [u8],
-}
-
-/// A record as it is encoded.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Fields<'b> {
-    pub(super) timestamp_delta: i64,
-    pub(super) offset_delta: i64,
-    pub(super) key: Option<&'b [u8]>,
-    pub(super) value: Option<&'b [u8]>,
-    pub(super) headers: &'b [u8],
 }
 
 impl<'b> Batch<'b> {
@@ -223,9 +214,6 @@ impl<'b> Record<'b> {
         })
     }
 }
-
-/// The key and the value of a header.
-pub(super) type Header<'b> = (&'b [u8], Option<&'b [u8]>);
 
 #[cold]
 fn any_header(bytes: &[u8]) -> Option<(Header<'_>, &[u8])> {

@@ -28,6 +28,7 @@ mod batches;
 mod compression;
 mod decompress;
 mod error;
+mod fields;
 mod legacy;
 mod owned;
 mod read;

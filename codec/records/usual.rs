@@ -2,7 +2,7 @@
 //!
 //! It makes no calls and explains nothing. It leaves every other record to `batch::any`, which alone rejects.
 
-use super::batch::{Fields, Header};
+use super::fields::{Fields, Header};
 
 /// Reads a record, and returns the bytes after it.
 #[inline(always)]

@@ -1,7 +1,7 @@
 //! Writes a batch with magic 2 from borrowed keys, values and headers.
 
 use super::append::append;
-use super::batch::Header;
+use super::fields::Header;
 use super::{ATTRIBUTES_AT, BEFORE, CONTROL, CRC_AT, Codec, HEADER, LOG_APPEND_TIME, TRANSACTIONAL, crc32c};
 
 /// The fields of a batch that its writer chooses. The default is an uncompressed batch without a producer.

@@ -3,7 +3,6 @@
 use std::ops::Range;
 
 use super::Message;
-use super::lines::{Place, Writer};
 use crate::text::counted;
 
 /// After this many lines, an abridged tree omits array elements, tags and records that have no anomaly or error.
@@ -49,7 +48,7 @@ impl Abridger {
         self.is_full() || length(record.key) + length(record.value) + headers() > self.record
     }
 
-    fn omits(&self, span: &Range<usize>) -> bool {
+    pub(super) fn omits(&self, span: &Range<usize>) -> bool {
         let next_anomaly = || self.anomalies.get(self.anomalies.partition_point(|at| *at < span.start));
         self.is_full() && next_anomaly().is_none_or(|at| *at >= span.end)
     }
@@ -71,26 +70,10 @@ impl Omitted {
         self.span = if self.count == 0 { span } else { self.span.start..span.end };
         self.count += 1;
     }
-}
 
-impl Writer<'_> {
-    /// Returns whether to omit the next item of a list. An item is open if decoding stopped inside it.
-    pub(super) fn omits(&mut self, omitted: &mut Omitted, span: Range<usize>, is_open: bool, at: Place<'_>) -> bool {
-        let omits = !is_open && self.abridger.omits(&span);
-        if omits {
-            omitted.add(span)
-        } else {
-            self.omitted(omitted, at)
-        }
-        omits
-    }
-
-    /// Writes the line for the omitted items, if there are any.
-    pub(super) fn omitted(&mut self, omitted: &mut Omitted, at: Place<'_>) {
-        let count = std::mem::take(&mut omitted.count);
-        if count > 0 {
-            let line = self.push(at.depth, OMITTED, None, "", omitted.span.clone(), at.kind);
-            line.value = format!("{} not shown", counted(count, omitted.noun));
-        }
+    /// Returns the bytes and a description of the items since the last call, if there are any.
+    pub(super) fn take(&mut self) -> Option<(Range<usize>, String)> {
+        let count = std::mem::take(&mut self.count);
+        (count > 0).then(|| (self.span.clone(), format!("{} not shown", counted(count, self.noun))))
     }
 }

@@ -2,15 +2,18 @@
 
 use std::io::{self, BufWriter, Write};
 
-use codec::{NodeKind, NodeRef, View, WireType, hex};
+use codec::{DecodeError, Layout, NodeKind, NodeRef, Tree, Value, View, WireType, count_nodes, decode_into, hex};
 use records::{Budget, ReadBatch};
 use serde::Serializer as _;
 use serde_json::to_writer;
 
 use super::lines::{Detail, each_bare_line};
-use super::{Message, consumer, offsets};
+use super::offsets::{self, key_layout, prefix, value_layout};
+use super::{Message, consumer};
 
 const BUFFER: usize = 64 << 10;
+/// A key or value with more values stays closed. Kafka's own are far smaller, and a compressed one may have any size.
+const MOST_VALUES: usize = 1 << 21;
 
 /// Writes the same JSON as serializing [`View::value`], without building that value.
 pub fn write_value(view: View<'_>, out: &mut dyn Write) -> io::Result<()> {
@@ -31,7 +34,7 @@ impl Message<'_> {
 }
 
 /// Like [`write_opened`], without a buffer of its own.
-pub(super) fn write_small(view: View<'_>, mut out: &mut dyn Write) -> io::Result<()> {
+fn write_small(view: View<'_>, mut out: &mut dyn Write) -> io::Result<()> {
     value(view, view.root(), &mut Some(Opening::default()), &mut out)
 }
 
@@ -66,6 +69,58 @@ pub(super) fn write_offsets(batches: &[ReadBatch], out: &mut dyn Write) -> io::R
         is_valid &= offsets::Record::from(record).write(out)?;
     }
     out.write_all(b"]").map(|()| is_valid)
+}
+
+impl offsets::Record<'_> {
+    /// Writes `{Offset, Timestamp, Type, Name, Key, Version, Value}`. A key or value of an unknown type or version stays
+    /// hex. So does one that is not valid, and then there is an `Error` too, and the result is false.
+    pub fn write(&self, out: &mut dyn Write) -> io::Result<bool> {
+        let record_type = self.key.and_then(prefix);
+        let key = record_type.and_then(key_layout);
+        let name = key.as_ref().map(|layout| layout.spec().name.trim_end_matches("Key"));
+        let version = self.value.and_then(prefix).filter(|_| key.is_some());
+        let value = record_type.zip(version).and_then(|(record_type, version)| value_layout(record_type, version));
+        member("{\"Offset\":", &Value::Integer(self.offset), out)?;
+        member(",\"Timestamp\":", &Value::Integer(self.timestamp), out)?;
+        member(",\"Type\":", &record_type, out)?;
+        member(",\"Name\":", &name, out)?;
+        out.write_all(b",\"Key\":")?;
+        let of_key = half(key.as_deref(), self.key, out)?;
+        member(",\"Version\":", &version, out)?;
+        out.write_all(b",\"Value\":")?;
+        let of_value = half(value.as_deref(), self.value, out)?;
+        let error = match (of_key, of_value) {
+            _ if record_type.is_none() => Some("the key has no type".to_owned()),
+            (Some(error), _) => Some(format!("key: {error}")),
+            (_, Some(error)) => Some(format!("value: {error}")),
+            _ if key.is_some() && self.value.is_some() && version.is_none() => {
+                Some("the value has no version".to_owned())
+            }
+            _ => None,
+        };
+        if let Some(error) = &error {
+            member(",\"Error\":", error, out)?;
+        }
+        out.write_all(b"}").map(|()| error.is_none())
+    }
+}
+
+fn member(start: &str, value: &impl serde::Serialize, out: &mut dyn Write) -> io::Result<()> {
+    out.write_all(start.as_bytes())?;
+    Ok(to_writer(out, value)?)
+}
+
+/// Writes a key or a value, and returns why it does not decode. Like Kafka, it ignores bytes after the last field.
+fn half(layout: Option<&Layout>, bytes: Option<&[u8]>, out: &mut dyn Write) -> io::Result<Option<DecodeError>> {
+    let Some(bytes) = bytes else { return out.write_all(b"null").map(|()| None) };
+    let (mut tree, mut error) = (Tree::new(), None);
+    if let Some(layout) = layout.filter(|layout| bytes.len() < 1024 || count_nodes(layout, bytes, 2) <= MOST_VALUES) {
+        match decode_into(layout, bytes, 2, &mut tree) {
+            Ok(_) => return write_small(View::new(layout, bytes, &tree), out).map(|()| None),
+            Err(why) => error = Some(why),
+        }
+    }
+    write!(out, "{{\"hex\":\"{}\"}}", hex(bytes)).map(|()| error)
 }
 
 fn separator(index: usize) -> &'static [u8] {

@@ -1,6 +1,6 @@
 //! Builds the lines of a dump, which describe every byte of a message.
 
-use super::abridge::{Abridger, Omitted};
+use super::abridge::{Abridger, OMITTED, Omitted};
 use super::value_text::{octets_text, uvarint, value_text};
 use super::{Message, Part, Remark, consumer, offsets};
 use crate::text::counted;
@@ -261,6 +261,24 @@ impl Writer<'_> {
         note: &str,
     ) {
         self.push(depth, name, None, type_name, span, kind).note = note.to_owned();
+    }
+
+    /// Returns whether to omit the next item of a list. An item is open if decoding stopped inside it.
+    pub(super) fn omits(&mut self, omitted: &mut Omitted, span: Range<usize>, is_open: bool, at: Place<'_>) -> bool {
+        let omits = !is_open && self.abridger.omits(&span);
+        if omits {
+            omitted.add(span)
+        } else {
+            self.omitted(omitted, at)
+        }
+        omits
+    }
+
+    /// Writes the line for the omitted items, if there are any.
+    pub(super) fn omitted(&mut self, omitted: &mut Omitted, at: Place<'_>) {
+        if let Some((span, description)) = omitted.take() {
+            self.push(at.depth, OMITTED, None, "", span, at.kind).value = description;
+        }
     }
 
     /// Writes a header or body.

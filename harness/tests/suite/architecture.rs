@@ -34,8 +34,13 @@ fn without_tests(text: &str) -> &str {
 
 /// Each source of the harness, by its path below `src`, without tests and comment lines.
 fn harness_code() -> impl Iterator<Item = (String, String)> {
-    files("harness/src", &[".rs"]).into_iter().filter(|(path, _)| !path.ends_with("tests.rs")).map(|(path, text)| {
-        let path = path.strip_prefix(Path::new(ROOT).join("harness/src")).unwrap().display().to_string();
+    code_in("harness/src")
+}
+
+/// The same for the sources of any crate.
+fn code_in(folder: &str) -> impl Iterator<Item = (String, String)> {
+    files(folder, &[".rs"]).into_iter().filter(|(path, _)| !path.ends_with("tests.rs")).map(move |(path, text)| {
+        let path = path.strip_prefix(Path::new(ROOT).join(folder)).unwrap().display().to_string();
         (path, without_tests(&text).split_inclusive('\n').filter(|line| !line.trim().starts_with("//")).collect())
     })
 }
@@ -82,9 +87,9 @@ fn paths_in(code: &str) -> Vec<String> {
     paths
 }
 
-/// Each module of the harness with each other module that it names.
-fn imports() -> BTreeSet<(Vec<String>, Vec<String>)> {
-    let sources: Vec<_> = harness_code().map(|(path, code)| (module_of(&path), code)).collect();
+/// Each module of a crate with each other module that it names.
+fn imports(folder: &str) -> BTreeSet<(Vec<String>, Vec<String>)> {
+    let sources: Vec<_> = code_in(folder).map(|(path, code)| (module_of(&path), code)).collect();
     let modules: BTreeSet<&Vec<String>> = sources.iter().map(|(module, _)| module).collect();
     let mut imports = BTreeSet::new();
     for (own, code) in &sources {
@@ -110,7 +115,7 @@ fn imports() -> BTreeSet<(Vec<String>, Vec<String>)> {
 #[test]
 fn the_scans_find_what_they_look_for() {
     assert_eq!(paths_in("use a::{b, c::{d, e}}; fn f() { g::h(i) }"), ["a::b", "a::c::d", "a::c::e", "g::h"]);
-    assert!(imports().contains(&(module_of("brokers/judge.rs"), module_of("brokers/evidence.rs"))));
+    assert!(imports("harness/src").contains(&(module_of("brokers/judge.rs"), module_of("brokers/evidence.rs"))));
 }
 
 #[test]
@@ -124,26 +129,28 @@ fn no_file_has_more_than_700_lines_before_its_tests() {
 #[test]
 fn no_role_imports_another() {
     let is_role = |module: &[String]| ["codecs", "brokers", "clients"].contains(&&*module[0]);
-    let mut across = imports();
+    let mut across = imports("harness/src");
     across.retain(|(from, to)| is_role(from) && is_role(to) && from[0] != to[0]);
     assert!(across.is_empty(), "move what two roles share below them: {across:?}");
 }
 
 #[test]
 fn no_files_import_each_other_in_a_circle() {
-    let mut imports = imports();
-    // A parent declares its children, and they use its types.
-    imports.retain(|(from, to)| !from.starts_with(to));
-    // An import on a circle has one before it and one after it.
-    loop {
-        let before = imports.clone();
-        let (importers, imported): (BTreeSet<_>, BTreeSet<_>) = before.iter().map(|(from, to)| (from, to)).unzip();
-        imports.retain(|(from, to)| imported.contains(from) && importers.contains(to));
-        if imports == before {
-            break;
+    for folder in ["harness/src", "codec/show", "codec/records"] {
+        let mut imports = imports(folder);
+        // A parent declares its children, and they use its types.
+        imports.retain(|(from, to)| !from.starts_with(to));
+        // An import on a circle has one before it and one after it.
+        loop {
+            let before = imports.clone();
+            let (importers, imported): (BTreeSet<_>, BTreeSet<_>) = before.iter().map(|(from, to)| (from, to)).unzip();
+            imports.retain(|(from, to)| imported.contains(from) && importers.contains(to));
+            if imports == before {
+                break;
+            }
         }
+        assert!(imports.is_empty(), "{folder}: {imports:?}");
     }
-    assert!(imports.is_empty(), "{imports:?}");
 }
 
 #[test]

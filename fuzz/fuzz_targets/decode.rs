@@ -3,7 +3,7 @@
 //! `laws` checks the encoder too.
 
 use codec::properties::decode_is_bounded;
-use codec::{Anomalies, Layout, Tree, View};
+use codec::{Anomalies, Layout, NodeKind, NodeRef, Tree, View};
 use kafka_conform_fuzz::{MESSAGES, judge, mutator};
 use libfuzzer_sys::Corpus;
 
@@ -41,5 +41,12 @@ fn agrees_with_the_judge(layout: &Layout, input: &[u8], start: usize, tree: &mut
     assert_eq!((validated.kept(), validated.count()), anomalies, "{layout}: the anomalies of validate");
     let spans: Vec<_> = tree.nodes().iter().map(|node| node.start as usize..node.end as usize).collect();
     assert_eq!(spans, expected.spans, "{layout}: the bytes of each node");
-    assert_eq!(View::new(layout, input, tree).value(), expected.value, "{layout}: the value");
+    let view = View::new(layout, input, tree);
+    assert_eq!(view.value(), expected.value, "{layout}: the value");
+    assert!(marks_elements(view.root(), false), "{layout}: exactly the children of arrays are elements");
+}
+
+fn marks_elements(parent: NodeRef, is_in_array: bool) -> bool {
+    let node = parent.node();
+    node.element == is_in_array && parent.children().all(|child| marks_elements(child, node.kind == NodeKind::Array))
 }

@@ -7,9 +7,27 @@
 use crate::MESSAGES;
 use codec::properties::{arbitrary_value, choices};
 use codec::{Field, Layout, Node, Tree, Value, WireType};
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 /// The size of the bytes that select a message: kind, API key and version.
 const SELECTOR: usize = 4;
+
+/// One selector for each version of each message, so that all are equally likely.
+static SELECTORS: LazyLock<Vec<[u8; SELECTOR]>> = LazyLock::new(|| {
+    let mut selectors = BTreeMap::new();
+    for message in 0..=u8::MAX {
+        for version in 0..=u8::MAX {
+            // No API has a key this high, so the low byte selects among all definitions.
+            let selector = [0, 0x7f, message, version];
+            let Some((layout, _)) = MESSAGES.named(&selector) else { break };
+            if selectors.insert(layout.to_string(), selector).is_some() {
+                break;
+            }
+        }
+    }
+    selectors.into_values().collect()
+});
 
 /// Mutates the first `size` bytes of `data`, and returns their new number. libFuzzer makes half of all mutations itself.
 pub fn mutate(data: &mut [u8], size: usize, max_size: usize, seed: u32) -> usize {
@@ -64,7 +82,7 @@ impl Mutator<'_> {
 
     /// Replaces the input with a valid message: the same one, or any other.
     fn generate(&mut self) {
-        if self.input.len() < SELECTOR || self.below(2) == 0 {
+        if self.input.len() < SELECTOR || self.below(4) > 0 {
             self.input = self.choose_message();
         }
         self.input.truncate(SELECTOR);
@@ -126,10 +144,9 @@ impl Mutator<'_> {
     fn choose_message(&mut self) -> Vec<u8> {
         let takes_any = self.below(2) == 0;
         loop {
-            // No API has a key this high, so the low byte selects among all definitions.
-            let selector = vec![0, 0x7f, self.below(256) as u8, self.below(256) as u8];
+            let selector = self.one_of(&SELECTORS);
             if takes_any || MESSAGES.named(&selector).is_some_and(|(layout, _)| layout.fields().iter().any(is_rare)) {
-                return selector;
+                return selector.to_vec();
             }
         }
     }

@@ -32,6 +32,7 @@ class ExampleClient {
 
     record Fetched(List<Record> records, Place next) {}
 
+    @SuppressWarnings("serial")
     static class BrokerError extends IOException {
         final int code;
 

@@ -18,10 +18,13 @@ class Sessions {
     static final Map<String, Session> SESSIONS = new HashMap<>();
 
     /** The client has no such operation. */
+    @SuppressWarnings("serial")
     static class Unsupported extends Exception {}
 
-    interface Session extends AutoCloseable {
+    interface Session {
         Map<String, ?> call(String op, JsonNode ask) throws Exception;
+
+        void close() throws Exception;
     }
 
     static class ProducerSession implements Session {

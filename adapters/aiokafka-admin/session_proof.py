@@ -6,6 +6,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import os
 import pathlib
 import sys
 
@@ -30,6 +32,7 @@ from scripted_broker import (
 )
 
 COORDINATOR_LOAD_IN_PROGRESS, GROUP_AUTHORIZATION_FAILED = 14, 30
+IS_CONTROL = "PROOF_CONTROL" in os.environ
 PARTITION = TopicPartition("t", 0)
 
 
@@ -46,18 +49,18 @@ async def abort() -> None:
     async with AIOKafkaProducer(bootstrap_servers=broker.address, transactional_id="id") as producer:
         await producer.begin_transaction()
         await producer.send_and_wait("t", b"aborted", partition=0)
-        try:
-            await producer.send_offsets_to_transaction({PARTITION: 1}, "group")
-        except KafkaError:
-            await producer.abort_transaction()
-            print("the application has aborted")
+        if not IS_CONTROL:
+            with contextlib.suppress(KafkaError):
+                await producer.send_offsets_to_transaction({PARTITION: 1}, "group")
+        await producer.abort_transaction()
+        print("the application has aborted")
         async with producer.transaction():
             await producer.send_and_wait("t", b"committed", partition=0)
 
 
 async def loading() -> None:
     """The group has offset 5. The first OffsetFetch finds the coordinator loading, which version 3 says for the whole request."""
-    answers = [array([]) + pack("h", COORDINATOR_LOAD_IN_PROGRESS)]
+    answers = [] if IS_CONTROL else [array([]) + pack("h", COORDINATOR_LOAD_IN_PROGRESS)]
     committed = of_topic([pack("iq", 0, 5) + text("") + pack("h", 0)]) + pack("h", 0)
     broker = Broker({
         OFFSET_FETCH: lambda _: pack("i", 0) + (answers.pop() if answers else committed),

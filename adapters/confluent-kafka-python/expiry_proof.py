@@ -5,6 +5,7 @@ For a while, a scripted broker writes each batch and answers REQUEST_TIMED_OUT, 
 
 from __future__ import annotations
 
+import os
 import pathlib
 import sys
 import time
@@ -16,6 +17,7 @@ from scripted_broker import PRODUCE, Broker, Log, Request
 
 REQUEST_TIMED_OUT = 7
 TIMEOUT_SECONDS = 6
+IS_CONTROL = "PROOF_CONTROL" in os.environ
 
 logs = [Log([]), Log([])]
 told: list[str] = []
@@ -26,7 +28,7 @@ def produce(request: Request) -> bytes:
     start = request.rest
     request.text(), request.numbers("hi"), request.partitions()
     log = logs[request.numbers("i")[0]]
-    log.codes = [] if told else [REQUEST_TIMED_OUT]
+    log.codes = [] if told or IS_CONTROL else [REQUEST_TIMED_OUT]
     request.rest = start
     return log.produce(request)
 

@@ -5,6 +5,7 @@
 
 const net = require('node:net')
 const [modules, fault] = process.argv.slice(2)
+const isControl = 'PROOF_CONTROL' in process.env
 const { Admin, Consumer, KafkaClient } = require(`${modules}/kafka-node`)
 
 const int16 = number => Buffer.from([(number >> 8) & 255, number & 255])
@@ -37,7 +38,7 @@ const broker = net.createServer(client => {
       const api = request.readInt16BE()
       if ([1, 32].includes(api)) count += 1
       // Close the connection instead of answering the first Fetch or DescribeConfigs.
-      if ([1, 32].includes(api) && count === 1) return client.end()
+      if ([1, 32].includes(api) && count === 1 && !isControl) return client.end()
       const answer = Buffer.concat([request.subarray(4, 8), ...body(api, broker.address().port)])
       // A broker waits for new records.
       setTimeout(() => client.write(Buffer.concat([int32(answer.length), answer])), api === 1 ? 100 : 0)
@@ -51,7 +52,7 @@ broker.listen(0, '127.0.0.1', async () => {
   if (fault === 'consumer') {
     new Consumer(client, [{ topic: 't', partition: 0, offset: 0 }], { fromOffset: true, autoCommit: false }).on('error', shown)
     await new Promise(resolve => setTimeout(resolve, 15000))
-    console.log(`requests for records in 15 s: ${count}`)
+    console.log(`requests for records in 15 s: ${count} in all`)
   } else {
     const admin = new Admin(client)
     admin.on('error', () => {})

@@ -1,10 +1,11 @@
 """Shows without the suite that kafka-python 2 calls an API that the broker lacks, if it gets no usable ApiVersions response in time.
 
-`versions_proof.py malformed|late|control`. Except in the control, the first response is cut short. With `malformed`, the others are
+`versions_proof.py malformed|late`. Except in the control, the first response is cut short. With `malformed`, the others are
 cut too. With `late`, they are right but take 0.6 s. The client has its default settings.
 """
 
 import contextlib
+import os
 import socket
 import struct
 import sys
@@ -46,7 +47,8 @@ def answer(client: socket.socket, mode: str, called: list[int]) -> None:
 def main() -> None:
     listener = socket.create_server(("127.0.0.1", 0))
     called: list[int] = []
-    threading.Thread(target=serve, args=(listener, sys.argv[1], called), daemon=True).start()
+    mode = "control" if "PROOF_CONTROL" in os.environ else sys.argv[1]
+    threading.Thread(target=serve, args=(listener, mode, called), daemon=True).start()
     with contextlib.suppress(kafka.errors.KafkaError):
         kafka.KafkaClient(bootstrap_servers=f"127.0.0.1:{listener.getsockname()[1]}")
     unlisted = [key for key in called if key not in OFFERED]

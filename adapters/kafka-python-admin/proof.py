@@ -4,6 +4,7 @@ A broker sends fixed bytes, and the proof prints what an application sees.
 `proof.py FAULT`, where FAULT is `error`, `source` or `short`.
 """
 
+import os
 import socket
 import struct
 import sys
@@ -44,7 +45,7 @@ def answer(client, port, fault):
             # This broker as node 1 and controller, no topics.
             body = struct.pack(">ii", 1, 1) + text(b"127.0.0.1") + struct.pack(">ihii", port, -1, 1, 0)
         else:
-            body = describe(fault)
+            body = describe(None if "PROOF_CONTROL" in os.environ else fault)
         client.sendall(struct.pack(">i", 4 + len(body)) + request[4:8] + body)
 
 

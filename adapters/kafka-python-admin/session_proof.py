@@ -1,11 +1,11 @@
 """Shows faults of kafka-python's KafkaProducer without the suite. A scripted broker prints what it gets.
 
-`session_proof.py FAULT`, where FAULT is `aborted-offset` for release 3, or `written` or `expired` for release 2. `in-time`
-is `expired` without its delay, and loses nothing.
+`session_proof.py FAULT`, where FAULT is `aborted-offset` for release 3, or `written` or `expired` for release 2.
 """
 
 from __future__ import annotations
 
+import os
 import pathlib
 import sys
 import time
@@ -17,6 +17,7 @@ sys.path.append(str(pathlib.Path(__file__).parents[1] / "python-client"))
 from scripted_broker import PRODUCE, TXN_OFFSET_COMMIT, Broker, Log, Request, of_topic, pack
 
 UNKNOWN_SERVER_ERROR, REQUEST_TIMED_OUT, GROUP_AUTHORIZATION_FAILED = -1, 7, 30
+IS_CONTROL = "PROOF_CONTROL" in os.environ
 
 
 def aborted_offset() -> None:
@@ -30,7 +31,7 @@ def aborted_offset() -> None:
             partition, offset = request.numbers("iq")
             request.text()
             offsets[partition] = offset
-        code = 0 if requests else GROUP_AUTHORIZATION_FAILED
+        code = 0 if requests or IS_CONTROL else GROUP_AUTHORIZATION_FAILED
         requests.append(offsets)
         return pack("i", 0) + of_topic([pack("ih", partition, code) for partition in offsets])
 
@@ -50,7 +51,7 @@ def aborted_offset() -> None:
 
 def written() -> None:
     """The broker writes the first batch of an idempotent producer, and then the request fails."""
-    log = Log([UNKNOWN_SERVER_ERROR])
+    log = Log([] if IS_CONTROL else [UNKNOWN_SERVER_ERROR])
     producer = KafkaProducer(bootstrap_servers=Broker({PRODUCE: log.produce}).address, enable_idempotence=True)
     send_two(producer, log)
 
@@ -90,5 +91,5 @@ def send_two(producer: KafkaProducer, log: Log) -> None:
     print(f"{', '.join(told)}; the partition has {log.values}")
 
 
-FAULTS = {"aborted-offset": aborted_offset, "written": written, "expired": lambda: timed_out(5), "in-time": lambda: timed_out(0)}
+FAULTS = {"aborted-offset": aborted_offset, "written": written, "expired": lambda: timed_out(0 if IS_CONTROL else 5)}
 FAULTS[sys.argv[1]]()

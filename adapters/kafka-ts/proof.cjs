@@ -30,6 +30,9 @@ const faults = {
   tag: async () => (await answer(API.ALTER_CONFIGS, '00000000' + '01' + '01' + '63' + '05' + '6162')).tags[99].toString(),
   // Random responses. The input that keeps the process busy is not disclosed here.
   noise: async () => {
+    // The control: a well-formed response without results is decoded in time.
+    await answer(API.ALTER_CONFIGS, '00000000' + '01' + '00')
+    require('node:fs').writeSync(1, 'a correct response is decoded, and noise ends with ')
     for (let seed = 1, at = 0; at < 10000; at++) {
       const noise = Array.from({ length: 40 }, () => (seed = (seed * 48271) % 2147483647) & 255)
       try { API.ALTER_CONFIGS.response(new Decoder(Buffer.from(noise))) } catch {}

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { array, int16, int32, int64, startNodes, text } from '../javascript/scripted-broker.mjs'
 
 const [modules, fault] = process.argv.slice(2)
+const isControl = 'PROOF_CONTROL' in process.env
 const { Kafka, logLevel } = createRequire(import.meta.url)(`${modules}/kafkajs`)
 
 const [unknownServerError, notLeader, notEnoughReplicas] = [-1, 6, 19]
@@ -43,7 +44,7 @@ const write = async (node, partition, batch) => {
     if (sequence !== lastSequences[partition]) logs[partition].push(batch.toString('latin1').match(/first|second/)[0])
     lastSequences[partition] = sequence
   }
-  if (partition === 0 && !hasStruck) {
+  if (partition === 0 && !hasStruck && !isControl) {
     hasStruck = true
     return faults[fault](append)
   }
@@ -90,6 +91,6 @@ for (let attempt = 0; attempt < 30; attempt++) {
     told.push(await producer.send({ topic: 'topic', messages }).then(() => `${value} succeeds`, () => `${value} fails`))
   }
   console.log(`${told.join(', ')}; ${logs.map((log, partition) => `partition ${partition} has [${log.join(' ')}]`).join(', ')}`)
-  if (logs.some(log => log.join(' ') !== 'first second')) break
+  if (isControl || logs.some(log => log.join(' ') !== 'first second')) break
 }
 process.exit(0)

@@ -5,6 +5,7 @@
 
 const net = require('node:net')
 const [modules, fault] = process.argv.slice(2)
+const isControl = 'PROOF_CONTROL' in process.env
 const { Kafka, logLevel } = require(`${modules}/kafkajs`)
 
 const int8 = number => Buffer.from([number & 255])
@@ -17,22 +18,22 @@ let answered = 0
 const body = (api, version, port) => {
   if (api === 18) {
     // Metadata 1, DeleteTopics 0, DescribeConfigs and AlterConfigs 0 to 1, or 100 to 101.
-    const range = fault === 'version' ? [int16(100), int16(101)] : [int16(0), int16(1)]
+    const range = fault === 'version' && !isControl ? [int16(100), int16(101)] : [int16(0), int16(1)]
     const apis = [int16(3), int16(1), int16(1), int16(18), int16(0), int16(0), int16(32), ...range, int16(33), ...range]
     return [int16(0), int32(5), ...apis, int16(20), int16(0), int16(0)]
   }
   // This broker as node 1 and controller, no topics.
   const node = [int32(1), int32(1), text('127.0.0.1'), int32(port), int16(-1), int32(1)]
   // With `list` two topics without partitions: one of them has no leader yet.
-  const topics = [[0, 'good'], [5, 'bad']].flatMap(([code, name]) => [int16(code), text(name), int8(0), int32(0)])
+  const topics = [[0, 'good'], [isControl ? 0 : 5, 'bad']].flatMap(([code, name]) => [int16(code), text(name), int8(0), int32(0)])
   if (api === 3) return fault === 'list' ? [...node, int32(2), ...topics] : [...node, int32(0)]
-  // No result for any topic.
-  if (api === 20) return [int32(0)]
-  if (fault === 'version') console.log(`version ${version} was sent, but the broker supports 100 to 101`)
+  // No result for any topic. The control has one, with an error.
+  if (api === 20) return isControl ? [int32(1), text('t'), int16(29)] : [int32(0)]
+  if (fault === 'version' && !isControl && version < 100) console.log(`version ${version} was sent, but the broker supports 100 to 101`)
   // One of two topics has an error, or a name's length exceeds the input.
-  if (api === 33) return [int32(0), int32(1), int16(0), int16(-1), int8(2), int16(100), Buffer.from('t')]
+  if (api === 33) return [int32(0), int32(1), int16(0), int16(-1), int8(2), int16(100), Buffer.alloc(isControl ? 100 : 1, 't')]
   const good = [...result(0, 'good'), int32(0)]
-  return fault === 'one-bad' ? [int32(0), int32(2), ...good, ...result(3, 'bad'), int32(0)] : [int32(0), int32(1), ...good]
+  return fault === 'one-bad' ? [int32(0), int32(2), ...good, ...result(isControl ? 0 : 3, 'bad'), int32(0)] : [int32(0), int32(1), ...good]
 }
 
 const broker = net.createServer(client => {
@@ -48,7 +49,7 @@ const broker = net.createServer(client => {
       const answer = Buffer.concat([request.subarray(4, 8), ...body(api, request.readInt16BE(2), broker.address().port)])
       const frame = Buffer.concat([int32(answer.length), answer])
       // Truncate the first DescribeConfigs response.
-      if (fault === 'cut' && api === 32 && answered++ === 0) client.end(frame.subarray(0, 20))
+      if (fault === 'cut' && !isControl && api === 32 && answered++ === 0) client.end(frame.subarray(0, 20))
       else client.write(frame)
     }
   })

@@ -2,14 +2,15 @@
 // partition each. The coordinator denies the first partition, and is slow to add the second. The application does what the library's
 // documentation shows: it awaits `send`, and aborts if that fails.
 //
-// `transaction-proof.mjs NODE_MODULES [control]`. With `control`, the application waits for a second before it aborts.
+// `transaction-proof.mjs NODE_MODULES`. In the control, the application waits for a second before it aborts.
 
 import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { array, int16, int32, int64, startNodes, text } from '../javascript/scripted-broker.mjs'
 
-const [modules, control] = process.argv.slice(2)
+const [modules] = process.argv.slice(2)
+const isControl = 'PROOF_CONTROL' in process.env
 const { Kafka, logLevel } = createRequire(import.meta.url)(`${modules}/kafkajs`)
 
 const topicAuthorizationFailed = 29
@@ -60,7 +61,7 @@ for (const value of ['aborted', 'wanted']) {
     await transaction.send({ topic: 'topic', messages: [0, 1].map(partition => ({ partition, value })) })
     await transaction.commit()
   } catch (error) {
-    if (control) await sleep(1000)
+    if (isControl) await sleep(1000)
     await transaction.abort()
     console.log(`the application aborted: ${error.message}`)
   }

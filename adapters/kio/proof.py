@@ -58,6 +58,8 @@ def time():
 
 def noise():
     """Decodes random bytes in child processes. The input that kills them is not disclosed here."""
+    # The control: a child process that decodes a well-formed message survives.
+    subprocess.run([sys.executable, "-I", __file__, "tag"], capture_output=True, check=True)
     ended = 0
     for seed in range(10):
         process = subprocess.run([sys.executable, "-I", __file__, "read-noise", str(seed)], capture_output=True)

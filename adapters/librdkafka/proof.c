@@ -23,7 +23,7 @@ typedef struct {
     size_t at;
 } Buffer;
 
-static int listener, port;
+static int listener, port, is_control;
 static atomic_bool has_expired;
 // For each partition, its values, and the producer, epoch and sequence of its last batch.
 static char values[2][256], last_batch[2][14];
@@ -57,18 +57,24 @@ static void metadata(Buffer *to) {
     }
 }
 
-// Version 12, with one message in format 1 that has the key `k` and the value `v`.
+// Version 12, or 4 in the control, with one message in format 1 that has the key `k` and the value `v`.
 static void fetch(Buffer *to) {
     static const unsigned char message[] = "\1\0" "\0\0\0\0\0\0\0\1" "\0\0\0\1k" "\0\0\0\1v";
     const size_t size = sizeof message - 1;
     uint32_t crc = ~0u;
     for (size_t bit = 0; bit < 8 * size; bit++) crc = crc >> 1 ^ ((crc ^ message[bit / 8] >> bit % 8) & 1) * 0xedb88320u;
-    PUT(to, "\0" "\0\0\0\0" "\0\0" "\0\0\0\0" "\2" "\2t" "\2" "\0\0\0\0" "\0\0");
-    put(to, 8, 1), put(to, 8, 1), put(to, 8, 0);
-    PUT(to, "\0" "\377\377\377\377");
-    put(to, 1, 16 + size + 1), put(to, 8, 0), put(to, 4, 4 + size), put(to, 4, ~crc);
+    if (is_control) {
+        PUT(to, "\0\0\0\0" "\0\0\0\1" "\0\1t" "\0\0\0\1" "\0\0\0\0" "\0\0");
+        put(to, 8, 1), put(to, 8, 1), put(to, 4, 0), put(to, 4, 16 + size);
+    } else {
+        PUT(to, "\0" "\0\0\0\0" "\0\0" "\0\0\0\0" "\2" "\2t" "\2" "\0\0\0\0" "\0\0");
+        put(to, 8, 1), put(to, 8, 1), put(to, 8, 0);
+        PUT(to, "\0" "\377\377\377\377");
+        put(to, 1, 16 + size + 1);
+    }
+    put(to, 8, 0), put(to, 4, 4 + size), put(to, 4, ~crc);
     put_bytes(to, message, size);
-    PUT(to, "\0\0\0");
+    if (!is_control) PUT(to, "\0\0\0");
 }
 
 // Version 3, for batches of one short record. Like Kafka, it drops a batch that repeats the last one. Until the first record
@@ -89,7 +95,7 @@ static void produce(Buffer *from, Buffer *to) {
             memcpy(last_batch[partition], batch + 43, 14);
             counts[partition]++;
         }
-        const int is_late = !has_expired;
+        const int is_late = !has_expired && !is_control;
         put(to, 4, partition), put(to, 2, is_late ? REQUEST_TIMED_OUT : 0);
         put(to, 8, is_late ? -1 : counts[partition] - 1), put(to, 8, -1);
     }
@@ -110,9 +116,11 @@ static void *answer(void *connection) {
         const size_t client_id = take(&from, 2);
         from.at += client_id;
         // Produce 0 to 3, Fetch 0 to 12, Metadata 0 to 1, InitProducerId 0.
-        if (api == API_VERSIONS)
-            PUT(&to, "\0\0\5" "\0\0\0\0\0\3\0" "\0\1\0\0\0\14\0" "\0\3\0\0\0\1\0" "\0\26\0\0\0\0\0" "\0\0\0\0\0");
-        else if (api == INIT_PRODUCER_ID) put(&to, 6, 0), put(&to, 8, 1), put(&to, 2, 0);
+        if (api == API_VERSIONS) {
+            PUT(&to, "\0\0\5" "\0\0\0\0\0\3\0" "\0\1\0\0");
+            put(&to, 2, is_control ? 4 : 12);
+            PUT(&to, "\0" "\0\3\0\0\0\1\0" "\0\26\0\0\0\0\0" "\0\0\0\0\0");
+        } else if (api == INIT_PRODUCER_ID) put(&to, 6, 0), put(&to, 8, 1), put(&to, 2, 0);
         else if (api == METADATA) metadata(&to);
         else if (api == FETCH) fetch(&to);
         else if (api == PRODUCE) produce(&from, &to);
@@ -192,6 +200,7 @@ static void expiry(rd_kafka_conf_t *conf) {
 
 int main(int count, char **arguments) {
     signal(SIGPIPE, SIG_IGN);
+    is_control = getenv("PROOF_CONTROL") != NULL;
     if (count == 2 && !strcmp(arguments[1], "legacy")) legacy(start());
     else if (count == 2 && !strcmp(arguments[1], "expiry")) expiry(start());
     else return fputs("usage: proof legacy|expiry\n", stderr), 2;

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { array, int8, int16, int32, int64, startNodes, text } from '../javascript/scripted-broker.mjs'
 
 const [folder, fault] = process.argv.slice(2)
+const isControl = 'PROOF_CONTROL' in process.env
 const { Consumer, createRecordsBatch } = await import(`${folder}/dist/index.js`)
 
 const notLeader = 6
@@ -23,7 +24,7 @@ const compactArray = elements => Buffer.concat([int8(elements.length + 1), ...el
 
 let hasStruck = false
 const strike = () => {
-  if (hasStruck) return
+  if (hasStruck || isControl) return
   hasStruck = true
   if (fault === 'new-leader') leaders[0] = 1
   else leaders.push(0)
@@ -53,6 +54,7 @@ const metadata = () => {
 }
 
 const closeMeanwhile = async () => {
+  if (isControl) return
   consumer.close(true).catch(error => console.log(`close reports: ${error.message}`))
   await sleep(200)
 }
@@ -64,13 +66,14 @@ const heartbeat = async () => {
   return [none, int32(0), int16(0), none, compactText('member'), int32(leaders.length), int32(300), ...assignment, none]
 }
 
-const versions = { 1: 4, 2: 1, 3: 12, 10: 1, 11: 2, 13: 1, 14: 1, 18: 3, 68: 0 }
+const versions = { 1: 4, 2: 1, 3: 12, 10: 1, 11: 2, 12: 1, 13: 1, 14: 1, 18: 3, 68: 0 }
 const ports = await startNodes(2, {
   1: fetch,
   2: () => [array([[text('topic'), array(leaders.map((_, at) => [int32(at), int16(0), int64(-1), int64(0)]))]])],
   3: metadata,
   10: () => [int32(0), int16(0), int16(-1), int32(0), text('127.0.0.1'), int32(ports[0])],
   11: () => [int32(0), int16(0), int32(1), text('roundrobin'), text('leader'), text('member'), array([])],
+  12: () => [int32(0), int16(0)],
   13: () => [int32(0), int16(0)],
   14: () => closeMeanwhile().then(() => [int32(0), int16(0), int32(0)]),
   18: () => [int16(0), compactArray(Object.entries(versions).map(([api, one]) => [int16(api), int16(one), int16(one), none])), int32(0), none],

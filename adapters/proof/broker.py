@@ -3,11 +3,14 @@
 `broker.py FAULT COMMAND...`, where FAULT is a function below and COMMAND starts an adapter. It prints each request of the API
 that the fault is about, in hex after its client id, and then the results of two calls. `broker.py ends FAULT COMMAND...`
 shows whether some response of that form kills the process.
+
+The control runs first: the same call without the fault. `broker.py control FAULT COMMAND...` prints only that run.
 """
 
 import concurrent.futures
 import contextlib
 import gzip
+import io
 import json
 import os
 import socket
@@ -18,6 +21,10 @@ import sys
 import threading
 import time
 import zlib
+from collections.abc import Callable
+from typing import Any
+
+import control
 
 TOPIC = {"ResourceType": 2, "ResourceName": "t"}
 CERTIFICATES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../harness/src/clients/tls")
@@ -275,12 +282,12 @@ def crc32c(content):
     return rest ^ 0xffffffff
 
 
-def batch(offset, attributes, producer, key, value, *headers):
-    """A batch with one record. Its first timestamp is 5, and its greatest 7."""
+def batch(offset, attributes, producer, key, value, *headers, created=5):
+    """A batch with one record. Its first timestamp is `created`, and its greatest 7."""
     # Each length is below 64, so its zigzag varint takes one byte. Null has length -1.
     parts = [b"\1" if part is None else bytes([2 * len(part)]) + part for part in (key, value, *headers)]
     record = b"\0\0\0" + parts[0] + parts[1] + bytes([len(headers)]) + b"".join(parts[2:])
-    content = int16(attributes) + int32(0) + int64(5) + int64(7) + int64(producer) + int16(0) + int32(0) + int32(1)
+    content = int16(attributes) + int32(0) + int64(created) + int64(7) + int64(producer) + int16(0) + int32(0) + int32(1)
     content += bytes([2 * len(record)]) + record
     return int64(offset) + int32(9 + len(content)) + int32(0) + b"\2" + struct.pack(">I", crc32c(content)) + content
 
@@ -413,6 +420,95 @@ def quota():
     return 19, answers, one_bad()[2]
 
 
+# The API's key, the body of its response, and the call.
+Exchange = tuple[int, Any, dict[str, Any]]
+
+
+def corrected(fault: Callable[[], Exchange], body: Any = None, broker: dict | None = None, **call: Any) -> Exchange:
+    """The exchange of a fault with another response, other settings of the broker, or other arguments of the call."""
+    api, faulty_body, faulty_call = fault()
+    PLAIN.update(broker or {})
+    return api, faulty_body if body is None else body, faulty_call | call
+
+
+def one_record() -> Exchange:
+    """An ordinary record, without a transaction or headers."""
+    log = batch(0, 0, -1, b"k", b"v")
+    partition = int32(0) + int16(0) + int64(1) * 2 + int64(0) + array() + int32(len(log)) + log
+    return corrected(records, int32(0) + array(text("t") + array(partition)), count=1)
+
+
+def separate_messages() -> Exchange:
+    log = old_message(1, 0, b"b")
+    return corrected(behind_the_first, array(text("t") + array(int32(0) + int16(0) + int64(2) + int32(len(log)) + log)))
+
+
+def rejected_login() -> Exchange:
+    return 36, b"", corrected(impostor, broker={"rejects_login": True})[2]
+
+
+DESCRIBED = int32(0) + array(resource(0, "t", config("k", "v")))
+ALTERED = int32(0) + array(resource(0, "t"))
+BOTH_CREATED = array(text("a") + int16(0), text("b") + int16(0))
+NOT_DELETED = array(text("t") + int16(29))
+OFFSET_7 = array(text("t") + array(int32(0) + int16(0) + int64(7) * 2))
+ONE_TOPIC = array(int16(0) + text("t") + b"\0" + array(int16(0) + int32(0) + int32(1) + array(int32(1)) * 2))
+# If the symptom is a false success, the control's response has an error.
+CONTROLS: dict[Callable[[], Exchange], Callable[[], Exchange]] = {
+    null_value: lambda: corrected(null_value, DESCRIBED),
+    no_configs: lambda: corrected(no_configs, DESCRIBED),
+    empty_value: lambda: corrected(short, ALTERED),
+    one_bad: lambda: corrected(one_bad, BOTH_CREATED),
+    no_result: lambda: corrected(no_result, NOT_DELETED),
+    no_groups: lambda: corrected(no_groups, int16(0) + array(text("g") + text("consumer"))),
+    many_groups: lambda: corrected(many_groups, b"\0" + int32(0) + int16(0) + b"\2\2g\x09consumer\0\0"),
+    short: lambda: corrected(short, ALTERED),
+    no_leader: lambda: corrected(no_leader, ONE_TOPIC),
+    one_bad_config: lambda: corrected(one_bad_config, int32(0) + array(*(resource(0, n, config("k", "v")) for n in ("t", "bad")))),
+    short_config: lambda: corrected(short_config, int32(0) + array(resource(3, "t") + array())),
+    bad_topic: lambda: corrected(bad_topic, ONE_TOPIC),
+    all_topics: lambda: corrected(all_topics, broker={3: (1, 1)}),
+    cluster: lambda: corrected(cluster, array(), {"metadata_error": 0}),
+    tls: lambda: corrected(tls, broker={"tickets": 0}),
+    refused_list: lambda: corrected(refused_list, ONE_TOPIC, {3: (1, 1)}),
+    first_api_versions: null_value,
+    empty_list: null_value,
+    tag_size: lambda: corrected(tag_size, b"\0" + int32(0) + b"\2" + int16(29) + b"\0\2\2t\1\0" + b"\1\x09\0"),
+    # Version 1 adds the type of the endpoint before the cluster's id.
+    first_cluster: lambda: corrected(first_cluster, first_cluster()[1].replace(b"\2c", b"\1\2c"), {60: (1, 1)}),
+    header_tags: lambda: corrected(header_tags, b"\0" + header_tags()[1][4:]),
+    message: lambda: corrected(message, DESCRIBED),
+    first_version: lambda: corrected(first_version, DESCRIBED, {32: (1, 1)}),
+    versions: versions,
+    newer_only: lambda: corrected(newer_only, DESCRIBED, {32: (1, 1)}),
+    newer_offsets: lambda: offset(OFFSET_7),
+    no_offset: lambda: offset(OFFSET_7),
+    other_offset: lambda: offset(OFFSET_7),
+    other_time: lambda: corrected(other_time, OFFSET_7),
+    count: lambda: corrected(count, array(text("t") + int16(0))),
+    versions_broken: lambda: corrected(versions_broken, b""),
+    metadata_broken: lambda: corrected(metadata_broken, array()),
+    answer_broken: lambda: corrected(answer_broken, ALTERED),
+    records: one_record,
+    marker: lambda: first_fetch(0, batch(0, 0, -1, b"k", b"v")),
+    null_header: lambda: first_fetch(0, batch(0, 0, -1, b"k", b"v", b"h", b"1")),
+    two_headers: lambda: first_fetch(0, batch(0, 0, -1, b"k", b"v", b"g", b"1", b"h", b"2", created=7)),
+    behind_the_first: separate_messages,
+    older_broker: lambda: corrected(older_broker, broker={32: (0, 1)}),
+    other_broker: lambda: corrected(other_broker, resources=[other_broker()[2]["resources"][0] | {"ResourceName": "1"}]),
+    other_logger: lambda: corrected(other_logger, resources=[{"ResourceType": 4, "ResourceName": "2"}]),
+    impostor: rejected_login,
+    first_producer: lambda: corrected(first_producer, broker={22: (2, 2)}),
+    throttled_topic: lambda: corrected(throttled_topic, [int32(0) + body[4:] for body in throttled_topic()[1]]),
+    other_topic: lambda: corrected(other_topic, NOT_DELETED),
+    no_new_topic: lambda: corrected(no_new_topic, array(text("t") + int16(36) + text("exists"))),
+    new_source: lambda: corrected(new_source, new_source()[1].replace(b"\x7f", b"\5")),
+    quota: lambda: corrected(quota, BOTH_CREATED),
+    # No response causes this fault, so the control shows only that the request follows from the call.
+    synonyms: lambda: corrected(synonyms, resources=[{**TOPIC, "ResourceName": "u"}]),
+}
+
+
 def serve(client, *given):
     with contextlib.suppress(ConnectionError):
         answer(client, *given)
@@ -447,7 +543,7 @@ def answer(client, ports, api, body, spoiled):
         elif key == 3 and version >= 12:
             # The same without topics.
             reply = b"\0\0\0\0\0\2\0\0\0\1\x0a127.0.0.1" + int32(port) + b"\0\0\2c\0\0\0\1\1"
-            reply += (int16(129) if version == 13 else b"") + b"\0"
+            reply += (int16(PLAIN.get("metadata_error", 129)) if version == 13 else b"") + b"\0"
             if isinstance(body, int):
                 reply = reply[:body] + b"\0" + reply[body + 1:]
         elif key == 3 and api in (1, 2):
@@ -458,6 +554,8 @@ def answer(client, ports, api, body, spoiled):
             reply = node + (body if api == 3 and asked[:4] == int32(-1) else array())
         elif key == 17:
             reply = int16(0) + array(text("SCRAM-SHA-256"))
+        elif key == 36 and "rejects_login" in PLAIN:
+            reply = int16(58) + text("wrong password") + int32(0)
         elif key == 36:
             nonce = asked.rsplit(b"r=")[-1]
             said = b"v=" + b"A" * 43 + b"=" if b",p=" in asked else b"r=" + nonce + b"more,s=c2FsdA==,i=4096"
@@ -472,7 +570,7 @@ def answer(client, ports, api, body, spoiled):
         elif key == api and isinstance(body, list) and body:
             reply = body.pop(0)
         else:
-            reply = body or int32(0) + array(resource(0, "t", *([config("k", "v")] if key == 32 else [])))
+            reply = (key == api and body) or int32(0) + array(resource(0, "t", *([config("k", "v")] if key == 32 else [])))
         client.sendall(int32(4 + len(reply)) + request[4:8] + reply)
 
 
@@ -487,6 +585,7 @@ def drive(command, api, body, asked):
             if "tls" in PLAIN:
                 context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
                 context.load_cert_chain(*(os.path.join(CERTIFICATES, name) for name in ("right.pem", "key.pem")))
+                context.num_tickets = PLAIN.get("tickets", context.num_tickets)
                 client = context.wrap_socket(client, server_side=True)
             threading.Thread(target=serve, args=(client, ports, api, body, spoiled), daemon=True).start()
 
@@ -509,17 +608,40 @@ def drive(command, api, body, asked):
         shown.append(process.stdout.readline().replace(str(ports[0]), "PORT").strip())
         patience.cancel()
     process.kill()
+    process.wait()
     return shown[1:], not shown[-1] and not stopped, bool(stopped)
 
 
-def main():
-    ends = sys.argv[1] == "ends"
-    fault, *command = sys.argv[2:] if ends else sys.argv[1:]
-    api, body, asked = globals()[fault]()
-    if not ends:
-        shown, died, stopped = drive(command, api, body, asked)
+def transcript(command: list[str], exchange: Exchange) -> str:
+    """The requests that the broker got, and the results of the calls."""
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        shown, _, stopped = drive(command, *exchange)
         for line in shown:
             print("shown:", line or f"nothing: {'the call does not end within 15 s' if stopped else 'the process is gone'}")
+    return output.getvalue()
+
+
+def run_control(command: list[str], fault: Callable[[], Exchange]) -> str:
+    settings = dict(PLAIN)
+    output = transcript(command, CONTROLS[fault]())
+    PLAIN.clear()
+    PLAIN.update(settings)
+    return output
+
+
+def main():
+    mode, name, *command = sys.argv[1:] if sys.argv[1] in ("ends", "control") else ["", *sys.argv[1:]]
+    fault = globals()[name]
+    without_fault = run_control(command, fault)
+    if mode == "control":
+        print(without_fault, end="")
+        return
+    if " is asked " not in without_fault or "shown: nothing" in without_fault:
+        control.void("even without the fault, the client sends no request or finishes no call")
+    control.check(without_fault, "broker.py", name)
+    api, body, asked = fault()
+    if mode != "ends":
+        print(transcript(command, (api, body, asked)), end="")
         return
     # The fatal response is not disclosed here. At each offset in turn, replace four bytes with a large number, or one
     # byte with zero.

@@ -23,8 +23,12 @@ fn main() {
         "list_topics" => &[],
         _ => &[18, 3],
     };
+    // The control changes no response, because this broker has no API 0.
+    if ends(&adapter, &operation, 0, 0) {
+        println!("VOID: the client's process ends even if all responses are correct");
+        return;
+    }
     if changed.is_empty() {
-        ends(&adapter, &operation, 0, 0);
         return;
     }
     let places: Vec<(u8, usize)> = changed.iter().flat_map(|api| bytes(*api).map(move |place| (*api, place))).collect();

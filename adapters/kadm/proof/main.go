@@ -7,6 +7,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -23,7 +24,9 @@ func main() {
 	// From Kafka 4.0 on, a broker can raise the epoch with each abort (KIP-890).
 	cluster := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"), kfake.MaxVersions(kversion.V3_9_0())))
 	seeds := kgo.SeedBrokers(cluster.ListenAddrs()...)
-	failAfterWrite(ctx, cluster, must(kgo.NewClient(seeds)))
+	if os.Getenv("PROOF_CONTROL") == "" {
+		failAfterWrite(ctx, cluster, must(kgo.NewClient(seeds)))
+	}
 
 	producer := must(kgo.NewClient(seeds, kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t")))
 	for _, value := range []string{"first", "second", "third"} {

@@ -48,6 +48,10 @@ var logs = map[string][]batch{
 }
 
 func main() {
+	log := logs[os.Args[1]]
+	if os.Getenv("PROOF_CONTROL") != "" {
+		log = []batch{{first: 0, last: 2, key: "k", values: []string{"a", "b", "c"}}, {first: 3, last: 3, key: "k", values: []string{"d"}}}
+	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		panic(err)
@@ -55,7 +59,7 @@ func main() {
 	go func() {
 		for {
 			if client, err := listener.Accept(); err == nil {
-				go answer(client, logs[os.Args[1]])
+				go answer(client, log)
 			}
 		}
 	}()

@@ -30,6 +30,8 @@ fn main() {
         ),
         other => panic!("no such fault: {other:?}"),
     };
+    // The symptom is a false success, so the control has a response that must fail the call: an empty one.
+    let body = if std::env::var_os("PROOF_CONTROL").is_some() { &[] } else { body };
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = listener.local_addr().expect("a bound port").port();
     std::thread::spawn(move || {

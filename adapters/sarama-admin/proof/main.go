@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,8 @@ const metadata, apiVersions, describeConfigs, alterConfigs = 3, 18, 32, 33
 
 // short records whether a response without a body was sent.
 var short atomic.Bool
+
+var isControl = os.Getenv("PROOF_CONTROL") != ""
 
 func main() {
 	fault := os.Args[1]
@@ -63,6 +66,9 @@ func main() {
 
 // answer answers until the client hangs up.
 func answer(client net.Conn, port uint32, fault string) {
+	if isControl && fault != "handshake" {
+		fault = ""
+	}
 	for asked := 0; ; asked++ {
 		var size uint32
 		if binary.Read(client, binary.BigEndian, &size) != nil {
@@ -88,7 +94,7 @@ func answer(client net.Conn, port uint32, fault string) {
 				highest = "\x00\x00\x00\x01"
 			}
 			code := "\x00\x00"
-			if fault == "handshake" && asked == 0 {
+			if fault == "handshake" && asked == 0 && !isControl {
 				code = "\xff\xff"
 			}
 			body = code + "\x05\x00\x03\x00\x01\x00\x01\x00\x00\x12\x00\x00\x00\x05\x00\x00\x20\x00\x01\x00\x01\x00\x00\x21" + highest + "\x00\x00\x00\x00\x00\x00"
@@ -102,12 +108,19 @@ func answer(client net.Conn, port uint32, fault string) {
 			}
 			// A config `k` whose value is null.
 			body = "\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\xff\xff\x02\x00\x01t\x00\x00\x00\x01\x00\x01k\xff\xff\x00\x01\x00\x00\x00\x00\x00"
+			if isControl {
+				body = strings.Replace(body, "k\xff\xff", "k\x00\x01v", 1)
+			}
 		case alterConfigs:
 			if fault == "version" {
 				fmt.Println("AlterConfigs version", version, "was sent, but the broker supports 100 to 101")
 			}
 			// No result at all; or a success, and in the header a tagged field 2 that nobody knows.
 			body = "\x00\x00\x00\x00\x00\x00\x00\x00"
+			if isControl {
+				// A result with error 29.
+				body = "\x00\x00\x00\x00\x00\x00\x00\x01\x00\x1d\xff\xff\x02\x00\x01t"
+			}
 			if fault == "tags" {
 				body = "\x01\x02\x02zz\x00\x00\x00\x00\x02\x00\x00\x00\x02\x02t\x00\x00"
 			}

@@ -24,7 +24,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * <p>A scripted broker without transaction version 2 writes the first batch, and answers UNKNOWN_SERVER_ERROR. The
  * application aborts while the producer's thread is still in the callback. The producer then keeps its epoch and uses the
  * sequence again, so the broker drops the next batch as a repeat. {@code AbortProof MILLIS} waits before the abort: with
- * 1000, nothing is lost.
+ * 1000, as in the control, nothing is lost.
  */
 public final class AbortProof {
     private static final short PRODUCE = 0, METADATA = 3, FIND_COORDINATOR = 10, API_VERSIONS = 18;
@@ -55,7 +55,7 @@ public final class AbortProof {
                 LockSupport.parkNanos(300_000_000);
             });
             failed.await();
-            Thread.sleep(Long.parseLong(args[0]));
+            Thread.sleep(System.getenv("PROOF_CONTROL") == null ? Long.parseLong(args[0]) : 1000);
             producer.abortTransaction();
             producer.beginTransaction();
             producer.send(new ProducerRecord<>("t", "second")).get();

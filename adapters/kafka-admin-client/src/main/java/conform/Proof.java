@@ -19,7 +19,10 @@ public final class Proof {
         ServerSocket broker = new ServerSocket(0, 8, InetAddress.getLoopbackAddress());
         Thread answering = new Thread(() -> answer(broker));
         answering.setDaemon(true);
-        answering.start();
+        // In the control, the broker stays silent.
+        if (System.getenv("PROOF_CONTROL") == null) {
+            answering.start();
+        }
         Properties settings = new Properties();
         settings.put("bootstrap.servers", "127.0.0.1:" + broker.getLocalPort());
         settings.put("request.timeout.ms", "2000");

@@ -2,8 +2,6 @@
 
 import asyncio
 import contextlib
-import socket
-import subprocess
 import time
 from collections.abc import Iterator
 from datetime import timedelta
@@ -13,49 +11,30 @@ from typing import Any
 
 import wire
 from batches import batch, committed_values
+from kit import launch
 
-HOST = "127.0.0.1"
+HOST = launch.HOST
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 TIMEOUT = timedelta(seconds=90)
-
-
-@contextlib.contextmanager
-def reserved_ports(count: int) -> Iterator[list[int]]:
-    """The broker can listen on these ports, but the system does not hand them to other programs."""
-    with contextlib.ExitStack() as held:
-        sockets = [held.enter_context(socket.socket()) for _ in range(count)]
-        for one in sockets:
-            one.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            one.bind((HOST, 0))
-        yield [one.getsockname()[1] for one in sockets]
 
 
 class Broker:
     def __init__(self, jars: Path, data: Path, transaction_version: int) -> None:
         self.feature = f"transaction.version={transaction_version}"
-        self.java, self.data = [*JAVA, "-Xmx1g", "-cp", f"{jars}/*"], data
+        self.build, self.data = jars.parent, data
         self.port = self.login_port = 0
 
     @contextlib.contextmanager
     def running(self, ports: list[int]) -> Iterator[None]:
         self.port, self.login_port, _ = ports
-        settings = self.data.with_suffix(".properties")
-        settings.write_text(Path(__file__).with_name("server.properties").read_text().format(*ports, data=self.data))
+        self.node = launch.Node(self.build, self.data.with_suffix(".node"), {"port": self.port})
+        self.node.use_properties(Path(__file__).with_name("server.properties").read_text().format(*ports, data=self.data))
         if not self.data.exists():
-            options = ["-t", "abcdefghijklmnopqrstuv", "-c", str(settings), "--feature", self.feature]
-            options += [f"--add-scram=SCRAM-SHA-{bits}=[name=proof,password=proof]" for bits in (256, 512)]
-            subprocess.run([*self.java, "kafka.tools.StorageTool", "format", *options], check=True, stdout=subprocess.DEVNULL)
-        with (
-            self.data.with_suffix(".log").open("w") as log,
-            subprocess.Popen([*self.java, "kafka.Kafka", settings], stdout=log, stderr=log) as process,
-        ):
-            try:
-                yield
-            finally:
-                process.kill()
-
-    def last_words(self) -> str:
-        return self.data.with_suffix(".log").read_text()[-2000:]
+            users = [f"--add-scram=SCRAM-SHA-{bits}=[name=proof,password=proof]" for bits in (256, 512)]
+            self.node.prepare_commands[0] += ["--feature", self.feature, *users]
+            self.node.prepare()
+        with self.node.started():
+            yield
 
     async def ask(self, api: str, version: int, **fields: Any) -> Any:
         """Repeats a request until the broker is ready for it."""
@@ -66,9 +45,9 @@ class Broker:
                 with contextlib.closing(connection[1]):
                     body = (await wire.exchange(connection, wire.request(api, version, **fields))).body
             except ConnectionRefusedError:
-                problem = self.last_words()
+                problem = self.node.end_of_log()
             except (ConnectionError, EOFError) as error:
-                raise ConnectionError(f"Apache Kafka closes the connection at {api}: {self.last_words()}") from error
+                raise ConnectionError(f"Apache Kafka closes the connection at {api}: {self.node.end_of_log()}") from error
             else:
                 if not any(result.error_code for result in wire.results(body)):
                     return body

@@ -1,10 +1,11 @@
 """Decides whether the symptoms of an application and its controls prove a claim."""
 
 from case import Case
+from kit import manifests
 from report import Claim
 from symptom import Symptom
 
-CONTROL = "kafka-admin-client@4.4.0"
+CONTROL = f"kafka-admin-client@{manifests.newest('kafka-admin-client')}"
 # The requests that the Java client also repeats in silence while they get UNKNOWN_SERVER_ERROR.
 HIDDEN_BY_JAVA = ("api-versions", "fetch", "list-offsets", "metadata", "offset-for-leader-epoch", "sasl-authenticate")
 # A peer and a case.

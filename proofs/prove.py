@@ -14,14 +14,15 @@ from pathlib import Path
 
 import clients
 import report
-from broker import HOST, JAVA, Broker, reserved_ports
+from broker import HOST, JAVA, Broker
 from harm import HARMS
 from judge import Check, cases_of, lacks_control, result, with_controls
+from kit import launch, manifests
 from report import Claim
 from symptom import Symptom
 from trial import Trial, has_script, needs_replica
 
-BROKER = "apache-kafka@4.4.0"
+BROKER = f"apache-kafka@{manifests.newest()}"
 SIDE_BY_SIDE = 14
 # Some findings need a race.
 ATTEMPTS = 3
@@ -46,7 +47,7 @@ async def try_all(checks: list[Check], commands: Commands, jars: Path, scratch: 
                 print("   ", line, file=sys.stderr)
 
     with contextlib.ExitStack() as held:
-        ports = held.enter_context(reserved_ports(6))
+        ports = held.enter_context(launch.reserved_ports(6))
         held.enter_context(broker.running(ports[:3]))
         for trial in trials.values():
             await trial.prepare()
@@ -102,7 +103,7 @@ def prove(claims: list[Claim], is_verbose: bool) -> dict[Claim, tuple[str, str]]
 def run_program(peer: str, source: Path) -> int:
     """Runs a Java program that brings its own trouble, on a peer's library and against Apache Kafka without a relay."""
     library, jars = clients.install(peer), clients.install(BROKER) / "jars"
-    with tempfile.TemporaryDirectory(prefix="kafka-conform-proofs-") as scratch, reserved_ports(3) as ports:
+    with tempfile.TemporaryDirectory(prefix="kafka-conform-proofs-") as scratch, launch.reserved_ports(3) as ports:
         broker = Broker(jars, Path(scratch) / "broker", 1)
         with broker.running(ports):
             asyncio.run(broker.ask("find-coordinator", 1, key="proof", key_type=0))
@@ -154,6 +155,6 @@ if __name__ == "__main__":
         sys.exit(main())
     except KeyboardInterrupt:
         sys.exit(130)
-    except (subprocess.CalledProcessError, OSError) as failure:
+    except (subprocess.CalledProcessError, launch.StartError, OSError) as failure:
         print(f"error: {failure}", file=sys.stderr)
         sys.exit(2)

@@ -4,8 +4,7 @@ import tomllib
 from pathlib import Path
 
 from setups.cluster import ROOT, VERSION
-
-from .command import java_with
+from setups.kit import launch
 
 ADAPTER = ROOT / "adapters/kafka-admin-client"
 BUILD = ROOT / "target/peers" / ADAPTER.name / VERSION
@@ -13,4 +12,4 @@ BUILD = ROOT / "target/peers" / ADAPTER.name / VERSION
 
 def adapter_command(options: list[str], classes: Path) -> list[str]:
     manifest = tomllib.loads((ADAPTER / "adapter.toml").read_text())
-    return java_with([word.format(dir=ADAPTER, build=BUILD) for word in manifest["run"]], options, classes)
+    return launch.java_with([word.format(dir=ADAPTER, build=BUILD) for word in manifest["run"]], options, classes)

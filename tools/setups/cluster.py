@@ -4,30 +4,31 @@ import os
 import socket
 import subprocess
 import threading
-import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Self
 
 from . import logins
+from .kit import launch, manifests
 from .relay import relay
 from .settings import Setup, for_release
 
 ROOT = Path(__file__).resolve().parents[2]
-VERSION = "4.4.0"
+VERSION = manifests.newest()
 JAVA = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.level=WARN"]
-START_SECONDS = 240
-# ApiVersions version 0.
-PROBE = bytes.fromhex("0000000a 0012 0000 00000001 ffff")
+
+
+def build(release: str) -> Path:
+    return ROOT / "target/peers/apache-kafka" / release
 
 
 def jars(release: str) -> str:
-    return str(ROOT / "target/peers/apache-kafka" / release / "jars/*")
+    return str(build(release) / "jars/*")
 
 
-def java(release: str, classes: Path | None = None) -> list[str]:
-    return [*JAVA, "-cp", f"{jars(release)}:{classes}" if classes else jars(release)]
+def java(release: str) -> list[str]:
+    return [*JAVA, "-cp", jars(release)]
 
 
 def listening() -> socket.socket:
@@ -77,17 +78,6 @@ def properties(
     return "".join(f"{key}={value}\n" for key, value in (with_login(setup, settings, inner) | setup.settings).items())
 
 
-def wait_until_serving(port: int, process: subprocess.Popen[bytes], log: Path) -> None:
-    deadline = time.monotonic() + START_SECONDS
-    while process.poll() is None and time.monotonic() < deadline:
-        with suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=5) as connection:
-            connection.sendall(PROBE)
-            if connection.recv(1):
-                return
-        time.sleep(0.2)
-    raise RuntimeError(f"Apache Kafka did not start:\n{log.read_text()[-2000:]}")
-
-
 @contextmanager
 def running(setup: Setup, folder: Path, release: str = VERSION) -> Iterator[list[str]]:
     """Yields the address of each node."""
@@ -103,23 +93,17 @@ def running(setup: Setup, folder: Path, release: str = VERSION) -> Iterator[list
         advertised = [listener.getsockname()[1] for listener in relays] or ports
         for listener, port in zip(relays, ports):
             stack.enter_context(relay(listener, port, setup.round_trip_ms, setup.produce_delay_ms))
-        files = [folder / f"{node}.properties" for node in range(setup.nodes)]
-        for node, file in enumerate(files):
-            logs = folder / f"logs-{node}"
-            file.write_text(properties(setup, node, ports, controllers, advertised[node], inner[node], logs))
-            tool = ["kafka.tools.StorageTool", "format", "-t", "abcdefghijklmnopqrstuv", "-c", str(file)]
-            formatted = subprocess.run(java(release, folder / "classes") + tool, check=False, capture_output=True, text=True)
-            if formatted.returncode != 0:
-                raise RuntimeError(f"Apache Kafka rejects the setup:\n{formatted.stdout}{formatted.stderr}")
-        processes = []
-        for file in files:
-            log = stack.enter_context(file.with_suffix(".log").open("wb"))
-            command = [*java(release, folder / "classes"), "kafka.Kafka", str(file)]
-            process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
-            stack.callback(process.kill)
-            processes.append(process)
-        for port, process, file in zip(ports, processes, files):
-            wait_until_serving(port, process, file.with_suffix(".log"))
+        nodes = [launch.Node(build(release), folder.resolve() / f"node-{at}", {"port": port}) for at, port in enumerate(ports)]
+        for at, node in enumerate(nodes):
+            logs, classes = node.data.with_name(f"logs-{at}"), node.data.with_name("classes")
+            node.use_properties(properties(setup, at, ports, controllers, advertised[at], inner[at], logs))
+            for command in *node.prepare_commands, node.command:
+                command[:] = launch.java_with(command, JAVA[1:], classes)
+            node.prepare()
+        for node in nodes:
+            stack.enter_context(node.started())
+        for node in nodes:
+            node.wait_until_serving()
         if setup.granted:
             grants = [str(Path(__file__).with_name("Grants.java")), f"127.0.0.1:{inner[0]}", logins.USER]
             subprocess.run(java(VERSION) + grants + logins.listed_grants(setup.granted), check=True, stdout=subprocess.DEVNULL)

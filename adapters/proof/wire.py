@@ -1,10 +1,9 @@
-"""Helpers for the proofs about brokers: sending requests, logins, record checksums, and waiting for startup."""
+"""Helpers for proofs that write requests in hex: connections, logins and record checksums."""
 
 import base64
 import hashlib
 import hmac
 import socket
-import time
 
 
 def text(value):
@@ -52,15 +51,3 @@ class Connection:
             proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature))).decode()
             answer = self.ask(36, 1, "0000" + text(f"{last},p={proof}"))
         return answer and int.from_bytes(answer[:2], "big", signed=True)
-
-
-def wait_for(port):
-    """Waits until a broker answers, for about two minutes."""
-    for _ in range(1200):
-        try:
-            if Connection(port).ask(18, 0):
-                return
-        except OSError:
-            pass
-        time.sleep(0.1)
-    raise TimeoutError("the broker did not start")

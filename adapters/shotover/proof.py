@@ -1,18 +1,18 @@
-"""Shows faults of Shotover without the suite: starts Apache Kafka and the program given, and prints the results."""
+"""Shows faults of Shotover without the suite: starts Apache Kafka and the build given, and prints the results."""
 
 import contextlib
 import os
 import random
-import socket
-import subprocess
 import sys
-import tempfile
 import time
+from pathlib import Path
 
-program, jars, fault = sys.argv[1:]
+build, fault = sys.argv[1:]
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
-from wire import Connection, text, wait_for
+import control
+import launch
+from wire import Connection, text
 
 
 def ask(port, key, version, body, tags=b""):
@@ -44,7 +44,7 @@ def scram(bits, logins):
     for port in sasl, proxy_scram:
         connection = Connection(port)
         connection.ask(18, 0)
-        served = all(connection.scram(bits, "conform", "secret") == 0 and connection.ask(3, 1, "00000000") for _ in range(logins))
+        served = all(connection.scram(bits, "conform", "login-never-shown") == 0 and connection.ask(3, 1, "00000000") for _ in range(logins))
         answers.append("answers" if served else "closes")
     print(f"SCRAM-SHA-{bits}, login {logins}: Apache Kafka {answers[0]}, Shotover {answers[1]}")
 
@@ -58,45 +58,11 @@ def describe_transaction(port: int, user: str) -> str:
     return "closes" if answer is None else f"returns error {answer[7]}"
 
 
-free = [socket.create_server(("127.0.0.1", 0)) for _ in range(9)]
-kafka, port2, sasl, tls, proxy, proxy2, proxy_sasl, proxy_scram, proxy_tls = (each.getsockname()[1] for each in free)
-for each in free:
-    each.close()
-data = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
-
-
-def fill(file, **values):
-    """Copies a template of the manifests, as the suite does."""
-    with open(os.path.join(here, file), encoding="utf-8") as template:
-        text = template.read()
-    for name, value in values.items():
-        text = text.replace("{" + name + "}", str(value))
-    path = os.path.join(data.name, os.path.basename(file))
-    with open(path, "w", encoding="utf-8") as filled:
-        filled.write(text)
-    return path
-
-
-properties = fill("../apache-kafka/server.properties", port=kafka, port2=port2, sasl_port=sasl, tls_port=tls, data=data.name)
-topology = fill("topology.yaml", port=proxy, sasl_port=proxy_sasl, scram_port=proxy_scram, tls_port=proxy_tls,
-                behind=f"127.0.0.1:{kafka}", behind_sasl=f"127.0.0.1:{sasl}", behind_tls=f"127.0.0.1:{tls}")
-fill("../apache-kafka/client.pem")
-config = fill("config.yaml", port2=proxy2)
-quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL, "cwd": data.name}
-java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", f"{jars}/*"]
-users = [f"--add-scram=SCRAM-SHA-{bits}=[name=conform,password=secret]" for bits in (256, 512)]
-subprocess.run([*java, "kafka.tools.StorageTool", "format", "-t", "abcdefghijklmnopqrstuv", "-c", properties, *users], check=True, **quiet)
-key = os.path.join(here, "../apache-kafka/broker.p12")
-subprocess.run(["openssl", "pkcs12", "-in", key, "-passin", "pass:static-secret-never-shown", "-nodes", "-out", "broker.pem"],
-               check=True, **quiet)
-running = [subprocess.Popen([*java, "kafka.Kafka", properties, "--override", f"ssl.keystore.location={key}",
-                             "--override", f"listener.name.tls.ssl.truststore.location={key}"], **quiet)]
-try:
-    wait_for(kafka)
-    with open(os.path.join(data.name, "shotover.log"), "wb") as log:
-        shotover = subprocess.Popen([program, "--topology-file", topology, "--config-file", config], **{**quiet, "stdout": log})
-    running.append(shotover)
-    wait_for(proxy)
+with launch.running(Path(build).absolute()) as node:
+    kafka, sasl = (node.behind.ports[name] for name in ("port", "sasl_port"))
+    proxy, proxy_sasl, proxy_scram = (node.ports[name] for name in ("port", "sasl_port", "scram_port"))
+    if not ask(proxy, 3, 1, "00000000"):
+        control.void("the proxy does not even serve Metadata")
     if fault == "newer-version":
         old, new = ask(proxy, 18, 0, ""), ask(proxy, 18, 5, "02 74 02 31 00 ffffffff 00", b"\0")
         # After the error code and the count, each API has its key, the lowest and the highest version; a flexible
@@ -155,7 +121,7 @@ try:
             with other.socket, other.stream, contextlib.suppress(OSError):
                 other.ask(key, 0, "00" * 32)
         time.sleep(1)
-        with open(log.name, "rb") as lines:
+        with open(node.log, "rb") as lines:
             lines.seek(0, os.SEEK_END)
             time.sleep(2)
             print("After the client has left, Shotover still retries:", lines.read().count(b"Failed to recreate") > 20)
@@ -169,10 +135,6 @@ try:
                 ask(proxy, 18, 0, "")
             except OSError:
                 time.sleep(0.5)
-            if shotover.poll() is not None:
-                print("Shotover ended by signal", -shotover.returncode)
+            if node.process.poll() is not None:
+                print("Shotover ended by signal", -node.process.returncode)
                 break
-finally:
-    for process in reversed(running):
-        process.kill()
-        process.wait()

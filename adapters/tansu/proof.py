@@ -1,23 +1,23 @@
-"""Shows faults of Tansu without the suite: starts the given program, sends requests and prints the results."""
+"""Shows faults of Tansu without the suite: starts the given build, sends requests and prints the results."""
 
 import os
 import signal
-import socket
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 import zlib
+from pathlib import Path
 
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(here, "../proof"))
+import control
+import launch
 import offsets
 import old_formats
 import topics
-from wire import Connection, crc32c, text, wait_for
+from wire import Connection, crc32c, text
 
-program, fault = sys.argv[1:]
+build, fault = sys.argv[1:]
 
 
 def ask(key, version, body, tags=b""):
@@ -100,18 +100,13 @@ def last_stable_offset():
     return int.from_bytes(answer[29:37], "big")
 
 
-free = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
-port, spare, sasl = (each.getsockname()[1] for each in free)
-for each in free:
-    each.close()
-data = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
-command = ["sh", os.path.join(here, "start.sh"), os.path.abspath(program), str(port), str(spare), str(sasl)]
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-broker = subprocess.Popen(command, cwd=data.name, start_new_session=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-try:
-    wait_for(port)
+with launch.running(Path(build).absolute()) as node:
+    port, sasl = node.ports["port"], node.ports["sasl_port"]
     # The topic "t" with retention.ms=60000.
     ask(19, 4, "00000001 000174 00000001 0001 00000000 00000001 000c726574656e74696f6e2e6d73 00053630303030 00001388 00")
+    if b"\0\1t" not in (ask(3, 1, "00000001 000174") or b""):
+        control.void("the broker does not even serve Metadata")
     if fault == "newer-version":
         answer = ask(18, 6, "02 74 02 31 00 ffffffff 00", b"\0")
         print("ApiVersions version 6: error", int.from_bytes(answer[:2], "big"))
@@ -371,6 +366,3 @@ try:
             ask(11, 5, request.format(member))[5],
         )
         print("Heartbeat, SyncGroup, OffsetCommit and JoinGroup of a replaced member: errors", *errors)
-finally:
-    os.killpg(broker.pid, signal.SIGKILL)
-    broker.wait()

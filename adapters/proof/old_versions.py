@@ -1,0 +1,120 @@
+"""Scripts with raw bytes, for versions that kio and Apache Kafka 4 have dropped. The oldest bundled Kafka is their control."""
+
+import gzip
+import struct
+import time
+import zlib
+from typing import Any
+
+import fixture
+import messages
+from connection import Connection
+from launch import Node
+
+ONE = struct.pack(">i", 1)
+GZIP, TOPIC_RESOURCE = 1, b"\2"
+# The offset of the magic byte in every format of records.
+MAGIC_AT = 16
+
+
+def string(value: str) -> bytes:
+    return struct.pack(">h", len(value)) + value.encode()
+
+
+def first_partition(topic: str) -> bytes:
+    """A list of one topic with partition 0. Requests and responses go on with the fields of that partition."""
+    return ONE + string(topic) + ONE + bytes(4)
+
+
+def after(prefix: bytes, response: bytes | str) -> bytes:
+    if isinstance(response, str) or prefix not in response:
+        raise RuntimeError("the broker returns no result for the topic")
+    return response.partition(prefix)[2]
+
+
+def message(value: bytes, offset: int = 0, attributes: int = 0) -> bytes:
+    """A message of magic 1 without a key."""
+    content = struct.pack(">bbqii", 1, attributes, int(time.time() * 1000), -1, len(value)) + value
+    return struct.pack(">qiI", offset, 4 + len(content), zlib.crc32(content)) + content
+
+
+def compressed(second_offset: int) -> bytes:
+    return message(gzip.compress(message(b"a") + message(b"b", second_offset)), second_offset, GZIP)
+
+
+def produce(connection: Connection, topic: str, message_set: bytes, version: int = 2) -> bytes:
+    """Returns the partition's result, which starts with its error code."""
+    request = struct.pack(">hi", -1, 5000) + first_partition(topic) + struct.pack(">i", len(message_set)) + message_set
+    return after(first_partition(topic), connection.call_raw("Produce", version, request))
+
+
+def fetch(connection: Connection, topic: str, version: int) -> bytes:
+    """Returns the records. Versions 0 to 2 have the same request."""
+    request = struct.pack(">iii", -1, 3000, 1) + first_partition(topic) + struct.pack(">qi", 0, 1 << 20)
+    error_code_end_and_size = struct.calcsize(">hqi")
+    return after(first_partition(topic), connection.call_raw("Fetch", version, request))[error_code_end_and_size:]
+
+
+def error_in(result: bytes) -> str:
+    return f"error {struct.unpack_from('>h', result)[0]}"
+
+
+def old_fetch(node: Node) -> dict[str, Any]:
+    connection, topic = fixture.with_topic(node)
+    fixture.produce(connection, topic, {"Records": [{"Value": "v"}]})
+    logs = {f"Fetch v{version}": fetch(connection, topic, version) for version in range(3)}
+    return {label: f"magic {log[MAGIC_AT]}" if log else "no records" for label, log in logs.items()}
+
+
+def old_produce(node: Node) -> dict[str, Any]:
+    connection, topic = fixture.with_topic(node)
+    error = error_in(produce(connection, topic, message(b"value")))
+    return {
+        "Produce v2 of one message": f"{error}, and its value is {'kept' if b'value' in fetch(connection, topic, 2) else 'lost'}",
+        "Produce v2 of two messages": error_in(produce(connection, topic, message(b"value") + message(b"value", 1))),
+        "bytes in a result of Produce v0": len(produce(connection, topic, message(b"value"), version=0)),
+    }
+
+
+def old_compressed(node: Node) -> dict[str, Any]:
+    connection, topic = fixture.with_topic(node)
+    error = error_in(produce(connection, topic, compressed(second_offset=1)))
+    end = fixture.end_offset(Connection(node.ports["port"]), topic)
+    return {"Produce v2 of two compressed messages": f"{error}, and the log ends at {end}"}
+
+
+def inner_offsets(node: Node) -> dict[str, Any]:
+    connection, topic = fixture.with_topic(node)
+    return {"Produce v2 of compressed messages that all have offset 0": error_in(produce(connection, topic, compressed(0)))}
+
+
+def old_list_offsets(node: Node) -> dict[str, Any]:
+    connection, topic = fixture.with_topic(node)
+    response = connection.call_raw("ListOffsets", 0, struct.pack(">i", -1) + first_partition(topic) + struct.pack(">qi", -1, 1))
+    return {"bytes in a response to ListOffsets v0": response if isinstance(response, str) else len(response)}
+
+
+def old_create_topics(node: Node) -> dict[str, Any]:
+    connection, topic = fixture.with_topic(node)
+    name = string(f"{topic}-2")
+    response = connection.call_raw("CreateTopics", 1, ONE + name + struct.pack(">ihiii?", 1, 1, 0, 0, 5000, False))
+    return {"bytes for ErrorCode and ErrorMessage in CreateTopics v1": len(after(name, response))}
+
+
+def old_describe_configs(node: Node) -> dict[str, Any]:
+    connection, topic = fixture.with_topic(node)
+    apis = fixture.call(connection, "ApiVersions", 0, {})["ApiKeys"]
+    lowest = next(api["MinVersion"] for api in apis if api["ApiKey"] == messages.KEYS["describeconfigs"])
+    response = connection.call_raw("DescribeConfigs", 0, ONE + TOPIC_RESOURCE + string(topic) + struct.pack(">i", -1))
+    return {"DescribeConfigs v0": f"advertised from v{lowest}, and {response if isinstance(response, str) else 'answered'}"}
+
+
+SCRIPTS = {
+    "old-fetch": old_fetch,
+    "old-produce": old_produce,
+    "old-compressed": old_compressed,
+    "inner-offsets": inner_offsets,
+    "old-list-offsets": old_list_offsets,
+    "old-create-topics": old_create_topics,
+    "old-describe-configs": old_describe_configs,
+}

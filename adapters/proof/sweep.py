@@ -1,0 +1,130 @@
+"""Shows that requests can crash or exhaust a bundled broker: `sweep.py BUILD_FOLDER SWEEP`. It needs Linux.
+
+A sweep tries many requests, so it does not disclose the harmful one (SECURITY.md). The control comes first: the broker must
+answer as many well-formed requests without harm.
+"""
+
+import random
+import resource
+import signal
+import struct
+import sys
+import time
+import zlib
+from contextlib import suppress
+from pathlib import Path
+
+import control
+import launch
+from wire import Connection, text
+
+GROWTH_MIB = 300
+# This protects the machine.
+DATA_LIMIT = 6 << 30
+
+
+def request(key: int, version: int, body: str) -> bytes:
+    return bytes.fromhex(f"{key:04x} {version:04x} 00000007 {text('t')} {body}")
+
+
+HEADER_SIZE = len(request(0, 0, ""))
+API_VERSIONS = request(18, 3, "00 0274 0231 00")
+CREATE_TOPIC = request(19, 2, f"00000001 {text('t')} 00000001 0001 00000000 00000000 00001388 00")
+DESCRIBE_CONFIGS = request(32, 1, f"00000001 02 {text('t')} ffffffff 00")
+DESCRIBE_GROUPS = request(15, 5, "00 02 0267 00 00")
+SYNC_GROUP = request(14, 5, "00 0267 00000001 026d 00 00 00 02 026d 0261 00 00")
+
+
+def framed(content: bytes) -> bytes:
+    return len(content).to_bytes(4) + content
+
+
+def overwritten(correct: bytes, start: int, patch: bytes) -> list[bytes]:
+    return [framed(correct[:at] + patch + correct[at + len(patch) :]) for at in range(start, len(correct) - len(patch) + 1)]
+
+
+def with_noise(correct: bytes, start: int) -> list[bytes]:
+    noise = random.Random(1)
+    return [framed(correct[:at] + noise.randbytes(4) + correct[at:]) for at in (noise.randrange(start, len(correct)) for _ in range(1000))]
+
+
+def random_bytes(count: int, size: int) -> list[bytes]:
+    noise = random.Random(1)
+    return [noise.randbytes(size) for _ in range(count)]
+
+
+def old_messages() -> list[bytes]:
+    """A record in each old format, by each version of Produce that has those formats."""
+    frames = []
+    for version in range(3):
+        for magic, timestamp in enumerate(("", "0000018bcfe56800")):
+            content = bytes.fromhex(f"{magic:02x} 00 {timestamp} ffffffff 00000001 76")
+            message = bytes(8) + framed(struct.pack(">I", zlib.crc32(content)) + content)
+            frames.append(framed(request(0, version, f"ffff 00001388 00000001 {text('t')} 00000001 00000000") + framed(message)))
+    return frames
+
+
+# The request of the control, and the frames of the sweep.
+SWEEPS = {
+    "random-frames": (API_VERSIONS, [framed(content) for content in random_bytes(100, 40)]),
+    "random-sizes": (API_VERSIONS, random_bytes(8, 4)),
+    "changed-api-versions": (API_VERSIONS, overwritten(API_VERSIONS, 4, b"\xff\xff")),
+    "changed-describe-configs": (DESCRIBE_CONFIGS, overwritten(DESCRIBE_CONFIGS, HEADER_SIZE, b"\x7f")),
+    "noise-in-api-versions": (API_VERSIONS, [framed(API_VERSIONS[:-1] + noise) for noise in random_bytes(100, 8)]),
+    "noise-in-describe-groups": (DESCRIBE_GROUPS, with_noise(DESCRIBE_GROUPS, HEADER_SIZE + 1)),
+    "noise-in-sync-group": (SYNC_GROUP, with_noise(SYNC_GROUP, HEADER_SIZE)),
+    "old-messages": (API_VERSIONS, old_messages()),
+}
+
+
+def is_answered(node: launch.Node, frame: bytes, seconds: float) -> bool:
+    with suppress(OSError):
+        connection = Connection(node.ports["port"], patience=seconds)
+        connection.socket.sendall(frame)
+        return connection.read() is not None
+    return False
+
+
+def reserved_mib(node: launch.Node) -> int:
+    """It is 0 if the process has just ended."""
+    lines = Path(f"/proc/{node.process.pid}/status").read_text().splitlines()
+    return next((int(line.split()[1]) >> 10 for line in lines if line.startswith("VmData")), 0)
+
+
+def harm(node: launch.Node, mib_before: int) -> str | None:
+    if (code := node.process.poll()) is not None:
+        return f"it ends by signal {-code}" if code < 0 else f"it exits with {code}"
+    return f"it reserves {GROWTH_MIB} MiB more" if reserved_mib(node) > mib_before + GROWTH_MIB else None
+
+
+def sweep(node: launch.Node, correct: bytes, frames: list[bytes]) -> str | None:
+    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (DATA_LIMIT, DATA_LIMIT))
+    before = reserved_mib(node)
+    if not all(is_answered(node, framed(one), 30) for one in [CREATE_TOPIC] + [correct] * len(frames)) or harm(node, before):
+        control.void("the broker does not even stand well-formed requests")
+    before = reserved_mib(node)
+    for frame in frames:
+        is_answered(node, frame, 0.5)
+        if harm(node, before):
+            break
+    # Memory may grow slowly.
+    deadline = time.monotonic() + 60
+    while not (found := harm(node, before)) and time.monotonic() < deadline:
+        time.sleep(0.1)
+    return found
+
+
+def main() -> None:
+    if len(sys.argv) != 3 or sys.argv[2] not in SWEEPS:
+        sys.exit(f"{__doc__}\nSweeps: {', '.join(SWEEPS)}")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    try:
+        with launch.running(Path(sys.argv[1]).absolute()) as node:
+            found = sweep(node, *SWEEPS[sys.argv[2]])
+    except (launch.StartError, OSError) as error:
+        control.void(str(error))
+    print(f"the sweep harms the broker: {found}" if found else "the broker stands the sweep")
+
+
+if __name__ == "__main__":
+    main()

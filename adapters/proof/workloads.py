@@ -1,0 +1,214 @@
+"""Scripts for faults that no broker case shows by itself, such as those that `stress` and `interop` find."""
+
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import fixture
+import messages
+from connection import Connection
+from difference import value_at
+from expectations import WHOLE, error_codes
+from fixture import call
+from launch import Node
+
+RECORD = {"Value": "v"}
+OFFSET_METADATA_TOO_LARGE = 12
+
+
+def is_served(connection: Connection) -> bool:
+    """A broker that has left bytes of the last request unread may wait or close, depending on those bytes."""
+    return isinstance(connection.call_raw("ApiVersions", 0, b""), bytes)
+
+
+def after_compressed(node: Node) -> dict[str, Any]:
+    connection, topic = fixture.with_topic(node)
+    fixture.produce(connection, topic, {"Codec": "gzip", "Records": [RECORD]})
+    return {
+        "the connection works after a gzip batch": is_served(connection),
+        "the end of the log after an acknowledged gzip batch": fixture.end_offset(Connection(node.ports["port"]), topic),
+    }
+
+
+def after_producer_id(node: Node) -> dict[str, Any]:
+    """Each broker gets its highest version, because Apache Kafka does not serve version 6 yet."""
+    connection, version = Connection(node.ports["port"]), fixture.highest_versions(node)[messages.KEYS["initproducerid"]]
+    call(connection, "InitProducerId", version, {"TransactionalId": None, "TransactionTimeoutMs": 60000})
+    return {"the connection works after the newest InitProducerId": is_served(connection)}
+
+
+def newer_api_versions(node: Node) -> dict[str, Any]:
+    """The response to an unknown version has the format of version 0 (KIP-511)."""
+    no_tags, correlation_id = b"\0", bytes(4)
+    response = Connection(node.ports["port"]).call_raw("ApiVersions", 100, no_tags)
+    if isinstance(response, bytes):
+        try:
+            response = value_at(messages.decode_response(messages.KEYS["apiversions"], 0, correlation_id + response), WHOLE)
+        except messages.Malformed:
+            response = f"the bytes {response!r}"
+    return {"ApiVersions v100": response}
+
+
+def authorized_operations(node: Node) -> dict[str, Any]:
+    response = call(Connection(node.ports["port"]), "Metadata", 8, {"IncludeClusterAuthorizedOperations": True})
+    return {"ClusterAuthorizedOperations": response["ClusterAuthorizedOperations"]}
+
+
+def topic_id(node: Node) -> dict[str, Any]:
+    connection = Connection(node.ports["port"])
+    identifier = fixture.set_up(node, connection, {"topic": {}})["topic_id"]
+    response = connection.call("Fetch", 13, {"Topics": [{"TopicId": identifier, "Partitions": [{"PartitionMaxBytes": 1000}]}]})
+    return {"Fetch v13 by the id from Metadata": f"the id is {'set' if identifier.strip('0-') else '0'}, {value_at(response, WHOLE)}"}
+
+
+def new_group(node: Node) -> tuple[Connection, dict[str, Any]]:
+    """A connection, and the request with which a member joins a new group."""
+    connection = Connection(node.ports["port"])
+    request = {"SessionTimeoutMs": 10000, "RebalanceTimeoutMs": 3000, "ProtocolType": "consumer", "Protocols": [{"Name": "range"}]}
+    return connection, request | {"GroupId": fixture.set_up(node, connection, {"group": True})["group"]}
+
+
+def join_before_sync(node: Node) -> dict[str, Any]:
+    connection, request = new_group(node)
+    call(connection, "JoinGroup", 3, request)
+    return {"JoinGroup during a rebalance": value_at(Connection(node.ports["port"]).call("JoinGroup", 3, request), WHOLE)}
+
+
+def same_client_id(node: Node) -> dict[str, Any]:
+    connection, request = new_group(node)
+    first, second = (call(one, "JoinGroup", 3, request)["MemberId"] for one in (connection, Connection(node.ports["port"])))
+    return {"two members with one client id get the same member id": first == second}
+
+
+def list_groups(node: Node) -> str:
+    return value_at(Connection(node.ports["port"]).call("ListGroups", 0, {}), WHOLE)
+
+
+def group_without_generation(node: Node) -> dict[str, Any]:
+    connection, request = new_group(node)
+    connection.call("SyncGroup", 0, {"GroupId": request["GroupId"], "MemberId": "nobody"})
+    return {"ListGroups after a SyncGroup in an unknown group": list_groups(node)}
+
+
+def group_without_id(node: Node) -> dict[str, Any]:
+    connection, request = new_group(node)
+    connection.call("JoinGroup", 3, request | {"GroupId": ""})
+    return {"ListGroups after a JoinGroup with an empty group id": list_groups(node)}
+
+
+def correlation_id_twice(node: Node) -> dict[str, Any]:
+    connection = Connection(node.ports["port"])
+    body = connection.call_raw("ListGroups", 0, b"")
+    return {"the body of ListGroups v0 starts with the correlation id": body[:4] == connection.correlation_id.to_bytes(4)}
+
+
+def other_protocol(node: Node) -> dict[str, Any]:
+    connection, request = new_group(node)
+    joined = call(connection, "JoinGroup", 3, request | {"Protocols": [{"Name": "other"}]})
+    return {"the protocol of a group whose only member offers `other`": joined["ProtocolName"]}
+
+
+def concurrent_batches(node: Node) -> dict[str, Any]:
+    (_, topic), size = fixture.with_topic(node), 50
+
+    def produce(_: int) -> int:
+        return fixture.produce(Connection(node.ports["port"]), topic, {"Records": [RECORD] * size})
+
+    with ThreadPoolExecutor(4) as producers:
+        offsets = list(producers.map(produce, range(40)))
+    return {"concurrent batches get offsets that overlap": any(offset % size for offset in offsets)}
+
+
+class TransactionalProducer:
+    def __init__(self, node: Node) -> None:
+        self.connection = Connection(node.ports["port"])
+        self.name = fixture.set_up(node, self.connection, {"transaction": True})["transaction"]
+        started = call(self.connection, "InitProducerId", 0, {"TransactionalId": self.name, "TransactionTimeoutMs": 60000})
+        self.ids = {"TransactionalId": self.name, "ProducerId": started["ProducerId"], "ProducerEpoch": started["ProducerEpoch"]}
+
+    def add(self, *topics: str) -> None:
+        fields = self.ids | {"Topics": [{"Name": topic, "Partitions": [0]} for topic in topics]}
+        call(self.connection, "AddPartitionsToTxn", 0, {f"V3AndBelow{name}": value for name, value in fields.items()})
+
+    def write(self, topic: str, sequence: int = 0) -> int:
+        batch = self.ids | {"IsTransactional": True, "BaseSequence": sequence, "Records": [RECORD]}
+        return fixture.produce(self.connection, topic, batch, self.name)
+
+    def end(self, commits: bool) -> int:
+        return max(error_codes(self.connection.call("EndTxn", 0, self.ids | {"Committed": commits})))
+
+    def is_committed(self, topic: str, offset: int) -> bool:
+        """Waits up to a second for the marker."""
+        topics = [{"Topic": topic, "Partitions": [{"FetchOffset": offset, "PartitionMaxBytes": 1 << 20}]}]
+        for _ in range(10):
+            result = call(self.connection, "Fetch", 11, {"IsolationLevel": 1, "Topics": topics})["Responses"][0]["Partitions"][0]
+            if result["LastStableOffset"] > offset:
+                return all(aborted["FirstOffset"] != offset for aborted in result["AbortedTransactions"] or [])
+            time.sleep(0.1)
+        return False
+
+
+def after_an_abort(node: Node) -> tuple[TransactionalProducer, str]:
+    """A producer, and a new topic in which it has aborted a record."""
+    producer, (_, topic) = TransactionalProducer(node), fixture.with_topic(node)
+    producer.add(topic)
+    producer.write(topic)
+    producer.end(commits=False)
+    return producer, topic
+
+
+def unused_partition(node: Node) -> dict[str, Any]:
+    """A broker may end the partitions of a transaction in random order, so this tries until the record is committed."""
+    for _ in range(20):
+        (producer, unused), (_connection, topic) = after_an_abort(node), fixture.with_topic(node)
+        producer.add(topic, unused)
+        offset, error = producer.write(topic), producer.end(commits=True)
+        if is_committed := producer.is_committed(topic, offset):
+            break
+    return {"a commit with an unused partition": f"error {error}, and its record is {'committed' if is_committed else 'hidden'}"}
+
+
+def late_commit(node: Node) -> dict[str, Any]:
+    """An old commit arrives between AddPartitionsToTxn and Produce. If the broker accepts it, a new transaction starts."""
+    producer, topic = after_an_abort(node)
+    producer.add(topic)
+    if (late := producer.end(commits=True)) == 0:
+        producer.add(topic)
+    offset, error = producer.write(topic, sequence=1), producer.end(commits=True)
+    state = "committed" if producer.is_committed(topic, offset) else "hidden"
+    return {"a late commit, a record and its commit": f"errors {late} and {error}, and the record is {state}"}
+
+
+def offset_beside_refused_one(node: Node) -> dict[str, Any]:
+    """A coordinator may apply offsets in the order of a hash table, and stop at a refused one. So this tries both orders."""
+    topics, offsets = [fixture.with_topic(node)[1] for _ in range(2)], []
+    for refused, accepted in topics, topics[::-1]:
+        producer, (connection, join) = TransactionalProducer(node), new_group(node)
+        ids, metadata = producer.ids | {"GroupId": join["GroupId"]}, {refused: "m" * 5000, accepted: ""}
+        call(connection, "AddOffsetsToTxn", 0, ids)
+        commits = [{"Name": name, "Partitions": [{"CommittedOffset": 7, "CommittedMetadata": metadata[name]}]} for name in topics]
+        call(connection, "TxnOffsetCommit", 0, ids | {"Topics": commits}, OFFSET_METADATA_TOO_LARGE)
+        call(connection, "EndTxn", 0, ids | {"Committed": True})
+        time.sleep(5)
+        request = ids | {"Topics": [{"Name": accepted, "PartitionIndexes": [0]}], "RequireStable": True}
+        offsets.append(call(connection, "OffsetFetch", 7, request)["Topics"][0]["Partitions"][0]["CommittedOffset"])
+    return {"the accepted offset of a committed transaction": min(offsets)}
+
+
+SCRIPTS = {
+    "after-compressed": after_compressed,
+    "after-producer-id": after_producer_id,
+    "newer-api-versions": newer_api_versions,
+    "authorized-operations": authorized_operations,
+    "topic-id": topic_id,
+    "join-before-sync": join_before_sync,
+    "same-client-id": same_client_id,
+    "group-without-generation": group_without_generation,
+    "group-without-id": group_without_id,
+    "correlation-id-twice": correlation_id_twice,
+    "other-protocol": other_protocol,
+    "concurrent-batches": concurrent_batches,
+    "unused-partition": unused_partition,
+    "late-commit": late_commit,
+    "offset-beside-refused-one": offset_beside_refused_one,
+}

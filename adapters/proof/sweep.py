@@ -4,6 +4,7 @@ A sweep tries many requests, so it does not disclose the harmful one (SECURITY.m
 answer as many well-formed requests without harm.
 """
 
+import math
 import random
 import resource
 import signal
@@ -65,16 +66,20 @@ def old_messages() -> list[bytes]:
 
 
 # The request of the control, and the frames of the sweep.
-SWEEPS = {
+CRASH_SWEEPS = {
     "random-frames": (API_VERSIONS, [framed(content) for content in random_bytes(100, 40)]),
-    "random-sizes": (API_VERSIONS, random_bytes(8, 4)),
     "changed-api-versions": (API_VERSIONS, overwritten(API_VERSIONS, 4, b"\xff\xff")),
     "changed-describe-configs": (DESCRIBE_CONFIGS, overwritten(DESCRIBE_CONFIGS, HEADER_SIZE, b"\x7f")),
+}
+# These also stop when memory grows.
+MEMORY_SWEEPS = {
+    "random-sizes": (API_VERSIONS, random_bytes(8, 4)),
     "noise-in-api-versions": (API_VERSIONS, [framed(API_VERSIONS[:-1] + noise) for noise in random_bytes(100, 8)]),
     "noise-in-describe-groups": (DESCRIBE_GROUPS, with_noise(DESCRIBE_GROUPS, HEADER_SIZE + 1)),
     "noise-in-sync-group": (SYNC_GROUP, with_noise(SYNC_GROUP, HEADER_SIZE)),
     "old-messages": (API_VERSIONS, old_messages()),
 }
+SWEEPS = CRASH_SWEEPS | MEMORY_SWEEPS
 
 
 def is_answered(node: launch.Node, frame: bytes, seconds: float) -> bool:
@@ -91,25 +96,26 @@ def reserved_mib(node: launch.Node) -> int:
     return next((int(line.split()[1]) >> 10 for line in lines if line.startswith("VmData")), 0)
 
 
-def harm(node: launch.Node, mib_before: int) -> str | None:
+def harm(node: launch.Node, limit_mib: float) -> str | None:
     if (code := node.process.poll()) is not None:
         return f"it ends by signal {-code}" if code < 0 else f"it exits with {code}"
-    return f"it reserves {GROWTH_MIB} MiB more" if reserved_mib(node) > mib_before + GROWTH_MIB else None
+    return f"it reserves {GROWTH_MIB} MiB more" if reserved_mib(node) > limit_mib else None
 
 
-def sweep(node: launch.Node, correct: bytes, frames: list[bytes]) -> str | None:
+def sweep(node: launch.Node, name: str) -> str | None:
+    (correct, frames), growth = SWEEPS[name], GROWTH_MIB if name in MEMORY_SWEEPS else math.inf
     resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (DATA_LIMIT, DATA_LIMIT))
-    before = reserved_mib(node)
-    if not all(is_answered(node, framed(one), 30) for one in [CREATE_TOPIC] + [correct] * len(frames)) or harm(node, before):
+    limit = reserved_mib(node) + growth
+    if not all(is_answered(node, framed(one), 30) for one in [CREATE_TOPIC] + [correct] * len(frames)) or harm(node, limit):
         control.void("the broker does not even stand well-formed requests")
-    before = reserved_mib(node)
+    limit = reserved_mib(node) + growth
     for frame in frames:
         is_answered(node, frame, 0.5)
-        if harm(node, before):
+        if harm(node, limit):
             break
     # Memory may grow slowly.
     deadline = time.monotonic() + 60
-    while not (found := harm(node, before)) and time.monotonic() < deadline:
+    while not (found := harm(node, limit)) and time.monotonic() < deadline:
         time.sleep(0.1)
     return found
 
@@ -120,7 +126,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     try:
         with launch.running(Path(sys.argv[1]).absolute()) as node:
-            found = sweep(node, *SWEEPS[sys.argv[2]])
+            found = sweep(node, sys.argv[2])
     except (launch.StartError, OSError) as error:
         control.void(str(error))
     print(f"the sweep harms the broker: {found}" if found else "the broker stands the sweep")

@@ -187,7 +187,7 @@ class Case:
     @property
     def has_pause_at_expiry(self) -> bool:
         """Whether the application is paused while its first batch expires, and a later batch has time left."""
-        expires = "delivery_timeout_ms" in self.variations and not any(fault.applied for fault in self.faults)
+        expires = "delivery_timeout_ms" in self.variations and "send_gap_ms" not in self.variations
         return expires and (self.error, self.harm) == ("REQUEST_TIMED_OUT", "duplicates")
 
     @property

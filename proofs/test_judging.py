@@ -6,6 +6,7 @@ import re
 import sys
 import tempfile
 import unittest
+from dataclasses import replace
 from pathlib import Path
 
 import harm
@@ -113,7 +114,7 @@ class Harms(unittest.TestCase):
             ("abort", ["round"], 0, []), ("abort", ["round"], 6, ["commits-aborted"]),
             ("idempotent", ["error send x", "round"], 3, []), ("idempotent", ["round"], 9, ["duplicates"]),
         ]:
-            case = Case.load(f"client/produce/v13/session-{work}-late")
+            case = replace(CLOSED, work=work)
             found = harm.of_producer(case, ["round", *said], ["round0"] * 6 + ["round1"] * count)
             self.assertEqual([kind for kind, _ in found], expected, (work, said, count))
 

@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import time
 import tomllib
 from dataclasses import asdict, dataclass
@@ -51,15 +52,16 @@ def listed() -> dict[str, Shard]:
 def expanded(tables: list[dict[str, Any]], peers: list[dict[str, Any]]) -> dict[str, Shard]:
     """Makes the shards of each table. Versions of a peer share a shard whose name has no version."""
     shards = {}
+    newest = subprocess.check_output([sys.executable, ROOT / "adapters/proof/manifests.py", "apache-kafka"], text=True).strip()
     for table in tables:
         if "peers" in table:
             chosen = [row for row in peers if all(row[key] == value for key, value in table["peers"].items())]
             copies = [{"PEER": row["peer"], "NAME": row["peer"].split("@")[0], "ROLE": row["role"]} for row in chosen]
         else:
-            copies = [{"EACH": word} for word in table.get("each", [""])]
+            copies = [{"EACH": word.replace("$KAFKA", newest)} for word in table.get("each", [""])]
         for variables in copies:
             name = Template(table["name"]).substitute(variables)
-            shards[name] = Shard(name, table["run"].strip().splitlines(), variables)
+            shards[name] = Shard(name, table["run"].strip().splitlines(), variables | {"KAFKA": newest})
     return shards
 
 

@@ -6,6 +6,7 @@ use std::io::Write as _;
 use std::process::Command;
 
 use codec::MessageKind;
+use messages::owned::{FetchRequest, Request as _};
 use serde_json::json;
 
 use super::*;
@@ -108,6 +109,6 @@ fn a_new_version_of_every_api_only_adds_checks() {
     }
     lacking.retain(|name| !left_to_people.lines().any(|line| line.trim() == name));
     assert_eq!(lacking, [""; 0]);
-    let newest = protocol.message("FetchRequest").unwrap().valid_versions.highest().unwrap();
+    let newest = protocol.api(FetchRequest::API, MessageKind::Request).unwrap().valid_versions.highest().unwrap();
     assert!(after.contains_key(&format!("client/fetch/v{newest}/session-consumer-closed")));
 }

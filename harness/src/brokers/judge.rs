@@ -6,6 +6,7 @@ mod blame;
 mod earlier;
 mod frames;
 mod request;
+mod setup;
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ use super::mismatch::{ERROR_CODE, Mismatch, WrongValue, has_error, has_usable_va
 use super::releases::later_change;
 use super::results::answers_its_request;
 use super::settings::{REPLICATION_FACTOR, limits_of};
-use super::transcript::{Facts, FailedRequest, Received, RoundTrip, Seen, Stopped, Transcript, Variables, Why};
+use super::transcript::{Facts, Received, RoundTrip, Stopped, Transcript, Variables};
 use super::{Case, Consent, Listener, Send, Step, Variant, negotiation, times};
 use crate::api::{self, Waiter};
 use crate::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
@@ -125,35 +126,6 @@ impl Judge<'_> {
     /// Returns a judgement with a redacted detail.
     fn judgement(&self, verdict: Verdict, detail: &str) -> Judgement {
         Judgement::of(verdict, self.secrets.blanked_text(detail))
-    }
-
-    /// Judges a case whose setup failed. The broker is at fault if it did not answer a setup request, but not if it
-    /// rejected the request with an error code.
-    fn unprepared(&self, lack: &str, failed: &FailedRequest) -> Judgement {
-        let detail = format!("{lack}: {}", failed.what);
-        match (failed.why, failed.why.fault(), failed.seen.as_deref()) {
-            (_, Some((class, must)), Some(Seen { sent, want, got })) => Judgement {
-                class: Some(class),
-                level: must.then_some(Level::Must),
-                sent: Some(sent.clone()),
-                want: Some(map_text(want, &|text| self.secrets.blanked_text(text))),
-                got: Some(got.clone()),
-                ..self.judgement(Verdict::Fail, &detail).with_symptom(self.symptom_of_setup(failed))
-            },
-            (Why::Error(None), _, Some(Seen { sent, got, .. })) => Judgement {
-                sent: Some(sent.clone()),
-                got: Some(got.clone()),
-                ..self.judgement(Verdict::NotRun, &detail).with_symptom(self.symptom_of_setup(failed))
-            },
-            // No definition requires a broker to support a particular config.
-            (Why::Config, ..) => {
-                self.judgement(Verdict::Unsupported, &detail).with_symptom(self.symptom_of_setup(failed))
-            }
-            (why, ..) => {
-                let blocked_by = if let Why::Error(code) = why { code } else { None };
-                Judgement { blocked_by, ..self.judgement(Verdict::NotRun, &detail) }
-            }
-        }
     }
 
     /// Judges the steps in order and stops at the first mismatch.

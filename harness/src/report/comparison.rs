@@ -113,12 +113,16 @@ impl<'r> Comparison<'r> {
     /// Whether the earlier run has the cause in another check, and could not have shown it in this one for sure.
     fn had_it_elsewhere(&self, key: &KeyRef<'r>, now: &Outcome) -> bool {
         let Some(spread) = self.spreads.get(&self.cause(key, now)) else { return false };
+        let is_in_same_api = spread.earlier_apis.contains(&*now.api);
         // A race may hit each attempt of a check by chance, but not of more checks than those in which it comes and goes.
-        let is_race = is_unsteady(now) || spread.newly_steady <= spread.unsteady;
+        // A stall has only two attempts, so it gets one check more.
+        let is_stall = now.symptom().is_some_and(|symptom| symptom.stall.is_some());
+        let is_race =
+            is_unsteady(now) || spread.newly_steady <= spread.unsteady + usize::from(is_stall && is_in_same_api);
         // The suite has gained a case, or the peer a version.
         let is_new_check = !self.before.get(key).is_some_and(|then| passes(then.verdict) || has_fault(then));
         spread.earlier_level.is_some_and(|level| level <= now.level)
-            && (is_race || is_new_check && spread.earlier_apis.contains(&*now.api) && !is_severe(now))
+            && (is_race || is_new_check && is_in_same_api && !is_severe(now))
     }
 
     fn spreads(&self) -> BTreeMap<(Role, &'r str, Cause), Spread<'r>> {

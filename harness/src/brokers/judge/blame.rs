@@ -3,8 +3,8 @@
 use codec::MessageKind;
 
 use super::Judge;
-use crate::brokers::transcript::{FailedRequest, Received, Transcript, Why};
-use crate::rows::{About, Class, Kind, Symptom};
+use crate::brokers::transcript::{FailedRequest, Received, Transcript};
+use crate::rows::{About, Class};
 use crate::wire::header::start_of_header;
 
 impl Judge<'_> {
@@ -12,28 +12,7 @@ impl Judge<'_> {
         self.unless_own(self.request_of_setup(failed)?)
     }
 
-    /// The same symptom as a step would have.
-    pub(super) fn symptom_of_setup(&self, failed: &FailedRequest) -> Symptom {
-        let kind = match failed.why {
-            Why::Closed => Kind::ConnectionClosed,
-            Why::Silent => Kind::NoResponse,
-            Why::Unreadable(Class::WrongBytes) => Kind::NoFrame,
-            Why::Unreadable(_) => Kind::ResponseCut,
-            Why::Misread => Kind::MalformedResponse,
-            Why::OtherId => Kind::WrongCorrelationId,
-            Why::Lacking => Kind::IncompleteResponse,
-            Why::Error(_) | Why::Config => Kind::RefusesSetup,
-            Why::Unsent | Why::NoConnection(_) => Kind::Unjudged,
-        };
-        let Some(About { api, version, .. }) = self.request_of_setup(failed) else { return kind.into() };
-        let text = match failed.why {
-            Why::Closed | Why::Silent => Some(kind.sentence()),
-            _ => failed.what.strip_prefix(&format!("{api} version {version}: ")),
-        };
-        Symptom { api: Some(api), text: text.map(str::to_owned), ..kind.into() }
-    }
-
-    fn request_of_setup(&self, failed: &FailedRequest) -> Option<About> {
+    pub(super) fn request_of_setup(&self, failed: &FailedRequest) -> Option<About> {
         // Long evidence is cut, but has the size and the start of the header.
         let (key, version, _) = start_of_header(&codec::parse_hex(failed.seen.as_ref()?.sent.get(..24)?).ok()?)?;
         let api = self.protocol.api_by_key(key, MessageKind::Request)?.api_name();

@@ -1,10 +1,33 @@
 //! Reads `[[known]]`. One entry is one fault, and becomes one [`Known`] for each of its `symptoms`.
 
 use serde::de::{self, MapAccess, Visitor, value::MapAccessDeserializer};
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use toml::Table;
 
-use super::Known;
+use super::{Known, Proof, some_text_or_date};
+use crate::rows::Class;
+
+/// The keys of [`Known`], of which an entry and a symptom each have a part. With their types, a mistake gets its own line.
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+struct Keys {
+    cases: Option<Vec<String>>,
+    cause: Option<Vec<String>>,
+    count: Option<usize>,
+    interop: Option<Vec<String>>,
+    count_all: Option<usize>,
+    version: Option<String>,
+    class: Option<Class>,
+    why: Option<String>,
+    #[serde(deserialize_with = "some_text_or_date")]
+    reported: Option<String>,
+    #[serde(deserialize_with = "some_text_or_date")]
+    declared: Option<String>,
+    varies: Option<bool>,
+    severe: Option<bool>,
+    proof: Option<Proof>,
+    symptoms: Option<Vec<Keys>>,
+}
 
 struct Entry(Vec<Known>);
 
@@ -13,12 +36,16 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Know
 }
 
 /// A symptom has the keys of its entry, unless it sets them itself.
-fn expand(mut entry: Table) -> Result<Vec<Known>, toml::de::Error> {
-    let symptoms: Vec<Table> = entry.remove("symptoms").map_or(Ok(vec![Table::new()]), toml::Value::try_into)?;
-    if symptoms.is_empty() || symptoms.iter().any(|symptom| symptom.contains_key("why")) {
-        return Err(de::Error::custom("`symptoms` needs at least one table, and `why` belongs to the entry"));
-    }
-    symptoms.into_iter().map(|symptom| Table::from_iter(entry.clone().into_iter().chain(symptom)).try_into()).collect()
+fn expand(mut entry: Keys) -> anyhow::Result<Vec<Known>> {
+    let symptoms = entry.symptoms.take().unwrap_or_else(|| vec![Keys::default()]);
+    anyhow::ensure!(!symptoms.is_empty(), "`symptoms` needs at least one table");
+    let merged = |symptom: Keys| {
+        anyhow::ensure!(symptom.why.is_none(), "`why` belongs to the entry, and not to a symptom");
+        let mut keys = Table::try_from(&entry)?;
+        keys.extend(Table::try_from(symptom)?);
+        Ok(keys.try_into()?)
+    };
+    symptoms.into_iter().map(merged).collect()
 }
 
 impl<'de> Deserialize<'de> for Entry {
@@ -38,14 +65,13 @@ impl<'de> Visitor<'de> for EntryVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Entry, A::Error> {
-        expand(Table::deserialize(MapAccessDeserializer::new(map))?).map(Entry).map_err(de::Error::custom)
+        expand(Keys::deserialize(MapAccessDeserializer::new(map))?).map(Entry).map_err(de::Error::custom)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rows::Class;
 
     #[derive(Debug, Deserialize)]
     struct File {
@@ -67,7 +93,7 @@ mod tests {
     #[test]
     fn a_mistake_is_named_with_the_line_of_its_entry() {
         for (rest, words) in
-            [("symptoms = []", "at least one"), ("symptoms = [{ clas = 'lossy' }]", "`clas`"), ("", "`class`")]
+            [("symptoms = []", "at least one"), ("symptoms = [{ why = 'Other.' }]", "`why`"), ("", "`class`")]
         {
             let error =
                 toml::from_str::<File>(&format!("{ENTRY}class = 'lossy'\n{ENTRY}{rest}")).unwrap_err().to_string();

@@ -43,14 +43,18 @@ fn new_checks(before: &[&Json], after: &[&Json]) -> Vec<usize> {
 
 #[test]
 fn a_race_may_move_but_a_steady_fault_may_not_spread() {
-    let (pass, stall) = (&json!({}), &stall_after("SyncGroup"));
-    let race = &as_race(stall);
-    assert!(new_checks(&[stall, pass], &[pass, stall]).is_empty());
-    assert!(new_checks(&[stall, pass], &[stall, race]).is_empty());
-    assert!(new_checks(&[race, pass], &[stall, stall]).is_empty());
-    assert_eq!(new_checks(&[stall, pass], &[stall, stall]), [1]);
+    let (pass, loss) = (&json!({}), &fault(json!({ "kind": "lost-record" })));
+    let race = &as_race(loss);
+    assert!(new_checks(&[loss, pass], &[pass, loss]).is_empty());
+    assert!(new_checks(&[loss, pass], &[loss, race]).is_empty());
+    assert!(new_checks(&[race, pass], &[loss, loss]).is_empty());
+    assert_eq!(new_checks(&[loss, pass], &[loss, loss]), [1]);
     assert_eq!(new_checks(&[pass, pass], &[pass, race]), [1]);
-    assert_eq!(new_checks(&[race, pass, pass], &[stall, stall, stall]), [1, 2]);
+    assert_eq!(new_checks(&[race, pass, pass], &[loss, loss, loss]), [1, 2]);
+
+    let stall = &stall_after("Produce");
+    assert!(new_checks(&[stall, pass], &[stall, stall]).is_empty());
+    assert_eq!(new_checks(&[stall, pass, pass], &[stall, stall, stall]), [1, 2]);
 }
 
 #[test]

@@ -10,9 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::state::is_judged;
 use super::words::rank;
-use crate::case::history;
+use crate::case::history::{self, Release};
 use crate::peer::{is_severe, is_withheld};
 use crate::rows::{Cause, Kind, Level, Named, Op, Outcome, Reason, Repeats, Results, Role, Verdict};
+
+/// Earlier releases had other sentences for the same faults.
+const SAME_WORDS_SINCE: &str = "0.3.0";
 
 /// Identifies a check across runs. It borrows its texts, because a run may have a million.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +55,7 @@ pub(super) struct Comparison<'r> {
     pub after: Checks<'r>,
     /// The peers that have symptoms in both runs.
     typed: BTreeSet<(Role, &'r str)>,
+    has_other_words: bool,
     spreads: BTreeMap<(Role, &'r str, Cause), Spread<'r>>,
     /// Each peer, with each API of which a session was judged in the later run.
     session_apis: BTreeSet<(&'r str, &'r str)>,
@@ -81,7 +85,10 @@ impl<'r> Comparison<'r> {
         let sessions = after.iter().filter(|(_, one)| is_judged(one) && one.is_of_session());
         let session_apis = sessions.map(|(key, one)| (key.peer, &*one.api)).collect();
         let typed = &typed(&before) & &typed(&after);
-        let comparison = Comparison { upgraded, before, after, typed, session_apis, spreads: BTreeMap::new() };
+        let (then, now) = (Release::of(&a.run), Release::of(&b.run));
+        let has_other_words = then != now && then.min(now) < Release::named(SAME_WORDS_SINCE);
+        let comparison =
+            Comparison { upgraded, before, after, typed, has_other_words, session_apis, spreads: BTreeMap::new() };
         Comparison { spreads: comparison.spreads(), ..comparison }
     }
 
@@ -105,7 +112,9 @@ impl<'r> Comparison<'r> {
     fn had_same_fault(&self, key: &KeyRef<'r>, now: &Outcome) -> bool {
         match self.before.get(key).filter(|then| has_fault(then) && then.level <= now.level) {
             None => false,
-            Some(then) if is_withheld(then) || is_withheld(now) => Cause::of_class(then) == Cause::of_class(now),
+            Some(then) if self.has_other_words || is_withheld(then) || is_withheld(now) => {
+                Cause::of_class(then) == Cause::of_class(now)
+            }
             Some(then) => self.cause(key, then) == self.cause(key, now),
         }
     }

@@ -30,7 +30,7 @@ impl Cause {
         Cause::new(outcome, format!("{api} {}", general(untyped::gist(outcome))))
     }
 
-    /// The cause as far as a row shows it whose details are withheld.
+    /// The cause as far as a row shows it without its words.
     pub fn of_class(outcome: &Outcome) -> Cause {
         Cause::new(outcome, String::new())
     }

@@ -22,7 +22,9 @@ fn run(folder: &Path, line: &str) -> (i32, String, Vec<Json>) {
     let code = start(folder, &format!("{line} --record record --out first"), "log").wait().unwrap().code().unwrap();
     start(folder, "rejudge record --out second", "again").wait().unwrap();
     let gist = |rows: Vec<Json>| {
-        Vec::from_iter(rows.iter().map(|row| ["case", "verdict", "about"].map(|key| row[key].clone())))
+        // `matrix` withholds the symptom of a death.
+        let keys = ["/case", "/verdict", "/about/api", "/about/version", "/about/rate"];
+        Vec::from_iter(rows.iter().map(|row| keys.map(|key| row.pointer(key).cloned())))
     };
     assert_eq!(gist(with_rate("first")), gist(with_rate("second")));
     (code, fs::read_to_string(folder.join("log")).unwrap(), with_rate("first"))

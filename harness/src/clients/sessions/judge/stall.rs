@@ -66,6 +66,10 @@ fn last_requests(ran: &Ran, at: usize) -> Stall {
     if counts.keys().any(|api| *api == JoinGroupRequest::API) {
         counts.retain(|api, _| *api == JoinGroupRequest::API);
     }
+    // How many heartbeats come between other requests depends on the machine.
+    if counts.len() > 1 {
+        counts.retain(|api, _| ![HeartbeatRequest::API, ConsumerGroupHeartbeatRequest::API].contains(&api.as_str()));
+    }
     let last = requests.iter().rfind(|(api, _)| MEMBERSHIP.contains(&api.as_str())).or(requests.last());
     let after = if counts.is_empty() { last.map(|(api, _)| (*api).clone()) } else { None };
     Stall { stuck: false, repeats: counts.into_keys().cloned().collect(), after }
@@ -86,7 +90,8 @@ mod tests {
         };
         assert_eq!(described(&["Fetch", "Fetch"], &["Metadata"]), "records-stall after Fetch");
         assert_eq!(described(&["Heartbeat", "SyncGroup", "ListOffsets"], &[]), "records-stall after SyncGroup");
-        assert_eq!(described(&["SyncGroup"], &["Heartbeat", "Fetch"]), "records-stall repeating Fetch, Heartbeat");
+        assert_eq!(described(&["SyncGroup"], &["Heartbeat", "Fetch"]), "records-stall repeating Fetch");
+        assert_eq!(described(&["SyncGroup"], &["Heartbeat"]), "records-stall repeating Heartbeat");
         assert_eq!(described(&[], &["JoinGroup", "SyncGroup", "Fetch"]), "records-stall repeating JoinGroup");
     }
 }

@@ -3,6 +3,7 @@
 mod cause;
 pub(crate) mod entries;
 pub(super) mod gaps;
+pub(super) mod shared;
 pub(super) mod versions;
 
 pub use cause::cause_of;

@@ -2,7 +2,7 @@
 //! `adapter.toml`; no other place lists peers.
 
 use super::embedded;
-use super::known::Known;
+use super::known::{Known, shared};
 use super::process::run;
 use super::{Handshake, Login};
 use crate::case::history;
@@ -385,7 +385,7 @@ fn at_home(
     is_outside: bool,
     is_embedded: bool,
 ) -> anyhow::Result<Vec<Manifest>> {
-    let parsed = texts.into_iter().map(|(folder, text)| Ok((parse(&folder.join(FILE), &text)?, folder)));
+    let parsed = texts.iter().map(|(folder, text)| Ok((parse(&folder.join(FILE), text, &texts)?, folder.clone())));
     let mut manifests = parsed.collect::<anyhow::Result<Vec<_>>>()?;
     let clusters = manifests.iter().filter_map(|(manifest, folder)| Some((manifest.as_cluster()?, folder.clone())));
     manifests.extend(clusters.collect::<Vec<_>>());
@@ -413,11 +413,14 @@ fn of_first_format(text: &str) -> Option<toml::Table> {
     (flags != [None, None]).then_some(keys)
 }
 
-/// Reads a manifest; an error begins with the file and line.
-fn parse(path: &Path, text: &str) -> anyhow::Result<Manifest> {
+/// Reads a manifest; an error begins with the file and line. `beside` has the folder and the text of those next to it.
+fn parse(path: &Path, text: &str, beside: &[(PathBuf, String)]) -> anyhow::Result<Manifest> {
     let at = |offset: usize| format!("{}:{}", path.display(), 1 + text[..offset].matches('\n').count());
+    let with_shared =
+        shared::resolve(text, beside).map_err(|why| anyhow::anyhow!("{}: {}", at(why.offset), why.text))?;
+    let converted = with_shared.or_else(|| of_first_format(text));
     let mut manifest: Manifest =
-        of_first_format(text).map_or_else(|| toml::from_str(text), toml::Table::try_into).map_err(|error| {
+        converted.map_or_else(|| toml::from_str(text), toml::Table::try_into).map_err(|error| {
             let offset = error.span().map_or(0, |span| span.start.min(text.len()));
             anyhow::anyhow!("{}: {}", at(offset), format::newer_toml(text).as_deref().unwrap_or(error.message()))
         })?;

@@ -11,6 +11,9 @@ use crate::rows::Class;
 #[derive(Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 struct Keys {
+    /// The name by which a wrapper [shares](super::shared) the entry.
+    #[serde(skip_serializing)]
+    id: Option<String>,
     cases: Option<Vec<String>>,
     cause: Option<Vec<String>>,
     count: Option<usize>,

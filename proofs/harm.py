@@ -5,23 +5,17 @@ from collections.abc import Iterator
 
 from case import TRANSACTIONS, Case
 
-# The name of each harm, and the findings of a report that claim it.
+# The name of each harm, and the kinds of symptom that claim it.
 HARMS = {
-    "loses": (
-        "the producer acknowledges a record that the broker does not have",
-        "the producer reports a commit, but a part of the transaction is not committed",
-    ),
-    "duplicates": ("an idempotent producer writes a record twice",),
-    "rereads": ("the consumer returns a record again",),
-    "commits-aborted": (
-        "the producer reports an abort, but the transaction is committed",
-        "a part of a transaction that the application aborted is committed",
-    ),
+    "loses": ("lost-record", "lost-transaction"),
+    "duplicates": ("duplicate-record",),
+    "rereads": ("repeated-record",),
+    "commits-aborted": ("false-abort", "commits-aborted"),
 }
 
 
-def claimed_by(finding: str) -> str | None:
-    return next((harm for harm, findings in HARMS.items() if any(one in finding for one in findings)), None)
+def claimed_by(kind: str | None) -> str | None:
+    return next((harm for harm, kinds in HARMS.items() if kind in kinds), None)
 
 
 def of_consumer(lines: list[str]) -> Iterator[tuple[str, str]]:

@@ -1,13 +1,13 @@
 """Reads from a report what the proofs have to show."""
 
 import json
-import re
 import sys
 from dataclasses import dataclass, replace
 from fnmatch import fnmatch
 from pathlib import Path
 
 import harm
+import untyped
 from case import Case, Fault
 
 # In any group case, a poll may end during a rebalance. The first of these cases forces that once, the second every time.
@@ -17,13 +17,8 @@ SLOW_REBALANCES = Case(
     "each SyncGroup is slow", SLOW_REBALANCE.api, SLOW_REBALANCE.version, "group", 1, options=(("work_ms", 500),),
     faults=(Fault("sync-group", delay_ms=300, times=sys.maxsize),), is_armed_at_start=True,
 )
-# A report shortens a long list of events, but keeps the last 15.
-LAST_EVENTS = 15
-# The findings that an application's output cannot show, by their start.
-UNSEEN = (
-    "the client repeats a failed request without a pause", "an abort returns while its transaction is still open",
-    "the consumer returns a record of a paused partition", "a closed consumer stays", "a consumer with automatic commits closes",
-)
+# The kinds of symptom that an application's output cannot show.
+UNSEEN = ("no-backoff", "early-abort", "ignores-pause", "stays-in-group", "no-final-commit")
 TYPES = ("run", "peer", "outcome")
 VERDICTS = (
     "pass", "fail", "differs", "variant", "unsupported", "not-run", "known", "unexpected-pass", "flaky", "adapter-gap",
@@ -41,18 +36,14 @@ class Claim:
     stand_in: Case | None = None
 
 
-def stand_in(events: object) -> Case | None:
-    """Tells from the last events of a stall whether the member keeps joining, or has stopped right after a rebalance."""
-    last = events[-LAST_EVENTS:] if isinstance(events, list) else []
-    found = re.findall(r"gets (JoinGroup|SyncGroup|Heartbeat) v.*?(?: \((\d+) times\))?$", "\n".join(map(str, last)), re.MULTILINE)
-    requests = [api for api, _ in found]
-    if sum(int(times or 1) for api, times in found if api == "JoinGroup") > 2:
+def stand_in(stall: dict) -> Case | None:
+    """Tells from a stall whether the member keeps joining, or has stopped right after a rebalance."""
+    if "JoinGroup" in stall.get("repeats", []):
         return SLOW_REBALANCES
-    return SLOW_REBALANCE if requests[-1:] == ["SyncGroup"] else None
+    return SLOW_REBALANCE if stall.get("after") == "SyncGroup" else None
 
 
-def stuck(peer: str, case: str, events: object = None) -> Claim:
-    other = stand_in(events)
+def stuck(peer: str, case: str, other: Case | None = None) -> Claim:
     return Claim(peer, replace(Case.load(case), is_long=True), "stuck", replace(other, is_long=True) if other else None)
 
 
@@ -66,23 +57,28 @@ def named(kind: str, peer: str, case: str) -> Claim:
     return Claim(peer, replace(Case.load(case), harm=kind), kind)
 
 
+def symptom_of(row: dict) -> dict:
+    return (row.get("about") or {}).get("symptom") or untyped.symptom_of(row)
+
+
 def is_stuck(row: dict) -> bool:
-    return "stuck for " in str(row.get("detail"))
+    return symptom_of(row).get("stall", {}).get("stuck", False)
 
 
 def claim(row: dict) -> Claim:
+    case, symptom = Case.load(row["case"]), symptom_of(row)
+    other = stand_in(symptom.get("stall", {}))
     if is_stuck(row):
-        found = stuck(row["peer"], row["case"], row.get("got"))
+        found = stuck(row["peer"], row["case"], other)
         # A case that commits comes to an abort only after an error.
-        awaits_abort = found.case.work == "commit" and "abort_transaction does not return" in row["detail"]
+        awaits_abort = case.work == "commit" and symptom.get("call") == "abort_transaction"
         return replace(found, case=replace(found.case, awaits_abort=awaits_abort))
-    case, finding = Case.load(row["case"]), str(row.get("detail"))
-    if kind := harm.claimed_by(finding):
+    if kind := harm.claimed_by(symptom.get("kind")):
         return named(kind, row["peer"], row["case"])
-    if finding.startswith(UNSEEN):
+    if symptom.get("kind") in UNSEEN:
         return Claim(row["peer"], case, "unseen")
     is_stall = case.work == "group" and row["class"] == "no-answer"
-    return Claim(row["peer"], case, row["class"], stand_in(row.get("got")) if is_stall else None)
+    return Claim(row["peer"], case, row["class"], other if is_stall else None)
 
 
 def word(row: dict, key: str, known: tuple[str, ...]) -> str:

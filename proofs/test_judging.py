@@ -11,6 +11,7 @@ from pathlib import Path
 
 import harm
 import report
+import untyped
 from case import ROOT, Case, Fault
 from judge import CONTROL, cases_of, result
 from report import SLOW_REBALANCE, SLOW_REBALANCES, Claim
@@ -96,9 +97,15 @@ class Reports(unittest.TestCase):
         self.assertEqual(report.claim(row(got=events)).stand_in, SLOW_REBALANCES)
 
     def test_another_symptom_of_its_class_does_not_prove_a_finding(self):
-        for finding in *report.UNSEEN, *harm.HARMS["loses"]:
-            claim = report.claim(row(detail=finding, **{"class": "error-hidden"}))
-            self.assertFalse(Symptom("error-hidden").shows(claim.kind), finding)
+        for kind in *report.UNSEEN, *harm.HARMS["loses"]:
+            for finding in {"about": {"symptom": {"kind": kind}}}, {"detail": untyped.SENTENCES[kind]}:
+                claim = report.claim(row(**finding, **{"class": "error-hidden"}))
+                self.assertFalse(Symptom("error-hidden").shows(claim.kind), finding)
+
+    def test_the_symptom_decides_and_not_the_words(self):
+        stall = {"kind": "records-stall", "stall": {"stuck": True, "repeats": [], "after": "SyncGroup"}}
+        (claim,) = read(lines(row(verdict="fail", about={"symptom": stall}, detail=untyped.SENTENCES["lost-record"])))
+        self.assertEqual((claim.kind, claim.stand_in.id), ("stuck", SLOW_REBALANCE.id))
 
 
 class Harms(unittest.TestCase):

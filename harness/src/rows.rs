@@ -483,10 +483,13 @@ impl Outcome {
         self.case_kind() == Some(CaseKind::Session)
     }
 
-    /// Fails a check that the judge left without a verdict.
-    pub(crate) fn fail_because(&mut self, why: &str) {
-        self.detail = Some(format!("{why} {}", self.detail.as_deref().unwrap_or_default()));
-        self.forget_symptom();
+    /// Fails a check that the judge left without a verdict. The judge's reason becomes the message of the symptom.
+    pub(crate) fn fail_because(&mut self, kind: Kind) {
+        let (case_kind, reason) = (self.case_kind(), self.detail.take().unwrap_or_default());
+        self.detail = Some(format!("{} {reason}", kind.sentence()));
+        let about = self.about.get_or_insert_with(|| Box::new(About::of_case(&self.api, self.version)));
+        about.symptom = Some(Box::new(Symptom { message: Some(reason), ..kind.into() }));
+        about.case_kind = case_kind;
         self.verdict = Verdict::Fail;
         self.class = Some(Class::TooStrict);
         self.severity = self.class.map(Class::severity);

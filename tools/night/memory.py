@@ -6,12 +6,12 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from .releases import News, described, is_fixed, shortened
+from .releases import News, described, is_among, is_fixed, shortened
 from .runs import DEVIATES, Finding, Run
 from .shards import Ending
 
-FORMAT = 2
-# A finding's title may name another example each night, so some of its cases identify it too.
+FORMAT = 3
+# So many cases of a finding are kept, to see whether they pass on the next night.
 SAMPLE = 8
 # Flaky checks are counted over this many nights.
 WINDOW = 30
@@ -113,18 +113,13 @@ def update_peers(state: State, tonight: Tonight) -> list[News]:
 
 
 def changes(before: list[Finding], baseline: str | None, run: Run) -> list[News]:
-    def is_among(finding: Finding, others: list[Finding]) -> bool:
-        shown = [one for one in others if one.verdict != "unexpected-pass"]
-        return any(one.title == finding.title or set(one.cases) & set(finding.cases) for one in shown)
-
     if baseline:
         added = run.new_since_packed(baseline, before)
     else:
         # Format 1 has no baseline.
         added = [one for one in run.findings if one.verdict in DEVIATES and not is_among(one, before)]
-    gone = [one for one in before if one.verdict in DEVIATES and not is_among(one, run.findings)]
     news = [News("new", run.peer, described(one), f"matrix/index.html#{one.anchor}" if one.anchor else "") for one in added]
-    return news + [News("fixed", run.peer, described(one)) for one in gone if is_fixed(one, run)]
+    return news + [News("fixed", run.peer, described(one)) for one in before if is_fixed(one, run)]
 
 
 def update_shards(state: State, tonight: Tonight) -> list[News]:

@@ -20,11 +20,12 @@ class News:
     text: str
     # The evidence, relative to the first page.
     link: str = ""
+    # That of its finding, if it is about one.
+    cause: str | None = None
 
     def gist(self) -> tuple[str, str, str]:
         """What makes it the same news on another night. An example, or the words of an error, may differ each time."""
-        title = re.split(r" \((?:lesser deviation, )?such as ", self.text)[0]
-        return self.kind, self.subject, "" if self.kind in ("no build", "no run") else title
+        return self.kind, self.subject, "" if self.kind in ("no build", "no run") else self.cause or self.text
 
 
 def compare(pinned: Run | None, latest: Run) -> list[News]:
@@ -37,16 +38,19 @@ def compare(pinned: Run | None, latest: Run) -> list[News]:
     if pinned is None or pinned.trouble:
         return [News("release", latest.peer, "The pinned release has no whole run to compare it with")]
     news = [News("release", latest.peer, f"It is published, and {pinned.peer} is pinned")]
-    news += [News("new", latest.peer, described(one)) for one in latest.new_since(pinned.report, pinned.findings)]
-    news += [News("fixed", latest.peer, described(one) + remainder(one, latest)) for one in pinned.findings if is_fixed(one, latest)]
-    return news
+    news += [News("new", latest.peer, described(one), cause=one.cause) for one in latest.new_since(pinned.report)]
+    fixed = [one for one in pinned.findings if is_fixed(one, latest)]
+    return news + [News("fixed", latest.peer, described(one) + remainder(one, latest), cause=one.cause) for one in fixed]
+
+
+def is_among(finding: Finding, others: list[Finding]) -> bool:
+    return any(finding.has_cause_of(one) for one in others if one.verdict != "unexpected-pass")
 
 
 def is_fixed(finding: Finding, latest: Run) -> bool:
-    is_gone = all(one.title != finding.title for one in latest.findings if one.verdict != "unexpected-pass")
     # Some of its checks may have had a second fault behind the first.
-    passing = sum(map(latest.passes, finding.cases))
-    return finding.verdict in DEVIATES and is_gone and (not finding.cases or 2 * passing > len(finding.cases))
+    mostly_passes = not finding.cases or 2 * sum(map(latest.passes, finding.cases)) > len(finding.cases)
+    return finding.verdict in DEVIATES and not is_among(finding, latest.findings) and mostly_passes
 
 
 def remainder(fixed: Finding, latest: Run) -> str:

@@ -24,16 +24,16 @@ def tearDownModule():
     FOLDER.cleanup()
 
 
-def run(peer, *findings, passed=ALL, trouble=None, fault="lossy"):
+def run(peer, *findings, passed=ALL, trouble=None, fault="lossy", api="Fetch"):
     """Writes a report that has these findings, and reads it as the nightly does."""
     outcomes = {case: {"verdict": "pass"} for case in passed}
     for one in findings:
-        about = {"api": "Fetch", "version": 1, "symptom": {"kind": "gives-up", "message": one.title}}
+        about = {"api": api, "version": 1, "symptom": {"kind": "gives-up", "message": one.title}}
         known = one.title if one.verdict == "known" else None
         row = {"verdict": one.verdict, "class": fault, "detail": one.title, "known": known}
         outcomes |= dict.fromkeys(one.cases, row if fault == "crash" else row | {"about": about})
     who = {"peer": peer, "role": "client"}
-    check = {"type": "outcome", "message": "M", "api": "Fetch", "version": 1, "op": "drive", "level": "must", "elapsed_ms": 0}
+    check = {"type": "outcome", "message": "M", "api": api, "version": 1, "op": "drive", "level": "must", "elapsed_ms": 0}
     rows = [
         {"type": "run", "suite": "0.4.0", "cases_sha256": "", "seed": 1, "level": "must"},
         {"type": "peer", "language": "c", "status": "not-run" if trouble else "ran", "why": trouble, **who},
@@ -144,10 +144,22 @@ class Memory(unittest.TestCase):
         self.assertEqual([kinds(one["news"]) for one in nights], [[], ["new"], []])
         self.assertNotIn(STALLS.cases[0].encode(), zlib.decompress(base64.b64decode(crashes.packed())))
 
-    def test_a_stored_file_of_format_2_is_continued(self):
-        nights = memory.load(ROOT / "harness/tests/releases/nights-2.json")
+    def test_a_second_severe_fault_is_news_while_the_first_is_there(self):
+        first, both = (run("c@1", Finding("fail", "It dies", cases), fault="crash") for cases in (ALL[:1], ALL[:2]))
+        nights = night(night(night([], 1, [first]), 2, [both]), 3, [both])
+        self.assertEqual([kinds(one["news"]) for one in nights], [[], ["new"], []])
+        self.assertEqual(kinds(releases.compare(first, run("c@2", Finding("fail", "It dies", ALL[:2]), fault="crash"))), ["release", "new"])
+
+    def test_a_fault_that_moves_to_another_api_is_not_fixed(self):
+        moved = run("c@1", Finding("fail", STALLS.title, ALL[:1]), api="Produce")
+        self.assertNotIn("fixed", kinds(night(night([], 1, [run("c@1", STALLS)]), 2, [moved])[-1]["news"]))
+
+    def test_a_stored_file_with_a_baseline_is_continued(self):
         wider = Finding("fail", STALLS.title, ALL[1:])
-        self.assertEqual([kinds(night(nights, 3, [run("c@1", one)])[-1]["news"]) for one in (STALLS, wider)], [[], ["new"]])
+        for number in 2, 3:
+            nights = memory.load(ROOT / f"harness/tests/releases/nights-{number}.json")
+            news = [kinds(night(nights, 3, [run("c@1", *some)])[-1]["news"]) for some in ([STALLS], [wider], [])]
+            self.assertEqual(news, [[], ["new"], ["fixed"]])
 
     def test_a_night_without_a_whole_run_forgets_nothing(self):
         nights = night([], 1, [run("c@1", LOSES)])
@@ -178,6 +190,6 @@ class Memory(unittest.TestCase):
     def test_a_file_that_cannot_be_read_is_refused(self):
         with tempfile.TemporaryDirectory() as name:
             file = Path(name, "nights.json")
-            for text in ("", "<html>", "[]", '{"format": 3, "nights": []}'):
+            for text in ("", "<html>", "[]", '{"format": 4, "nights": []}'):
                 file.write_text(text)
                 self.assertRaises(memory.Unreadable, memory.load, file)

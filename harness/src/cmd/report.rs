@@ -241,6 +241,7 @@ pub fn run(args: Args) -> CommandResult {
                     json!({ "peer": one.peer, "role": one.role, "verdict": one.verdict, "class": one.class, "known": one.known,
                         "api": one.api, "checks": finding.outcomes.len(), "outcome": private.then_some(one),
                         "title": (!is_withheld).then(|| finding.title()), "cases": BTreeSet::from_iter(cases),
+                        "cause": (!is_withheld).then_some(&finding.cause),
                         "anchor": (!is_withheld).then(|| report::html::cell_id(row, one)) })
                 };
                 let of_peer = |row| report::findings::of(row).into_iter().map(move |one| finding(row, one));

@@ -184,7 +184,7 @@ fn is_unsteady(outcome: &Outcome) -> bool {
         || outcome.symptom().is_some_and(|symptom| symptom.kind == Kind::NoBackoff)
 }
 
-fn checks<'r>(outcomes: Vec<Named<'r>>, upgraded: &Upgraded<'r>) -> Checks<'r> {
+pub(super) fn checks<'r>(outcomes: Vec<Named<'r>>, upgraded: &Upgraded<'r>) -> Checks<'r> {
     let keyed = |(peer, outcome): Named<'r>| {
         (KeyRef::of(outcome, upgraded.get(&(outcome.role, peer)).copied().unwrap_or(peer)), outcome)
     };
@@ -198,7 +198,7 @@ fn checks<'r>(outcomes: Vec<Named<'r>>, upgraded: &Upgraded<'r>) -> Checks<'r> {
 pub(super) type Upgraded<'r> = BTreeMap<(Role, &'r str), &'r str>;
 
 /// Finds upgraded peers: each run has exactly one version of the peer, and the versions differ.
-fn upgraded<'r>(a: &'r Results, b: &'r Results) -> Upgraded<'r> {
+pub(super) fn upgraded<'r>(a: &'r Results, b: &'r Results) -> Upgraded<'r> {
     let of = |results: &'r Results| {
         let mut versions: BTreeMap<(Role, &'r str), Vec<&'r str>> = BTreeMap::new();
         for peer in &results.peers {

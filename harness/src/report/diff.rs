@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::comparison::{Age, Comparison, KeyRef, Upgraded, passes};
+use super::comparison::{Age, Comparison, KeyRef, Upgraded, checks, passes, upgraded};
 use super::words::{deviates, rank, word};
 use crate::case::history::{self, Release};
-use crate::rows::{Class, Op, Outcome, Repeats, Results, Role, Status, Verdict};
+use crate::rows::{Class, Kind, Op, Outcome, Repeats, Results, Role, Status, Verdict};
 use show::text::visible_line;
 
 /// Identifies an outcome across runs.
@@ -174,7 +174,7 @@ fn mark(baseline: &Results, results: &mut Results) -> Vec<Age> {
     for (outcome, age) in results.outcomes.iter_mut().zip(&ages) {
         match age {
             Age::OldFault => outcome.in_baseline |= outcome.is_new_failure(),
-            Age::NoLongerJudged => outcome.fail_because("the check passed in the baseline, but now"),
+            Age::NoLongerJudged => outcome.fail_because(Kind::NoLongerJudged),
             Age::NewFault | Age::NoFault => outcome.in_baseline = false,
         }
     }
@@ -183,8 +183,7 @@ fn mark(baseline: &Results, results: &mut Results) -> Vec<Age> {
 
 /// The peers of `results` that have a check in common with `baseline`.
 pub(crate) fn covered_peers<'r>(baseline: &Results, results: &'r Results) -> BTreeSet<(Role, &'r str)> {
-    let no_repeats = Repeats::default();
-    let Comparison { before, .. } = Comparison::new((baseline, &no_repeats), (results, &no_repeats));
+    let before = checks(baseline.named().collect(), &upgraded(baseline, results));
     let both = results.named().filter(|(peer, outcome)| before.contains_key(&KeyRef::of(outcome, peer)));
     both.map(|(peer, outcome)| (outcome.role, peer)).collect()
 }

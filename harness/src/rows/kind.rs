@@ -32,6 +32,8 @@ kinds! {
     OverMemory "it needs too much memory",
     WrongValue "a field has the wrong value",
     Anomaly "a history has an anomaly",
+    UnlistedGap "the adapter reports a gap that its manifest does not list:",
+    NoLongerJudged "the check passed in the baseline, but now",
 
     // Codecs
     NoReply "no reply",

@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use super::cause::is_like;
 use crate::pattern::{matches, name_and_version};
-use crate::rows::{Outcome, Results, Verdict};
+use crate::rows::{Kind, Outcome, Results, Verdict};
 
 /// An entry of `[[gaps]]` in a manifest.
 #[derive(Clone, Debug, Deserialize)]
@@ -27,7 +27,7 @@ impl Gap {
 pub(crate) fn fail_unlisted_gaps(results: &mut Results, name: &str, listed: &[Gap]) {
     for outcome in results.outcomes.iter_mut().filter(|outcome| outcome.verdict == Verdict::AdapterGap) {
         if name_and_version(&outcome.peer).0 == name && !listed.iter().any(|gap| gap.covers(outcome)) {
-            outcome.fail_because("the adapter reports a gap that its manifest does not list:");
+            outcome.fail_because(Kind::UnlistedGap);
         }
     }
 }
@@ -54,5 +54,7 @@ mod tests {
         let mut results = Results { run: Default::default(), peers: Vec::new(), outcomes: rows.map(gap).into() };
         fail_unlisted_gaps(&mut results, "p", &[Gap { cases: vec!["a/*".into()], reply: "* writes -1".into() }]);
         assert_eq!(Vec::from_iter(results.outcomes.iter().map(Outcome::is_new_failure)), [false, true, true, false]);
+        let symptom = results.outcomes[2].symptom().unwrap();
+        assert_eq!((symptom.kind, symptom.message.as_deref()), (Kind::UnlistedGap, Some("it writes 2")));
     }
 }

@@ -213,3 +213,18 @@ fn repeats_end_with_the_time_of_the_check_or_of_the_peer() {
         assert_eq!(all.len(), attempts);
     }
 }
+
+#[test]
+fn a_pass_does_not_forgive_a_session_that_lost_data() {
+    for (letters, attempts, rate) in [("l.", 2, Some((1, 2))), ("ll.", 3, Some((2, 3))), ("lll.", 3, None)] {
+        let (mut rest, mut all) = (letters.chars(), Vec::new());
+        let settled = run(&mut all, &RepeatTime::for_jobs(1), &mut |ran| {
+            let pass = Outcome { case: "client/produce/v9/session-commit".to_owned(), ..of_letter('.', ran).outcome };
+            let class = Some(Class::ErrorHidden);
+            let loss = Outcome { verdict: Verdict::Fail, class, severity: class.map(Class::severity), ..pass.clone() };
+            Attempt::new(if rest.next() == Some('l') { loss } else { pass }, ran)
+        });
+        let seen = settled.rate().map(|rate| (rate.faults, rate.attempts));
+        assert_eq!((settled.verdict, all.len(), seen), (Verdict::Fail, attempts, rate), "{letters}");
+    }
+}

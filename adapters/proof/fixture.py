@@ -13,6 +13,7 @@ from launch import Node
 RETRIABLE = {3, 5, 6, 14, 15, 16, 51}
 MEMBER_ID_REQUIRED = 79
 GROUP, TRANSACTION = 0, 1
+REBALANCE_TIMEOUT_MS = 10_000
 
 
 def call(connection: Connection, api: str, version: int, body: dict[str, Any], allowed: int = 0) -> dict[str, Any]:
@@ -56,7 +57,7 @@ def produce(connection: Connection, topic: str, batch: dict[str, Any], transacti
 
 
 def join(connection: Connection, group: str) -> dict[str, Any]:
-    request = {"GroupId": group, "SessionTimeoutMs": 60000, "RebalanceTimeoutMs": 10000, "ProtocolType": "consumer"}
+    request = {"GroupId": group, "SessionTimeoutMs": 60000, "RebalanceTimeoutMs": REBALANCE_TIMEOUT_MS, "ProtocolType": "consumer"}
     request["Protocols"] = [{"Name": "range", "Metadata": {"subscription": []}}]
     joined = call(connection, "JoinGroup", 4, request, MEMBER_ID_REQUIRED)
     if joined["ErrorCode"]:

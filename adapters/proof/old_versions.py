@@ -1,6 +1,7 @@
 """Scripts with raw bytes, for versions that kio and Apache Kafka 4 have dropped. The oldest bundled Kafka is their control."""
 
 import gzip
+import re
 import struct
 import time
 import zlib
@@ -42,10 +43,13 @@ def compressed(second_offset: int) -> bytes:
     return message(gzip.compress(message(b"a") + message(b"b", second_offset)), second_offset, GZIP)
 
 
+def produce_request(topic: str, message_set: bytes) -> bytes:
+    return struct.pack(">hi", -1, 5000) + first_partition(topic) + struct.pack(">i", len(message_set)) + message_set
+
+
 def produce(connection: Connection, topic: str, message_set: bytes, version: int = 2) -> bytes:
     """Returns the partition's result, which starts with its error code."""
-    request = struct.pack(">hi", -1, 5000) + first_partition(topic) + struct.pack(">i", len(message_set)) + message_set
-    return after(first_partition(topic), connection.call_raw("Produce", version, request))
+    return after(first_partition(topic), connection.call_raw("Produce", version, produce_request(topic, message_set)))
 
 
 def fetch(connection: Connection, topic: str, version: int) -> bytes:
@@ -74,6 +78,14 @@ def old_produce(node: Node) -> dict[str, Any]:
         "Produce v2 of two messages": error_in(produce(connection, topic, message(b"value") + message(b"value", 1))),
         "bytes in a result of Produce v0": len(produce(connection, topic, message(b"value"), version=0)),
     }
+
+
+def old_message(node: Node) -> dict[str, Any]:
+    """For a broker that does not get as far as `old_produce` needs."""
+    connection, topic = fixture.with_topic(node)
+    response = connection.call_raw("Produce", 2, produce_request(topic, message(b"v")))
+    seen = response if isinstance(response, str) else error_in(after(first_partition(topic), response))
+    return {"Produce v2 of a message of magic 1": seen}
 
 
 def old_compressed(node: Node) -> dict[str, Any]:
@@ -109,12 +121,35 @@ def old_describe_configs(node: Node) -> dict[str, Any]:
     return {"DescribeConfigs v0": f"advertised from v{lowest}, and {response if isinstance(response, str) else 'answered'}"}
 
 
+def old_config_flags(node: Node) -> dict[str, Any]:
+    """In version 0, ReadOnly, IsDefault and IsSensitive follow the value of a config, and then the next name or the end."""
+    connection, topic = fixture.with_topic(node)
+    response = connection.call_raw("DescribeConfigs", 0, ONE + TOPIC_RESOURCE + string(topic) + struct.pack(">i", -1))
+    rest = after(string("retention.ms") + string("-1"), response)
+    next_name = re.search(rb"\0.[a-z]", rest, re.DOTALL)
+    return {"bytes for the flags of a config in DescribeConfigs v0": next_name.start() if next_name else len(rest)}
+
+
+def old_offset_commit(node: Node) -> dict[str, Any]:
+    """Version 1 has a time for each partition, and version 2 one for the request."""
+    connection = Connection(node.ports["port"])
+    given = fixture.set_up(node, connection, {"topic": {}, "member": True})
+    sender = string(given["group"]) + struct.pack(">i", given["generation"]) + string(given["member"])
+    partition, offset, no_time = first_partition(given["topic"]), struct.pack(">q", 7), struct.pack(">q", -1)
+    requests = {1: sender + partition + offset + no_time + string(""), 2: sender + no_time + partition + offset + string("")}
+    errors = (f"{error_in(after(partition, connection.call_raw('OffsetCommit', *one)))} in v{one[0]}" for one in requests.items())
+    return {"OffsetCommit by a member": ", ".join(errors)}
+
+
 SCRIPTS = {
     "old-fetch": old_fetch,
     "old-produce": old_produce,
+    "old-message": old_message,
     "old-compressed": old_compressed,
     "inner-offsets": inner_offsets,
     "old-list-offsets": old_list_offsets,
     "old-create-topics": old_create_topics,
     "old-describe-configs": old_describe_configs,
+    "old-config-flags": old_config_flags,
+    "old-offset-commit": old_offset_commit,
 }

@@ -2,18 +2,21 @@
 
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import Any
 
 import fixture
 import messages
 from connection import Connection
 from difference import value_at
-from expectations import WHOLE, error_codes
+from expectations import WHOLE, Response, error_codes, normal, select
 from fixture import call
 from launch import Node
 
 RECORD = {"Value": "v"}
 OFFSET_METADATA_TOO_LARGE = 12
+API_VERSIONS = messages.KEYS["apiversions"]
+NO_TAGS, CORRELATION_ID = b"\0", bytes(4)
 
 
 def is_served(connection: Connection) -> bool:
@@ -37,16 +40,58 @@ def after_producer_id(node: Node) -> dict[str, Any]:
     return {"the connection works after the newest InitProducerId": is_served(connection)}
 
 
-def newer_api_versions(node: Node) -> dict[str, Any]:
+def unknown_api_versions(node: Node, version: int) -> dict[str, Any]:
     """The response to an unknown version has the format of version 0 (KIP-511)."""
-    no_tags, correlation_id = b"\0", bytes(4)
-    response = Connection(node.ports["port"]).call_raw("ApiVersions", 100, no_tags)
+    response = Connection(node.ports["port"]).call_raw("ApiVersions", version, NO_TAGS if version >= 3 else b"")
     if isinstance(response, bytes):
         try:
-            response = value_at(messages.decode_response(messages.KEYS["apiversions"], 0, correlation_id + response), WHOLE)
+            response = value_at(messages.decode_response(API_VERSIONS, 0, CORRELATION_ID + response), WHOLE)
         except messages.Malformed:
             response = f"the bytes {response!r}"
-    return {"ApiVersions v100": response}
+    return {f"ApiVersions v{version}": response}
+
+
+def newer_api_versions(node: Node) -> dict[str, Any]:
+    return unknown_api_versions(node, 100)
+
+
+def negative_api_versions(node: Node) -> dict[str, Any]:
+    return unknown_api_versions(node, -1)
+
+
+def max_version(api_versions: dict[str, Any], api: str) -> int:
+    return select(api_versions, f"ApiKeys[ApiKey={messages.KEYS[normal(api)]}].MaxVersion")[0]
+
+
+def unadvertised_api_versions(node: Node) -> dict[str, Any]:
+    """A well-formed request of version 5, which kio lacks. A broker that advertises that version gets the next number."""
+    connection = Connection(node.ports["port"])
+    advertised = max_version(call(connection, "ApiVersions", 0, {}), "ApiVersions")
+    name_and_version, no_cluster_or_node = b"\2t\x021", b"\0\xff\xff\xff\xff"
+    seen = connection.call_raw("ApiVersions", max(advertised + 1, 5), NO_TAGS + name_and_version + no_cluster_or_node + NO_TAGS)
+    if isinstance(seen, bytes):
+        response, error = CORRELATION_ID + seen, int.from_bytes(seen[:2], signed=True)
+        seen = f"error {error}"
+        with suppress(messages.Malformed):
+            if error == 0 and max_version(messages.decode_response(API_VERSIONS, 4, response), "ApiVersions") > advertised:
+                seen += ", and higher versions than before"
+    return {"ApiVersions in a version that is not advertised": seen}
+
+
+def transaction_version(node: Node) -> dict[str, Any]:
+    """From level 2 on, clients do not add partitions to a transaction. Only Produce v12 and later do that for them (KIP-890)."""
+    response = call(Connection(node.ports["port"]), "ApiVersions", 3, {"ClientSoftwareName": "proof", "ClientSoftwareVersion": "1"})
+    levels = [one["MaxVersionLevel"] for one in response.get("FinalizedFeatures", []) if one["Name"] == "transaction.version"]
+    produce = "with" if max_version(response, "Produce") >= 12 else "without"
+    return {"transaction.version": f"{max(levels, default=0)}, {produce} Produce v12"}
+
+
+def handshake_first(node: Node) -> dict[str, Any]:
+    first, second = (Connection(node.ports["sasl_port"]) for _ in range(2))
+    call(second, "ApiVersions", 0, {})
+    call(second, "SaslHandshake", 1, {"Mechanism": "PLAIN"})
+    response = first.call("SaslHandshake", 1, {"Mechanism": "PLAIN"})
+    return {"the same SaslHandshake without ApiVersions before it": value_at(response, WHOLE)}
 
 
 def authorized_operations(node: Node) -> dict[str, Any]:
@@ -106,6 +151,34 @@ def other_protocol(node: Node) -> dict[str, Any]:
     connection, request = new_group(node)
     joined = call(connection, "JoinGroup", 3, request | {"Protocols": [{"Name": "other"}]})
     return {"the protocol of a group whose only member offers `other`": joined["ProtocolName"]}
+
+
+def join_with_member_id(connection: Connection, request: dict[str, Any]) -> Response:
+    joined = connection.call("JoinGroup", 4, request)
+    if isinstance(joined, dict) and joined["ErrorCode"] == fixture.MEMBER_ID_REQUIRED:
+        return connection.call("JoinGroup", 4, request | {"MemberId": joined["MemberId"]})
+    return joined
+
+
+def protocol_of_empty_group(node: Node) -> dict[str, Any]:
+    connection, request = new_group(node)
+    member = fixture.join(connection, request["GroupId"])["member"]
+    call(connection, "LeaveGroup", 0, {"GroupId": request["GroupId"], "MemberId": member})
+    joined = join_with_member_id(connection, request | {"Protocols": [{"Name": "other"}]})
+    return {"JoinGroup with another protocol after the last member has left": value_at(joined, WHOLE)}
+
+
+def rebalance_without_member(node: Node) -> dict[str, Any]:
+    """The first member neither rejoins nor leaves, so the rebalance must last until its timeout, and then remove it."""
+    (connection, topic), (other_connection, request) = fixture.with_topic(node), new_group(node)
+    first, start = fixture.join(connection, request["GroupId"]), time.monotonic()
+    second = join_with_member_id(other_connection, request)
+    if isinstance(second, str) or second["GenerationId"] <= first["generation"]:
+        raise RuntimeError("a second member starts no new generation")
+    when = "at once" if time.monotonic() - start < fixture.REBALANCE_TIMEOUT_MS / 1000 / 2 else "after the timeout"
+    sender = {"GroupId": request["GroupId"], "GenerationIdOrMemberEpoch": first["generation"], "MemberId": first["member"]}
+    commit = connection.call("OffsetCommit", 5, sender | {"Topics": [{"Name": topic, "Partitions": [{"CommittedOffset": 7}]}]})
+    return {"a rebalance that a member does not join": f"it ends {when}, and that member's commit gets {value_at(commit, WHOLE)}"}
 
 
 def concurrent_batches(node: Node) -> dict[str, Any]:
@@ -199,6 +272,10 @@ SCRIPTS = {
     "after-compressed": after_compressed,
     "after-producer-id": after_producer_id,
     "newer-api-versions": newer_api_versions,
+    "negative-api-versions": negative_api_versions,
+    "unadvertised-api-versions": unadvertised_api_versions,
+    "transaction-version": transaction_version,
+    "handshake-first": handshake_first,
     "authorized-operations": authorized_operations,
     "topic-id": topic_id,
     "join-before-sync": join_before_sync,
@@ -207,6 +284,8 @@ SCRIPTS = {
     "group-without-id": group_without_id,
     "correlation-id-twice": correlation_id_twice,
     "other-protocol": other_protocol,
+    "protocol-of-empty-group": protocol_of_empty_group,
+    "rebalance-without-member": rebalance_without_member,
     "concurrent-batches": concurrent_batches,
     "unused-partition": unused_partition,
     "late-commit": late_commit,

@@ -1,22 +1,16 @@
-// Shows faults of Apache Kafka with its own client, without the suite (docs/apache-kafka.md).
-// usage: java -cp 'JARS/*' Proof.java aborted-after-failover|hangs-after-a-kill|aborted-after-a-kill
-// JARS is a folder with the jars of a broker.
+// The client in the proofs about Apache Kafka (docs/apache-kafka.md). restarts.py in adapters/proof starts it and the brokers.
+// usage: java -cp 'JARS/*' Proof.java HOST:PORT
+// It reads one command on each line, and answers it with one line that lists its results.
 
-import java.net.BindException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
-import java.nio.ByteBuffer;
-import java.nio.file.Files;
-import java.nio.file.Path;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -34,32 +28,23 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.TopicPartitionInfo;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
-import org.apache.kafka.common.utils.Utils;
 
 public class Proof {
-    static final TopicPartition PARTITION = new TopicPartition("t", 0);
-    static final List<Process> STARTED = new CopyOnWriteArrayList<>();
     /** The partition and the offset of each record whose commit or abort has succeeded. */
     static final Set<String> ENDED = ConcurrentHashMap.newKeySet();
-    /** The ports of the controller, and of the nodes 1 and 2. */
-    static final int[] PORTS = new int[3];
-    static Path data;
+    static String bootstrap;
+    static Admin admin;
+    /** Those of the topic that was created last. */
+    static List<TopicPartition> partitions;
+    /** One for each partition. */
+    static List<KafkaProducer<String, String>> producers;
 
     public static void main(String[] arguments) throws Exception {
-        var sockets = new ArrayList<ServerSocket>();
-        for (int at = 0; at < PORTS.length; at++) {
-            sockets.add(takePort());
-            PORTS[at] = sockets.get(at).getLocalPort();
-        }
-        for (var socket : sockets) socket.close();
-        data = Files.createTempDirectory("kafka-proof");
-        Runtime.getRuntime().addShutdownHook(new Thread(Proof::cleanUp));
-        try {
-            switch (arguments[0]) {
-                case "aborted-after-failover" -> abortedAfterFailover();
-                case "hangs-after-a-kill" -> hangsAfterAKill(true);
-                case "aborted-after-a-kill" -> hangsAfterAKill(false);
-                default -> throw new IllegalArgumentException("there is no proof " + arguments[0]);
+        bootstrap = arguments[0];
+        admin = Admin.create(Map.of("bootstrap.servers", bootstrap));
+        try (var commands = new BufferedReader(new InputStreamReader(System.in))) {
+            for (String line; (line = commands.readLine()) != null; ) {
+                System.out.println(run(line.split(" ")).stream().map(String::valueOf).collect(Collectors.joining(" ")));
             }
         } catch (KafkaException error) {
             // Most of these have no stack trace, and Java's launcher would fail on that.
@@ -67,55 +52,62 @@ public class Proof {
         }
     }
 
-    /** Kills the only node while producers commit. The fault needs a kill between a commit and its markers. */
-    static void hangsAfterAKill(boolean commits) throws Exception {
-        var partitions = IntStream.range(0, 10).mapToObj(index -> new TopicPartition("t", index)).toList();
-        Process broker = start(1);
-        try (var admin = Admin.create(Map.of("bootstrap.servers", bootstrap()))) {
-            admin.createTopics(List.of(new NewTopic("t", partitions.size(), (short) 1))).all().get();
-            for (int kills = 0; kills < 12; kills++) {
-                // Each new producer waits for the end of its predecessor's transaction.
-                var producers = partitions.stream().map(partition -> producer(partition.toString())).toList();
-                Thread.sleep(2000);
-                var all = partitions.stream().collect(Collectors.toMap(one -> one, one -> OffsetSpec.latest()));
-                var ends = admin.listOffsets(all).all().get();
-                var stable = admin.listOffsets(all, new ListOffsetsOptions(IsolationLevel.READ_COMMITTED)).all().get();
-                var hanging = partitions.stream()
-                    .filter(one -> stable.get(one).offset() < ends.get(one).offset() && ENDED.contains(one + "@" + stable.get(one).offset()))
-                    .toList();
-                if (!hanging.isEmpty()) {
-                    System.out.println("After " + kills + " kills, all transactions have ended, but one hangs in " + hanging);
-                    for (var one : hanging) endNext(producers.get(one.partition()), !commits, one, stable.get(one).offset());
-                    return;
-                }
-                partitions.forEach(one -> new Thread(() -> writeUntilClosed(producers.get(one.partition()), commits, one)).start());
-                Thread.sleep(3000);
-                broker.destroyForcibly().waitFor();
-                producers.forEach(producer -> producer.close(Duration.ZERO));
-                broker = start(1);
+    static List<?> run(String[] words) throws Exception {
+        switch (words[0]) {
+            case "create-topic" -> create(new NewTopic(words[1], Integer.parseInt(words[2]), (short) 1), Integer.parseInt(words[2]));
+            case "create-replicated-topic" -> {
+                waitUntil(() -> admin.describeCluster().nodes().get().size() == 2);
+                create(new NewTopic(words[1], Map.of(0, List.of(2, 1))), 1);
+            }
+            // Each new producer waits for the end of its predecessor's transaction.
+            case "start-producers" -> producers = partitions.stream().map(partition -> producer(partition.toString())).toList();
+            case "keep-writing" -> partitions.forEach(one -> new Thread(() -> writeUntilClosed(one, words[1].equals("commit"))).start());
+            case "close-producers" -> producers.forEach(producer -> producer.close(Duration.ZERO));
+            case "abort-twice-then-commit" -> abortTwiceThenCommit();
+            case "wait-for-leader" -> waitUntil(() -> isLeader(Integer.parseInt(words[1])));
+            case "elect-preferred-leader" -> {
+                waitUntil(() -> state().isr().size() == 2);
+                admin.electLeaders(ElectionType.PREFERRED, Set.copyOf(partitions)).all().get();
+            }
+            default -> {
+                return query(words);
             }
         }
-        System.out.println("No transaction hangs");
+        return List.of();
     }
 
-    /** The next marker of the producer also ends its hanging transaction, which starts at `offset`. */
-    static void endNext(KafkaProducer<String, String> producer, boolean commits, TopicPartition to, long offset) throws Exception {
-        transact(producer, commits, to);
-        // The consumer needs a committed record to stop at.
-        transact(producer, true, to);
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap(), "isolation.level", "read_committed");
-        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
-            consumer.assign(List.of(to));
-            consumer.seek(to, offset);
-            long next = consumer.poll(Duration.ofSeconds(30)).iterator().next().offset();
-            String end = commits ? "abort" : "commit";
-            String effect = commits ? "After a commit, it is read: " + (next == offset) : "After an abort, it is lost: " + (next > offset);
-            System.out.println("The " + end + " of " + to + "@" + offset + " has succeeded. " + effect);
-        }
+    /** The commands that have results. */
+    static List<?> query(String[] words) throws Exception {
+        return switch (words[0]) {
+            case "hanging" -> hanging();
+            case "commit", "abort" -> {
+                int index = Integer.parseInt(words[1]);
+                yield List.of(transact(producers.get(index), partitions.get(index), words[0].equals("commit")));
+            }
+            case "next-committed" -> List.of(nextCommitted(partitions.get(Integer.parseInt(words[1])), Long.parseLong(words[2])));
+            case "read-committed" -> readCommitted();
+            default -> throw new IllegalArgumentException("there is no command " + words[0]);
+        };
+    }
+
+    static void create(NewTopic topic, int count) throws Exception {
+        admin.createTopics(List.of(topic)).all().get();
+        partitions = IntStream.range(0, count).mapToObj(index -> new TopicPartition(topic.name(), index)).toList();
+    }
+
+    /** PARTITION@OFFSET of each transaction that has ended, but is still at the last stable offset. */
+    static List<String> hanging() throws Exception {
+        var all = partitions.stream().collect(Collectors.toMap(one -> one, one -> OffsetSpec.latest()));
+        var ends = admin.listOffsets(all).all().get();
+        var stable = admin.listOffsets(all, new ListOffsetsOptions(IsolationLevel.READ_COMMITTED)).all().get();
+        return partitions.stream()
+            .filter(one -> stable.get(one).offset() < ends.get(one).offset() && ENDED.contains(one + "@" + stable.get(one).offset()))
+            .map(one -> one.partition() + "@" + stable.get(one).offset())
+            .toList();
     }
 
     /** Writes one record in a transaction of its own, and returns its offset. */
-    static long transact(KafkaProducer<String, String> producer, boolean commits, TopicPartition to) throws ExecutionException, InterruptedException {
+    static long transact(KafkaProducer<String, String> producer, TopicPartition to, boolean commits) throws ExecutionException, InterruptedException {
         producer.beginTransaction();
         long offset = producer.send(new ProducerRecord<>(to.topic(), to.partition(), null, "v")).get().offset();
         if (commits) producer.commitTransaction();
@@ -123,96 +115,61 @@ public class Proof {
         return offset;
     }
 
-    static void writeUntilClosed(KafkaProducer<String, String> producer, boolean commits, TopicPartition to) {
+    static void writeUntilClosed(TopicPartition to, boolean commits) {
+        var producer = producers.get(to.partition());
         try {
-            while (true) ENDED.add(to + "@" + transact(producer, commits, to));
+            while (true) ENDED.add(to + "@" + transact(producer, to, commits));
         } catch (ExecutionException | InterruptedException | RuntimeException closed) {
-            // The broker was killed.
+            // This is how `close-producers` ends the thread.
         }
     }
 
-    static void abortedAfterFailover() throws Exception {
-        start(1);
-        Process second = start(2);
-        try (var admin = Admin.create(Map.of("bootstrap.servers", bootstrap()))) {
-            waitUntil(() -> admin.describeCluster().nodes().get().size() == 2);
-            admin.createTopics(List.of(new NewTopic("t", Map.of(0, List.of(2, 1))))).all().get();
-            second.destroy();
-            second.waitFor();
-            waitUntil(() -> isLeader(admin, 1));
-            write();
-            System.out.println("Committed records from node 1: " + read());
-            start(2);
-            waitUntil(() -> state(admin).isr().size() == 2);
-            admin.electLeaders(ElectionType.PREFERRED, Set.of(PARTITION)).all().get();
-            waitUntil(() -> isLeader(admin, 2));
-            System.out.println("Committed records from node 2: " + read());
-        }
-        for (int node : List.of(1, 2)) {
-            System.out.println("First, last and last stable offsets in the index of node " + node + ": " + index(node));
-        }
-    }
-
-    /** Listens below the ports of outgoing connections, one of which could take the port of a stopped broker. */
-    static ServerSocket takePort() throws java.io.IOException {
-        for (int tries = 1; ; tries++) {
-            try {
-                return new ServerSocket(new Random().nextInt(12_000, 27_000), 1, InetAddress.getLoopbackAddress());
-            } catch (BindException taken) {
-                if (tries == 100) throw taken;
+    static void abortTwiceThenCommit() throws Exception {
+        String topic = partitions.get(0).topic();
+        try (var first = producer("A"); var second = producer("B")) {
+            for (var producer : List.of(first, first, second)) {
+                producer.beginTransaction();
+                for (int batch = 0; batch < 3; batch++) {
+                    // Each batch gets an entry in the offset index.
+                    producer.send(new ProducerRecord<>(topic, "k".repeat(6000), producer == first ? "aborted" : "committed")).get();
+                }
+                if (producer == first) producer.abortTransaction();
+                else producer.commitTransaction();
+                Thread.sleep(1000);
             }
         }
     }
 
-    static String bootstrap() {
-        return "127.0.0.1:" + PORTS[1];
-    }
-
-    /** Node 1 is also the controller. */
-    static Process start(int node) throws Exception {
-        Path file = data.resolve(node + ".properties");
-        if (!Files.exists(file)) {
-            Files.write(file, List.of(
-                "node.id=" + node,
-                "process.roles=broker" + (node == 1 ? ",controller" : ""),
-                "controller.quorum.voters=1@127.0.0.1:" + PORTS[0],
-                "controller.listener.names=C",
-                "listeners=PLAINTEXT://127.0.0.1:" + PORTS[node] + (node == 1 ? ",C://127.0.0.1:" + PORTS[0] : ""),
-                "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT",
-                "log.dirs=" + data.resolve("" + node),
-                "log.cleaner.dedupe.buffer.size=2097152",
-                "offsets.topic.replication.factor=1",
-                "transaction.state.log.replication.factor=1",
-                "transaction.state.log.num.partitions=3",
-                "transaction.state.log.min.isr=1"));
-            java("kafka.tools.StorageTool", "format", "-t", "abcdefghijklmnopqrstuv", "-c", file.toString()).waitFor();
+    /** The offset of the first committed record at or after `offset`. */
+    static long nextCommitted(TopicPartition partition, long offset) {
+        try (var consumer = consumer(partition, offset)) {
+            // A poll that finds only markers or aborted records returns nothing.
+            for (int polls = 0; polls < 60; polls++) {
+                for (var record : consumer.poll(Duration.ofSeconds(1))) return record.offset();
+            }
         }
-        return java("kafka.Kafka", file.toString());
+        throw new IllegalStateException("no committed record follows");
     }
 
-    static Process java(String... arguments) throws Exception {
-        var command = new ArrayList<>(List.of("java", "-Xmx300m", "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path")));
-        command.addAll(List.of(arguments));
-        Process process = new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.DISCARD).start();
-        STARTED.add(process);
-        return process;
-    }
-
-    static void cleanUp() {
-        STARTED.forEach(process -> process.destroyForcibly().onExit().join());
-        try {
-            Utils.delete(data.toFile());
-        } catch (java.io.IOException error) {
-            System.err.println("cannot delete " + data + ": " + error);
+    static List<String> readCommitted() {
+        var partition = partitions.get(0);
+        var values = new ArrayList<String>();
+        try (var consumer = consumer(partition, 0)) {
+            long end = consumer.endOffsets(List.of(partition)).get(partition);
+            while (consumer.position(partition) < end) {
+                consumer.poll(Duration.ofSeconds(1)).forEach(record -> values.add(record.value()));
+            }
         }
+        return values;
     }
 
-    static TopicPartitionInfo state(Admin admin) throws Exception {
-        return admin.describeTopics(List.of("t")).allTopicNames().get().get("t").partitions().get(0);
+    static TopicPartitionInfo state() throws Exception {
+        String topic = partitions.get(0).topic();
+        return admin.describeTopics(List.of(topic)).allTopicNames().get().get(topic).partitions().get(0);
     }
 
-    static boolean isLeader(Admin admin, int node) throws Exception {
-        var leader = state(admin).leader();
+    static boolean isLeader(int node) throws Exception {
+        var leader = state().leader();
         return leader != null && leader.id() == node;
     }
 
@@ -231,49 +188,19 @@ public class Proof {
 
     static KafkaProducer<String, String> producer(String id) {
         // This also waits for the broker to start.
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap(), "transactional.id", id, "linger.ms", 0, "max.block.ms", 180_000);
+        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "transactional.id", id, "linger.ms", 0, "max.block.ms", 180_000);
         var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
         producer.initTransactions();
         return producer;
     }
 
-    static void write() throws Exception {
-        try (var first = producer("A"); var second = producer("B")) {
-            for (var producer : List.of(first, first, second)) {
-                producer.beginTransaction();
-                for (int batch = 0; batch < 3; batch++) {
-                    // Each batch gets an entry in the offset index.
-                    producer.send(new ProducerRecord<>("t", "k".repeat(6000), producer == first ? "aborted" : "committed")).get();
-                }
-                if (producer == first) producer.abortTransaction();
-                else producer.commitTransaction();
-                Thread.sleep(1000);
-            }
-        }
-    }
-
-    static List<String> read() {
+    /** It reads committed records, one batch in each fetch. */
+    static KafkaConsumer<String, String> consumer(TopicPartition partition, long offset) {
         Map<String, Object> settings =
-            Map.of("bootstrap.servers", bootstrap(), "isolation.level", "read_committed", "max.partition.fetch.bytes", 100);
-        var values = new ArrayList<String>();
-        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
-            consumer.assign(List.of(PARTITION));
-            consumer.seek(PARTITION, 0);
-            long end = consumer.endOffsets(List.of(PARTITION)).get(PARTITION);
-            while (consumer.position(PARTITION) < end) {
-                consumer.poll(Duration.ofSeconds(1)).forEach(record -> values.add(record.value()));
-            }
-        }
-        return values;
-    }
-
-    /** An entry has a version, a producer id and three offsets. */
-    static List<List<Long>> index(int node) throws Exception {
-        var bytes = ByteBuffer.wrap(Files.readAllBytes(data.resolve(node + "/t-0/00000000000000000000.txnindex")));
-        var entries = new ArrayList<List<Long>>();
-        for (int at = 0; at < bytes.limit(); at += 34) {
-            entries.add(List.of(bytes.getLong(at + 10), bytes.getLong(at + 18), bytes.getLong(at + 26)));
-        }
-        return entries;
+            Map.of("bootstrap.servers", bootstrap, "isolation.level", "read_committed", "max.partition.fetch.bytes", 100);
+        var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
+        consumer.assign(List.of(partition));
+        consumer.seek(partition, offset);
+        return consumer;
     }
 }

@@ -66,7 +66,8 @@ pub(super) struct Comparison<'r> {
 struct Spread<'r> {
     /// Its strictest level in the earlier run, if that has it.
     earlier_level: Option<Level>,
-    earlier_apis: BTreeSet<&'r str>,
+    /// The APIs in which the earlier run has it, each with the peer's own words there.
+    earlier_apis: BTreeMap<&'r str, BTreeSet<Option<&'r str>>>,
     /// The checks in which it comes and goes: between attempts, or from the earlier run to the later.
     unsteady: usize,
     /// The checks that lacked it, and now have it in each attempt.
@@ -122,16 +123,15 @@ impl<'r> Comparison<'r> {
     /// Whether the earlier run has the cause in another check, and could not have shown it in this one for sure.
     fn had_it_elsewhere(&self, key: &KeyRef<'r>, now: &Outcome) -> bool {
         let Some(spread) = self.spreads.get(&self.cause(key, now)) else { return false };
-        let is_in_same_api = spread.earlier_apis.contains(&*now.api);
+        let words_in_api = spread.earlier_apis.get(&*now.api);
         // A race may hit each attempt of a check by chance, but not of more checks than those in which it comes and goes.
-        // A stall has only two attempts, so it gets one check more.
-        let is_stall = now.symptom().is_some_and(|symptom| symptom.stall.is_some());
-        let is_race =
-            is_unsteady(now) || spread.newly_steady <= spread.unsteady + usize::from(is_stall && is_in_same_api);
+        // A fault with few attempts gets one check more, if its API had it in the same words.
+        let gets_one_more = has_few_attempts(now) && words_in_api.is_some_and(|words| words.contains(&message(now)));
+        let is_race = is_unsteady(now) || spread.newly_steady <= spread.unsteady + usize::from(gets_one_more);
         // The suite has gained a case, or the peer a version.
         let is_new_check = !self.before.get(key).is_some_and(|then| passes(then.verdict) || has_fault(then));
         spread.earlier_level.is_some_and(|level| level <= now.level)
-            && (is_race || is_new_check && is_in_same_api && !is_severe(now))
+            && (is_race || is_new_check && words_in_api.is_some() && !is_severe(now))
     }
 
     fn spreads(&self) -> BTreeMap<(Role, &'r str, Cause), Spread<'r>> {
@@ -139,7 +139,7 @@ impl<'r> Comparison<'r> {
         for (key, then) in self.before.iter().filter(|(_, then)| has_fault(then)) {
             let spread = spreads.entry(self.cause(key, then)).or_default();
             spread.earlier_level = spread.earlier_level.into_iter().chain([then.level]).min();
-            spread.earlier_apis.insert(&then.api);
+            spread.earlier_apis.entry(&then.api).or_default().insert(message(then));
             // Elsewhere a check that passes now is more likely to be mended.
             let has_left = then.is_of_session() && self.after.get(key).is_some_and(|now| passes(now.verdict));
             spread.unsteady += usize::from(is_unsteady(then) || has_left);
@@ -182,6 +182,15 @@ fn is_unsteady(outcome: &Outcome) -> bool {
     outcome.verdict == Verdict::Flaky
         || outcome.rate().is_some_and(|rate| rate.faults < rate.attempts)
         || outcome.symptom().is_some_and(|symptom| symptom.kind == Kind::NoBackoff)
+}
+
+/// Whether a session waits so long for its fault that it is tried only twice: it stalls, or a call gives up.
+fn has_few_attempts(outcome: &Outcome) -> bool {
+    outcome.symptom().is_some_and(|symptom| symptom.stall.is_some() || symptom.kind == Kind::GivesUp)
+}
+
+fn message(outcome: &Outcome) -> Option<&str> {
+    outcome.symptom()?.message.as_deref()
 }
 
 pub(super) fn checks<'r>(outcomes: Vec<Named<'r>>, upgraded: &Upgraded<'r>) -> Checks<'r> {

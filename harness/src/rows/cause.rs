@@ -18,6 +18,10 @@ impl Cause {
     pub fn of(outcome: &Outcome) -> Cause {
         match outcome.symptom() {
             None => Cause::of_words(outcome),
+            // A client's words only name the broker's error, and timing decides which error of a fault comes last.
+            Some(Symptom { kind: Kind::GivesUp, value: Some(_), .. }) => {
+                Cause::new(outcome, format!("gives up at an error of {}", outcome.api))
+            }
             // Timing decides in which call a client reports an error, and whether it has sent its request by then.
             Some(Symptom { message: Some(message), .. }) => Cause::new(outcome, general(message)),
             Some(symptom) => Cause::new(outcome, symptom.to_string()),

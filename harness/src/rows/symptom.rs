@@ -22,6 +22,7 @@ pub(crate) struct Symptom {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<String>,
     /// The value of the first, as JSON, if it is the same in each run: an error code, a bool, null or an empty one.
+    /// In a session, the error code that the client passed on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
     /// The peer's own words.
@@ -77,6 +78,11 @@ impl Symptom {
     /// Adds the peer's own words, also to the sentence.
     pub fn quoting(self, message: &str) -> Symptom {
         Symptom { text: Some(format!("{}: {message}", self.sentence())), message: Some(message.to_owned()), ..self }
+    }
+
+    /// Notes the broker's error code that a client has passed on to its application, if it tells one.
+    pub fn passing_on(self, code: Option<i64>) -> Symptom {
+        Symptom { value: code.map(|code| code.to_string()), ..self }
     }
 
     pub fn in_request(self, api: &str) -> Symptom {

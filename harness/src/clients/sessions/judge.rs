@@ -164,7 +164,7 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
     for (at, event) in events.iter().enumerate().take(report.filter(|_| plan.due.may_end()).unwrap_or(usize::MAX)) {
         is_aborted = event.is_done("abort_transaction") || is_aborted && !event.is_done("begin");
         let may_fail = Some(at) >= strike && Some(at) < aborts;
-        let (op, error) = match event {
+        let (op, error, code) = match event {
             Event::Stalled(what) => {
                 return Err(Wrong::new(Class::NoAnswer, stall::symptom(ran, at, what), at));
             }
@@ -182,14 +182,14 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
                         Kind::EndlessRetry.saying(format!("{op} still asks for a retry after {seconds} s")).in_call(op);
                     return Err(Wrong::new(Class::NoAnswer, what, at));
                 }
-                op => (op, &reported.error),
+                op => (op, &reported.error, reported.code),
             },
             Event::Polled(_, polled) if plan.is_quiet && Some(at) > trouble && !polled.errors.is_empty() => {
-                ("poll", &polled.errors[0].error)
+                ("poll", &polled.errors[0].error, polled.errors[0].code)
             }
             Event::Flushed(receipts) if !may_fail && !is_aborted => {
                 match receipts.iter().find_map(|receipt| receipt.error.as_ref()) {
-                    Some(error) => ("send", error),
+                    Some(error) => ("send", error, None),
                     None => continue,
                 }
             }
@@ -199,7 +199,7 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
             "poll" => Kind::ErrorInPoll.into(),
             _ => Kind::GivesUp.saying(format!("the client gives up in {op}")).in_call(op),
         };
-        let what = what.quoting(error.lines().next().unwrap_or_default());
+        let what = what.quoting(error.lines().next().unwrap_or_default()).passing_on(code);
         return Err(Wrong::new(Class::TooStrict, what, at));
     }
     Ok(())

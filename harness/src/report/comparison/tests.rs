@@ -83,6 +83,19 @@ fn another_cause_in_a_failing_check_is_new_and_other_words_are_not() {
 }
 
 #[test]
+fn a_client_that_gives_up_at_the_errors_of_one_api_has_one_cause() {
+    let passes_on = |code, message| fault(json!({ "kind": "gives-up", "value": code, "message": message }));
+    let (pass, disk, leader) = (&json!({}), &passes_on("56", "Disk error"), &passes_on("6", "Not leader"));
+    assert!(new_checks(&[disk], &[leader]).is_empty());
+    assert!(new_checks(&[disk, pass], &[pass, leader]).is_empty());
+    assert_eq!(new_checks(&[disk, pass], &[disk, leader]), [1]);
+    assert!(new_checks(&[disk, pass], &[disk, disk]).is_empty());
+    assert_eq!(new_checks(&[disk, pass, pass], &[disk, disk, disk]), [1, 2]);
+    assert_eq!(new_checks(&[disk, pass], &[pass, &with(leader.clone(), json!({ "api": "Produce" }))]), [1]);
+    assert_eq!(new_checks(&[disk], &[&fault(json!({ "kind": "gives-up", "message": "the queue is full" }))]), [0]);
+}
+
+#[test]
 fn a_baseline_without_symptoms_is_compared_by_its_words() {
     let stall = &stall_after("SyncGroup");
     let untyped = |detail| with(stall.clone(), json!({ "about": null, "detail": detail }));

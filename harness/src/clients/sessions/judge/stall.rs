@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use messages::owned::{
-    ApiVersionsRequest, ConsumerGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
-    MetadataRequest, Request as _, SaslAuthenticateRequest, SaslHandshakeRequest, SyncGroupRequest,
+    ApiVersionsRequest, ConsumerGroupHeartbeatRequest, FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest,
+    LeaveGroupRequest, MetadataRequest, Request as _, SaslAuthenticateRequest, SaslHandshakeRequest, SyncGroupRequest,
 };
 
 use crate::clients::sessions::record::{Event, NOTED, Ran};
@@ -70,7 +70,9 @@ fn last_requests(ran: &Ran, at: usize) -> Stall {
     if counts.len() > 1 {
         counts.retain(|api, _| ![HeartbeatRequest::API, ConsumerGroupHeartbeatRequest::API].contains(&api.as_str()));
     }
-    let last = requests.iter().rfind(|(api, _)| MEMBERSHIP.contains(&api.as_str())).or(requests.last());
+    // A client may look up its coordinator once more on a timer, before or after its last real request.
+    let last_work = || requests.iter().rfind(|(api, _)| *api != FindCoordinatorRequest::API);
+    let last = requests.iter().rfind(|(api, _)| MEMBERSHIP.contains(&api.as_str())).or_else(last_work);
     let after = if counts.is_empty() { last.map(|(api, _)| (*api).clone()) } else { None };
     Stall { stuck: false, repeats: counts.into_keys().cloned().collect(), after }
 }
@@ -90,6 +92,8 @@ mod tests {
         };
         assert_eq!(described(&["Fetch", "Fetch"], &["Metadata"]), "records-stall after Fetch");
         assert_eq!(described(&["Heartbeat", "SyncGroup", "ListOffsets"], &[]), "records-stall after SyncGroup");
+        assert_eq!(described(&["Fetch", "FindCoordinator"], &[]), "records-stall after Fetch");
+        assert_eq!(described(&["Fetch"], &["FindCoordinator"]), "records-stall repeating FindCoordinator");
         assert_eq!(described(&["SyncGroup"], &["Heartbeat", "Fetch"]), "records-stall repeating Fetch");
         assert_eq!(described(&["SyncGroup"], &["Heartbeat"]), "records-stall repeating Heartbeat");
         assert_eq!(described(&[], &["JoinGroup", "SyncGroup", "Fetch"]), "records-stall repeating JoinGroup");

@@ -155,7 +155,8 @@ class Memory(unittest.TestCase):
         self.assertNotIn("fixed", kinds(night(night([], 1, [run("c@1", STALLS)]), 2, [moved])[-1]["news"]))
 
     def test_a_stored_file_with_a_baseline_is_continued(self):
-        wider = Finding("fail", STALLS.title, ALL[1:])
+        # A client that gives up in only one more check may have a race.
+        wider = Finding("fail", STALLS.title, ALL)
         for number in 2, 3:
             nights = memory.load(ROOT / f"harness/tests/releases/nights-{number}.json")
             news = [kinds(night(nights, 3, [run("c@1", *some)])[-1]["news"]) for some in ([STALLS], [wider], [])]

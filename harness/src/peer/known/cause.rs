@@ -134,8 +134,8 @@ pub(super) fn sentences(outcome: &Outcome) -> Vec<Sentence> {
             Role::Broker => {
                 let (got, want) = (got.get("values")?.as_object()?, want.as_object()?);
                 let is_told = |path: &&String| detail.contains(&format!("{path} "));
-                let of_symptom = outcome.symptom().and_then(|symptom| symptom.fields.first());
-                let told = of_symptom.or_else(|| got.keys().filter(is_told).max_by_key(|path| path.len()))?;
+                // Users' patterns were derived by this rule. The symptom's first field is not always the one that it finds.
+                let told = got.keys().filter(is_told).max_by_key(|path| path.len())?;
                 let of = |text: &str, path: &String| Sentence::of_values(text, got.get(path), want.get(path));
                 let further = got.keys().filter(|path| *path != told).map(|path| of(&format!("{FURTHER}{path}"), path));
                 Some(std::iter::once(of(detail, told)).chain(further).collect())
@@ -246,5 +246,18 @@ mod tests {
             assert!(lint(pattern, true).is_some() && lint(pattern, false).is_none(), "{pattern}");
         }
         assert!(lint("a {brace", false).is_some());
+    }
+
+    #[test]
+    fn a_pattern_of_an_earlier_release_matches_if_the_name_of_the_api_ends_like_a_field() {
+        let symptom = serde_json::json!({ "kind": "wrong-value", "fields": ["ErrorCode", "ProducerId"] });
+        let row = serde_json::json!({ "peer": "p@1", "role": "broker", "message": "M", "api": "M", "version": 0,
+            "case": "c", "op": "exchange", "level": "must", "verdict": "fail", "elapsed_ms": 0,
+            "detail": "step 1 (InitProducerId version 0): ErrorCode is -1, expected 0", "at": { "path": "ErrorCode" },
+            "want": { "ErrorCode": 0, "ProducerId": 0 }, "got": { "values": { "ErrorCode": -1, "ProducerId": -1 } },
+            "about": { "api": "M", "version": 0, "symptom": symptom } });
+        let patterns = ["*ErrorCode is -1, expected 0", "also ErrorCode"];
+        let found = sentences(&serde_json::from_value(row).unwrap());
+        assert!(found.iter().all(|sentence| patterns.iter().any(|pattern| sentence.matches(pattern))), "{found:?}");
     }
 }

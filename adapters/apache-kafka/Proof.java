@@ -4,6 +4,7 @@
 
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -39,7 +40,17 @@ public class Proof {
     /** One for each partition. */
     static List<KafkaProducer<String, String>> producers;
 
+    /** Runs a whole proof through restarts.py, which starts the nodes from the jars on the class path. Returns its exit code. */
+    static int prove(String fault) throws Exception {
+        Path program = Path.of(System.getProperty("jdk.launcher.sourcefile")).toAbsolutePath().resolveSibling("../proof/restarts.py");
+        Path jar = Path.of(System.getProperty("java.class.path").split(":")[0]).toAbsolutePath();
+        String build = jar.getParent().getParent().toString();
+        return new ProcessBuilder("python3", "-B", program.normalize().toString(), build, fault).inheritIO().start().waitFor();
+    }
+
     public static void main(String[] arguments) throws Exception {
+        // The name of a fault, in place of an address, is the command that the manual of 0.3.0 gives.
+        if (!arguments[0].contains(":")) System.exit(prove(arguments[0]));
         bootstrap = arguments[0];
         admin = Admin.create(Map.of("bootstrap.servers", bootstrap));
         try (var commands = new BufferedReader(new InputStreamReader(System.in))) {

@@ -3,6 +3,7 @@
 mod blocker;
 mod nesting;
 mod not_ready;
+mod versions;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -62,6 +63,10 @@ pub struct ApiFacts {
     pub answers: BTreeMap<Nesting, Nesting>,
     #[serde(default, deserialize_with = "ranges")]
     alike: Vec<codec::VersionRange>,
+    #[serde(default)]
+    bound: Vec<versions::Bound>,
+    #[serde(default)]
+    new_errors: Vec<versions::NewError>,
     /// Error codes after which a request may be sent again, beside those of a leader or coordinator that is not ready.
     #[serde(default)]
     pub retriable: Vec<i64>,
@@ -255,7 +260,7 @@ pub(crate) fn is_everyday(message: &str) -> bool {
 /// A pattern for requests, in the syntax of a case's `expect`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "String")]
-struct Form(BTreeMap<String, Matcher>);
+pub(crate) struct Form(BTreeMap<String, Matcher>);
 
 impl TryFrom<String> for Form {
     type Error = anyhow::Error;
@@ -269,7 +274,7 @@ impl TryFrom<String> for Form {
 }
 
 impl Form {
-    fn fits<'v>(&'v self, request: impl Into<Datum<'v>>) -> bool {
+    pub fn fits<'v>(&'v self, request: impl Into<Datum<'v>>) -> bool {
         let request = request.into();
         let fits = |(path, matcher): (&String, &Matcher)| {
             Path::parse(path).is_ok_and(|path| matcher.check(&path, request).is_ok())
@@ -282,11 +287,11 @@ fn defaults() -> Json {
     Json::Object(Map::new())
 }
 
-fn json_text<'de, D: Deserializer<'de>>(from: D) -> Result<Json, D::Error> {
+pub(crate) fn json_text<'de, D: Deserializer<'de>>(from: D) -> Result<Json, D::Error> {
     serde_json::from_str(&String::deserialize(from)?).map_err(de::Error::custom)
 }
 
-fn some_json_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error> {
+pub(crate) fn some_json_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error> {
     json_text(from).map(Some)
 }
 
@@ -304,11 +309,6 @@ impl ApiFacts {
     /// Whether `field` is an enum of the request that has no such value.
     pub(crate) fn is_undefined(&self, field: &str, value: i64) -> bool {
         self.request_highest.get(field).is_some_and(|highest| !(0..=*highest).contains(&value))
-    }
-
-    /// The ranges of versions in which a request that succeeds has the same effect.
-    pub(crate) fn alike(&self) -> impl Iterator<Item = codec::VersionRange> {
-        self.alike.iter().copied()
     }
 
     /// The request field that lists the requested items at `version`.

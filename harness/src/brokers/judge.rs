@@ -3,7 +3,9 @@
 
 mod after;
 mod blame;
+mod choices;
 mod earlier;
+mod explain;
 mod frames;
 mod request;
 mod setup;
@@ -11,27 +13,25 @@ mod setup;
 use std::collections::BTreeMap;
 
 use codec::{ApiVersion, Protocol};
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
 pub(super) use super::checks::unlisted;
 use super::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each};
 use super::environment::blocker;
-use super::evidence::{VARYING_FIELDS, evidence, masked};
+use super::evidence::{evidence, masked};
 use super::message::{Answer, Request};
 use super::mismatch::{ERROR_CODE, Mismatch, WrongValue, has_error, has_usable_values};
-use super::releases::later_change;
 use super::results::answers_its_request;
 use super::settings::{REPLICATION_FACTOR, limits_of};
 use super::transcript::{Facts, Received, RoundTrip, Stopped, Transcript, Variables};
 use super::{Case, Consent, Listener, Send, Step, Variant, negotiation, times};
-use crate::api::{self, Waiter};
+use crate::api;
 use crate::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
 use crate::judge::Judgement;
 use crate::rows::{At, CaseKind, Class, Kind, Level, Symptom, Verdict};
 use crate::secrets::Secrets;
 use crate::wire::response::Breach;
 
-use earlier::Unexpected;
 use frames::frames;
 pub use request::packed;
 
@@ -99,7 +99,7 @@ impl Judge<'_> {
         let judgement = match &transcript.stopped {
             Some(Stopped::Unasked(verdict, why)) => {
                 let reason = match verdict {
-                    Verdict::Unsupported => negotiation::lack(self.protocol, self.facts, self.case, self.version),
+                    Verdict::Unsupported => negotiation::lack(self.protocol, self.facts, self.case, self.version, why),
                     _ => transcript.reason,
                 };
                 Judgement { reason, ..Judgement::unasked(*verdict, self.secrets.blanked_text(why)) }
@@ -119,6 +119,7 @@ impl Judge<'_> {
         if let Some(symptom) = judgement.symptom_mut() {
             symptom.map_texts(|text| self.secrets.blanked_text(&text));
         }
+        let judgement = self.at_real_version(judgement);
         let case_kind = self.case.is_of_oracle().then_some(CaseKind::Oracle);
         Judgement { input: self.case.input(), ..judgement.placed(&self.case.head.api, self.version, case_kind) }
     }
@@ -168,7 +169,9 @@ impl Judge<'_> {
             return self.deviation(deviation);
         }
         match taken {
-            Taken { unlisted: Some(deviation), .. } => self.deviation(*deviation),
+            Taken { unlisted: Some(deviation), .. } | Taken { chosen: Some(deviation), .. } => {
+                self.deviation(*deviation)
+            }
             Taken { notes, .. } if notes.is_empty() => Judgement::pass(),
             Taken { notes, .. } => self.judgement(Verdict::Variant, &notes.join("; ")),
         }
@@ -246,11 +249,20 @@ impl Judge<'_> {
         let judged = self.compare(expect, request, round_trip, answer);
         let judged = judged.and_then(|()| self.has_kept(step, request, readable));
         let judged = judged.and_then(|()| readable.map_or(Ok(()), |one| has_usable_values(expect, &request.api, one)));
+        let is_sound = || {
+            let rest = self.compare(&Expect::Values(BTreeMap::new()), request, round_trip, answer);
+            rest.and_then(|()| self.has_kept(step, request, readable)).is_ok()
+                && readable.is_some_and(|one| has_usable_values(expect, &request.api, one).is_ok())
+        };
+        let wrong = judged.as_ref().err().zip(readable);
+        let excuse =
+            wrong.and_then(|(wrong, one)| self.excuse(index, step, request, one, wrong)).filter(|_| is_sound());
         // An ACL, policy or quota error does not excuse a violation that is always a `must`.
         let breaks = judged.as_ref().is_err_and(|mismatch| mismatch.must);
         if let Some(answer) = readable
             && is_due(expect)
             && !breaks
+            && excuse.is_none()
         {
             let expected: Vec<&Expect> = variants.iter().map(|variant| &variant.expect).chain([expect]).collect();
             // On the guest's connection an ACL error is what the case tests. A denial also has to be well-formed.
@@ -280,7 +292,7 @@ impl Judge<'_> {
                 let deviation = self.explain(index, step, request, expect, received, readable, plain);
                 Box::new(Deviation { path: Some(path), level: Some(level), ..deviation })
             });
-            Taken { notes: note.into_iter().collect(), unlisted }
+            Taken { notes: note.into_iter().collect(), unlisted, chosen: None }
         };
         let mismatch = match judged {
             Ok(()) => {
@@ -300,9 +312,16 @@ impl Judge<'_> {
                 return Ok(taken(Some(variant.note.clone())));
             }
         }
+        if let Some(excuse) = excuse {
+            let explain = |mismatch| self.explain(index, step, request, expect, received, readable, mismatch);
+            let chosen = excuse.applied_to(mismatch).map(explain);
+            let chosen = chosen.map(|deviation| Box::new(Deviation { level: Some(Level::Should), ..deviation }));
+            return Ok(Taken { chosen, ..taken(None) });
+        }
         let mismatch = match self.unknown_limit(index, step) {
             Some(config) if mismatch.class == Class::ErrorHidden => {
-                Mismatch::undecided(format!("the broker accepted the request, and does not describe its {config}"))
+                let why = format!("the broker accepted the request, and does not describe its {config}");
+                Mismatch { values: mismatch.values, ..Mismatch::undecided(why) }
             }
             _ => mismatch,
         };
@@ -499,97 +518,6 @@ impl Judge<'_> {
         };
         !is_there && !of_topic && !self.case.steps.iter().any(sets)
     }
-
-    #[allow(clippy::too_many_arguments, reason = "each is a part of one round trip")]
-    fn explain(
-        &self,
-        index: usize,
-        step: &Step,
-        request: &Request,
-        expect: &Expect,
-        received: &Received,
-        answer: Option<&Answer>,
-        mismatch: Mismatch,
-    ) -> Deviation {
-        let (mut want, mut got) = (Map::new(), Map::new());
-        let masked = answer.map(|answer| (answer, masked(answer, Some(self.facts.port), self.secrets)));
-        let has_records = records::are_in(&request.response);
-        for WrongValue { path, matcher, found } in &mismatch.values {
-            want.insert(path.to_string(), matcher.to_json());
-            let shown = match &masked {
-                Some(_) if has_records || VARYING_FIELDS.contains(&path.last_field()) => {
-                    map_text(&found.to_json(), &|text| self.secrets.blanked_text(text))
-                }
-                Some((answer, frame)) => Found::at(path, answer.body_in(frame)).to_json(),
-                None => Json::Null,
-            };
-            got.insert(path.to_string(), shown);
-        }
-        let got_values = (!got.is_empty()).then_some(Json::Object(got));
-        let got = match (received, &masked) {
-            (Received::Frame(_), Some((_, frame))) => json!({ "values": got_values, "frame": evidence(frame) }),
-            (Received::Unreadable(_, frame), _) => json!({ "values": null, "frame": evidence(frame) }),
-            _ => received.describe().into(),
-        };
-        let place = match self.case.steps.len() {
-            1 => String::new(),
-            _ => format!("step {} ({} version {}): ", index + 1, request.api, request.version),
-        };
-        let (may_be_early, lacks_records) = match answer {
-            Some(answer) if step.within_ms > 0 && !mismatch.values.is_empty() => {
-                let unexpected = Unexpected { judge: self, index, request, answer, values: &mismatch.values };
-                (unexpected.may_be_early(), unexpected.lacks_records())
-            }
-            _ => (mismatch.well_formed, false),
-        };
-        // No missing feature and no slow cleaner explains a lost record.
-        let moot = (step.needs || mismatch.lacking) && mismatch.well_formed && !mismatch.must && !lacks_records;
-        let is_late = moot && is_late(step, request, answer, &mismatch);
-        let why = match (moot, is_late) {
-            (_, true) if may_be_early => " (a precondition of the case, which a slow broker may meet later)",
-            (true, _) => " (a precondition of the case)",
-            _ => "",
-        };
-        let code = mismatch.values.iter().find(|wrong| moot && wrong.path.to_string().ends_with("ErrorCode"));
-        let change = code.zip(self.facts.release.as_deref()).and_then(|(wrong, release)| {
-            later_change(release, &format!("{}: {}", request.api, wrong.path), wrong.found.to_json().as_i64()?)
-        });
-        let change = change.map(|change| format!(". {change}")).unwrap_or_default();
-        let instead = if mismatch.blocked_by.is_some() || mismatch.undecided || is_late {
-            Some(Verdict::NotRun)
-        } else {
-            moot.then_some(Verdict::Unsupported)
-        };
-        let text = format!("{}{why}{change}", mismatch.symptom.sentence());
-        Deviation {
-            class: mismatch.class,
-            path: mismatch.values.first().map(|wrong| wrong.path.to_string()),
-            detail: format!("{place}{text}"),
-            symptom: Symptom {
-                step: Some(index + 1),
-                text: (!place.is_empty()).then_some(text),
-                ..mismatch.symptom.in_request(&request.api)
-            },
-            sent: self.evidence(&request.frame),
-            want: if want.is_empty() { expect.to_json() } else { Json::Object(want) },
-            got,
-            again: may_be_early,
-            instead,
-            blocked_by: mismatch.blocked_by,
-            level: mismatch.must.then_some(Level::Must).or_else(|| *self.case.step_levels.get(index)?),
-        }
-    }
-}
-
-/// Whether an unmet precondition may only be late: the broker is not ready, or a change that the step waited for has not
-/// shown. A value that is there and different means that the broker lacks a feature.
-fn is_late(step: &Step, request: &Request, answer: Option<&Answer>, mismatch: &Mismatch) -> bool {
-    let is_settled = |wrong: &WrongValue| {
-        let field = wrong.path.last_field();
-        matches!(wrong.found, Found::One(_)) && !field.ends_with(ERROR_CODE) && !field.ends_with("Offset")
-    };
-    answer.is_some_and(|answer| codes(&request.api, answer).any(|code| Waiter::Precondition.waits_for(code)))
-        || step.within_ms > 0 && !mismatch.values.iter().all(is_settled)
 }
 
 /// Returns the response body with its record batches decoded, or `None` if its definition has no records.
@@ -610,12 +538,15 @@ pub struct Taken {
     notes: Vec<String>,
     /// The first error code that the protocol guide does not list and that the case does not rule out.
     unlisted: Option<Box<Deviation>>,
+    /// The first answer that is not Apache Kafka's, but a legal choice.
+    chosen: Option<Box<Deviation>>,
 }
 
 impl Taken {
     fn extend(&mut self, more: Taken) {
         self.notes.extend(more.notes);
         self.unlisted = self.unlisted.take().or(more.unlisted);
+        self.chosen = self.chosen.take().or(more.chosen);
     }
 }
 

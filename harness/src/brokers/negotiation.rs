@@ -1,49 +1,111 @@
-//! Chooses another version for a helping step if the broker lacks the one that the case names.
+//! Chooses another version for a case or a step if the broker lacks the one that the case names.
 
-use codec::{ApiVersion, ErrorCode, FieldSpec, MessageKind, MessageSpec, Protocol, VersionRange};
+use std::collections::HashSet;
+use std::sync::LazyLock;
+
+use codec::{ApiVersion, FieldDefault, FieldSpec, MessageKind, MessageSpec, Protocol, VersionRange};
 use serde_json::Value as Json;
 
-use super::environment::names;
 use super::message::encode_json;
+use super::mismatch::ERROR_CODE;
 use super::transcript::Facts;
 use super::{Case, Send, Step, StepVersion};
 use crate::api;
-use crate::case::expect::{Expect, Path};
+use crate::case::bundled;
+use crate::case::expect::{Expect, Matcher, Path};
 use crate::rows::Reason;
+
+/// The generated cases that have one version for each API.
+const GENERATED: [&str; 2] = ["refused-before-login", "malformed-requests"];
+/// The key of unknown tagged fields in a header or a struct.
+const TAGS: &str = "_tags";
+
+/// The version at which the check `at` of a case runs. If the broker has none of the case's versions, the nearest check
+/// runs at one that can express it. Each other check keeps its version.
+pub(super) fn of_check(protocol: &Protocol, facts: &Facts, case: &Case, at: ApiVersion) -> ApiVersion {
+    let advertised = facts.advertised(protocol, &case.head.api);
+    let is_nearest = |lowest: ApiVersion| {
+        let versions = case.head.versions;
+        Some(at) == if at.0 < lowest.0 { versions.highest() } else { versions.lowest() }
+    };
+    let has_none = advertised.intersect(case.head.versions).is_none();
+    if !has_none || !advertised.lowest().is_some_and(is_nearest) || !is_about_a_rule(case) {
+        return at;
+    }
+    let own = case.steps.iter().chain(&case.finally).filter(|step| follows_check(case, step, at));
+    let common = own.map(|step| as_good(protocol, case, step, at)).fold(advertised, VersionRange::intersect);
+    common.highest().unwrap_or(at)
+}
 
 /// The version at which a step that names `named` is sent. That is `named` unless the broker lacks it and has one that
 /// is as good.
 pub(super) fn version(protocol: &Protocol, facts: &Facts, case: &Case, step: &Step, named: ApiVersion) -> ApiVersion {
     let advertised = facts.advertised(protocol, &step.api);
-    if advertised.contains(named) || step.api == case.head.api || case.unadvertised {
+    if advertised.contains(named) || case.unadvertised {
         return named;
     }
-    as_good(protocol, step, named).and_then(|others| others.intersect(advertised).highest()).unwrap_or(named)
+    if step.api == case.head.api {
+        if case.head.versions.contains(named) && advertised.intersect(case.head.versions).is_none() {
+            return of_check(protocol, facts, case, named);
+        }
+        if step.version == StepVersion::Case || !is_about_a_rule(case) {
+            return named;
+        }
+    }
+    as_good(protocol, case, step, named).intersect(advertised).highest().unwrap_or(named)
 }
 
-/// Says which of the advertised versions keep a case from running, if any do.
-pub(super) fn lack(protocol: &Protocol, facts: &Facts, case: &Case, at: ApiVersion) -> Option<Reason> {
+/// Whether a step is sent at the version of the check.
+fn follows_check(case: &Case, step: &Step, at: ApiVersion) -> bool {
+    step.api == case.head.api && [StepVersion::Case, StepVersion::Exact(at)].contains(&step.version)
+}
+
+/// Whether the case holds beyond its versions. `apis.toml` says where a bundled rule ends, but knows no case of a user.
+/// The oracle has only the answers of the versions that it recorded.
+fn is_about_a_rule(case: &Case) -> bool {
+    static BUNDLED: LazyLock<HashSet<&str>> =
+        LazyLock::new(|| bundled::text("ids.txt").lines().filter_map(|line| line.split(' ').next()).collect());
+    let slug = &*case.head.slug;
+    let is_bundled =
+        GENERATED.contains(&slug) || BUNDLED.contains(&*format!("broker/{}/{slug}", cases::kebab(&case.head.api)));
+    is_bundled && !case.unadvertised && !case.is_of_oracle()
+}
+
+/// Says which of the advertised versions kept a case from running, if any did. `why` is the reason that the run gave.
+pub(super) fn lack(protocol: &Protocol, facts: &Facts, case: &Case, at: ApiVersion, why: &str) -> Option<Reason> {
     let own = facts.advertised(protocol, &case.head.api);
     let is_unfit = |step: &Step| {
         let advertised = facts.advertised(protocol, &step.api);
-        !advertised.is_none()
-            && match step.version {
-                StepVersion::Case => false,
-                StepVersion::Max => {
-                    facts.highest(protocol, &step.api).is_none_or(|max| !fits(protocol, case, step, max))
+        // The run says whether it missed an API. In a recording, it may also have missed a version that is no longer needed.
+        why == needs(&step.api, advertised)
+            || !advertised.is_none()
+                && match step.version {
+                    StepVersion::Case => false,
+                    StepVersion::Max => {
+                        facts.highest(protocol, &step.api).is_none_or(|max| !fits(protocol, case, step, max))
+                    }
+                    StepVersion::Exact(named) => !advertised.contains(version(protocol, facts, case, step, named)),
                 }
-                StepVersion::Exact(named) => !advertised.contains(version(protocol, facts, case, step, named)),
-            }
     };
     if case.unadvertised {
         own.contains(at).then_some(Reason::OtherVersions)
     } else if own.is_none() {
         Some(Reason::LacksApi)
-    } else if !own.contains(at) {
+    } else if !own.contains(of_check(protocol, facts, case, at)) || why == advertises(&case.head.api, own) {
         Some(Reason::LacksVersion)
     } else {
         case.steps.iter().chain(&case.finally).any(is_unfit).then_some(Reason::OtherVersions)
     }
+}
+
+/// The reason to skip a check whose version the broker lacks.
+pub(super) fn advertises(api: &str, advertised: VersionRange) -> String {
+    format!("the broker advertises {api} {advertised}")
+}
+
+/// The reason to skip a check with a step whose version the broker lacks.
+pub(super) fn needs(api: &str, advertised: VersionRange) -> String {
+    format!("the case needs {api} (advertised versions: {advertised})")
 }
 
 /// Whether a step's body fits a version. One that the lint did not try may lack a field that the step needs.
@@ -56,31 +118,37 @@ pub(super) fn fits(protocol: &Protocol, case: &Case, step: &Step, version: ApiVe
 }
 
 /// The versions that behave like `named`, and have each field that the step sends, expects or keeps.
-fn as_good(protocol: &Protocol, step: &Step, named: ApiVersion) -> Option<VersionRange> {
-    let Send::Value(body) = &step.send else { return None };
-    // Later versions refine many error codes.
-    let is_error =
-        |expect| (-1..i16::from(u8::MAX)).any(|code| ErrorCode(code) != ErrorCode::NONE && names(expect, code.into()));
-    if step.expect.iter().any(is_error) {
-        return None;
-    }
-    let alike = api::named(&step.api)?.alike().find(|range| range.contains(named))?;
-    let (request, response) =
-        (protocol.api(&step.api, MessageKind::Request)?, protocol.api(&step.api, MessageKind::Response)?);
-    let expected = match &step.expect {
-        Some(Expect::Values(values)) => values.keys().filter_map(|path| Path::parse(path).ok()).collect(),
-        _ => Vec::new(),
+fn as_good(protocol: &Protocol, case: &Case, step: &Step, named: ApiVersion) -> VersionRange {
+    let specs = [MessageKind::Request, MessageKind::Response].map(|kind| protocol.api(&step.api, kind));
+    let [Some(request), Some(response)] = specs else { return VersionRange::NONE };
+    let body = match &step.send {
+        Send::Value(body) if step.cut == 0 && step.append.is_empty() && step.header_version.is_none() => body,
+        Send::Malformed => return request.valid_versions,
+        _ => return VersionRange::NONE,
     };
+    let alike = api::named(&step.api).and_then(|facts| facts.alike(named, &case.head.slug, body));
+    // A version without a field for errors can still show a success.
+    let is_success = |path: &str, matcher: &Matcher| path == ERROR_CODE && *matcher == Matcher::Is(0.into());
+    let mut expected = Vec::new();
+    if let Some(Expect::Values(values)) = &step.expect {
+        let telling = values.iter().filter(|(path, matcher)| !is_success(path, matcher));
+        expected.extend(telling.filter_map(|(path, _)| Path::parse(path).ok()));
+    }
     let mut used = sent(request, &request.fields, body);
+    used.extend(step.header.contains_key(TAGS).then_some(request.flexible_versions));
     used.extend(expected.iter().chain(step.keep.values()).filter_map(|path| path.versions(response).ok()));
-    Some(used.into_iter().filter(|versions| versions.contains(named)).fold(alike, VersionRange::intersect))
+    let of_named = used.into_iter().filter(|versions| versions.contains(named));
+    of_named.fold(alike.unwrap_or(VersionRange::NONE), VersionRange::intersect)
 }
 
-/// The versions of each field of a body.
+/// For each value of a body that is not a default: the versions that can carry it.
 fn sent(spec: &MessageSpec, fields: &[FieldSpec], json: &Json) -> Vec<VersionRange> {
-    let mut all = Vec::new();
+    let mut all = Vec::from_iter(json.get(TAGS).map(|_| spec.flexible_versions));
     for (field, value) in fields.iter().filter_map(|field| Some((field, json.get(&*field.name)?))) {
-        all.push(field.versions);
+        if !is_default(field, value) {
+            all.push(field.versions);
+            all.extend(value.is_null().then_some(field.nullable_versions));
+        }
         if let Some(inner) = field.field_type.struct_name().and_then(|name| spec.structs.get(name)) {
             let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
             all.extend(values.iter().flat_map(|value| sent(spec, &inner.fields, value)));
@@ -89,11 +157,24 @@ fn sent(spec: &MessageSpec, fields: &[FieldSpec], json: &Json) -> Vec<VersionRan
     all
 }
 
+fn is_default(field: &FieldSpec, value: &Json) -> bool {
+    let number = value.as_i64().or(value.as_bool().map(i64::from));
+    match &field.default {
+        FieldDefault::Zero => number == Some(0) || value == "" || value.as_array().is_some_and(Vec::is_empty),
+        FieldDefault::Null => value.is_null() && field.nullable_versions.includes(field.versions),
+        FieldDefault::Integer(default) => number == Some(*default),
+        FieldDefault::Float(default) => value == default,
+        FieldDefault::Text(default) => value == default,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::all_cases::Cases;
+    use crate::brokers::judge::packed;
 
     /// The version of an OffsetFetch v7 on a broker with these versions.
     fn chosen(case_api: &str, advertised: (i16, i16), send: Json, expect: Json) -> i16 {
@@ -111,13 +192,54 @@ mod tests {
         let (plain, offset) = (json!({ "GroupId": "g" }), json!({ "Topics[0].Partitions[0].CommittedOffset": 1 }));
         assert_eq!(chosen("Fetch", (0, 9), plain.clone(), offset.clone()), 7);
         assert_eq!(chosen("Fetch", (0, 4), plain.clone(), offset.clone()), 4);
+        assert_eq!(chosen("Fetch", (0, 6), plain.clone(), json!(16)), 6);
+        assert_eq!(chosen("Fetch", (0, 6), json!({ "RequireStable": false }), offset.clone()), 6);
         let epoch = json!({ "Topics[0].Partitions[0].CommittedLeaderEpoch": 1 });
         assert_eq!(chosen("Fetch", (0, 5), plain.clone(), epoch.clone()), 5);
-        // The case stays `unsupported`: a field would be lost, an error may differ, or the version is under test.
+        // The case stays `unsupported`: a field would be lost, the versions differ, or a user's case tests this version.
         assert_eq!(chosen("Fetch", (0, 4), plain.clone(), epoch), 7);
         assert_eq!(chosen("Fetch", (0, 6), json!({ "RequireStable": true }), offset.clone()), 7);
-        assert_eq!(chosen("Fetch", (0, 6), plain.clone(), json!(16)), 7);
         assert_eq!(chosen("Fetch", (8, 9), plain.clone(), offset.clone()), 7);
         assert_eq!(chosen("OffsetFetch", (0, 4), plain, offset), 7);
+    }
+
+    #[test]
+    fn only_the_nearest_check_of_a_rule_moves() {
+        let runs_at = |slug: &str, advertised: (i16, i16)| {
+            let mut cases = Cases::shared().brokers.iter();
+            let case = cases.find(|case| case.head.api == "Produce" && case.head.slug == slug).unwrap();
+            let facts = Facts { advertised: [(0, advertised)].into(), ..Facts::default() };
+            Vec::from_iter(case.head.versions.iter().map(|at| of_check(definitions::bundled(), &facts, case, at).0))
+        };
+        assert_eq!(runs_at("sequences-are-per-producer", (3, 7)), [7, 9]);
+        assert_eq!(runs_at("sequences-are-per-producer", (10, 13)), [8, 11]);
+        assert_eq!(runs_at("sequences-are-per-producer", (3, 8)), [8, 9]);
+        assert_eq!(runs_at("sequences-are-per-producer", (0, 2)), [8, 9]);
+        assert_eq!(runs_at("malformed-requests", (3, 7)), [7]);
+        assert_eq!(runs_at("sequence-begins-again", (3, 7)), [8, 9]);
+        assert_eq!(runs_at("invalid-record-is-named", (3, 7)), [8, 9]);
+        assert_eq!(runs_at("zstd-before-version-7", (7, 13)), [3, 4, 5, 6]);
+    }
+
+    #[test]
+    fn each_step_can_be_encoded_at_each_version_that_it_may_take() {
+        let protocol = definitions::bundled();
+        for case in &Cases::shared().brokers {
+            for step in case.steps.iter().chain(&case.finally).filter(|_| !case.unadvertised) {
+                let Send::Value(body) = &step.send else { continue };
+                let request = protocol.api(&step.api, MessageKind::Request).unwrap();
+                let ends = |range: VersionRange| range.lowest().into_iter().chain(range.highest());
+                let named = match step.version {
+                    StepVersion::Exact(named) => vec![named],
+                    StepVersion::Case => ends(case.head.versions).collect(),
+                    StepVersion::Max => continue,
+                };
+                let body = packed(protocol, &step.api, case.example(body)).unwrap();
+                for other in named.into_iter().flat_map(|named| ends(as_good(protocol, case, step, named))) {
+                    let encoded = encode_json(protocol, &request.name, other, &body);
+                    assert!(encoded.is_ok(), "{}: {} v{other}: {encoded:?}", case.head.slug, step.api);
+                }
+            }
+        }
     }
 }

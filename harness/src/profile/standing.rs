@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Check, Load, Profile};
 use crate::pattern::matches;
-use crate::rows::{Level, Outcome, Peer, Reason, Run, Verdict};
+use crate::rows::{Kind, Level, Outcome, Peer, Reason, Role, Run, Verdict};
 
 /// How a profile ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -111,7 +111,11 @@ impl<'o> Standing<'o> {
             let versions = range.parse().unwrap_or(VersionRange::NONE);
             let start = format!("{}/{}/", profile.role.name(), cases::kebab(name));
             let mut outcomes = of_checks(&|id| id.starts_with(&start));
-            outcomes.iter_mut().for_each(|all| all.retain(|one| versions.contains(ApiVersion(one.version))));
+            // A check may have run at another version than its id names.
+            let sent = |one: &Outcome| {
+                if one.role == Role::Broker && !one.blames_helper() { one.column().1 } else { one.version }
+            };
+            outcomes.iter_mut().for_each(|all| all.retain(|one| versions.contains(ApiVersion(sent(one)))));
             standing.require(outcomes, |_| format!("{name} in one of the versions {range}"));
         }
         standing
@@ -129,7 +133,7 @@ impl<'o> Standing<'o> {
             (Verdict::Unsupported, Some(Reason::LacksVersion | Reason::OtherVersions | Reason::LacksFault)) => {
                 self.inapplicable += 1;
             }
-            (Verdict::Unsupported, _) if check.is_optional => self.inapplicable += 1,
+            (Verdict::Unsupported, _) if check.is_optional || is_by_choice(outcome) => self.inapplicable += 1,
             (Verdict::Unsupported, Some(Reason::LacksApi)) => _ = self.lacks.insert(outcome.api.clone()),
             (Verdict::Flaky, _) if outcome.level != Level::Must && outcome.rate().is_some() => self.tolerated += 1,
             (Verdict::Flaky, _) => self.add_gap("they failed once and passed on a retry", check),
@@ -147,7 +151,7 @@ impl<'o> Standing<'o> {
         let is_of_versions = |one: &&Outcome| {
             matches!(one.reason(), Some(Reason::LacksApi | Reason::LacksVersion | Reason::OtherVersions))
         };
-        if outcomes.iter().any(|one| passes(one) || self.lacks.contains(&one.api)) {
+        if outcomes.iter().any(|one| passes(one) || is_by_choice(one) || self.lacks.contains(&one.api)) {
             return;
         }
         match why_unsupported(&outcomes) {
@@ -188,6 +192,12 @@ fn passes(outcome: &Outcome) -> bool {
     matches!(outcome.verdict, Verdict::Pass | Verdict::Variant | Verdict::UnexpectedPass)
 }
 
+/// Whether only a legal choice of the peer keeps the check from passing. Such a check counts as held.
+pub(crate) fn is_by_choice(outcome: &Outcome) -> bool {
+    const CHOICES: [Kind; 2] = [Kind::LegalChoice, Kind::RuledOutByChoice];
+    outcome.symptom().is_some_and(|symptom| CHOICES.contains(&symptom.kind))
+}
+
 /// Whether the outcome makes a peer not conformant to each profile that has its check.
 pub(crate) fn is_violation(outcome: &Outcome) -> bool {
     matches!(outcome.verdict, Verdict::Fail | Verdict::Known) && outcome.level == Level::Must
@@ -222,7 +232,7 @@ fn too_light(load: Load, peer: &Peer) -> Option<String> {
 mod tests {
     use super::*;
     use crate::profile::Edition;
-    use crate::rows::Role;
+    use crate::rows::About;
     use serde_json::json;
 
     /// Judges a broker that passes each check of a profile, after `change` has had each outcome. `false` drops one.
@@ -305,6 +315,24 @@ mod tests {
     #[test]
     fn tolerated_deviations_alone_are_not_enough() {
         assert_eq!(conformance("core", with("broker/**", Verdict::Differs, None)), Conformance::Incomplete);
+    }
+
+    #[test]
+    fn a_legal_choice_holds_an_essential_case() {
+        let because = |verdict, kind: Kind| {
+            conformance("core", move |outcome| {
+                if outcome.case.ends_with("/offset-and-metadata-are-kept") {
+                    let about =
+                        About { symptom: Some(Box::new(kind.into())), ..About::of_case(&outcome.api, outcome.version) };
+                    (outcome.verdict, outcome.about) = (verdict, Some(about.into()));
+                }
+                true
+            })
+        };
+        assert_eq!(because(Verdict::Differs, Kind::LegalChoice), Conformance::Conformant);
+        assert_eq!(because(Verdict::Unsupported, Kind::RuledOutByChoice), Conformance::Conformant);
+        assert_eq!(because(Verdict::Differs, Kind::WrongValue), Conformance::Incomplete);
+        assert_eq!(because(Verdict::Unsupported, Kind::WrongValue), Conformance::Incomplete);
     }
 
     #[test]

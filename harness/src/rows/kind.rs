@@ -75,6 +75,8 @@ kinds! {
     StopsServing "the broker no longer serves its clients",
     RefusesSetup "the broker refuses a request of the setup",
     Unjudged "the suite cannot judge the response",
+    LegalChoice "the broker answers otherwise than Apache Kafka, where the protocol leaves a choice",
+    RuledOutByChoice "a legal choice of the broker removes a precondition of the case",
 
     // The requests of clients
     Flood "the client exceeds a limit for one operation",

@@ -22,7 +22,8 @@ pub enum Reason {
     LacksFault,
     /// A consumer's call timed out before it returned its last records.
     TimedOut,
-    /// The check needs other versions than the peer declares: for a helping step, or for one direction of a message.
+    /// The check needs other versions than the peer declares: for a helping step, which may also lack its API, or for one
+    /// direction of a message.
     OtherVersions,
 }
 

@@ -87,6 +87,30 @@ fn a_helping_step_goes_at_a_version_that_an_older_broker_has() {
 }
 
 #[test]
+fn a_rule_runs_at_a_version_that_an_older_broker_has_and_names_it() {
+    let older = |replies: Json, id: &str| {
+        outcome_with(Cases::shared(), json!({ "caps": { "Produce": "3-7" }, "replies": replies }), id)
+    };
+    for (replies, verdict) in [(json!([]), Verdict::Pass), (produce_error(45, json!(null)), Verdict::Fail)] {
+        let outcome = older(replies, "produce/v8/sequences-are-per-producer");
+        assert_eq!((outcome.verdict, outcome.about.map(|about| about.version)), (verdict, Some(7)));
+    }
+    assert_eq!(older(json!([]), "produce/v9/sequences-are-per-producer").verdict, Verdict::Unsupported);
+    // Before version 8, CORRUPT_MESSAGE stands for INVALID_RECORD.
+    let (corrupt, id) = (produce_error(2, json!(null)), "produce/v8/refuses-a-control-batch");
+    assert_eq!(older(corrupt.clone(), id).verdict, Verdict::Pass);
+    assert_eq!(outcome(corrupt, id).verdict, Verdict::Fail);
+}
+
+#[test]
+fn a_case_goes_on_after_a_legal_choice() {
+    let first_join = json!({ "api": "JoinGroup", "times": 1, "value": { "ErrorCode": 0, "MemberId": "forgotten" } });
+    let outcome = outcome(json!([first_join]), "join-group/v5/member-id-is-required");
+    assert_eq!((outcome.verdict, outcome.level), (Verdict::Fail, Level::Must));
+    assert!(outcome.detail.unwrap().starts_with("step 2"));
+}
+
+#[test]
 fn a_throttled_fetch_is_not_judged() {
     let throttled = json!([{ "api": "Fetch", "value": { "ThrottleTimeMs": 3000 } }]);
     let outcome = outcome(throttled, "fetch/v11/batch-larger-than-every-limit");

@@ -4,7 +4,8 @@ use codec::MessageKind;
 
 use super::Judge;
 use crate::brokers::transcript::{FailedRequest, Received, Transcript};
-use crate::rows::{About, Class};
+use crate::judge::Judgement;
+use crate::rows::{About, Class, Verdict};
 use crate::wire::header::start_of_header;
 
 impl Judge<'_> {
@@ -32,6 +33,14 @@ impl Judge<'_> {
         // Invalid input may spoil what a later request returns.
         let is_malformed = class == Class::WrongBytes && is_its_response && self.case.input().is_none();
         self.unless_own(About::new(request.api, request.version.0)).filter(|_| is_before || is_malformed)
+    }
+
+    /// Credits or blames the version that was sent, if that is not the one in the check's id.
+    pub(super) fn at_real_version(&self, judgement: Judgement) -> Judgement {
+        let real = self.real_version();
+        let is_named = judgement.about.as_ref().is_some_and(|about| !about.assumed);
+        let has_moved = real != self.version && !is_named && judgement.verdict != Verdict::Unsupported;
+        judgement.about_request(has_moved.then(|| About::new(&self.case.head.api, real.0)))
     }
 
     fn unless_own(&self, about: About) -> Option<About> {

@@ -15,11 +15,16 @@ use crate::driver::group;
 const TOKEN_SHOWN: &[u8] = b"********";
 
 impl Judge<'_> {
+    /// The version at which the requests under test are sent.
+    pub(super) fn real_version(&self) -> ApiVersion {
+        negotiation::of_check(self.protocol, self.facts, self.case, self.version)
+    }
+
     /// The version of a step's request. If the topic has no id, `max` falls back to a version that uses topic names, as
     /// clients do (KIP-516).
     pub(super) fn version_of(&self, step: &Step) -> Option<ApiVersion> {
         match step.version {
-            StepVersion::Case => Some(self.version),
+            StepVersion::Case => Some(self.real_version()),
             StepVersion::Exact(named) => Some(negotiation::version(self.protocol, self.facts, self.case, step, named)),
             StepVersion::Max => {
                 let highest = self.facts.highest(self.protocol, &step.api)?;

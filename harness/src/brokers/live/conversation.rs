@@ -324,7 +324,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         };
         if matches!(steps[0].send, Send::Malformed) {
             let id = self.case.head.id(self.version);
-            self.presence = self.broker.send_malformed_requests(&id, &steps[0].api, self.version)?;
+            self.presence = self.broker.send_malformed_requests(&id, &steps[0].api, self.real_version())?;
             self.transcript.steps.push(RoundTrip { sent: Vec::new(), received: Received::Silent, shows_secret: false });
             return Ok(true);
         }
@@ -632,7 +632,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             }
             let version = match step.version {
                 StepVersion::Exact(named) => Some(self.negotiated(step, named)),
-                StepVersion::Case => Some(self.version),
+                StepVersion::Case => Some(self.real_version()),
                 StepVersion::Max => self.broker.highest(&step.api),
             };
             if let (Some(version), Send::Value(json)) = (version, &step.send) {

@@ -8,6 +8,11 @@ use crate::brokers::{ANY_WRITES, Coordinated, Step, StepVersion, negotiation};
 use crate::rows::Verdict;
 
 impl CaseRun<'_, '_> {
+    /// The version at which the requests under test are sent.
+    pub(super) fn real_version(&self) -> ApiVersion {
+        negotiation::of_check(self.broker.protocol, &self.broker.facts, self.case, self.version)
+    }
+
     /// Returns the verdict and reason if the case cannot run on this broker.
     pub fn obstacle(&self) -> Option<(Verdict, String)> {
         let (case, broker) = (self.case, self.broker);
@@ -19,7 +24,7 @@ impl CaseRun<'_, '_> {
             return Some((Verdict::NotRun, format!("the broker's supported versions are unknown: {what}")));
         }
         let advertised = broker.advertised(&case.head.api);
-        let has = advertised.contains(self.version);
+        let has = advertised.contains(self.real_version());
         if case.unadvertised && has {
             let why = format!("the case tests unadvertised versions, but {} {advertised} is advertised", case.head.api);
             return Some((Verdict::Unsupported, why));
@@ -27,7 +32,7 @@ impl CaseRun<'_, '_> {
         if !case.unadvertised && !has {
             let why = match advertised.is_none() {
                 true => format!("the broker does not advertise {}", case.head.api),
-                false => format!("the broker advertises {} {advertised}", case.head.api),
+                false => negotiation::advertises(&case.head.api, advertised),
             };
             return Some((Verdict::Unsupported, why));
         }
@@ -55,8 +60,7 @@ impl CaseRun<'_, '_> {
         ];
         let own = own.into_iter().find(|&(api, wanted)| wanted && broker.highest(api).is_none()).map(|(api, _)| api);
         if let Some(api) = steps.or(own) {
-            let why = format!("the case needs {api} (advertised versions: {})", broker.advertised(api));
-            return Some((Verdict::Unsupported, why));
+            return Some((Verdict::Unsupported, negotiation::needs(api, broker.advertised(api))));
         }
         if let Some(lack) = self.lack_of_cluster() {
             return Some(lack);

@@ -1,0 +1,182 @@
+//! Answers that are not Apache Kafka's, but legal. `vectors/choices.toml` lists them, and explains the keys.
+
+use std::sync::LazyLock;
+
+use serde::{Deserialize, Deserializer, de};
+use serde_json::Value as Json;
+
+use super::{Judge, unpacked};
+use crate::api::{self, Form};
+use crate::brokers::message::{Answer, Request};
+use crate::brokers::mismatch::{ERROR_CODE, Mismatch, WrongValue};
+use crate::brokers::{Step, StepVersion};
+use crate::case::bundled;
+use crate::case::expect::{Datum, Matcher, Path};
+use crate::pattern::matches;
+use crate::rows::{Kind, Level, Symptom};
+
+static CHOICES: LazyLock<Choices> =
+    LazyLock::new(|| toml::from_str(bundled::text("choices.toml")).expect("vectors/choices.toml is valid"));
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Choices {
+    differs: Vec<Choice>,
+    not_applicable: Vec<Choice>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Choice {
+    name: String,
+    why: String,
+    apis: Vec<String>,
+    #[serde(default)]
+    cases: Vec<String>,
+    request: Option<Form>,
+    field: Option<String>,
+    #[serde(deserialize_with = "matcher")]
+    answer: Matcher,
+    #[serde(default, deserialize_with = "api::some_json_text")]
+    means: Option<Json>,
+}
+
+fn matcher<'de, D: Deserializer<'de>>(from: D) -> Result<Matcher, D::Error> {
+    Matcher::parse(&api::json_text(from)?).map_err(de::Error::custom)
+}
+
+impl Choice {
+    /// Names the choice in the detail of an outcome.
+    pub fn sentence(&self) -> String {
+        format!("This is a legal choice: {}. {}", self.name, self.why)
+    }
+
+    fn concerns(&self, slug: &str, request: &Request, path: &Path) -> bool {
+        self.apis.contains(&request.api)
+            && (self.cases.is_empty() || self.cases.iter().any(|glob| matches(glob, slug)))
+            && self.request.iter().all(|form| request.body.as_ref().is_some_and(|body| form.fits(body)))
+            && self.field.iter().all(|field| path.last_field().ends_with(field))
+    }
+
+    /// Whether a client gets from this body what the case expects.
+    fn explains(&self, wrong: &WrongValue, body: &Json) -> bool {
+        match (&self.answer, &self.means) {
+            (Matcher::Is(answer), Some(means)) => holds_if_read_as(wrong, body, answer, means),
+            _ => wrong.path.find(body).next().is_some() && self.is_at(&wrong.path, body.into()),
+        }
+    }
+
+    fn is_at(&self, path: &Path, body: Datum<'_>) -> bool {
+        self.answer.check(path, body).is_ok()
+    }
+}
+
+/// Whether an expectation is met if each `answer` in its field is read as `means`.
+fn holds_if_read_as(wrong: &WrongValue, body: &Json, answer: &Json, means: &Json) -> bool {
+    fn replace(json: &mut Json, field: &str, answer: &Json, means: &Json) {
+        match json {
+            Json::Array(elements) => elements.iter_mut().for_each(|inner| replace(inner, field, answer, means)),
+            Json::Object(fields) => {
+                fields.values_mut().for_each(|inner| replace(inner, field, answer, means));
+                fields.get_mut(field).filter(|value| *value == answer).into_iter().for_each(|it| it.clone_from(means));
+            }
+            _ => {}
+        }
+    }
+    let mut body = body.clone();
+    replace(&mut body, wrong.path.last_field(), answer, means);
+    wrong.matcher.check(&wrong.path, &body).is_ok()
+}
+
+/// Why the unexpected values of a response break no rule.
+pub(super) enum Excuse {
+    /// They are the error codes of the older version that the request has moved to.
+    OlderErrors,
+    Chosen(&'static Choice),
+}
+
+impl Excuse {
+    /// What remains to be reported of a mismatch.
+    pub fn applied_to(&self, mismatch: Mismatch) -> Option<Mismatch> {
+        let Excuse::Chosen(choice) = self else { return None };
+        let text = Some(format!("{}. {}", mismatch.symptom.sentence(), choice.sentence()));
+        let symptom = Symptom { kind: Kind::LegalChoice, text, ..*mismatch.symptom };
+        Some(Mismatch { symptom: symptom.into(), ..mismatch })
+    }
+}
+
+impl Judge<'_> {
+    /// Returns an excuse if there is one for each unexpected value. A case below the level `must` needs none for a choice.
+    pub(super) fn excuse(
+        &self,
+        index: usize,
+        step: &Step,
+        request: &Request,
+        answer: &Answer,
+        mismatch: &Mismatch,
+    ) -> Option<Excuse> {
+        let named = match step.version {
+            StepVersion::Case => self.version,
+            StepVersion::Exact(named) => named,
+            StepVersion::Max => request.version,
+        };
+        let older = Vec::from_iter(api::named(&request.api)?.older_errors(named, request.version));
+        let is_observed = self.case.step_levels.get(index) == Some(&Some(Level::Observed));
+        let is_binding = self.case.head.level == Level::Must && !is_observed;
+        let body = std::cell::LazyCell::new(|| {
+            unpacked(request, answer).ok().flatten().unwrap_or_else(|| answer.body().json())
+        });
+        let mut excuse = None;
+        for wrong in &mismatch.values {
+            let is_older = |&(before, code): &(i16, i16)| {
+                wrong.path.last_field().ends_with(ERROR_CODE)
+                    && holds_if_read_as(wrong, &body, &before.into(), &code.into())
+            };
+            if older.iter().any(is_older) {
+                excuse.get_or_insert(Excuse::OlderErrors);
+                continue;
+            }
+            let mut choices = CHOICES.differs.iter().filter(|_| is_binding);
+            let choice = choices.find(|choice| {
+                choice.concerns(&self.case.head.slug, request, &wrong.path) && choice.explains(wrong, &body)
+            });
+            excuse = Some(Excuse::Chosen(choice?));
+        }
+        excuse
+    }
+
+    /// The choice that explains why a case gets no verdict from this response.
+    pub(super) fn ruling_out(
+        &self,
+        request: &Request,
+        answer: &Answer,
+        mismatch: &Mismatch,
+    ) -> Option<&'static Choice> {
+        let of_errors = api::named(&request.api)?.error_codes.iter().filter(|_| mismatch.blocked_by.is_some());
+        let paths = Vec::from_iter(mismatch.values.iter().map(|wrong| &wrong.path).chain(of_errors));
+        CHOICES.not_applicable.iter().find(|choice| {
+            let shows = |path: &&Path| {
+                choice.concerns(&self.case.head.slug, request, path) && choice.is_at(path, answer.body())
+            };
+            paths.iter().any(shows)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::all_cases::Cases;
+
+    #[test]
+    fn each_choice_concerns_a_step_of_a_case() {
+        for choice in CHOICES.differs.iter().chain(&CHOICES.not_applicable) {
+            assert!(choice.means.is_none() || matches!(choice.answer, Matcher::Is(_)), "{}", choice.name);
+            assert!(choice.apis.iter().all(|api| api::named(api).is_some()), "{}", choice.name);
+            for glob in &choice.cases {
+                let mut cases = Cases::shared().brokers.iter().filter(|case| matches(glob, &case.head.slug));
+                assert!(cases.any(|case| case.steps.iter().any(|step| choice.apis.contains(&step.api))), "{glob}");
+            }
+        }
+    }
+}

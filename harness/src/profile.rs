@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail, ensure};
 use codec::VersionRange;
 use serde::Deserialize;
 
-pub(crate) use self::standing::{Conformance, Standing, is_violation};
+pub(crate) use self::standing::{Conformance, Standing, is_by_choice, is_violation};
 use crate::case::bundled;
 use crate::pattern::matches;
 use crate::rows::{Role, Run};

@@ -78,6 +78,7 @@ pub fn run(args: Args) -> CommandResult {
             fake_broker::FAULTS
                 .iter()
                 .chain(fake_broker::RARE)
+                .chain(fake_broker::legal_variants())
                 .map(|fault| (fault.name.to_owned(), fault.what, fault.reports)),
         ),
         What::Broker { stress: Some(seed), .. } => check_rare(seed),
@@ -124,7 +125,8 @@ fn named<'f, F>(name: Option<&str>, faults: &'f [F], name_of: fn(&F) -> &str) ->
 
 /// Serves until the process is terminated.
 fn serve_broker(fault: Option<&str>, port: u16) -> CommandResult {
-    let all: Vec<_> = fake_broker::FAULTS.iter().chain(fake_broker::RARE).collect();
+    let all: Vec<_> =
+        fake_broker::FAULTS.iter().chain(fake_broker::RARE).chain(fake_broker::legal_variants()).collect();
     let (address, _) = fake_broker::start(port, named(fault, &all, |fault| fault.name)?.copied())?;
     output::print(&format!("{address}\n"))?;
     loop {
@@ -132,7 +134,7 @@ fn serve_broker(fault: Option<&str>, port: u16) -> CommandResult {
     }
 }
 
-/// Judges each faulty broker and the fault-free control.
+/// Judges each faulty broker, the fault-free control and the legal variants.
 fn check_broker() -> CommandResult {
     let cases = cases_like(&["broker/**".to_owned()], &[])?.brokers;
     let faults = fake_broker::FAULTS;
@@ -145,7 +147,12 @@ fn check_broker() -> CommandResult {
     for bad in &control {
         text += &format!("control: {}: {}\n", bad.case, bad.detail.as_deref().unwrap_or_default());
     }
-    summary(text, found.iter().flatten().count(), faults.len(), control.is_empty())
+    let wrongs = fake_broker::check_legal(&cases)?;
+    text.extend(wrongs.iter().map(|wrong| format!("control: {wrong}\n")));
+    if wrongs.is_empty() {
+        text.extend(fake_broker::legal_variants().iter().map(|variant| format!("{} left alone\n", variant.name)));
+    }
+    summary(text, found.iter().flatten().count(), faults.len(), control.is_empty() && wrongs.is_empty())
 }
 
 /// Stresses each broker that has a rare fault, and the fault-free control.

@@ -8,6 +8,7 @@ mod cluster;
 mod configs;
 mod groups;
 mod hunted;
+mod legal;
 mod rare;
 mod records;
 mod topics;
@@ -26,6 +27,7 @@ use tempfile::NamedTempFile;
 pub use crate::server::ScriptFile as Script;
 pub use fault::Fault;
 pub(crate) use hunted::{hunt, hunt_all};
+pub(crate) use legal::{check_legal, legal_variants};
 pub(crate) use rare::{RARE, check_rare};
 
 use crate::brokers::live::{Access, LiveBroker, Settings, Target};
@@ -50,6 +52,7 @@ pub const FAULTS: &[Fault] = all_of![
     groups::GROUPS,
     topics::PARTITIONS,
     cluster::VERSIONS,
+    cluster::OLD_VERSIONS,
     access::LOGINS,
     cluster::NODES,
     cluster::SEVERAL,

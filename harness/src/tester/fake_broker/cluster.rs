@@ -2,8 +2,10 @@
 
 use codec::ErrorCode;
 use messages::owned::*;
+use records::{Budget, OwnedBatch};
 
 use super::fault::{Fault, Wrong};
+use super::legal::ways::{Always, On, Together};
 use crate::server::model::{Api as _, Model};
 use crate::server::tls::AUTHORITY;
 
@@ -32,6 +34,27 @@ pub(super) const VERSIONS: &[Fault] = faults! {
             => "api-versions/with-certificate", Trusts(Some(AUTHORITY));
     }
 };
+
+/// Faults of a broker that has none of the versions of the case.
+pub(super) const OLD_VERSIONS: &[Fault] = &[Fault {
+    name: "one-sequence-at-version-7",
+    what: "Produce ends at version 7, and all producers' sequences are taken as one",
+    reports: &[],
+    case: "produce/sequences-are-per-producer",
+    hook: &Together(&[
+        &Always::EndsAt(&[(ProduceRequest::KEY, 7)]),
+        &On::<ProduceRequest>::Asked(|_, _, asked| each!(asked.topic_data.partition_data.records, as_one_producer)),
+    ]),
+}];
+
+fn as_one_producer(bytes: &mut Vec<u8>) {
+    let Ok(mut batches) = OwnedBatch::read_all(bytes, &mut Budget::default()) else { return };
+    batches
+        .iter_mut()
+        .filter(|batch| !batch.is_transactional)
+        .for_each(|batch| batch.producer_id = batch.producer_id.min(0));
+    *bytes = batches.iter().flat_map(|batch| batch.encode().unwrap_or_default()).collect();
+}
 
 pub(super) const NODES: &[Fault] = faults! {
     MetadataRequest {

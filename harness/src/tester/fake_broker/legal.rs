@@ -1,0 +1,109 @@
+//! Brokers that answer otherwise than Apache Kafka, but legally. [`check_legal`] verifies that no `must` fails them.
+
+mod variants;
+pub(super) mod ways;
+
+use std::collections::HashSet;
+
+use codec::ApiVersion;
+
+use self::variants::BLENDS;
+use self::ways::{Together, Way};
+use super::{Fault, at_once, meet};
+use crate::brokers::live::LiveBroker;
+use crate::brokers::{Case, Consent};
+use crate::parallel::in_parts;
+use crate::profile::{Conformance, Edition, Standing, is_by_choice, is_violation};
+use crate::rows::{Level, Outcome, Peer, Reason, Role, Run};
+
+/// The number of brokers that share the cases of one blend.
+const PARTS: usize = 16;
+
+/// One legal choice of a broker.
+struct Variant {
+    name: &'static str,
+    what: &'static str,
+    sources: &'static [&'static str],
+    /// A case whose outcome must name the choice, such as `fetch/unknown-partition`.
+    case: Option<&'static str>,
+    ways: &'static [&'static dyn Way],
+}
+
+/// Variants that are tested in one broker, to save time.
+struct Blend {
+    /// The profiles to which it must be conformant. Each other `must` runs at one version.
+    profiles: &'static [&'static str],
+    variants: &'static [Variant],
+}
+
+/// Returns a broker for each variant.
+pub(crate) fn legal_variants() -> Vec<&'static Fault> {
+    let variants = BLENDS.iter().flat_map(|blend| blend.variants);
+    variants.map(|variant| broker_with(variant, variant.ways.to_vec())).collect()
+}
+
+fn broker_with(variant: &Variant, ways: Vec<&'static dyn Way>) -> &'static Fault {
+    // Leaking is harmless: a broker runs until the process exits.
+    let (what, hook) = (format!("legal: {}", variant.what).leak(), Box::leak(Box::new(Together(ways.leak()))));
+    Box::leak(Box::new(Fault { name: variant.name, what, reports: variant.sources, case: "", hook }))
+}
+
+/// Returns what the suite wrongly holds against the legal variants, which must be empty.
+pub(crate) fn check_legal(cases: &[Case]) -> anyhow::Result<Vec<String>> {
+    let cases = at_once(cases);
+    let of_blends = in_parts(BLENDS.len(), |number| BLENDS[number].wrongs(&cases));
+    Ok(of_blends.into_iter().collect::<anyhow::Result<Vec<_>>>()?.concat())
+}
+
+impl Blend {
+    fn wrongs(&self, cases: &[Case]) -> anyhow::Result<Vec<String>> {
+        let outcomes = self.run(cases)?;
+        let told = |one: &Outcome| format!("{}: {}", one.case, one.detail.as_deref().unwrap_or_default());
+        let mut wrongs = Vec::from_iter(outcomes.iter().filter(|one| is_violation(one)).map(told));
+        let ran = HashSet::<&str>::from_iter(outcomes.iter().map(|one| &*one.case));
+        let (run, peer) = (Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker));
+        for standing in Standing::in_each(Edition::latest().of_role(Role::Broker), (&run, &peer), outcomes.iter()) {
+            let (name, result) = (&standing.profile.name, standing.conformance());
+            if self.profiles.contains(&&**name) && result != Conformance::Conformant {
+                wrongs.push(format!("{name} is {}: {:?} {:?}", result.words(), standing.lacks, standing.doubt));
+            }
+            for (why, ids) in standing.gaps.iter().filter(|_| result != Conformance::NotOffered) {
+                let gaps = ids.iter().filter(|id| ran.contains(*id));
+                wrongs.extend(gaps.map(|id| format!("{id} leaves {name} incomplete: {why}")));
+            }
+        }
+        for (variant, case) in self.variants.iter().filter_map(|variant| Some((variant, variant.case?))) {
+            let glob = format!("broker/{}", case.replace('/', "/*/"));
+            if !outcomes.iter().any(|one| is_by_choice(one) && crate::pattern::matches(&glob, &one.case)) {
+                wrongs.push(format!("{case} does not name the choice of {}", variant.name));
+            }
+        }
+        Ok(wrongs.iter().map(|wrong| format!("{} and its blend: {wrong}", self.variants[0].name)).collect())
+    }
+
+    fn run(&self, cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
+        let ways = self.variants.iter().flat_map(|variant| variant.ways).copied();
+        let hooked = broker_with(&self.variants[0], ways.collect());
+        let profiles = Edition::latest().of_role(Role::Broker).filter(|one| self.profiles.contains(&&*one.name));
+        let demanded = HashSet::<&str>::from_iter(profiles.flat_map(|one| one.checks()).map(|check| &*check.id));
+        let parts = in_parts(PARTS, |part| -> anyhow::Result<Vec<Outcome>> {
+            let brokers = [meet(Some(hooked), false)?, meet(Some(hooked), true)?];
+            let of_case = |case: &Case| {
+                let (broker, _) = &brokers[usize::from(case.cluster.is_some())];
+                let versions = case.head.versions.iter().filter(|version| demanded.contains(&*case.head.id(*version)));
+                let outcomes = Vec::from_iter(versions.map(|version| broker.run_case(case, version)));
+                if outcomes.is_empty() { Vec::from_iter(sample(broker, case)) } else { outcomes }
+            };
+            let musts = cases.iter().filter(|case| case.head.level == Level::Must);
+            Ok(musts.skip(part).step_by(PARTS).flat_map(of_case).collect())
+        });
+        Ok(parts.into_iter().collect::<anyhow::Result<Vec<_>>>()?.concat())
+    }
+}
+
+/// Runs a case at the newest version that the broker has. No variant changes what hostile input does.
+fn sample(broker: &LiveBroker, case: &Case) -> Option<Outcome> {
+    let versions: Vec<ApiVersion> = case.head.versions.iter().filter(|_| case.consent != Consent::Hostile).collect();
+    let mut outcomes = versions.into_iter().rev().map(|version| broker.run_case(case, version));
+    outcomes.find(|outcome| outcome.reason() != Some(Reason::LacksVersion))
+}

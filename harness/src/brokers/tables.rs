@@ -15,6 +15,7 @@ mod keys;
 mod levels;
 mod limits;
 mod listings;
+mod memory;
 mod names;
 mod old_ids;
 mod owners;
@@ -33,7 +34,7 @@ use serde_json::Value as Json;
 use self::cell::Cell;
 pub(crate) use self::step::apis;
 
-const TABLES: [fn() -> Vec<Cell>; 18] = [
+const TABLES: [fn() -> Vec<Cell>; 19] = [
     keys::cells,
     levels::cells,
     rights::cells,
@@ -52,6 +53,7 @@ const TABLES: [fn() -> Vec<Cell>; 18] = [
     serving::cells,
     listings::cells,
     histories::cells,
+    memory::cells,
 ];
 
 /// Returns the cells whose ids `select` takes. Each API has one case file, as a pair of its name and the contents.

@@ -52,7 +52,9 @@ impl Model {
         let version = if is_unknown { ApiVersion(0) } else { version };
         let layout = protocol.layout(&request.name, version).ok()?;
         let bytes = codec::encode(&layout, &crate::server::fitting_value(&layout, asked).ok()?).ok()?;
-        let answer = model::decode(call.key, version, &bytes).ok()?.respond(&mut self.model, &mut call);
+        let request =
+            model::decode(call.key, version, &bytes).ok().filter(|asked| !model::has_unknown_code(&**asked))?;
+        let answer = request.respond(&mut self.model, &mut call);
         (*stage, self.waits_ms) = (call.stage, call.waits.as_millis() as u64);
         let (layout, bytes) = (protocol.layout(&response.name, version).ok()?, answer.bytes(version).ok()?);
         let body = codec::decode(&layout, &bytes).ok()?.view().value().to_json();

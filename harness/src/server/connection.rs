@@ -307,7 +307,9 @@ impl<'s> Connection<'s> {
             RequestHeader::decode_from(header_version(spec, version), &mut reader).or(Err(Rejected::Malformed));
         let request = header.and_then(|header| {
             call.client = header.client_id.unwrap_or_default();
-            model::decode(call.key, version, &frame[reader.position()..])
+            let request = model::decode(call.key, version, &frame[reader.position()..])?;
+            let is_lenient = || self.shared.hooks().any(|hook| hook.takes_unknown_codes(call.key));
+            if model::has_unknown_code(&*request) && !is_lenient() { Err(Rejected::Malformed) } else { Ok(request) }
         });
         if matches!(request, Err(Rejected::Malformed)) {
             self.shared.hooks().for_each(|hook| hook.malformed(&mut self.shared.state().model, call.key, frame));

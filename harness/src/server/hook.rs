@@ -27,6 +27,11 @@ pub trait Hook: Debug + Sync + RefUnwindSafe {
         false
     }
 
+    /// Whether to serve a request that has an ACL or a filter with the code UNKNOWN, which is malformed otherwise.
+    fn takes_unknown_codes(&self, key: ApiKey) -> bool {
+        false
+    }
+
     /// Sees a malformed request, before its connection is closed.
     fn malformed(&self, model: &mut Model, key: ApiKey, frame: &[u8]) {}
 

@@ -19,11 +19,12 @@ const SETS: Table = Table {
 
 const GUEST: &str = "User:$guest";
 const EVERYBODY: &str = "User:*";
+const WILDCARD: &str = "*";
 
 /// Whether the guest may do this with `$topic`. A denial wins, but only an allowance implies other operations.
 fn allows(acls: &[Acl], operation: Operation) -> bool {
     let applies = |acl: &&Acl| {
-        let has_name = acl.name == "$topic" || acl.pattern == PREFIXED && acl.name == "$prefix";
+        let has_name = ["$topic", WILDCARD].contains(&acl.name) || acl.pattern == PREFIXED && acl.name == "$prefix";
         acl.kind == Kind::Topic && has_name && [GUEST, EVERYBODY].contains(&acl.principal) && acl.host == "*"
     };
     let with = |permission| acls.iter().filter(applies).filter(move |acl| acl.permission == permission);
@@ -76,7 +77,39 @@ pub(super) fn cells() -> Vec<Cell> {
             cell(&format!("deny {name}"), &[all, Acl { permission: DENY, ..*acl }]),
         ]
     };
-    variations.iter().flat_map(both).collect()
+    variations.iter().flat_map(both).chain(overlaps(all)).chain(wildcards(all)).collect()
+}
+
+/// Each pair of ways to cover the guest and its topic. A denial wins however wide it is, and allowances add up.
+fn overlaps(all: Acl) -> Vec<Cell> {
+    let reads = Acl { operation: Read, ..all };
+    let scopes = [
+        ("the name", reads),
+        ("a short prefix", Acl { name: "$prefix", pattern: PREFIXED, ..reads }),
+        ("a long prefix", Acl { pattern: PREFIXED, ..reads }),
+        ("every user", Acl { principal: EVERYBODY, ..reads }),
+    ];
+    let mut cells = Vec::new();
+    // The variations have the denials beside an allowance for the name.
+    for (allowed, allowance) in &scopes[1..] {
+        for (denied, denial) in scopes {
+            let acls = [*allowance, Acl { permission: DENY, ..denial }];
+            cells.push(cell(&format!("allow {allowed} and deny {denied}"), &acls));
+        }
+        cells.push(cell(&format!("allow {allowed} and the name"), &[*allowance, Acl { operation: Write, ..all }]));
+    }
+    cells
+}
+
+/// The wildcard includes the owner's topics, so it allows no more than to describe them.
+fn wildcards(all: Acl) -> [Cell; 2] {
+    let describes = Acl { operation: Describe, ..all };
+    let wildcard = Acl { name: WILDCARD, ..describes };
+    [
+        cell("allow the wildcard", &[Acl::idle("$topic"), wildcard]),
+        cell("allow the wildcard and deny the name", &[wildcard, Acl { permission: DENY, ..describes }]),
+    ]
+    .map(Cell::disruptive)
 }
 
 fn cell(name: &str, acls: &[Acl]) -> Cell {

@@ -90,6 +90,12 @@ impl Cell {
         self
     }
 
+    /// The cell sends a value that a broker might store, and then fail to read.
+    pub fn hostile(mut self) -> Cell {
+        self.case["consent"] = "hostile".into();
+        self
+    }
+
     /// The cell could delete other people's records, or disturb their clients.
     pub fn disruptive(mut self) -> Cell {
         self.case["disruptive"] = true.into();

@@ -35,6 +35,8 @@ pub(super) fn cells() -> Vec<Cell> {
         of_users(),
         of_unknown_topics(),
         of_access(),
+        of_unknown_codes(),
+        of_internal_topics(),
         of_sequences(),
     ]
     .into_iter()
@@ -294,6 +296,63 @@ fn of_access() -> Vec<Cell> {
         cell("the token of another user", [token()], [request]).then([revokes])
     });
     of_others.into_iter().chain([acls.finally([delete_acls(&wrong)])]).collect()
+}
+
+/// Each enum field of an ACL and of a filter, with the code that clients use for a value that they do not know.
+fn of_unknown_codes() -> Vec<Cell> {
+    const UNKNOWN: i8 = 0;
+    let fields = [
+        ("resource type", "ResourceType", "ResourceTypeFilter"),
+        ("pattern type", "ResourcePatternType", "PatternTypeFilter"),
+        ("operation", "Operation", "Operation"),
+        ("permission", "PermissionType", "PermissionType"),
+    ];
+    // However a broker reads the code, the name and the principal select no ACL of the owner.
+    let acl = Acl::idle(NEW);
+    let mut any_code = acl.filter();
+    fields.iter().for_each(|(_, _, of_filter)| any_code[of_filter] = ANY.into());
+    let cleanup = send("DeleteAcls", json!({ "Filters": [any_code] }));
+    let of_field = |(name, of_acl, of_filter): (&str, &str, &str)| {
+        let refused = |setup: Vec<Step>, request: Step, field: String| {
+            let requires = format!("A broker refuses {} with the {name} UNKNOWN.", request.api);
+            REFUSALS
+                .cell(&request, &format!("an unknown {name}"), requires)
+                .after(setup)
+                .then([request.with(&field, UNKNOWN).closes_or_fails()])
+                .finally([cleanup.clone()])
+        };
+        [
+            refused(establish(&[acl]), send("DescribeAcls", acl.filter()), of_filter.to_owned()),
+            refused(establish(&[acl]), delete_acls(&[acl]), format!("Filters/0/{of_filter}"))
+                .then([acl.exists().on_another_connection()]),
+            refused(vec![acl.is_missing()], create_acls(&[acl]), format!("Creations/0/{of_acl}")).hostile(),
+        ]
+    };
+    fields.into_iter().flat_map(of_field).collect()
+}
+
+/// Each request that changes a log, for the topics of the coordinators. A broker that serves them loses nothing: the
+/// record is a tombstone for a key that nobody has, and no record lies before offset 0.
+fn of_internal_topics() -> Vec<Cell> {
+    // The key's version, and "conform-none" as the name of a group or as a transactional id.
+    let key = |version: i16| json!({ "hex": format!("{version:04x} 000c {}", codec::hex(b"conform-none")) });
+    let topics =
+        [("offsets", "__consumer_offsets", "group", 2), ("transactions", "__transaction_state", "transaction", 0)];
+    let of_topic = |(word, topic, coordinated, version): (&str, &str, &str, i16)| {
+        let tombstone = json!({ "Records": [{ "Key": key(version), "Value": null }] });
+        [produce(0, tombstone).with("TopicData/0/Name", topic), delete_records(0).with("Topics/0/Name", topic)].map(
+            |request| {
+                let exists = send("Metadata", json!({ "Topics": null }))
+                    .whatever()
+                    .shows(&format!("Topics[Name={topic}].IsInternal"), true);
+                let is_refused = request.gets(ErrorCode::INVALID_TOPIC_EXCEPTION).or_another_error();
+                cell(&format!("the internal topic of {word}"), [exists], [is_refused])
+                    .given(coordinated, true)
+                    .disruptive()
+            },
+        )
+    };
+    topics.into_iter().flat_map(of_topic).collect()
 }
 
 fn of_sequences() -> Vec<Cell> {

@@ -163,7 +163,42 @@ pub(super) fn cells() -> Vec<Cell> {
             cells.extend((kind == Cluster).then(|| row.refused("none on", right, &[])));
         }
     }
+    cells.extend(of_missing_topic());
     cells
+}
+
+/// Only a user with rights on a name learns that no topic has it.
+fn of_missing_topic() -> Vec<Cell> {
+    let requests = [
+        (write(), "TopicData/0/Name"),
+        (fetch(0).with("MaxWaitMs", 0), "Topics/0/Topic"),
+        (list_offset(0, LATEST), "Topics/0/Name"),
+        (end_of_epoch(), "Topics/0/Topic"),
+        (describe_producers(), "Topics/0/Name"),
+        (delete_records(0), "Topics/0/Name"),
+        (metadata(MISSING), "Topics/0/Name"),
+        (send("DescribeTopicPartitions", json!({ "Cursor": null, "Topics": [{}] })), "Topics/0/Name"),
+        (create_partitions(2), "Topics/0/Name"),
+        (delete_topics(&[MISSING]), "TopicNames/0"),
+        (TOPIC.describe("retention.ms"), "Resources/0/ResourceName"),
+        (TOPIC.set("retention.ms", "-1"), "Resources/0/ResourceName"),
+    ];
+    // A broker may allow everything on a name that has no ACL at all.
+    let closed = Acl::idle(MISSING);
+    let open = Acl { principal: "User:$guest", operation: All, ..closed };
+    let cells = requests.map(|(request, field)| {
+        let requires = format!("{} reports a missing topic only to a user who has rights on its name.", request.api);
+        let request = request.with(field, MISSING).by_guest();
+        RIGHTS
+            .cell(&request, "on a missing topic", requires)
+            .should()
+            .after(establish(&[closed]))
+            .then([request.clone().gets(ErrorCode::TOPIC_AUTHORIZATION_FAILED)])
+            .after(establish(&[open]))
+            .then([request.gets(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION).soon()])
+            .finally([delete_acls(&[closed, open])])
+    });
+    cells.into()
 }
 
 fn write() -> Step {

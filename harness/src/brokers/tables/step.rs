@@ -32,6 +32,7 @@ const APIS: &[(&str, i16, &str)] = &[
     ("DescribeAcls", 1, "ErrorCode"),
     ("DescribeClientQuotas", 1, "ErrorCode"),
     ("DescribeConfigs", 2, "Results[0].ErrorCode"),
+    ("DescribeDelegationToken", 2, "ErrorCode"),
     ("DescribeGroups", 5, "Groups[0].ErrorCode"),
     ("DescribeLogDirs", 3, "ErrorCode"),
     ("DescribeProducers", 0, "Topics[0].Partitions[0].ErrorCode"),
@@ -128,6 +129,17 @@ impl Step {
         self.shows(&path, json!({ "not": code.0 }))
     }
 
+    pub fn gets_one_of(self, codes: &[ErrorCode]) -> Step {
+        let path = self.code_path.clone();
+        self.shows(&path, json!({ "one_of": Vec::from_iter(codes.iter().map(|code| code.0)) }))
+    }
+
+    /// Expects that the broker closes the connection. An error in its place passes too.
+    pub fn closes_or_fails(self) -> Step {
+        let fails = json!({ &self.code_path: { "not": 0 } });
+        self.option("expect", "closed").or(fails, "refused with an error code")
+    }
+
     /// Forgets all expectations.
     pub fn whatever(self) -> Step {
         self.option("expect", Map::new())
@@ -163,6 +175,12 @@ impl Step {
         self
     }
 
+    /// Also accepts this response.
+    pub fn or(mut self, expect: Json, note: &str) -> Step {
+        self.variants.push(json!({ "expect": expect, "note": note }));
+        self
+    }
+
     pub fn keeps(mut self, variable: &str, path: &str) -> Step {
         self.json["keep"][variable.trim_start_matches('$')] = path.into();
         self
@@ -183,7 +201,17 @@ impl Step {
 
     /// Makes the case `unsupported` on a broker that answers otherwise.
     pub fn needed(self) -> Step {
-        self.option("needs", true)
+        // The format allows no precondition among steps that are sent together.
+        if self.json["pipelined"] == true { self.should() } else { self.option("needs", true) }
+    }
+
+    pub fn is_needed(&self) -> bool {
+        self.json["needs"] == true
+    }
+
+    /// Whether a deviation in this step has the level of its case.
+    pub fn is_binding(&self) -> bool {
+        !self.is_needed() && self.json["level"].is_null()
     }
 
     /// A deviation in this step breaks only a `should`.
@@ -198,6 +226,25 @@ impl Step {
     /// Leaves the request waiting, on a connection of its own.
     pub fn left_waiting(self) -> Step {
         self.option("connection", GUEST + 1).option("expect", "nothing")
+    }
+
+    /// Sends the request on a connection of its own, and reads its response with that of the next step.
+    pub fn beside_next(self) -> Step {
+        self.on_another_connection().option("pipelined", true)
+    }
+
+    pub fn on_another_connection(self) -> Step {
+        self.option("connection", GUEST + 1)
+    }
+
+    /// Sends the request to another node of a cluster: `follower` or `successor`.
+    pub fn to(self, node: &str) -> Step {
+        self.option("to", node)
+    }
+
+    /// What happens in a cluster before the request: `move-leader` or `kill-leader`.
+    pub fn before(self, upset: &str) -> Step {
+        self.option("before", upset)
     }
 
     fn option(mut self, key: &str, value: impl Into<Json>) -> Step {

@@ -47,7 +47,10 @@ pub struct Quotas {
 
 /// Whether the pattern of an ACL has this name.
 fn covers(acl: &AclCreation, name: &str) -> bool {
-    name == acl.resource_name || acl.resource_pattern_type == PREFIXED && name.starts_with(&acl.resource_name)
+    match acl.resource_pattern_type {
+        PREFIXED => name.starts_with(&acl.resource_name),
+        _ => [name, "*"].contains(&&*acl.resource_name),
+    }
 }
 
 fn codes(acl: &AclCreation) -> [i8; 4] {
@@ -55,7 +58,7 @@ fn codes(acl: &AclCreation) -> [i8; 4] {
 }
 
 /// Whether a request has an ACL or a filter with the code UNKNOWN. Apache Kafka takes that for malformed.
-pub(super) fn has_unknown_code(request: &dyn Any) -> bool {
+pub fn has_unknown_code(request: &dyn Any) -> bool {
     let all = if let Some(CreateAclsRequest { creations }) = request.downcast_ref() {
         each(creations, codes)
     } else if let Some(DeleteAclsRequest { filters }) = request.downcast_ref() {

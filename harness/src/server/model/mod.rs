@@ -29,6 +29,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use codec::{ApiKey, ApiVersion, EncodeErrorKind, ErrorCode, MessageKind, Protocol, VersionRange};
 use messages::owned::*;
 
+pub(crate) use access::has_unknown_code;
 pub use cluster::{Move, TOPIC_OPERATIONS};
 pub use events::Change;
 pub use log::{Log, Standing, Stored};
@@ -43,8 +44,7 @@ macro_rules! apis {
         pub fn decode(key: ApiKey, version: ApiVersion, body: &[u8]) -> Result<Box<dyn AnyRequest>, Rejected> {
             match key {
                 $($request::KEY if $request::VERSIONS.contains(&version.0) => {
-                    let request = $request::decode(version, body).ok().filter(|asked| !access::has_unknown_code(asked));
-                    Ok(Box::new(request.ok_or(Rejected::Malformed)?))
+                    Ok(Box::new($request::decode(version, body).or(Err(Rejected::Malformed))?))
                 })*
                 _ => Err(Rejected::Lacks),
             }

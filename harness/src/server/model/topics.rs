@@ -88,8 +88,8 @@ impl Model {
     /// Looks up a topic by its id, or else by its name. Returns its name if the user is authorized.
     pub(super) fn name_of(&self, call: &Call, name: &str, id: Option<TopicId>) -> Done<String> {
         let name = id.map_or_else(|| Ok(name.to_owned()), |id| self.name_of_id(id))?;
-        require(self.topics.contains_key(&name), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
-        self.may(call, access::TOPIC, &name).map(|()| name)
+        self.may(call, access::TOPIC, &name)?;
+        require(self.topics.contains_key(&name), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION).map(|()| name)
     }
 
     /// Likewise, if the topic has this partition.

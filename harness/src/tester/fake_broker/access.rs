@@ -18,8 +18,16 @@ pub(super) const ACLS: &[Fault] = faults! {
             }));
         "anybody-gives-rights": "an unauthorized user creates ACLs", []
             => "create-acls/user-without-rights", ToAnybody;
+        "unknown-operation-stored": "an ACL with the code UNKNOWN is created", []
+            => "create-acls/refuses-an-unknown-operation", Lenient;
+    }
+    DescribeAclsRequest {
+        "unknown-filter-described": "a filter with the code UNKNOWN is accepted, and lists nothing", []
+            => "describe-acls/refuses-an-unknown-resource-type", Lenient;
     }
     DeleteAclsRequest {
+        "unknown-filter-deleted": "a filter with the code UNKNOWN is accepted, and deletes nothing", []
+            => "delete-acls/refuses-an-unknown-permission", Lenient;
         "acls-stay": "an ACL is reported as deleted but remains", []
             => "delete-acls/rights-end-with-their-acl", Instead(|model, call, asked| {
                 let acls = model.acls.clone();

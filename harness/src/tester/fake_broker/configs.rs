@@ -53,6 +53,15 @@ pub(super) const CONFIGS: &[Fault] = faults! {
             => "incremental-alter-configs/bad-value-is-an-error", Bytes(|bytes| hang_up_on(ErrorCode::INVALID_CONFIG, bytes));
         "segment-ms-ignored": "a new segment.ms is accepted but not stored", ["redpanda-data/redpanda#8525"]
             => "incremental-alter-configs/keys-topic-segment-ms", Asked(|asked| each!(asked.resources, |one| one.configs.retain(|config| config.name != "segment.ms")));
+        "deleted-retention-stays": "a deleted default of the cluster is no longer described, but still deletes records", []
+            => "list-offsets/memory-retention-ms-of-the-cluster-after-removal", Instead(|model, call, asked| {
+                const BROKER: i8 = 4;
+                let defaults = model.settings.get(&(BROKER, String::new())).cloned().unwrap_or_default();
+                let answer = asked.answer(model, call);
+                // Retention follows the configs of every node, and no request describes this one.
+                model.settings.entry((BROKER, "-1".into())).or_default().extend(defaults);
+                answer
+            });
         "no-group-configs": "group configs are accepted but not stored", []
             => "incremental-alter-configs/group-set-and-described", Asked(|asked| asked.validate_only |= asked.resources.iter().any(|resource| resource.resource_type == 32));
     }

@@ -43,6 +43,8 @@ pub(super) enum Wrong<R: Api> {
     Bytes(fn(&mut Vec<u8>)),
     /// Serve the request without the login or TLS that the listener requires.
     Served,
+    /// Serve a request that has the code UNKNOWN in an ACL or a filter.
+    Lenient,
     /// Verify client certificates with this CA, or not at all.
     Trusts(Option<&'static str>),
     /// Run this function on a malformed request.
@@ -66,6 +68,10 @@ impl<R: Api> Hook for Wrong<R> {
 
     fn admits(&self, key: ApiKey) -> bool {
         key == R::KEY && matches!(self, Wrong::Served)
+    }
+
+    fn takes_unknown_codes(&self, key: ApiKey) -> bool {
+        key == R::KEY && matches!(self, Wrong::Lenient)
     }
 
     fn malformed(&self, model: &mut Model, key: ApiKey, frame: &[u8]) {

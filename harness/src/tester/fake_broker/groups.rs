@@ -1,6 +1,10 @@
 //! Faults in groups and their offsets.
 
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
 use codec::ErrorCode;
+use messages::owned::join_group_request::JoinGroupRequestProtocol;
 use messages::owned::{leave_group_request::MemberIdentity, leave_group_response::MemberResponse, *};
 
 use super::fault::{Fault, Wrong};
@@ -8,6 +12,13 @@ use crate::server::model::Api as _;
 
 pub(super) const GROUPS: &[Fault] = faults! {
     JoinGroupRequest {
+        "first-subscription-stays": "a member that joins again keeps the topics with which it first joined", []
+            => "join-group/memory-subscription-of-a-leader-with-one-more-topic", Instead(|model, call, asked| {
+                static FIRST: Mutex<BTreeMap<String, Vec<JoinGroupRequestProtocol>>> = Mutex::new(BTreeMap::new());
+                let mut first = FIRST.lock().unwrap_or_else(PoisonError::into_inner);
+                let protocols = first.entry(asked.group_id.clone()).or_insert_with(|| asked.protocols.clone()).clone();
+                JoinGroupRequest { protocols, ..asked.clone() }.answer(model, call)
+            });
         "session-without-limit": "the session timeout has no upper limit", []
             => "join-group/session-timeout-too-long", Asked(|asked| asked.session_timeout_ms = asked.session_timeout_ms.min(1_800_000));
         "static-member-is-new": "a restarted static member is treated as new and causes a rebalance", []

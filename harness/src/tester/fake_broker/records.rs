@@ -1,14 +1,19 @@
 //! Faults in writing and reading logs.
 
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
 use codec::ErrorCode;
 use messages::owned::{metadata_request::MetadataRequestTopic, *};
 use records::{Budget, Codec, OwnedBatch};
 
 use super::fault::{Fault, Wrong};
-use crate::server::model::{Api as _, Call, Model};
+use crate::server::model::{Api as _, Call, Change, Model};
 
 pub(super) const LOGS: &[Fault] = faults! {
     ProduceRequest {
+        "sequences-outlive-their-topic": "a recreated topic takes a batch for a retry of one in the deleted topic", []
+            => "produce/memory-sequence-after-recreation", Instead(remember_sequences_by_name);
         "produce-names-another-topic": "the response names a topic that the request did not", []
             => "produce/offsets-follow-one-another", Answer(|answer| each!(answer.responses, |one| one.name = "other".into()));
         "records-of-any-age": "message.timestamp.before.max.ms is ignored", []
@@ -66,6 +71,13 @@ pub(super) const LOGS: &[Fault] = faults! {
             => "produce/log-append-time", Answer(|answer| each!(answer.responses.partition_responses, |one| one.log_append_time_ms = -1));
     }
     FetchRequest {
+        "batches-in-the-current-epoch": "leaders are elected often, and old batches then have the current leader epoch", []
+            => "fetch/memory-leader-epoch-of-a-batch-after-growth", Instead(|model, call, asked| {
+                let epoch = elect_again(model, call);
+                let mut answer = asked.answer(model, call);
+                batches(&mut answer, |batch| batch.partition_leader_epoch = epoch);
+                answer
+            });
         "fetch-names-another-topic": "the response names a topic that the request did not", []
             => "fetch/records-in-order", Answer(|answer| each!(answer.responses, |one| one.topic = "other".into()));
         "session-loses-partitions": "an incremental fetch returns no records unless it names a topic", []
@@ -172,6 +184,13 @@ pub(super) const OFFSETS: &[Fault] = faults! {
             => "offset-for-leader-epoch/end-of-the-first-epoch", Answer(|answer| each!(answer.topics.partitions, |one| one.end_offset -= 1));
     }
     ListOffsetsRequest {
+        "offsets-in-the-current-epoch": "leaders are elected often, and old offsets then have the current leader epoch", []
+            => "list-offsets/memory-leader-epoch-of-an-offset-after-growth", Instead(|model, call, asked| {
+                let epoch = elect_again(model, call);
+                let answer = &mut asked.answer(model, call);
+                each!(answer.topics.partitions, |one| one.leader_epoch = epoch);
+                std::mem::take(answer)
+            });
         "offsets-of-another-partition": "the response names a partition that the request did not", []
             => "list-offsets/end-and-start", Answer(|answer| each!(answer.topics.partitions, |one| one.partition_index = 7));
         "lookup-creates-a-topic": "an unknown topic gets error 3, but is created", []
@@ -240,8 +259,36 @@ fn without_producer(asked: &mut ProduceRequest) {
     written(asked, |bytes| bytes[PRODUCER_AT..PRODUCER_AT + 14].fill(0xff));
 }
 
+/// Acknowledges a batch without storing it, if an earlier topic of that name had one with its producer and sequence.
+fn remember_sequences_by_name(model: &mut Model, call: &mut Call, asked: &ProduceRequest) -> ProduceResponse {
+    use messages::owned::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+    /// The id of the topic that first got a batch, by the topic's name and the batch's producer, epoch and sequence.
+    type Seen = BTreeMap<(String, Vec<u8>), [u8; 16]>;
+    static SEEN: Mutex<Seen> = Mutex::new(BTreeMap::new());
+    let repeated = asked.topic_data.first().filter(|topic| {
+        let bytes = topic.partition_data.first().and_then(|one| one.records.as_deref()).unwrap_or_default();
+        let producer = bytes.get(PRODUCER_AT..PRODUCER_AT + 14).filter(|producer| producer[0] != 0xff);
+        producer.zip(model.topics.get(&topic.name)).is_some_and(|(producer, now)| {
+            let mut seen = SEEN.lock().unwrap_or_else(PoisonError::into_inner);
+            *seen.entry((topic.name.clone(), producer.to_vec())).or_insert(now.id) != now.id
+        })
+    });
+    let Some(topic) = repeated else { return asked.answer(model, call) };
+    let partition_responses =
+        vec![PartitionProduceResponse { index: topic.partition_data[0].index, ..Default::default() }];
+    let responses = vec![TopicProduceResponse { name: topic.name.clone(), partition_responses, ..Default::default() }];
+    ProduceResponse { responses, ..Default::default() }
+}
+
+/// Starts a leader epoch in each partition, and returns the highest.
+fn elect_again(model: &mut Model, call: &mut Call) -> i32 {
+    Vec::from_iter(model.topics.keys().cloned()).iter().for_each(|topic| model.undergo(topic, Change::MoveLeaders));
+    let listed = MetadataRequest { topics: None, ..Default::default() }.answer(model, call);
+    listed.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.leader_epoch).max().unwrap_or_default()
+}
+
 /// Changes each fetched batch.
-fn batches(answer: &mut FetchResponse, change: fn(&mut OwnedBatch)) {
+fn batches(answer: &mut FetchResponse, change: impl Fn(&mut OwnedBatch) + Copy) {
     each!(answer.responses.partitions.records, |bytes| {
         let mut batches = OwnedBatch::read_all(bytes, &mut Budget::default()).unwrap_or_default();
         batches.iter_mut().for_each(change);

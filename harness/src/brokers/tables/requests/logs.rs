@@ -14,6 +14,8 @@ pub const NEW: &str = "$prefix-new";
 pub const MISSING_ID: &str = "5c0f0e1a-7b3d-4c52-9a61-0d8e2f4b6a17";
 /// The values of all records in a Fetch response.
 pub const VALUES: &str = "Responses[].Partitions[].Records[].Records[].Value";
+/// The same without those of control batches.
+pub const DATA: &str = "Responses[].Partitions[].Records[IsControl=false].Records[].Value";
 pub const BASE_OFFSET: &str = "Responses[0].PartitionResponses[0].BaseOffset";
 /// The offset in a ListOffsets response.
 pub const OFFSET: &str = "Topics[0].Partitions[0].Offset";

@@ -108,8 +108,13 @@ pub(super) fn needs(api: &str, advertised: VersionRange) -> String {
     format!("the case needs {api} (advertised versions: {advertised})")
 }
 
-/// Whether a step's body fits a version. One that the lint did not try may lack a field that the step needs.
+/// Whether a step fits a version. One that the lint did not try may lack a field that the step sends or keeps.
 pub(super) fn fits(protocol: &Protocol, case: &Case, step: &Step, version: ApiVersion) -> bool {
+    let response = protocol.api(&step.api, MessageKind::Response);
+    let mut kept = step.keep.values().filter_map(|path| path.versions(response?).ok()?.lowest());
+    if kept.any(|since| version.0 < since.0) {
+        return false;
+    }
     let (Send::Value(body), Some(request)) = (&step.send, protocol.api(&step.api, MessageKind::Request)) else {
         return true;
     };
@@ -219,6 +224,14 @@ mod tests {
         assert_eq!(runs_at("sequence-begins-again", (3, 7)), [8, 9]);
         assert_eq!(runs_at("invalid-record-is-named", (3, 7)), [8, 9]);
         assert_eq!(runs_at("zstd-before-version-7", (7, 13)), [3, 4, 5, 6]);
+    }
+
+    #[test]
+    fn a_step_does_not_fit_a_version_without_the_field_that_it_keeps() {
+        let case =
+            Cases::shared().brokers.iter().find(|case| case.head.slug == "batches-have-their-leader-epoch").unwrap();
+        let fits_metadata = |version| fits(definitions::bundled(), case, &case.steps[0], ApiVersion(version));
+        assert_eq!([6, 7].map(fits_metadata), [false, true]);
     }
 
     #[test]

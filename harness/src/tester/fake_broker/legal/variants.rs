@@ -116,6 +116,12 @@ const OF_SERVICES: &[Variant] = variants! {
             let responses = asked.resources.iter().map(refusal).collect();
             is_refused.then_some(IncrementalAlterConfigsResponse { responses, throttle_time_ms: 0 })
         });
+    "stable-end-only-if-asked": "only consumers of committed records get the last stable offset", []
+        => Some("fetch/offsets-of-the-log"), On::<FetchRequest>::Answer(|_, asked, answer| {
+            if asked.isolation_level == 0 {
+                each!(answer.responses.partitions, |one| one.last_stable_offset = -1);
+            }
+        });
     "slow-writes": "a write takes 400 ms", [] => None, Always::DelaysWrites(400);
     "unknown-tags": "responses have a tagged field that no definition has", [] => None, Always::AddsTag;
     "one-batch-in-each-fetch": "Fetch returns one batch of each partition", []
@@ -169,6 +175,10 @@ const OF_OTHER_STORES: &[Variant] = variants! {
                 call.version = ApiVersion(call.version.0.min(3));
             }
         });
+    "old-generation-is-a-stranger": "a commit of an old generation gets UNKNOWN_MEMBER_ID", []
+        => Some("offset-commit/old-generation"),
+        On::<OffsetCommitRequest>::Recodes(ErrorCode::ILLEGAL_GENERATION, ErrorCode::UNKNOWN_MEMBER_ID),
+        On::<TxnOffsetCommitRequest>::Recodes(ErrorCode::ILLEGAL_GENERATION, ErrorCode::UNKNOWN_MEMBER_ID);
     "errors-without-messages": "the errors of Produce have no message", ["klaudworks/klite handler/produce.go"]
         => None, On::<ProduceRequest>::Answer(|_, _, answer| each!(answer.responses.partition_responses, |one| one.error_message = None));
 };

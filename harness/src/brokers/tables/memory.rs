@@ -50,7 +50,7 @@ fn cell(state: &State, event: Event, fate: &Fate) -> Option<Cell> {
     let harm = state.harm.filter(|_| probe.iter().any(Step::is_binding));
     let cell = Table { name: "memory", harm, cite: state.cite }.cell(about, &format!("{name} {form}"), requires);
     let cell = (state.prepare)(cell).after(state.set.clone());
-    Some(event.happen(cell, state, probe).finally(state.cleanup.clone()))
+    Some(event.happen(cell, state.protocol, probe).finally(state.cleanup.clone()))
 }
 
 #[cfg(test)]

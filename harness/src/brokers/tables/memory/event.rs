@@ -2,7 +2,6 @@
 
 use serde_json::json;
 
-use super::state::State;
 use crate::brokers::tables::cell::Cell;
 use crate::brokers::tables::requests::configs::TOPIC;
 use crate::brokers::tables::requests::{groups::*, logs::*, transactions::init};
@@ -96,8 +95,8 @@ impl Event {
         }
     }
 
-    /// Adds the event's steps to a cell, and then the probe.
-    pub fn happen(self, cell: Cell, state: &State, probe: &[Step]) -> Cell {
+    /// Adds the event's steps to a cell, and then the probe. `protocol` is that of its group, unless that is classic.
+    pub fn happen(self, cell: Cell, protocol: Option<Protocol>, probe: &[Step]) -> Cell {
         let probe = probe.iter().cloned();
         match self {
             TopicDeletion => cell.after(deletion()).then(probe),
@@ -109,7 +108,7 @@ impl Event {
             RecordDeletion => cell.after([delete_records(LATEST)]).then(probe),
             NewLeader => move_leader(cell, probe.collect()),
             GroupDeletion => cell.after([delete_group().soon()]).then(probe),
-            Rebalance => visit(cell, state.protocol).then(probe),
+            Rebalance => visit(cell, protocol).then(probe),
             ProducerRestart => cell.after([init().soon()]).then(probe),
             Failover => in_cluster(cell)
                 .after([metadata("$topic").whatever().before("kill-leader").to("follower")])

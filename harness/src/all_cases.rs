@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod next_release;
 
+use crate::brokers::tables::Extent;
 use crate::brokers::{self, generated_cases, oracle, releases, tables};
 use crate::case::bundled::{text, texts};
 use crate::case::{Lint, cite, file, repeated_keys};
@@ -164,13 +165,13 @@ impl<'t> Texts<'t> {
 
     /// Adds the cells of the broker tables and the sequences of the oracle that match `patterns`. Loading all of them takes
     /// a second.
-    fn with_cells(mut self, patterns: &[String]) -> Texts<'t> {
+    fn with_cells(mut self, patterns: &[String], extent: Extent) -> Texts<'t> {
         let matches = |pattern: &String, id: &str| {
             id.starts_with(literal_start(pattern)) && (!is_glob(pattern) || crate::pattern::matches(pattern, id))
         };
         let select = |id: &str| patterns.is_empty() || patterns.iter().any(|pattern| matches(pattern, id));
         if tables::apis().any(|api| may_match(patterns, &format!("broker/{}/", kebab(api)))) {
-            self.broker.extend(tables::files(select));
+            self.broker.extend(tables::files(extent, select));
             self.broker.extend(oracle::files(select));
         }
         self
@@ -242,7 +243,7 @@ impl<'t> Texts<'t> {
         let sha256 = self.sha256();
         let cases = Cases::load(
             protocol,
-            &self.clone().with_ids_like(&[]).with_cells(&[]),
+            &self.clone().with_ids_like(&[]).with_cells(&[], Extent::All),
             &files,
             false,
             Box::new(|| sha256),
@@ -256,7 +257,7 @@ impl<'t> Texts<'t> {
             let mut contents = files.contents()?;
             contents.append(&mut codecs::rule_contents(self.rules)?);
             contents.append(&mut file::contents("broker", &self.broker)?);
-            contents.append(&mut file::contents("broker", &tables::files(|_| true))?);
+            contents.append(&mut file::contents("broker", &tables::files(Extent::All, |_| true))?);
             contents.append(&mut file::contents("broker", &oracle::files(|_| true))?);
             contents.append(&mut file::contents("client", &self.client)?);
             contents.append(&mut sessions::contents());
@@ -290,19 +291,24 @@ impl Cases {
     }
 
     /// Loads the cases that may match `patterns`, or all of them if there is no pattern. Includes the bundled cases
-    /// and those in the folders `outside`, each laid out like `vectors/`. Leaves out messages with only a few derived cases.
+    /// and those in the folders `outside`, each laid out like `vectors/`. Leaves out messages with only a few derived cases,
+    /// and has only a sample of the broker cases in other settings.
     pub fn usual(protocol: &Protocol, patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Vec<String>> {
-        Cases::load_of(protocol, patterns, outside, |texts| texts.without_few(|_| false).with_cells(patterns))
+        Cases::load_of(protocol, patterns, outside, |texts| {
+            texts.without_few(|_| false).with_cells(patterns, Extent::Sample)
+        })
     }
 
     /// Like [`Cases::usual`], with the few codec cases of the everyday messages. A run has these by default.
     pub(crate) fn of_run(protocol: &Protocol, patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Vec<String>> {
-        Cases::load_of(protocol, patterns, outside, |texts| texts.without_few(api::is_everyday).with_cells(patterns))
+        Cases::load_of(protocol, patterns, outside, |texts| {
+            texts.without_few(api::is_everyday).with_cells(patterns, Extent::Sample)
+        })
     }
 
     /// Loads the cases that match `patterns`, and others for the same messages. This is faster than loading all.
     pub fn like(protocol: &Protocol, patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Vec<String>> {
-        Cases::load_of(protocol, patterns, outside, |texts| texts.with_cells(patterns))
+        Cases::load_of(protocol, patterns, outside, |texts| texts.with_cells(patterns, Extent::All))
     }
 
     /// Loads the broker cases without the tables. Those check each answer themselves, so `diff-brokers` leaves them out.
@@ -442,7 +448,7 @@ impl Cases {
         }
         let (id, mut texts) = (std::slice::from_ref(&case.id), Texts::bundled());
         outside.iter().try_for_each(|folder| texts.add(folder)).ok()?;
-        let texts = texts.with_ids_like(id).with_cells(id);
+        let texts = texts.with_ids_like(id).with_cells(id, Extent::All);
         let texts = if case.role == Role::Broker { texts.broker } else { texts.client };
         let slug = case.id.rsplit('/').next()?;
         texts.into_iter().find_map(|(_, text)| {

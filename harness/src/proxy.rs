@@ -17,6 +17,7 @@ use std::time::Duration;
 use codec::{ApiKey, ApiVersion, FRAME_SIZE_LIMIT, Protocol, WireType, split_frame};
 
 use crate::brokers::each_leaf;
+use crate::brokers::invariants::Watcher;
 use crate::brokers::live::Access;
 use crate::capture;
 use crate::interrupt::interrupted;
@@ -141,6 +142,7 @@ struct Shared {
     at_work: Mutex<()>,
     stop: AtomicBool,
     tamper: OnceLock<faults::Tamper>,
+    watcher: Arc<Watcher>,
 }
 
 impl Proxy {
@@ -180,6 +182,7 @@ impl Proxy {
             at_work: Mutex::default(),
             stop: AtomicBool::new(false),
             tamper: OnceLock::new(),
+            watcher: Arc::default(),
         });
         let address = shared.listen(listen, (host.to_owned(), port))?;
         // A broker that we know by host name may advertise its IP address.
@@ -304,7 +307,7 @@ impl Shared {
             shared: self,
             own: own.ip(),
             upstream,
-            conversation: Mutex::new(Conversation::new(advertised)),
+            conversation: Mutex::new(Conversation::new(advertised, self.watcher.clone())),
             is_lost: AtomicBool::new(false),
             client_ended_first: OnceLock::new(),
             event,

@@ -14,6 +14,7 @@ use cases::count_values;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
+use crate::brokers::traffic::Record;
 use crate::brokers::transcript::{Facts, Transcript};
 use crate::files;
 use crate::parallel::locked;
@@ -139,7 +140,7 @@ impl Kept {
             return Ok(());
         }
         let without = |text: &str| match serde_json::from_str(text) {
-            Ok(Line::Case(done)) if Transcript::deserialize(&done.record).is_ok_and(|said| said.shows(secrets)) => {
+            Ok(Line::Case(done)) if Record::deserialize(&done.record).is_ok_and(|said| said.shows(secrets)) => {
                 let record = serde_json::to_value(Transcript::withheld()).expect("it is plain data");
                 Line::Case(Done { record, ..done }).to_text()
             }

@@ -27,7 +27,7 @@ pub use self::reason::Reason;
 pub(crate) use self::repeats::{Named, Repeats};
 pub use self::results::Results;
 pub use self::story::{Operation, Period, Story, Timeline};
-pub(crate) use self::symptom::{Stall, Symptom};
+pub(crate) use self::symptom::{Stall, Symptom, When};
 use crate::format::Format;
 use crate::secrets::Secrets;
 use serde::{Deserialize, Serialize};

@@ -19,7 +19,7 @@ pub(super) const BROKER: i64 = 4;
 pub(super) const BROKER_LOGGER: i64 = 8;
 
 /// The source of a config that is set on the topic itself.
-const DYNAMIC_TOPIC_CONFIG: i64 = 1;
+pub(super) const DYNAMIC_TOPIC_CONFIG: i64 = 1;
 /// Apache Kafka up to 3.9 overrides the value of this config if it is too old.
 const OVERRULED: &str = "message.format.version";
 

@@ -9,6 +9,7 @@ mod explain;
 mod frames;
 mod request;
 mod setup;
+mod traffic;
 
 use std::collections::BTreeMap;
 
@@ -23,12 +24,13 @@ use super::message::{Answer, Request};
 use super::mismatch::{ERROR_CODE, Mismatch, WrongValue, has_error, has_usable_values};
 use super::results::answers_its_request;
 use super::settings::{REPLICATION_FACTOR, limits_of};
+use super::traffic::Traffic;
 use super::transcript::{Facts, Received, RoundTrip, Stopped, Transcript, Variables};
 use super::{Case, Consent, Listener, Send, Step, Variant, negotiation, times};
 use crate::api;
 use crate::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
 use crate::judge::Judgement;
-use crate::rows::{At, CaseKind, Class, Kind, Level, Symptom, Verdict};
+use crate::rows::{At, CaseKind, Class, Kind, Level, Reason, Symptom, Verdict};
 use crate::secrets::Secrets;
 use crate::wire::response::Breach;
 
@@ -70,6 +72,11 @@ impl Judge<'_> {
     /// Returns a redacted transcript. If redaction changes the verdict, for example because a compared value looks like
     /// a secret, returns a placeholder that only states the reason.
     pub fn without_secrets(&self, transcript: &Transcript, judgement: &Judgement) -> Transcript {
+        let kept = self.redacted(transcript);
+        if self.judge(&kept).verdict == judgement.verdict { kept } else { Transcript::withheld() }
+    }
+
+    fn redacted(&self, transcript: &Transcript) -> Transcript {
         let Judge { protocol, case, secrets, .. } = *self;
         let mut kept = transcript.clone();
         for (index, round_trip) in kept.steps.iter_mut().enumerate() {
@@ -91,15 +98,21 @@ impl Judge<'_> {
         if let Some(after) = &mut kept.after {
             after.sent = secrets.blanked(std::mem::take(&mut after.sent));
         }
-        if self.judge(&kept).verdict == judgement.verdict { kept } else { Transcript::withheld() }
+        kept
     }
 
     /// Judges a transcript, including the broker's state after the case.
     pub fn judge(&self, transcript: &Transcript) -> Judgement {
+        self.judge_with(transcript, &Traffic::of_steps(self.case, transcript))
+    }
+
+    pub(crate) fn judge_with(&self, transcript: &Transcript, traffic: &Traffic) -> Judgement {
         let judgement = match &transcript.stopped {
             Some(Stopped::Unasked(verdict, why)) => {
                 let reason = match verdict {
-                    Verdict::Unsupported => negotiation::lack(self.protocol, self.facts, self.case, self.version, why),
+                    Verdict::Unsupported if transcript.reason != Some(Reason::BaseFailed) => {
+                        negotiation::lack(self.protocol, self.facts, self.case, self.version, why)
+                    }
                     _ => transcript.reason,
                 };
                 Judgement { reason, ..Judgement::unasked(*verdict, self.secrets.blanked_text(why)) }
@@ -109,11 +122,12 @@ impl Judge<'_> {
             }
             None => self.conversation(transcript),
         };
+        let judgement = self.with_traffic(judgement, traffic);
         let mut judgement = match &transcript.after {
             Some(after) => self.afterwards(judgement, after),
             None => judgement,
         };
-        if judgement.verdict == Verdict::Fail {
+        if judgement.verdict == Verdict::Fail && judgement.frames.is_empty() {
             judgement.frames = frames(self, transcript);
         }
         if let Some(symptom) = judgement.symptom_mut() {

@@ -30,11 +30,14 @@ mod quirks;
 mod read_on;
 mod retry;
 mod scratch;
+mod setting_up;
 mod settings;
 mod sound_version;
+mod staging;
 mod static_join;
 mod traces;
 mod tunnel;
+mod varying;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,16 +62,19 @@ use self::own_request::METADATA;
 use self::quirks::Quirks;
 pub(crate) use self::scratch::USED_TOPICS;
 pub use self::scratch::{new_run_id, scratch_prefix};
+use self::staging::Staging;
 use self::traces::Traces;
+use self::varying::Conversed;
 pub use super::search::fuzz::{Fault, Fuzzer};
 pub use super::search::pair::{Pair, persistent};
 use crate::api;
 use crate::brokers::judge::Judge;
-use crate::brokers::transcript::{Facts, FailedRequest, Presence, Received, Transcript, Why};
+use crate::brokers::stage::Setting;
+use crate::brokers::transcript::{Facts, FailedRequest, Presence, Received, Why};
 use crate::brokers::{Case, Consent, Listener, StepVersion, Token};
 use crate::driver::{self, Driver, Node, Route, timeout_for};
 use crate::interrupt::{Cleanup, interrupted};
-use crate::judge::{Judgement, outcome_of};
+use crate::judge::outcome_of;
 use crate::peer::control::Control;
 use crate::peer::time_limit::Urgency;
 use crate::peer::{Broker, Login, PeerVersion};
@@ -185,6 +191,7 @@ pub struct LiveBroker<'p> {
     pub(super) health: Health,
     quirks: Quirks,
     traces: Traces,
+    pub(super) staging: Staging,
     /// Secrets to redact from outcomes.
     pub(super) secrets: RefCell<Secrets>,
     /// The last case that ran, and its number of consecutive reruns.
@@ -234,6 +241,7 @@ impl<'p> LiveBroker<'p> {
                 health: Health::new(target.pid),
                 quirks: Quirks::default(),
                 traces: Traces::default(),
+                staging: Staging::default(),
                 secrets: RefCell::new(Secrets::with(
                     target.access.logins().chain(target.access.guest()).map(|login| &*login.secret),
                 )),
@@ -436,41 +444,42 @@ impl<'p> LiveBroker<'p> {
     pub fn judge(&self, case: &Case, version: ApiVersion, keep: Option<&dyn Fn(Done)>) -> (Outcome, bool) {
         let started = Instant::now();
         let policy = self.policy();
-        let (mut transcript, mut judgement) = self.converse(case, version);
-        if self.quirks.topics.take_refusal() || judgement.blocked_by == Some(ErrorCode::POLICY_VIOLATION.0) {
+        let mut last = self.converse(case, version);
+        if self.quirks.topics.take_refusal() || last.judgement.blocked_by == Some(ErrorCode::POLICY_VIOLATION.0) {
             self.learn_policy();
             if self.policy() != policy {
-                (transcript, judgement) = self.converse(case, version);
+                last = self.converse(case, version);
             }
         }
-        while judgement.class == Some(Class::WrongBytes)
-            && let Some(step) = transcript.steps.len().checked_sub(1).map(|last| &case.steps[last])
+        while last.judgement.class == Some(Class::WrongBytes)
+            && let Some(step) = last.transcript.steps.len().checked_sub(1).map(|index| &case.steps[index])
             && step.version == StepVersion::Max
             && step.api != case.head.api
             && self.avoid_malformed_versions(&step.api)
         {
-            (transcript, judgement) = self.converse(case, version);
+            last = self.converse(case, version);
         }
-        if judgement.class == Some(Class::Memory) {
+        if last.judgement.class == Some(Class::Memory) {
             self.health.memory.watch();
             // A heap may grow on its own or with the number of connections, so only reproducible growth counts.
             if !self.health.memory.grows_alone() {
                 self.grow_anyway();
-                (transcript, judgement) = self.converse(case, version);
+                last = self.converse(case, version);
                 self.health.memory.grows_anyway.set(0);
             }
-            if judgement.class == Some(Class::Memory) && !self.is_external() {
+            if last.judgement.class == Some(Class::Memory) && !self.is_external() {
                 // The growth could continue until the machine runs out of memory.
                 let _ = self.health.gone.set(format!("it used too much memory after {}", case.head.id(version)));
             }
         }
+        let Conversed { transcript, traffic, judgement } = last;
         let elapsed = started.elapsed();
         let lost = self.health.gone.get().is_some() || self.given_up().is_some();
         if let Some(keep) = keep {
             let secrets = self.secrets.borrow();
             let (protocol, facts, variables) = (self.protocol, &self.facts, &transcript.variables);
             let judge = Judge { protocol, case, version, facts, variables, secrets: &secrets };
-            let kept = judge.without_secrets(&transcript, &judgement);
+            let kept = judge.record(&transcript, &traffic, &judgement);
             let (id, sends) = (case.head.id(version), case.head.sends.clone());
             keep(Done::new(&id, Op::Exchange, sends, elapsed, lost, &kept));
         }
@@ -489,8 +498,8 @@ impl<'p> LiveBroker<'p> {
     }
 
     /// Runs a case's conversation. After a hostile or failed case, checks that the broker is still up.
-    pub(super) fn converse(&self, case: &Case, version: ApiVersion) -> (Transcript, Judgement) {
-        let mut run = CaseRun::new(self, case, version);
+    fn converse_in(&self, case: &Case, version: ApiVersion, settings: BTreeSet<Setting>) -> Conversed {
+        let mut run = CaseRun::in_settings(self, case, version, settings);
         let gone = || Some((Verdict::NotRun, self.why_lost()?));
         let given_up = || Some((Verdict::NotRun, self.given_up()?));
         if let Some((verdict, why)) = run
@@ -500,7 +509,7 @@ impl<'p> LiveBroker<'p> {
         {
             run.stop(verdict, why);
             let judgement = run.judged();
-            return (run.transcript, judgement);
+            return Conversed { transcript: run.transcript, traffic: self.staging.tape.take().traffic, judgement };
         }
         self.health.memory.watch();
         let (mut attempted, mut presence) = (run.attempt(), None);
@@ -549,7 +558,7 @@ impl<'p> LiveBroker<'p> {
             run.stop(Verdict::NotRun, "the run was interrupted");
             judgement = run.judged();
         }
-        (run.transcript, judgement)
+        Conversed { transcript: run.transcript, traffic: self.staging.tape.take().traffic, judgement }
     }
 
     /// Checks that the owner's consents cover these bytes. The error names the missing option.
@@ -588,7 +597,7 @@ mod tests {
     impl LiveBroker<'_> {
         /// The outcome of a case that is run once.
         fn outcome(&self, case: &Case, version: ApiVersion) -> Outcome {
-            let judgement = self.converse(case, version).1;
+            let judgement = self.converse(case, version).judgement;
             let subject = case.head.subject(self.protocol, version, Op::Exchange);
             outcome_of(subject, &self.target.peer, judgement, self.settings.level, Duration::ZERO)
         }
@@ -1242,7 +1251,7 @@ mod tests {
             let target = target(vec![broker(reply)]);
             let settings = Settings { seed: 1, consents: BTreeSet::new(), level: Level::Must };
             let broker = LiveBroker::connect(target, definitions::bundled(), settings).unwrap();
-            broker.converse(&with_need(expect), ApiVersion(0)).1.verdict
+            broker.converse(&with_need(expect), ApiVersion(0)).judgement.verdict
         };
         let hangs_up = |frame: &[u8]| if own(frame) { honest(frame) } else { None };
         assert_eq!(judge(json!({ "ErrorCode": 0 }), honest), Verdict::Pass);

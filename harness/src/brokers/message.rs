@@ -234,7 +234,11 @@ pub struct Answer<'f> {
 impl<'f> Answer<'f> {
     /// Decodes the response to `request`.
     pub fn read(protocol: &Protocol, request: &Request, bytes: &'f [u8]) -> Result<Answer<'f>, MessageError> {
-        let layout = response_layout(protocol, request, bytes)?;
+        Answer::decode(response_layout(protocol, request, bytes)?, bytes)
+    }
+
+    /// Decodes the frame of any message.
+    pub(super) fn decode(layout: FrameLayout, bytes: &'f [u8]) -> Result<Answer<'f>, MessageError> {
         let frame = decode_frame(&layout, bytes).map_err(MessageError::Decode)?;
         let id = frame.header().get("CorrelationId").and_then(|node| node.integer()).unwrap_or_default();
         let anomalies = frame.header.anomalies().iter().chain(frame.body.anomalies());

@@ -8,6 +8,7 @@ pub(crate) mod consent;
 mod environment;
 mod evidence;
 pub mod generated_cases;
+pub(crate) mod invariants;
 pub mod judge;
 pub(crate) mod lease;
 mod lint;
@@ -21,9 +22,11 @@ pub mod releases;
 mod results;
 pub(crate) mod search;
 pub mod settings;
+pub(crate) mod stage;
 pub(crate) mod tables;
 mod template;
 mod times;
+pub(crate) mod traffic;
 pub mod transcript;
 
 use std::borrow::Cow;
@@ -89,6 +92,8 @@ pub struct Case {
     templates: BTreeMap<String, Template>,
     /// Whether it declares that it harms other users even on a correct broker. See also [`Case::may_harm_others`].
     pub(crate) is_disruptive: bool,
+    /// The settings in which it runs.
+    pub(crate) settings: BTreeSet<stage::Setting>,
     /// How the names `$group` and `$transaction` end.
     names_end: String,
     /// The level of each step that has its own.
@@ -390,6 +395,7 @@ struct RawGiven {
     member: bool,
     transaction: bool,
     names_end: String,
+    settings: BTreeSet<stage::Setting>,
     cluster: Option<Cluster>,
 }
 
@@ -497,6 +503,7 @@ fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
         examples: BTreeMap::new(),
         templates: BTreeMap::new(),
         is_disruptive: raw.disruptive,
+        settings: raw.given.settings,
         names_end: raw.given.names_end,
         step_levels,
         variant_follows,

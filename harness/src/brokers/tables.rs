@@ -4,12 +4,12 @@
 //! docs/broker-tables.md lists the tables, and what they leave out.
 
 mod acl_sets;
-mod aged;
 mod cell;
 mod changes;
 mod fences;
 mod group_states;
 mod histories;
+mod in_settings;
 mod items;
 mod keys;
 mod levels;
@@ -32,6 +32,7 @@ use std::collections::BTreeMap;
 use serde_json::Value as Json;
 
 use self::cell::Cell;
+pub(crate) use self::in_settings::Extent;
 pub(crate) use self::step::apis;
 
 const TABLES: [fn() -> Vec<Cell>; 19] = [
@@ -57,14 +58,21 @@ const TABLES: [fn() -> Vec<Cell>; 19] = [
 ];
 
 /// Returns the cells whose ids `select` takes. Each API has one case file, as a pair of its name and the contents.
-pub(crate) fn files<'t>(select: impl Fn(&str) -> bool) -> Vec<(&'t str, &'t str)> {
+pub(crate) fn files<'t>(extent: Extent, select: impl Fn(&str) -> bool) -> Vec<(&'t str, &'t str)> {
     let mut by_api: BTreeMap<&str, Vec<Json>> = BTreeMap::new();
-    for cell in TABLES.iter().flat_map(|table| table()).filter(|cell| select(&cell.id)) {
-        by_api.entry(cell.api).or_default().push(cell.into_case());
+    for cell in TABLES.iter().flat_map(|table| table()) {
+        let is_selected = select(&cell.id);
+        let is_varied = in_settings::id_for_cell(&cell.id, extent).is_some_and(|id| select(&id));
+        if is_selected || is_varied {
+            let (cases, api, case) = (by_api.entry(cell.api).or_default(), cell.api, cell.into_case());
+            let varied = is_varied.then(|| in_settings::of_cell(api, &case)).flatten();
+            cases.extend(is_selected.then_some(case).into_iter().chain(varied));
+        }
     }
-    for (api, _, case) in aged::cases().into_iter().filter(|(_, id, _)| select(id)) {
+    for (api, case) in in_settings::of_written_cases(extent, &select) {
         by_api.entry(api).or_default().push(case);
     }
+    by_api.retain(|_, cases| !cases.is_empty());
     // Leaking is harmless: a command loads its cases once and uses them until it exits.
     let file = |(api, cases)| (api, &*format!(r#"{{"api":"{api}","cases":{}}}"#, Json::Array(cases)).leak());
     by_api.into_iter().map(file).collect()

@@ -68,6 +68,12 @@ impl Input {
         Some(&Input::listing(head.role, &name).or_else(|| is_hostile.then(Input::other))?.id)
     }
 
+    /// Whether the file lists a broker case as one with invalid input.
+    pub fn lists_broker_case(api: &str, slug: &str) -> bool {
+        let name = format!("{}/{slug}", kebab(api));
+        !FILE.legal.lists(Role::Broker, &name) && Input::listing(Role::Broker, &name).is_some()
+    }
+
     fn listing(role: Role, name: &str) -> Option<&'static Input> {
         Input::all().iter().find(|input| input.lists(role, name))
     }

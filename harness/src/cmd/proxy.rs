@@ -29,7 +29,8 @@ use std::time::Duration;
 #[command(
     after_help = "The proxy reports: bytes that do not decode, or that a decoder may reject; a malformed record \
 batch, such as one with a wrong CRC; a response that matches no request or arrives out of order; a version that the \
-broker did not advertise; a connection that the broker closes instead of answering, unless the broker is stopping.
+broker did not advertise; a connection that the broker closes instead of answering, unless the broker is stopping; a \
+response that breaks an invariant which holds without all traffic, such as a record beyond the high watermark.
 
 The capture contains the broker's own addresses, as if the clients had connected directly. Passwords, tokens and \
 secret configs are redacted, but records are not. In Wireshark, choose \"Decode As... Kafka\" if the port is not 9092.

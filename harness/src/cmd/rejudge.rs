@@ -292,8 +292,9 @@ impl<'c> Judge<'c> {
             Role::Broker => {
                 let (case, version) = self.exchanges[&done.case];
                 secrets.set_by(case);
-                read(done, &case.head.sends, |transcript| {
-                    brokers::judge::judge(protocol, facts, secrets, case, version, &transcript)
+                read(done, &case.head.sends, |record: brokers::traffic::Record| {
+                    let variables = &record.transcript.variables;
+                    brokers::judge::Judge { protocol, case, version, facts, variables, secrets }.judge_record(&record)
                 })
             }
             Role::Client if let Some((case, version)) = self.sessions.get(&done.case) => {

@@ -108,6 +108,15 @@ pub fn delete_topics(caller: &mut dyn Caller, names: &[String]) -> Result<(), Er
     codes.try_for_each(|code| caller.check::<DeleteTopicsRequest>(code))
 }
 
+/// Deletes the records of a partition before an offset.
+pub fn delete_records(caller: &mut dyn Caller, partition: &Partition, offset: i64) -> Result<(), Error> {
+    use delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+    let partitions = vec![DeleteRecordsPartition { partition_index: partition.index, offset }];
+    let topics = vec![DeleteRecordsTopic { name: partition.topic.clone(), partitions }];
+    let deleted = caller.call(partition.leader(), &DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS })?;
+    only::<DeleteRecordsRequest, _>(deleted.topics.into_iter().flat_map(|topic| topic.partitions)).map(drop)
+}
+
 /// Returns the offset after the last record of a partition.
 pub fn end_offset(caller: &mut dyn Caller, partition: &Partition) -> Result<i64, Error> {
     const LATEST: i64 = -1;

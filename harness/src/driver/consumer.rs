@@ -27,7 +27,7 @@ pub fn fetch(caller: &mut dyn Caller, from: &Partition, offset: i64, read_commit
     let mut fetched = Fetched { records: Vec::new(), next: offset, is_throttled };
     for batch in OwnedBatch::read_all(&batches, &mut Budget::default())? {
         let (from, next) = (fetched.next, batch.next_offset());
-        if aborted.admits(batch.base_offset, batch.producer_id, batch.is_transactional, batch.is_control) {
+        if aborted.admits_batch(&batch) {
             // The broker returns a whole batch even if the offset points inside it.
             fetched.records.extend(batch.records.into_iter().filter(|record| record.offset >= from));
         }
@@ -89,12 +89,25 @@ pub struct Aborted {
 }
 
 impl Aborted {
-    /// Whether an application sees the records of the next batch.
-    pub fn admits(&mut self, offset: i64, producer: i64, is_transactional: bool, is_control: bool) -> bool {
+    /// Takes the producer id and the first offset of each transaction.
+    pub fn of(listed: impl Iterator<Item = (i64, i64)>) -> Aborted {
+        let listed = listed.map(|(producer_id, first_offset)| AbortedTransaction { producer_id, first_offset });
+        Aborted { listed: listed.collect(), skipped: Vec::new() }
+    }
+
+    /// Whether an application sees the records of the next batch. `control` has the type of a control batch, if it has one.
+    pub fn admits(&mut self, offset: i64, producer: i64, is_transactional: bool, control: Option<Option<i16>>) -> bool {
+        const ABORT: i16 = 0;
         self.skipped.extend(self.listed.extract_if(.., |one| one.first_offset <= offset).map(|one| one.producer_id));
-        if is_control {
+        // A broker may have further types, such as one for the start of a transaction.
+        if control == Some(Some(ABORT)) {
             self.skipped.retain(|id| *id != producer);
         }
-        !(is_control || is_transactional && self.skipped.contains(&producer))
+        !(control.is_some() || is_transactional && self.skipped.contains(&producer))
+    }
+
+    pub fn admits_batch(&mut self, batch: &OwnedBatch) -> bool {
+        let control = batch.is_control.then(|| batch.control_type(batch.records.first()?));
+        self.admits(batch.next_offset() - 1, batch.producer_id, batch.is_transactional, control)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, ToSocketAddrs as _};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use codec::ApiVersion;
 use messages::owned::{MetadataRequest, Request as _};
@@ -41,11 +41,12 @@ pub struct Node {
     security: Security,
     consents: BTreeSet<Consent>,
     connection: Option<Connection>,
+    last_sent: Instant,
 }
 
 impl Node {
     pub fn new(addresses: Vec<SocketAddr>, security: Security, consents: BTreeSet<Consent>) -> Node {
-        Node { addresses, security, consents, connection: None }
+        Node { addresses, security, consents, connection: None, last_sent: Instant::now() }
     }
 
     /// Another node of the same cluster.
@@ -80,6 +81,7 @@ impl Node {
     pub fn post(&mut self, frame: &[u8], urgency: Urgency) -> Result<(), NotSent> {
         consent::permit(definitions::bundled(), &self.consents, frame)?;
         let connection = self.connection.take().map_or_else(|| self.connect(urgency), Ok)?;
+        self.last_sent = Instant::now();
         self.connection.insert(connection).send_as(frame, &[]);
         Ok(())
     }
@@ -98,6 +100,7 @@ impl Node {
         match self.checked(frame, received, limits.values) {
             Ok(response) => {
                 self.connection = Some(connection);
+                self.security.watch.observe(frame, self.last_sent, &response);
                 Ok(response)
             }
             Err(unknown) => {

@@ -44,7 +44,7 @@ impl Transactions {
 #[derive(Debug, Default)]
 pub struct Producer {
     /// The producer's id and epoch.
-    identity: Option<(i64, i16)>,
+    pub identity: Option<(i64, i16)>,
     transactional_id: Option<String>,
     sequences: BTreeMap<Partition, i32>,
     /// The partitions of the open transaction.

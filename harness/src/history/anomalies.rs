@@ -16,6 +16,8 @@ pub const API: &str = "Stress";
 /// Where the others are the fault of the protocol, and not of the broker.
 pub(super) const LATE_END: &str = "late-end-txn";
 
+pub(super) const WRONG_ANSWER: &str = "wrong-answer";
+pub(super) const ODD_ANSWER: &str = "odd-answer";
 pub(super) const TWO_OWNERS: &str = "two-owners";
 pub(super) const STOPPED_CONSUMER: &str = "stopped-consumer";
 pub(super) const WRONG_COMMIT: &str = "wrong-commit";
@@ -50,6 +52,8 @@ impl Anomaly {
             "malformed-response",
             "crash",
             "hang",
+            WRONG_ANSWER,
+            ODD_ANSWER,
             TWO_OWNERS,
         ];
         match role {
@@ -64,7 +68,11 @@ impl Anomaly {
     }
 
     pub fn level(&self) -> Level {
-        if self.slug == LATE_END { Level::Observed } else { Level::Must }
+        match self.slug {
+            LATE_END => Level::Observed,
+            ODD_ANSWER => Level::Should,
+            _ => Level::Must,
+        }
     }
 
     pub fn info(&self) -> CaseInfo {
@@ -126,6 +134,12 @@ pub const ANOMALIES: &[Anomaly] = anomalies! {
     "malformed-response", WrongBytes, Produce, responses::malformed_response, ["ResponseHeader.CorrelationId"],
         "Each response is whole, decodes, and has the correlation id of its request.",
         "A client drops the connection or crashes, and cannot tell whether its writes took effect.";
+    WRONG_ANSWER, WrongAnswer, Produce, responses::wrong_answer, ["KIP-35"],
+        "No response breaks a `must` of the invariants that hold without all traffic.",
+        "A client fails on the response, or acts on records that it must not see yet.";
+    ODD_ANSWER, WrongAnswer, Produce, responses::odd_answer, ["KIP-219"],
+        "No response breaks a `should` of those invariants, such as a fetch that waits although its records are there.",
+        "Clients wait for no reason, or tools show nonsense.";
     "falling-epoch", WrongValue, Produce, order::falling_epoch, ["guide:record-batch"],
         "No batch has a lower leader epoch than an earlier batch of its partition.",
         "Consumers and followers cannot tell where a log was truncated.";

@@ -133,6 +133,10 @@ pub enum TroubleKind {
     /// Nothing: the suite could not reach an external broker, not log in, or not get a whole response in time. Or a
     /// response is larger than the suite reads.
     Unreachable,
+    /// Its response breaks a `must` of the invariants.
+    WrongAnswer,
+    /// Its response breaks a `should` of the invariants.
+    OddAnswer,
 }
 
 /// How a broker was lost.

@@ -9,7 +9,9 @@ use std::time::Duration;
 use codec::ApiVersion;
 use show::text::counted;
 
-use super::anomalies::{ANOMALIES, API, Anomaly, LATE_END, STOPPED_CONSUMER, TWO_OWNERS, WRONG_COMMIT};
+use super::anomalies::{
+    ANOMALIES, API, Anomaly, LATE_END, ODD_ANSWER, STOPPED_CONSUMER, TWO_OWNERS, WRONG_ANSWER, WRONG_COMMIT,
+};
 use super::checks::Tally;
 use super::event::{Head, Part, Phase, Place, SECOND, TroubleKind};
 use super::load::History;
@@ -158,6 +160,9 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
         (_, 0) => Judgement::of(Verdict::NotRun, never_succeeded(view, anomaly.needs)),
         _ if anomaly.slug == TWO_OWNERS && view.owns.is_empty() => {
             Judgement::of(Verdict::Unsupported, "the history does not say who owned a partition")
+        }
+        _ if [WRONG_ANSWER, ODD_ANSWER].contains(&anomaly.slug) && head.format < 8 => {
+            Judgement::of(Verdict::Unsupported, "the history is from before the invariants")
         }
         _ if view.finished.is_none() => Judgement::of(Verdict::NotRun, "the run ended before the final read"),
         _ if anomaly.slug == STOPPED_CONSUMER && view.awaited.is_empty() => {

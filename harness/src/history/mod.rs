@@ -15,7 +15,7 @@ mod timeline;
 mod view;
 pub mod workload;
 
-pub use anomalies::{API, Anomaly, broker_ids, in_roles};
+pub use anomalies::{ANOMALIES, API, Anomaly, broker_ids, in_roles};
 pub use judge::judge;
 pub use load::MOST_RECORDS;
 pub use log::Log;

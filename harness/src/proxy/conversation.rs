@@ -2,17 +2,22 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
 use codec::{ApiKey, ApiVersion, MessageKind, MessageSpec, Protocol};
 
 use crate::api;
+use crate::brokers::invariants::{Violation, Watcher};
 use crate::case::expect::Datum;
 use crate::parallel::locked;
+use crate::rows::word;
 use crate::wire::header::start_of_header;
 use show::{Message, Parts};
 
 /// Maximum number of requests in flight.
 const WAITING: usize = 10_000;
+/// The most bytes of requests in flight that a connection keeps, for the invariants.
+const KEPT: usize = 4 << 20;
 const BAD_REQUEST: &str = "the client sent a request that the broker may reject";
 const LOGIN: &str = "the login may have failed or expired";
 
@@ -56,6 +61,10 @@ impl Remark {
         Remark { detail: format!("{}; {why}", self.detail), deviates: false, ..self }
     }
 
+    fn of_violation(Violation { rule, what, .. }: Violation) -> Remark {
+        Remark::new(format!("breaks the invariant {}, a {}", rule.name, word(rule.level)), what)
+    }
+
     fn undefined(key: ApiKey, version: ApiVersion) -> Remark {
         let detail = format!("API {key}, version {version}");
         Remark { detail, ..Remark::unchecked("no definition of this API or version") }
@@ -87,6 +96,8 @@ struct Asked {
     request: Option<(ApiKey, ApiVersion, i32)>,
     /// Whether a response is known to be required. False for a request that was not read in full.
     is_due: bool,
+    /// The frame of a request without a remark, and when it was sent.
+    kept: Option<(Vec<u8>, Instant)>,
 }
 
 /// Whether frames are raw SASL tokens.
@@ -103,15 +114,25 @@ enum Tokens {
 #[derive(Debug)]
 pub struct Conversation {
     advertised: Advertised,
+    watcher: Arc<Watcher>,
     waiting: VecDeque<Asked>,
+    /// The bytes that `waiting` keeps.
+    kept: usize,
     tokens: Tokens,
     reason_to_close: Option<&'static str>,
 }
 
 impl Conversation {
     /// A connection to a broker that advertised these versions.
-    pub fn new(advertised: Advertised) -> Conversation {
-        Conversation { advertised, waiting: VecDeque::new(), tokens: Tokens::No, reason_to_close: None }
+    pub fn new(advertised: Advertised, watcher: Arc<Watcher>) -> Conversation {
+        Conversation {
+            advertised,
+            watcher,
+            waiting: VecDeque::new(),
+            kept: 0,
+            tokens: Tokens::No,
+            reason_to_close: None,
+        }
     }
 
     /// Returns why the protocol lets the broker close this connection without a response, if it does.
@@ -130,7 +151,7 @@ impl Conversation {
         if self.tokens == Tokens::Next || self.tokens == Tokens::More && defined.is_none() {
             self.tokens = Tokens::More;
             self.reason_to_close = Some(LOGIN);
-            self.waiting.push_back(Asked { request: None, is_due: false });
+            self.waiting.push_back(Asked { request: None, is_due: false, kept: None });
             return Some(Heard { is_token: true, ..Heard::default() });
         }
         self.tokens = Tokens::No;
@@ -166,7 +187,10 @@ impl Conversation {
             None => heard.remarks.push(Remark::undefined(key, version)),
         }
         if is_due {
-            self.waiting.push_back(Asked { request: Some((key, version, correlation)), is_due });
+            let keeps = heard.remarks.is_empty() && self.kept + frame.len() <= KEPT;
+            self.kept += if keeps { frame.len() } else { 0 };
+            let kept = keeps.then(|| (frame.to_vec(), Instant::now()));
+            self.waiting.push_back(Asked { request: Some((key, version, correlation)), is_due, kept });
         } else {
             self.reason_to_close = Some("that is how a broker rejects an earlier request that has no response");
         }
@@ -179,7 +203,7 @@ impl Conversation {
     /// Registers a request that is too large to decode, given its first bytes.
     pub fn large_request(&mut self, start: &[u8]) -> Option<(ApiKey, ApiVersion)> {
         let (key, version, correlation) = start_of_header(start)?;
-        self.waiting.push_back(Asked { request: Some((key, version, correlation)), is_due: false });
+        self.waiting.push_back(Asked { request: Some((key, version, correlation)), is_due: false, kept: None });
         self.reason_to_close = Some("a request may have exceeded its size limit");
         Some((key, version))
     }
@@ -193,7 +217,9 @@ impl Conversation {
         let is_it = |asked: &Asked| asked.request.is_some_and(|(.., correlation)| correlation == id);
         let place = self.waiting.iter().position(is_it)?;
         let overtakes = self.waiting.iter().take(place).any(|asked| asked.is_due);
-        Some((self.waiting.remove(place)?, overtakes))
+        let asked = self.waiting.remove(place)?;
+        self.kept -= asked.kept.as_ref().map_or(0, |(frame, _)| frame.len());
+        Some((asked, overtakes))
     }
 
     /// Inspects a response.
@@ -218,6 +244,9 @@ impl Conversation {
                 let version = if spec.valid_versions.contains(version) { version } else { ApiVersion(0) };
                 heard.message = read(protocol, spec, version, frame, &mut heard.remarks);
                 self.learn(key, version, &heard);
+                let violations =
+                    asked.kept.iter().flat_map(|(request, sent)| self.watcher.judge(request, *sent, frame));
+                heard.remarks.extend(violations.map(Remark::of_violation));
             }
             None => heard.remarks.push(Remark::undefined(key, version)),
         }

@@ -242,7 +242,9 @@ impl<'a> Finding<'a> {
         let requests: BTreeSet<&str> = self.outcomes.iter().map(request).collect();
         let title = kept(visible_line(&title::of(self.one(), requests.len() - 1)), SENTENCE);
         // An ellipsis marks a cut, and stays.
-        title.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&title).to_owned()
+        let title = title.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&title).to_owned();
+        // The sentence of a known deviation has its conditions.
+        if self.one().known.is_some() { title } else { title + &title::conditions(&self.outcomes) }
     }
 
     /// The title, the kind and the number of checks.

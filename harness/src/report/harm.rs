@@ -2,7 +2,7 @@
 
 use messages::owned::{FetchRequest, ProduceRequest, Request as _};
 
-use crate::rows::{Class, Outcome, Role};
+use crate::rows::{Class, Kind, Outcome, Role};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Harm {
@@ -45,6 +45,9 @@ fn is_about_data(outcome: &Outcome) -> bool {
         Role::Client => {
             let has_records = [ProduceRequest::API, FetchRequest::API].contains(&&*outcome.api);
             (has_records || outcome.is_of_session()) && (!is_about_form || outcome.at.is_some())
+        }
+        Role::Broker if outcome.symptom().is_some_and(|symptom| symptom.kind == Kind::BrokenInvariant) => {
+            outcome.class == Some(Class::WrongValue)
         }
         Role::Broker => {
             outcome.wrong_field().is_some_and(|field| field.path.split(['.', '[']).any(|name| DATA.contains(&name)))

@@ -1,10 +1,12 @@
 //! Says what went wrong in a check: the request, the field, and the actual and the expected value.
 
+use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 use show::error_name;
 
 use super::evidence::{brief, bytes_in, told, value_differences};
-use crate::rows::{Class, Outcome, Role, Verdict, WrongField, word};
+use crate::brokers::stage::Setting;
+use crate::rows::{Class, Outcome, Role, Symptom, Verdict, When, WrongField, word};
 
 /// How many characters of a value a title has.
 const VALUE: usize = 70;
@@ -23,6 +25,24 @@ pub(super) fn of(outcome: &Outcome, other_apis: usize) -> String {
     match other_apis {
         0 => format!("{}: {what}", request(outcome)),
         more => format!("{} and {more} more: {what}", request(outcome)),
+    }
+}
+
+/// Says what sets all these checks apart from those that pass. It is empty if they share nothing.
+pub(super) fn conditions(outcomes: &[&Outcome]) -> String {
+    fn shared<T: DeserializeOwned>(outcomes: &[&Outcome], of: fn(&Symptom) -> &[String]) -> Vec<T> {
+        let mut lists = outcomes.iter().map(|outcome| outcome.symptom().map(of).unwrap_or_default());
+        let mut words = lists.next().unwrap_or_default().to_vec();
+        lists.for_each(|list| words.retain(|word| list.contains(word)));
+        // A later release may have words that this one lacks.
+        words.into_iter().filter_map(|word| serde_json::from_value(word.into()).ok()).collect()
+    }
+    let proven = Vec::from_iter(shared(outcomes, |symptom| &symptom.only_in).into_iter().map(Setting::phrase));
+    let seen = Vec::from_iter(shared(outcomes, |symptom| &symptom.when).into_iter().map(When::phrase));
+    match (&proven[..], &seen[..]) {
+        ([], []) => String::new(),
+        ([], seen) => format!(", {}", seen.join(" and ")),
+        (proven, _) => format!(", only {}", proven.join(" and ")),
     }
 }
 

@@ -30,9 +30,40 @@ pub(crate) struct Symptom {
     pub message: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stall: Option<Stall>,
+    /// What the request that went wrong has, and an ordinary one lacks. Each is the word of a [`When`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub when: Vec<String>,
+    /// The settings without which the broker passed the case.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub only_in: Vec<String>,
     /// The sentence, if the `detail` of the row has a place in front of it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
+}
+
+/// What sets a request to a broker apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum When {
+    #[serde(rename = "after-acks-0")]
+    AfterAcks0,
+    Repeat,
+    Pipelined,
+    Session,
+    ReadCommitted,
+}
+
+impl When {
+    /// Completes a sentence about the request.
+    pub fn phrase(self) -> &'static str {
+        match self {
+            When::AfterAcks0 => "right after a write with acks=0, which must get no response",
+            When::Repeat => "when the request is a repeat",
+            When::Pipelined => "when pipelined",
+            When::Session => "in a fetch session",
+            When::ReadCommitted => "with read_committed",
+        }
+    }
 }
 
 /// What a client did while it made no progress.
@@ -58,6 +89,8 @@ impl From<Kind> for Symptom {
             value: None,
             message: None,
             stall: None,
+            when: Vec::new(),
+            only_in: Vec::new(),
             text: None,
         }
     }

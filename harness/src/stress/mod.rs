@@ -17,10 +17,11 @@ use indicatif::ProgressBar;
 use self::network::Network;
 use self::nodes::Nodes;
 use crate::brokers::Consent;
+use crate::brokers::invariants::noting_violations;
 use crate::brokers::live::Target;
 use crate::driver::{Driver, Node, cluster};
 use crate::history::event::{Head, Loss, Op};
-use crate::history::workload::{SUITE, Settings, Stage, Unanswered, Workload, noting_breaches};
+use crate::history::workload::{SUITE, Settings, Stage, Unanswered, Workload, follow_end};
 use crate::history::{FILE, Log};
 use crate::interrupt::{interrupted, pause};
 use crate::output;
@@ -186,6 +187,7 @@ impl Plan<'_> {
             std::thread::scope(|scope| {
                 scope.spawn(|| network.iter().for_each(|network| network.strike(stage, &faults)));
                 scope.spawn(|| network.iter().for_each(|network| network.replay(stage)));
+                scope.spawn(|| follow_end(stage, &mut entry.driver()));
                 scope.spawn(|| match own {
                     Some(server) if faults.contains(&Fault::Move) => own::keep_moving(server, stage),
                     _ => nodes.strike(stage, &faults),
@@ -198,7 +200,7 @@ impl Plan<'_> {
         };
         let watches = Vec::from_iter(proxied.iter().chain([entry]).map(|entry| &entry.security.watch));
         let unanswered =
-            noting_breaches(&log, &watches, || workload.run(&log, &through, &|| entry.driver(), meanwhile));
+            noting_violations(&log, &watches, || workload.run(&log, &through, &|| entry.driver(), meanwhile));
         // A node that the suite has not healed is down through no fault of its own.
         if let Some((node, how)) = loss(is_healed) {
             log.note(SUITE, node, loss_event(node, how, unanswered));

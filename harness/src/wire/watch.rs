@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
 use codec::{ApiKey, ApiVersion, MessageKind};
 use messages::owned::{ApiVersionsRequest, Request as _};
@@ -23,6 +24,12 @@ struct Seen {
     cuts: usize,
     has_answered: bool,
     failed_login: Option<String>,
+    observer: Option<Arc<dyn Observer>>,
+}
+
+/// Sees each well-formed response to the driver, with its request and the time at which that was sent.
+pub(crate) trait Observer: std::fmt::Debug + Send + Sync {
+    fn observe(&self, request: &[u8], sent: Instant, response: &[u8]);
 }
 
 /// A response that breaks the protocol.
@@ -62,6 +69,15 @@ impl Watch {
         let kind = found.clone();
         seen.breaches.entry(key).or_insert_with(|| Witnessed { api, version, what, sent: request.to_vec(), kind });
         found
+    }
+
+    pub(crate) fn set_observer(&self, observer: Option<Arc<dyn Observer>>) {
+        locked(&self.0).observer = observer;
+    }
+
+    pub(crate) fn observe(&self, request: &[u8], sent: Instant, response: &[u8]) {
+        let observer = locked(&self.0).observer.clone();
+        observer.inspect(|observer| observer.observe(request, sent, response));
     }
 
     pub fn breaches(&self) -> Vec<Witnessed> {

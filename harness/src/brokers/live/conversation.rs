@@ -1,6 +1,7 @@
 //! Runs one case at one version on one broker: setup, conversation and cleanup.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
@@ -13,6 +14,7 @@ use super::own_request::{CREATE_TOPICS, DELETE_TOPICS, FETCH, LEAVE_GROUP, PRODU
 use super::owner_configs::altered;
 use super::patience::{Action, Attempts, Responses, next_action};
 use super::retry::{THROTTLED, Transient, is_retriable, throttle_of};
+use super::staging::Posted;
 use super::{LiveBroker, timeout_for};
 use crate::api;
 use crate::brokers::environment::names;
@@ -20,6 +22,8 @@ use crate::brokers::evidence::{known_secrets, shows_secret, unreadable};
 use crate::brokers::judge::{Deviation, Judge, codes, is_due, packed};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::mismatch::has_error;
+use crate::brokers::stage::{Setting, Stage};
+use crate::brokers::traffic::Purpose;
 use crate::brokers::transcript::{FailedRequest, Presence, Received, RoundTrip, Stopped, Transcript, Variables, Why};
 use crate::brokers::{Case, Consent, Listener, Send, Step, StepVersion, Token, Wrongly, negotiation};
 use crate::case::expect::Expect;
@@ -37,6 +41,8 @@ use crate::wire::sasl::Tokens;
 
 /// How long to wait for unsolicited bytes after the last step.
 const LAST_LOOK: Duration = Duration::from_millis(3);
+
+const UNSET: &str = "a setting could not be prepared";
 
 /// Returns the scratch names for a case, and the number of consecutive earlier attempts.
 fn variables(broker: &LiveBroker, case: &Case, version: ApiVersion) -> (Variables, u32) {
@@ -69,7 +75,10 @@ struct Group<'c> {
     first: usize,
     steps: &'c [Step],
     requests: Vec<Request>,
-    pieces: Vec<Piece>,
+    /// What is on the wire for each request whose response has not been read.
+    posted: VecDeque<Posted>,
+    /// Whether the steps have had their `after_ms`, which applies only to the first attempt.
+    has_paused: bool,
     /// The frame of a login's request. A token is a secret, so reports show the request without it.
     with_token: Option<Vec<u8>>,
     /// How long the case allows a change to take.
@@ -103,12 +112,26 @@ pub struct CaseRun<'r, 'p> {
     login: Option<Tokens>,
     /// The node that the case killed, and the state of the cluster before.
     pub(super) killed: Option<(NodeAddress, Health)>,
+    pub(super) stage: RefCell<Stage>,
+    /// The second topic of the setting `busy`, once it was requested.
+    pub(super) neighbour: Option<String>,
 }
 
 impl<'r, 'p> CaseRun<'r, 'p> {
     /// Creates the run and chooses its scratch names.
     pub fn new(broker: &'r LiveBroker<'p>, case: &'r Case, version: ApiVersion) -> CaseRun<'r, 'p> {
+        CaseRun::in_settings(broker, case, version, BTreeSet::new())
+    }
+
+    pub(super) fn in_settings(
+        broker: &'r LiveBroker<'p>,
+        case: &'r Case,
+        version: ApiVersion,
+        settings: BTreeSet<Setting>,
+    ) -> CaseRun<'r, 'p> {
         broker.secrets.borrow_mut().set_by(case);
+        broker.staging.tape.take();
+        broker.staging.tape.borrow_mut().traffic.settings.clone_from(&settings);
         let (variables, times) = variables(broker, case, version);
         let transcript = Transcript { variables, ..Transcript::default() };
         CaseRun {
@@ -127,6 +150,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             wrong_heartbeat: None,
             login: None,
             killed: None,
+            neighbour: None,
+            stage: Stage::new(settings).into(),
         }
     }
 
@@ -154,7 +179,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
 
     /// Judges the transcript so far.
     pub fn judged(&self) -> Judgement {
-        self.judge(&self.broker.secrets.borrow()).judge(&self.transcript)
+        self.judge(&self.broker.secrets.borrow())
+            .judge_with(&self.transcript, &self.broker.staging.tape.borrow().traffic)
     }
 
     /// Ends the case before its conversation.
@@ -238,6 +264,11 @@ impl<'r, 'p> CaseRun<'r, 'p> {
 
     /// Looks up node ids and creates the topic, records and group that the case needs.
     pub(crate) fn set_up(&mut self) -> Result<(), Stopped> {
+        let broker = self.broker;
+        broker.staging.with_purpose(Purpose::Setup, || self.provide())
+    }
+
+    fn provide(&mut self) -> Result<(), Stopped> {
         let unasked = |why: String| Stopped::Unasked(Verdict::NotRun, why);
         let (own, other) = (self.case.uses("$node"), self.case.uses("$other_node"));
         if (own || other) && self.transcript.variables.other_node.is_none() {
@@ -259,6 +290,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 Some(_) => self.create_topic(configs).map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?,
                 None => self.create_on_demand(configs)?,
             }
+            self.prepare_topic(configs).map_err(|failed| Stopped::Unprepared(UNSET.to_owned(), failed))?;
             if self.case.steps.iter().any(|step| self.judge(&self.broker.secrets.borrow()).lacks_id(step)) {
                 let why = "the case needs a topic id, but the broker does not assign topic ids";
                 return Err(Stopped::Unasked(Verdict::Unsupported, why.to_owned()));
@@ -268,6 +300,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
         let lack = "no coordinator could be used";
         self.coordinate().map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
+        self.prepare_group().map_err(|failed| Stopped::Unprepared(UNSET.to_owned(), failed))?;
         self.transcript.variables.sound_versions = self.broker.quirks.versions.all_sound();
         self.prepare().map_err(|error| unasked(error.to_string()))
     }
@@ -296,7 +329,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let mut first = 0;
         while first < steps.len() {
             // A group consists of any pipelined steps and the step after them.
-            let length = steps[first..].iter().take_while(|step| step.pipelined).count() + 1;
+            let length = (first..steps.len()).take_while(|index| self.is_pipelined(*index, index - first)).count() + 1;
             let end = (first + length).min(steps.len());
             if let Err(why) = self.before(first, connections) {
                 return self.stop(Verdict::NotRun, why.to_string());
@@ -336,7 +369,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         requests.iter().try_for_each(|request| self.added_groups.permit(consents, &request.frame))?;
         let with_token = self.frame_with_token(first, &steps[0])?;
         let within = Duration::from_millis(steps.iter().map(|step| step.within_ms).max().unwrap_or(0));
-        self.settle(connections, Group { first, steps, pieces: pieces(steps, &requests), requests, with_token, within })
+        let posted = VecDeque::new();
+        self.settle(connections, Group { first, steps, requests, posted, has_paused: false, with_token, within })
     }
 
     fn frame_with_token(&mut self, index: usize, step: &Step) -> anyhow::Result<Option<Vec<u8>>> {
@@ -360,7 +394,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             let responses = match unexpected.as_deref() {
                 None => Responses::Expected,
                 Some(found) if let Some(transient) = self.transient(found, &group, began) => {
-                    self.discard_responses(connections, &group);
+                    self.discard_responses(connections, &mut group);
                     spoiler = spoiler.or(transient.is_partial.then_some(transient));
                     Responses::Retriable
                 }
@@ -406,26 +440,20 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         group: &mut Group,
     ) -> anyhow::Result<Option<Box<Deviation>>> {
         let throttles = self.broker.quirks.throttles.count();
-        for Piece { offset, connection, after, bytes } in &mut group.pieces {
-            let muted = self.muted.remove(connection).map(|until| until.saturating_duration_since(Instant::now()));
-            ensure!(muted <= Some(LONGEST_THROTTLE), THROTTLED);
-            pause(muted.unwrap_or_default());
-            // The delay applies only to the first attempt.
-            pause(std::mem::take(after));
-            if let Err(failed) = self.await_open_join(group.first + *offset, connections) {
-                self.wrong_heartbeat.get_or_insert(failed);
-            }
-            connections[*connection].send_as(group.with_token.as_ref().unwrap_or(bytes), bytes);
-        }
+        self.send(connections, group)?;
         self.transcript.steps.truncate(group.first);
-        let unexpected =
-            (group.first..).zip(group.steps.iter().zip(&group.requests)).find_map(|(index, (step, request))| {
-                let round_trip = self.round_trip(&mut connections[step.connection], step, request);
-                let judged = self.judge(&self.broker.secrets.borrow()).step(index, step, request, &round_trip);
-                self.keep(step, request, &round_trip);
-                self.transcript.steps.push(round_trip);
-                judged.err()
-            });
+        let mut unexpected = None;
+        for (index, (step, request)) in (group.first..).zip(group.steps.iter().zip(&group.requests)) {
+            let Some(posted) = group.posted.pop_front() else { break };
+            let is_last = group.posted.is_empty();
+            let round_trip = self.round_trip(&mut connections[step.connection], index, (request, posted), is_last);
+            unexpected = self.judge(&self.broker.secrets.borrow()).step(index, step, request, &round_trip).err();
+            self.keep(step, request, &round_trip);
+            self.transcript.steps.push(round_trip);
+            if unexpected.is_some() {
+                break;
+            }
+        }
         if let Some(last) = self.transcript.steps.pop_if(|last| matches!(last.received, Received::TooLarge(_))) {
             bail!(last.received.describe());
         }
@@ -433,11 +461,42 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         Ok(unexpected)
     }
 
+    /// Writes the requests of a group. Those that follow each other on a connection without a pause go out in one write.
+    fn send(&mut self, connections: &mut [Connection], group: &mut Group) -> anyhow::Result<()> {
+        group.posted.clear();
+        let numbered = Vec::from_iter((group.first..).zip(group.steps).zip(&group.requests));
+        for piece in
+            numbered.chunk_by(|((_, one), _), ((_, next), _)| one.connection == next.connection && next.after_ms == 0)
+        {
+            let ((first, &Step { connection, after_ms, .. }), _) = piece[0];
+            let muted = self.muted.remove(&connection).map(|until| until.saturating_duration_since(Instant::now()));
+            ensure!(muted <= Some(LONGEST_THROTTLE), THROTTLED);
+            pause(muted.unwrap_or_default());
+            if !group.has_paused {
+                pause(Duration::from_millis(after_ms));
+            }
+            if let Err(failed) = self.await_open_join(first, connections) {
+                self.wrong_heartbeat.get_or_insert(failed);
+            }
+            let mut bytes = Vec::new();
+            for ((index, _), request) in piece {
+                let posted = self.post(Purpose::Step(*index), Some(connection), request);
+                bytes.extend(posted.bytes());
+                group.posted.push_back(posted);
+            }
+            connections[connection].send_as(group.with_token.as_ref().unwrap_or(&bytes), &bytes);
+        }
+        group.has_paused = true;
+        Ok(())
+    }
+
     /// The responses to the rest of a group precede those to its next attempt.
-    fn discard_responses(&self, connections: &mut [Connection], group: &Group) {
-        for step in &group.steps[self.transcript.steps.len() - group.first..] {
+    fn discard_responses(&self, connections: &mut [Connection], group: &mut Group) {
+        for (step, posted) in
+            group.steps[self.transcript.steps.len() - group.first..].iter().zip(group.posted.drain(..))
+        {
             if step.expect.as_ref().is_some_and(is_due) {
-                connections[step.connection].receive(timeout_for(&step.api));
+                self.receive(&mut connections[step.connection], &posted, timeout_for(&step.api));
             }
         }
     }
@@ -560,9 +619,15 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
     }
 
-    /// Waits for one response.
-    fn round_trip(&mut self, connection: &mut Connection, step: &Step, request: &Request) -> RoundTrip {
-        let sent = request.frame.clone();
+    /// Waits for the response to one step. `is_last` says that its group has no other request in flight.
+    fn round_trip(
+        &mut self,
+        connection: &mut Connection,
+        index: usize,
+        (request, posted): (&Request, Posted),
+        is_last: bool,
+    ) -> RoundTrip {
+        let (step, sent) = (&self.case.steps[index], request.frame.clone());
         let Some(expect) = step.expect.as_ref().filter(|expect| **expect != Expect::Nothing) else {
             if step.expect.is_some() {
                 connection.expect_nothing();
@@ -576,7 +641,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             (Expect::Closed, _) => ANSWER,
             _ => timeout_for(&step.api),
         };
-        let mut received = connection.receive(timeout);
+        let mut received = self.collect(connection, (request, posted), timeout, is_last && is_due(expect));
         if is_due(expect) {
             self.broker.waited(timeout, &received);
             if !request.is_bare && self.case.consent != Consent::Hostile {
@@ -591,7 +656,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
                 Received::Unreadable(what.to_string(), unreadable(frame, request, &self.broker.secrets.borrow()));
         }
         if let Received::Frame(frame) = &received
-            && let Some(whole) = self.broker.read_on(request, frame)
+            && let Some(whole) = self.read_on(index, request, frame)
         {
             received = Received::Frame(whole);
         }
@@ -619,6 +684,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
 
     /// Undoes the case's changes. Uses new connections, because the case's may be closed or out of sync.
     pub fn clean_up(&self) {
+        self.end_session();
         for step in self.final_steps().filter(|_| self.conversed) {
             if let Some(names) = self.topics_deleted_by(step) {
                 self.broker.delete_topics(&names);
@@ -648,28 +714,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         }
         if self.topic_asked {
             self.broker.discard_topic(self.transcript.variables.topic());
+            self.neighbour.iter().for_each(|name| self.broker.discard_topic(name.clone()));
         }
     }
-}
-
-/// One write to a connection.
-struct Piece {
-    /// The place of its first step in the group.
-    offset: usize,
-    connection: usize,
-    after: Duration,
-    bytes: Vec<u8>,
-}
-
-/// Combines requests into writes.
-fn pieces(group: &[Step], requests: &[Request]) -> Vec<Piece> {
-    let mut pieces: Vec<Piece> = Vec::new();
-    for (offset, (step, request)) in group.iter().zip(requests).enumerate() {
-        let (connection, after) = (step.connection, Duration::from_millis(step.after_ms));
-        match pieces.last_mut() {
-            Some(last) if last.connection == connection && after.is_zero() => last.bytes.extend(&request.frame),
-            _ => pieces.push(Piece { offset, connection, after, bytes: request.frame.clone() }),
-        }
-    }
-    pieces
 }

@@ -9,9 +9,10 @@ use codec::properties::choices;
 
 use super::Target;
 use crate::brokers::Consent;
+use crate::brokers::invariants::noting_violations;
 use crate::driver::{Driver, Node};
 use crate::history::event::{Op, Part};
-use crate::history::workload::{SUITE, Settings, Stage, Workload, noting_breaches};
+use crate::history::workload::{SUITE, Settings, Stage, Workload};
 use crate::history::{self, Log};
 use crate::interrupt::interrupted;
 use crate::rows::{Peer, Role, Run, Verdict};
@@ -62,7 +63,7 @@ pub(crate) fn durability_with_history(
     let meanwhile = |stage: &Stage| {
         killed = kill_repeatedly(stage, kills, kill).inspect_err(|why| stage.stop(why.to_string()));
     };
-    noting_breaches(&log, &[&target.access.security.watch], || workload.run(&log, &connect, &connect, meanwhile));
+    noting_violations(&log, &[&target.access.security.watch], || workload.run(&log, &connect, &connect, meanwhile));
     killed.and(log.close().map_err(Into::into))?;
     anyhow::ensure!(!interrupted(), "the run was interrupted");
     let judged = history::judge(path)?;

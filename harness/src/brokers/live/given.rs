@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use codec::{ErrorCode, MessageKind};
 use messages::owned::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
 use super::LiveBroker;
@@ -14,9 +14,11 @@ use super::own_request::{DESCRIBE_CONFIGS, JOIN_GROUP, LIST_OFFSETS, PRODUCE, un
 use super::policy::{ENDLESS_RETENTION, REFUSALS, as_configs};
 use super::quirks::CoordinatorType;
 use super::retry::is_retriable;
+use super::setting_up::Staged;
 use super::settings::TOPIC;
 use crate::api::Blocker;
 use crate::brokers::settings::fit;
+use crate::brokers::stage::Turn;
 use crate::brokers::transcript::{FailedRequest, Why};
 use crate::brokers::{
     Coordinated, GENERATION, GROUP, GUEST, MEMBER, OTHER_GROUP, OTHER_TRANSACTION, SECRET, Step, TRANSACTION, times,
@@ -169,7 +171,7 @@ impl CaseRun<'_, '_> {
         if leads && self.case.cluster.is_none() && self.broker.policy().refuses_assignments {
             self.draw_topic(configs)?;
         } else {
-            self.request_topic(configs, leads)?;
+            self.request_own_topic(configs, leads)?;
         }
         let name = self.transcript.variables.topic();
         if self.needs_log()
@@ -192,7 +194,7 @@ impl CaseRun<'_, '_> {
         const DRAWS: usize = 14;
         let nodes = self.broker.nodes()?;
         for _ in 0..DRAWS * nodes.count {
-            self.request_topic(configs, false)?;
+            self.request_own_topic(configs, false)?;
             let name = self.transcript.variables.topic();
             let leader = self.broker.own(|broker| {
                 retrying(Instant::now() + VISIBLE, Error::is_transient, || admin::leader(broker, &name, 0))
@@ -209,12 +211,25 @@ impl CaseRun<'_, '_> {
         Err(unsent("the broker gave each new topic to another node: test a node that leads partitions"))
     }
 
-    /// Asks for the scratch topic, and waits until it shows. With `is_assigned`, a cluster puts it on the node under test.
-    fn request_topic(&mut self, own: &BTreeMap<String, String>, is_assigned: bool) -> Result<(), FailedRequest> {
-        let name = self.transcript.variables.topic();
+    fn request_own_topic(&mut self, own: &BTreeMap<String, String>, is_assigned: bool) -> Result<(), FailedRequest> {
+        let partitions = self.stage.get_mut().index_of(1);
+        let id =
+            self.request_topic(&self.transcript.variables.topic(), partitions, own, is_assigned || partitions > 1)?;
+        self.transcript.variables.topic_id = (id != [0; 16]).then(|| codec::uuid_text(&id));
+        Ok(())
+    }
+
+    /// Asks for a topic, waits until it shows, and returns its id. With `is_assigned`, a cluster puts it on the node under test.
+    pub(super) fn request_topic(
+        &mut self,
+        name: &str,
+        partitions: i32,
+        own: &BTreeMap<String, String>,
+        is_assigned: bool,
+    ) -> Result<[u8; 16], FailedRequest> {
         let mut topic = CreatableTopic {
-            name: name.clone(),
-            num_partitions: 1,
+            name: name.to_owned(),
+            num_partitions: partitions,
             replication_factor: self.transcript.variables.replicas.unwrap_or(1),
             assignments: Vec::new(),
             configs: as_configs(self.topic_configs(own)),
@@ -228,7 +243,9 @@ impl CaseRun<'_, '_> {
             (self.transcript.variables.leader, self.transcript.variables.followers) = (ids.next(), ids.collect());
             if !broker_ids.is_empty() {
                 (topic.num_partitions, topic.replication_factor) = (-1, -1);
-                topic.assignments.push(CreatableReplicaAssignment { partition_index: 0, broker_ids });
+                let assign =
+                    |partition_index| CreatableReplicaAssignment { partition_index, broker_ids: broker_ids.clone() };
+                topic.assignments.extend((0..partitions).map(assign));
             }
         }
         let mut code = None;
@@ -244,7 +261,7 @@ impl CaseRun<'_, '_> {
                 }
                 // An earlier run with the same seed was killed before it cleaned up.
                 Err(Error::Refused(_, ErrorCode::TOPIC_ALREADY_EXISTS)) => {
-                    self.broker.delete_topics(std::slice::from_ref(&name));
+                    self.broker.delete_topics(&[name.to_owned()]);
                     create()
                 }
                 created => created,
@@ -255,17 +272,14 @@ impl CaseRun<'_, '_> {
         let is_of_config = code == Some(ErrorCode::INVALID_CONFIG) && !own.is_empty();
         let id = created
             .map_err(|failed| if is_of_config { FailedRequest { why: Why::Config, ..failed } } else { failed })?;
-        self.transcript.variables.topic_id = (id != [0; 16]).then(|| codec::uuid_text(&id));
-        self.wait_for_topic()
+        self.wait_for_topic(name).map(|()| id)
     }
 
     /// Waits for the new topic, which may be reported as unknown for a few milliseconds.
-    fn wait_for_topic(&self) -> Result<(), FailedRequest> {
+    fn wait_for_topic(&self, topic: &str) -> Result<(), FailedRequest> {
         // Apache Kafka answers an empty list of keys with all configs.
-        let (topic, keys) = (self.transcript.variables.topic(), ["cleanup.policy"]);
-        self.wait_until_ready(DESCRIBE_CONFIGS, &|broker| {
-            admin::configs(broker, (TOPIC, &topic), Some(&keys)).map(drop)
-        })
+        let keys = ["cleanup.policy"];
+        self.wait_until_ready(DESCRIBE_CONFIGS, &|broker| admin::configs(broker, (TOPIC, topic), Some(&keys)).map(drop))
     }
 
     /// Waits until the scratch topic has a config that was set after its creation.
@@ -326,10 +340,14 @@ impl CaseRun<'_, '_> {
 
     /// Waits for the new topic's leader, which may reject reads and writes for a few milliseconds.
     pub(super) fn wait_for_log(&self) -> Result<(), FailedRequest> {
-        self.wait_until_ready(LIST_OFFSETS, &|broker| admin::end_offset(broker, &self.partition()).map(drop))
+        self.wait_for_partition(&self.staged_partition())
     }
 
-    /// The only partition of the scratch topic.
+    pub(super) fn wait_for_partition(&self, partition: &Partition) -> Result<(), FailedRequest> {
+        self.wait_until_ready(LIST_OFFSETS, &|broker| admin::end_offset(broker, partition).map(drop))
+    }
+
+    /// Partition 0 of the scratch topic.
     pub(super) fn partition(&self) -> Partition {
         let variables = &self.transcript.variables;
         let topic_id = variables.topic_id.as_deref().and_then(codec::parse_uuid).unwrap_or_default();
@@ -338,16 +356,25 @@ impl CaseRun<'_, '_> {
 
     /// Writes the case's records to its topic, one request per batch.
     pub(super) fn produce(&self) -> Result<(), FailedRequest> {
-        for batch in &self.case.records {
-            let variables = &self.transcript.variables;
-            let batch = variables.time_shift.map_or_else(|| batch.clone(), |shift| times::in_batch(batch, shift));
-            let bytes = records::write(&json!([variables.value(&batch)])).map_err(unsent)?;
-            let began = Instant::now();
-            let waits = |code: i64| is_retriable(PRODUCE, code) && self.broker.waits_out(PRODUCE, code, began);
-            let may_retry = |error: &Error| error.code().map(i64::from).is_some_and(waits);
-            let write = |broker: &mut dyn Caller| producer::append(broker, &self.partition(), bytes.clone(), None);
-            self.broker.own(|broker| retrying(began + COORDINATOR, may_retry, || write(broker)))?;
-        }
-        Ok(())
+        let mut batches = self.case.records.iter().enumerate();
+        batches.try_for_each(|(number, batch)| self.write(&self.partition(), batch, Some(Turn::Setup(number))))
+    }
+
+    /// Writes a batch in the form of cases. With a turn, it passes through the stage.
+    pub(super) fn write(&self, to: &Partition, batch: &Json, turn: Option<Turn>) -> Result<(), FailedRequest> {
+        let variables = &self.transcript.variables;
+        let batch = variables.time_shift.map_or_else(|| batch.clone(), |shift| times::in_batch(batch, shift));
+        let bytes = records::write(&json!([variables.value(&batch)])).map_err(unsent)?;
+        let began = Instant::now();
+        let waits = |code: i64| is_retriable(PRODUCE, code) && self.broker.waits_out(PRODUCE, code, began);
+        let may_retry = |error: &Error| error.code().map(i64::from).is_some_and(waits);
+        let write = |broker: &mut dyn Caller| match turn {
+            Some(turn) => {
+                let mut staged = Staged { protocol: self.broker.protocol, stage: &self.stage, turn, broker };
+                producer::append(&mut staged, to, bytes.clone(), None)
+            }
+            None => producer::append(broker, to, bytes.clone(), None),
+        };
+        self.broker.own(|broker| retrying(began + COORDINATOR, may_retry, || write(broker))).map(drop)
     }
 }

@@ -213,7 +213,11 @@ impl LiveBroker<'_> {
         // A slow broker that keeps to the request's own timeout must get the time to say so.
         let granted = if [CREATE_TOPICS, PRODUCE].contains(&&*request.api) { GRANTED } else { Duration::ZERO };
         let (mut node, timeout) = (self.node.borrow_mut(), granted + timeout_for(&request.api));
+        let sent = self.staging.send_own(&request.frame);
         let came = node.exchange((&request.api, request.version), &request.frame, timeout, self.urgency.get());
+        if let (Some(sent), Ok(frame)) = (sent, &came) {
+            self.staging.tape.borrow_mut().receive(sent, frame);
+        }
         let throttles = self.quirks.throttles.count();
         let asked = match came {
             Ok(frame) => self.learn_from(request, frame),

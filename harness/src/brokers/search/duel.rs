@@ -1,6 +1,6 @@
 //! Plays one sequence on two brokers, step by step, each time on new scratch resources.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, bail};
@@ -14,13 +14,16 @@ use super::sequences::{
 };
 use crate::api::{self, Waiter};
 use crate::brokers::Case;
+use crate::brokers::invariants::{Micros, Violation};
 use crate::brokers::live::LiveBroker;
 use crate::brokers::live::conversation::CaseRun;
 use crate::brokers::message::{Answer, Request};
+use crate::brokers::traffic::Purpose;
 use crate::brokers::transcript::{Received, Stopped};
 use crate::brokers::{Consent, Step};
 use crate::case::expect::Datum;
 use crate::interrupt::{Urgency, interrupted, pause};
+use crate::rows::Level;
 use crate::wire::connection::Connection;
 
 /// How long a request is repeated while the broker is not ready for it.
@@ -45,6 +48,8 @@ struct Player<'r, 'p> {
     run: CaseRun<'r, 'p>,
     connections: [Option<Connection>; GUEST + 1],
     names: Names,
+    /// When each step was last sent.
+    sent: BTreeMap<usize, Micros>,
 }
 
 /// A broker advertises KIP-848 even if that is switched off.
@@ -84,6 +89,7 @@ pub(super) fn play(
 ) -> anyhow::Result<Played> {
     let mut players = brokers.map(|broker| Player {
         run: CaseRun::new(broker, case, VERSION),
+        sent: BTreeMap::new(),
         connections: Default::default(),
         names: Names::default(),
     });
@@ -242,6 +248,8 @@ impl Player<'_, '_> {
         let connection = &mut self.connections[number];
         let opened = connection.take().map_or_else(open, Ok);
         let opened = opened.map_err(|error| anyhow!("{}: no connection: {error}", broker.target.peer))?;
+        self.sent
+            .insert(index, broker.staging.tape.borrow_mut().send(Purpose::Step(index), Some(number), &request.frame));
         connection.insert(opened).send_as(&request.frame, &[]);
         Ok(())
     }
@@ -275,6 +283,17 @@ impl Player<'_, '_> {
         received
     }
 
+    /// The `must` of the invariants that the response to a step breaks, if there is one. The sequence does not wait for a
+    /// broker that is only behind, so that counts as a difference at most.
+    fn violation(&self, index: usize, frame: &[u8]) -> Option<Violation> {
+        let (sent, mut tape) = (*self.sent.get(&index)?, self.run.broker.staging.tape.borrow_mut());
+        tape.receive(sent, frame);
+        let all = tape.traffic.violations(self.run.broker.protocol, self.run.case).into_iter();
+        let own = all.filter(|(number, _)| tape.traffic.exchanges[*number].sent_us == sent);
+        own.map(|(_, violation)| violation)
+            .find(|violation| violation.rule.level == Level::Must && !violation.may_be_lag)
+    }
+
     /// Keeps the variables of a response, and returns its view. Anything but a message becomes a text.
     fn view(&mut self, index: usize, asked: &Move, request: &Request, received: &Received) -> Json {
         if let Some(breach) = self.run.broker.watch().check(&request.frame, received) {
@@ -285,6 +304,9 @@ impl Player<'_, '_> {
             Ok(answer) => answer,
             Err(error) => return error.to_string().into(),
         };
+        if let Some(violation) = self.violation(index, frame) {
+            return format!("a response that breaks the invariant {}", violation.rule.name).into();
+        }
         self.run.added_groups.hear(&request.frame, frame);
         for (name, path) in &self.run.case.steps[index].keep {
             if let Some(value) = path.find(answer.body()).next().map(Datum::json) {

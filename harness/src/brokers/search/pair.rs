@@ -157,7 +157,7 @@ impl<'b, 'p> Pair<'b, 'p> {
 
     fn conversations(&self, case: &Case, version: ApiVersion, is_new: IsNew) -> Vec<Found> {
         let broker = self.brokers[0];
-        let [one, other] = self.brokers.map(|broker| broker.converse(case, version).0);
+        let [one, other] = self.brokers.map(|broker| broker.converse(case, version).transcript);
         let (protocol, facts, secrets) = (broker.protocol, &broker.facts, broker.secrets());
         let judge = Judge { protocol, case, version, facts, variables: &one.variables, secrets: &secrets };
         for (broker, transcript) in self.brokers.iter().zip([&one, &other]) {

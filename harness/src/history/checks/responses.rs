@@ -20,3 +20,19 @@ pub fn malformed_response(view: &View) -> Found {
     }
     found
 }
+
+pub fn wrong_answer(view: &View) -> Found {
+    of_kind(view, TroubleKind::WrongAnswer)
+}
+
+pub fn odd_answer(view: &View) -> Found {
+    of_kind(view, TroubleKind::OddAnswer)
+}
+
+fn of_kind(view: &View, kind: TroubleKind) -> Found {
+    let mut found = Found::default();
+    for trouble in view.notable.iter().filter(|one| one.kind == kind) {
+        found.add(trouble.at, 0_u32, || (trouble.what.clone(), vec![trouble.at]));
+    }
+    found
+}

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use records::Codec;
 
 pub use self::client::Client;
+pub use self::readers::follow_end;
 use self::worker::Worker;
 use super::Log;
 use super::event::{Head, Op, Part, Place, Process, Time, TroubleKind};

@@ -5,8 +5,10 @@ use std::time::{Duration, Instant};
 use codec::hex;
 use records::{Batches, Budget, ReadError};
 
+use super::Stage;
 use super::worker::{BATCH_HEADER, REQUEST, Worker};
 use crate::driver::consumer::{Encoded, Limits, MOST, fetch_encoded};
+use crate::driver::{Caller, admin};
 use crate::history::event::{Defect, Op, Phase, Place, Span, Time, Value};
 use crate::interrupt::pause;
 
@@ -18,6 +20,21 @@ const SHOWN: usize = 128;
 const LONGEST_SPAN: u32 = 10_000;
 /// A node that has had nothing new for this long may be cut off.
 const QUIET: Duration = Duration::from_secs(2);
+
+/// Waits at the end of a partition, as an idle consumer does. The other readers never wait so long that the invariants could
+/// tell when their records come. Nothing of it is in the history.
+pub fn follow_end(stage: &Stage, driver: &mut dyn Caller) {
+    const LIMITS: Limits = Limits { read_committed: false, bytes: MOST, wait_ms: 600 };
+    let (partition, mut position) = (&stage.workload.partitions[0], None);
+    while !stage.is_over() && stage.workload.settings.client.is_none() {
+        let from = position.map_or_else(|| admin::end_offset(driver, partition), Ok);
+        let fetched = from.and_then(|from| fetch_encoded(driver, partition, from, LIMITS));
+        position = fetched.as_ref().ok().and_then(|fetched| fetched.high_watermark);
+        if !fetched.is_ok_and(|fetched| !fetched.batches.is_empty()) {
+            stage.sleep(Duration::from_millis(50));
+        }
+    }
+}
 
 /// Where a consumer is in a partition.
 pub struct Position {
@@ -87,7 +104,8 @@ fn check(worker: &mut Worker, position: &Position, mut fetched: Encoded) -> Chec
             }
         };
         checked.next = checked.next.max(batch.base_offset.saturating_add(i64::from(batch.last_offset_delta) + 1));
-        if !fetched.aborted.admits(batch.base_offset, batch.producer_id, batch.is_transactional(), batch.is_control()) {
+        let control = batch.is_control().then(|| batch.records().next()?.control_type);
+        if !fetched.aborted.admits(batch.base_offset, batch.producer_id, batch.is_transactional(), control) {
             continue;
         }
         let earlier = checked.spans.len();

@@ -5,6 +5,7 @@ use std::sync::{Condvar, Mutex, PoisonError};
 
 use messages::owned::{CreateTopicsRequest, Request as _};
 
+use crate::brokers::stage::Setting;
 use crate::brokers::{Case, Send};
 use crate::parallel::locked;
 
@@ -52,5 +53,5 @@ pub(super) fn needed_by(case: &Case) -> usize {
             names.extend(body["Topics"].as_array().into_iter().flatten().filter_map(|topic| topic["Name"].as_str()));
         }
     }
-    names.len()
+    names.len() + usize::from(case.settings.contains(&Setting::Busy))
 }

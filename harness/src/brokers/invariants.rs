@@ -1,0 +1,240 @@
+//! Judges each response against its request and against the earlier traffic, whatever a case expects. It does no I/O and
+//! has no clock. `vectors/invariants.toml` lists the rules, and docs/invariants.md explains them.
+
+mod commits;
+mod fields;
+mod generations;
+mod log;
+mod reads;
+mod rules;
+mod shares;
+#[cfg(test)]
+mod tests;
+mod timing;
+mod topics;
+mod transactions;
+mod watcher;
+
+use codec::{MessageKind, Protocol};
+use records::{Budget, OwnedBatch};
+
+use self::commits::Commits;
+use self::generations::Generations;
+pub(crate) use self::rules::Rule;
+use self::shares::Shares;
+use self::timing::Timing;
+use self::topics::Topics;
+use self::transactions::Transactions;
+pub(crate) use self::watcher::{Watcher, noting_violations};
+use super::message::{Answer, Request};
+use crate::case::expect::Datum;
+use crate::wire::header::start_of_header;
+
+/// Microseconds since any start.
+pub(crate) type Micros = u64;
+
+/// A message with more values is not judged, because a faulty peer may send millions.
+const MOST_VALUES: usize = 200_000;
+
+/// How much of a broker's traffic the checker gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// Each request about the topics that it sees created, and about its groups and producers. One node answers them.
+    Whole,
+    /// Any part. Only the rules about one exchange and about time apply.
+    Part,
+}
+
+/// A response that breaks a rule.
+#[derive(Clone, Debug)]
+pub(crate) struct Violation {
+    pub rule: &'static Rule,
+    /// The name of the wrong field.
+    pub field: String,
+    /// What is wrong, without the content of records.
+    pub what: String,
+    /// Whether a broker that is only behind would answer so too.
+    pub may_be_lag: bool,
+}
+
+/// The violations of one response.
+#[derive(Default)]
+struct Found(Vec<Violation>);
+
+impl Found {
+    fn add(&mut self, rule: &str, field: &str, what: String) {
+        self.add_unless_lag(false, rule, field, what);
+    }
+
+    /// Keeps the first violation of each rule.
+    fn add_unless_lag(&mut self, may_be_lag: bool, rule: &str, field: &str, what: String) {
+        if self.0.iter().all(|earlier| earlier.rule.name != rule || earlier.may_be_lag && !may_be_lag) {
+            self.0.push(Violation { rule: Rule::named(rule), field: field.to_owned(), what, may_be_lag });
+        }
+    }
+}
+
+/// A decoded request. The time at which it was sent identifies it.
+#[derive(Clone, Copy)]
+struct Sent<'m> {
+    api: &'m str,
+    version: i16,
+    body: Datum<'m>,
+    at: Micros,
+}
+
+/// A decoded request and its response.
+#[derive(Clone, Copy)]
+struct Answered<'m> {
+    request: Sent<'m>,
+    body: Datum<'m>,
+    at: Micros,
+}
+
+/// Follows a conversation. Give it the requests and the responses in the order of time.
+pub(crate) struct Checker<'p> {
+    protocol: &'p Protocol,
+    timing: Timing,
+    /// `None` if it may have missed a request.
+    memory: Option<Memory>,
+}
+
+/// What was written, committed, joined and configured.
+#[derive(Default)]
+struct Memory {
+    topics: Topics,
+    transactions: Transactions,
+    commits: Commits,
+    generations: Generations,
+    shares: Shares,
+}
+
+impl<'p> Checker<'p> {
+    pub fn new(protocol: &'p Protocol, scope: Scope) -> Checker<'p> {
+        Checker { protocol, timing: Timing::default(), memory: (scope == Scope::Whole).then(Memory::default) }
+    }
+
+    /// Notes a request, which may take effect from now on. No two requests may have the same time.
+    pub fn send(&mut self, frame: &[u8], at: Micros) {
+        let Some(memory) = &mut self.memory else { return };
+        let Some((request, body)) = decoded(self.protocol, frame) else {
+            self.memory = None;
+            return;
+        };
+        let sent = Sent { api: &request.api, version: request.version.0, body: body.body(), at };
+        memory.transactions.send(sent);
+        memory.commits.send(sent, &memory.topics);
+        memory.generations.send(sent);
+        memory.shares.send(sent);
+        memory.topics.send(sent);
+    }
+
+    /// Judges the response to a request. Other checks report one that does not decode.
+    pub fn receive(&mut self, (frame, sent): (&[u8], Micros), (response, at): (&[u8], Micros)) -> Vec<Violation> {
+        let Some((request, body)) = decoded(self.protocol, frame) else { return Vec::new() };
+        let is_usable = |answer: &Answer| {
+            answer.correlation_id == request.correlation_id && answer.left.is_none() && answer.values() <= MOST_VALUES
+        };
+        let Some(answer) = Answer::read(self.protocol, &request, response).ok().filter(is_usable) else {
+            return Vec::new();
+        };
+        let sent = Sent { api: &request.api, version: request.version.0, body: body.body(), at: sent };
+        let (answered, mut found) = (Answered { request: sent, body: answer.body(), at }, Found::default());
+        if let Some(memory) = &mut self.memory {
+            memory.transactions.receive(answered, &mut found);
+            memory.topics.receive(answered, &mut found);
+            reads::check(answered, &mut memory.topics, &memory.transactions, &mut found);
+            memory.commits.receive(answered, &memory.topics, &memory.transactions, &mut found);
+            memory.generations.receive(answered, &mut found);
+            memory.shares.receive(answered, &mut found);
+        }
+        fields::check(answered, &mut found);
+        fields::check_as_cases_do(self.protocol, &request, &body, &answer, &mut found);
+        self.timing.receive(answered, &mut found);
+        found.0.sort_by_key(|violation| violation.rule.level);
+        found.0
+    }
+}
+
+/// Decodes the frame of a well-formed request.
+fn decoded<'f>(protocol: &Protocol, frame: &'f [u8]) -> Option<(Request, Answer<'f>)> {
+    let (key, version, correlation_id) = start_of_header(frame)?;
+    let spec = protocol.api_by_key(key, MessageKind::Request)?;
+    let body = Answer::decode(protocol.frame_layout(spec, version).ok()?, frame).ok()?;
+    let request = Request::raw(protocol, spec.api_name(), version, correlation_id, Vec::new()).ok()?;
+    (body.values() <= MOST_VALUES).then_some((request, body))
+}
+
+/// The error code of a response or of one of its results.
+fn error_of(result: Datum) -> i64 {
+    result.number_of("ErrorCode").unwrap_or(0)
+}
+
+/// Whether the broker cannot have applied a request that got this error.
+fn is_refusal(code: i64) -> bool {
+    use codec::ErrorCode;
+    let code = ErrorCode(i16::try_from(code).unwrap_or(-1));
+    code.0 > 0 && !code.is_retriable() && code != ErrorCode::DUPLICATE_SEQUENCE_NUMBER
+}
+
+/// A partition in a request or a response.
+#[derive(Clone, Copy)]
+struct Item<'m> {
+    /// The struct that names its topic.
+    topic: Datum<'m>,
+    index: i64,
+    body: Datum<'m>,
+}
+
+impl Item<'_> {
+    /// The name of its topic, or else the id.
+    fn topic_key(&self) -> String {
+        topic_key(self.topic)
+    }
+
+    /// The same partition among `others`.
+    fn among<'o>(&self, others: &[Item<'o>]) -> Option<Item<'o>> {
+        let key = self.topic_key();
+        let mut same = others.iter().filter(|other| other.index == self.index && other.topic_key() == key);
+        // If a request names a partition twice, nobody can tell which result belongs to which.
+        same.next().copied().filter(|_| same.next().is_none())
+    }
+
+    fn batches(&self) -> Option<Vec<OwnedBatch>> {
+        OwnedBatch::read_all(bytes_of(self.body, "Records"), &mut Budget::default()).ok()
+    }
+}
+
+fn topic_key(topic: Datum) -> String {
+    let name = ["Name", "Topic", "TopicName"].into_iter().find_map(|field| topic.text_of(field));
+    name.map(str::to_owned).or_else(|| topic_id(topic)).unwrap_or_default()
+}
+
+fn topic_id(topic: Datum) -> Option<String> {
+    topic.field("TopicId")?.json().as_str().filter(|id| *id != crate::api::NO_ID).map(str::to_owned)
+}
+
+/// The partitions of all topics in a message, or in one of its groups.
+fn items(body: Datum<'_>) -> Vec<Item<'_>> {
+    let mut items = Vec::new();
+    for topic in ["Topics", "TopicData", "Responses"].into_iter().flat_map(|list| body.elements_of(list)) {
+        let lists = ["Partitions", "PartitionData", "PartitionResponses"];
+        for body in lists.into_iter().flat_map(|list| topic.elements_of(list)) {
+            let index = ["PartitionIndex", "Partition", "Index"].into_iter().find_map(|field| body.number_of(field));
+            items.extend(index.map(|index| Item { topic, index, body }));
+        }
+    }
+    items
+}
+
+/// The content of a field with bytes or records. Null is empty.
+fn bytes_of<'m>(parent: Datum<'m>, field: &str) -> &'m [u8] {
+    match parent.field(field) {
+        Some(Datum::Node(node)) => node.octets().unwrap_or_default(),
+        _ => &[],
+    }
+}
+
+fn is_true(parent: Datum, field: &str) -> bool {
+    parent.field(field).is_some_and(|value| value.is(&true.into()))
+}

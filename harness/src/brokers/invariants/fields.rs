@@ -1,0 +1,187 @@
+//! The rules about one response and its request. They hold without any other traffic.
+
+use std::collections::BTreeSet;
+
+use codec::{ApiVersion, Protocol};
+use records::{Batches, Budget};
+
+use super::rules::{EXPECTATIONS, Expectation};
+use super::{Answered, Found, Item, bytes_of, error_of, items};
+use crate::brokers::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each, unlisted};
+use crate::brokers::message::{Answer, Request};
+use crate::brokers::results::answers_its_request;
+use crate::case::expect::{Datum, Matcher};
+
+pub(super) fn check(answered: Answered, found: &mut Found) {
+    let expectations = EXPECTATIONS.get(answered.request.api).into_iter().flatten();
+    for expectation in expectations.filter(|one| one.versions.contains(ApiVersion(answered.request.version))) {
+        check_each(expectation, &expectation.place, answered.body, found);
+    }
+    if error_of(answered.body) != 0 {
+        return;
+    }
+    match answered.request.api {
+        "Metadata" => check_partitions(answered.body, found),
+        "JoinGroup" | "SyncGroup" => check_protocol(answered, found),
+        "Fetch" => {
+            check_session(answered, found);
+            items(answered.body).into_iter().for_each(|item| check_batches(answered, item, found));
+        }
+        "ShareFetch" => items(answered.body).into_iter().for_each(|item| check_batches(answered, item, found)),
+        "ListOffsets" => check_times(answered, found),
+        "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat" | "StreamsGroupHeartbeat" => check_member(answered, found),
+        _ => {}
+    }
+}
+
+/// The checks that the judge of a case applies to its steps. Other traffic gets them here.
+pub(super) fn check_as_cases_do(
+    protocol: &Protocol,
+    request: &Request,
+    body: &Answer,
+    answer: &Answer,
+    found: &mut Found,
+) {
+    /// Pairing the results with the resources takes quadratic time.
+    const MOST_VALUES: usize = 5_000;
+    if body.values() + answer.values() <= MOST_VALUES {
+        let mut request = request.clone();
+        request.body = Some(body.body().json());
+        if let Err(mismatch) = answers_its_request(protocol, &request, answer) {
+            found.add("results-match", "", mismatch.symptom.sentence().to_owned());
+        }
+    }
+    if let Err(mismatch) = has_one_value_each(answer).and(has_one_range_each(answer)).and(agrees_with_synonyms(answer))
+    {
+        found.add("one-value", "", mismatch.symptom.sentence().to_owned());
+    }
+    if let Some((path, number)) = unlisted(&request.api, answer) {
+        let field = path.rsplit('.').next().unwrap_or_default();
+        found.add("known-code", field, format!("{path} is {number}, which Apache Kafka does not define"));
+    }
+}
+
+/// Applies an expectation to each struct at `place` below `parent`.
+fn check_each(expectation: &Expectation, place: &[&str], parent: Datum, found: &mut Found) {
+    let has_error = |field| parent.number_of(field).is_some_and(|code| code != 0);
+    if ["ErrorCode", "TopicConfigErrorCode"].into_iter().any(has_error) {
+        return;
+    }
+    let Some((next, rest)) = place.split_first() else { return check_one(expectation, parent, found) };
+    match next.strip_suffix("[]") {
+        Some(list) => parent.elements_of(list).for_each(|child| check_each(expectation, rest, child, found)),
+        None => parent.field(next).into_iter().for_each(|child| check_each(expectation, rest, child, found)),
+    }
+}
+
+fn check_one(expectation: &Expectation, parent: Datum, found: &mut Found) {
+    let (rule, matcher) = (&expectation.rule.name, &expectation.matcher);
+    match (&expectation.path, matcher) {
+        (Some(path), _) if path.find(parent).next().is_some() => {
+            let Err(value) = matcher.check(path, parent) else { return };
+            let what = match matcher {
+                Matcher::Distinct => "has a value twice".to_owned(),
+                Matcher::Among(others) => format!("has a value that is not in {others}"),
+                _ => format!("is {}", value.to_json()),
+            };
+            found.add(rule, path.last_field(), format!("{} {what}", expectation.fields()[0]));
+        }
+        (None, Matcher::Ascending(names)) => {
+            let values = Vec::from_iter(names.iter().filter_map(|name| Some((name, parent.number_of(name)?))));
+            if let Some([(low, above), (high, below)]) = values.windows(2).find(|pair| pair[0].1 > pair[1].1) {
+                found.add(rule, low, format!("{low} is {above}, but {high} is only {below}"));
+            }
+        }
+        _ => {}
+    }
+}
+
+fn check_partitions(metadata: Datum, found: &mut Found) {
+    const RULE: &str = "partitions-from-zero";
+    let nodes = BTreeSet::from_iter(metadata.elements_of("Brokers").filter_map(|node| node.number_of("NodeId")));
+    for topic in metadata.elements_of("Topics").filter(|topic| error_of(*topic) == 0) {
+        let count = topic.elements_of("Partitions").count() as i64;
+        for partition in topic.elements_of("Partitions") {
+            let index = partition.number_of("PartitionIndex").unwrap_or(0);
+            if !(0..count).contains(&index) {
+                found.add(RULE, "PartitionIndex", format!("partition {index} is one of only {count}"));
+            }
+            let leader = partition.number_of("LeaderId").unwrap_or(-1);
+            if error_of(partition) == 0 && leader >= 0 && !nodes.contains(&leader) {
+                found.add(RULE, "LeaderId", format!("the leader {leader} is not among the nodes"));
+            }
+        }
+    }
+}
+
+fn check_protocol(Answered { request, body, .. }: Answered, found: &mut Found) {
+    let listed = request.body.elements_of("Protocols").filter_map(|protocol| protocol.text_of("Name"));
+    let names = Vec::from_iter(listed.chain(request.body.text_of("ProtocolName")));
+    for (field, offered) in
+        [("ProtocolName", names), ("ProtocolType", Vec::from_iter(request.body.text_of("ProtocolType")))]
+    {
+        if body.text_of(field).is_some_and(|chosen| !offered.is_empty() && !offered.contains(&chosen)) {
+            found.add("offered-protocol", field, format!("{field} is none that the member has offered"));
+        }
+    }
+}
+
+fn check_session(Answered { request, body, .. }: Answered, found: &mut Found) {
+    let (asked, epoch) = (request.body.number_of("SessionId"), request.body.number_of("SessionEpoch"));
+    let Some(session) = body.number_of("SessionId").filter(|session| *session != 0) else { return };
+    if epoch == Some(-1) {
+        found.add("fits-its-request", "SessionId", "a fetch without a session gets one".to_owned());
+    } else if epoch > Some(0) && asked != Some(session) {
+        found.add("fits-its-request", "SessionId", "a fetch in a session gets another one".to_owned());
+    }
+}
+
+fn check_member(Answered { request, body, .. }: Answered, found: &mut Found) {
+    let [asked, named] = [request.body, body].map(|message| message.text_of("MemberId").filter(|id| !id.is_empty()));
+    if asked.is_some() && named.is_some() && asked != named {
+        found.add("fits-its-request", "MemberId", "the response names another member".to_owned());
+    }
+}
+
+fn check_times(answered: Answered, found: &mut Found) {
+    let queries = items(answered.request.body);
+    for result in items(answered.body).into_iter().filter(|result| error_of(result.body) == 0) {
+        let wanted = result.among(&queries).and_then(|query| query.body.number_of("Timestamp"));
+        if let (Some(wanted @ 0..), Some(time @ 0..)) = (wanted, result.body.number_of("Timestamp"))
+            && time < wanted
+        {
+            found.add("fits-its-request", "Timestamp", format!("a search for {wanted} finds a record from {time}"));
+        }
+    }
+}
+
+/// Checks the order of the batches of one partition, and that they end where the response says that the log does.
+fn check_batches(answered: Answered, item: Item, found: &mut Found) {
+    let request = answered.request.body;
+    let replica = request.number_of("ReplicaId").or_else(|| request.field("ReplicaState")?.number_of("ReplicaId"));
+    let bounds: &[&str] = match (replica.unwrap_or(-1), request.number_of("IsolationLevel")) {
+        (-1, Some(1)) => &["HighWatermark", "LastStableOffset"],
+        (-1, _) => &["HighWatermark"],
+        _ => &[],
+    };
+    let (mut last_offset, mut last_epoch, mut budget) = (-1, -1, Budget::default());
+    // Legacy messages and damaged batches end the loop. Other checks read those.
+    for batch in Batches::new(bytes_of(item.body, "Records"), &mut budget).map_while(Result::ok) {
+        let epoch = batch.partition_leader_epoch;
+        if (0..last_epoch).contains(&epoch) {
+            found.add("falling-epoch", "Records", format!("the leader epoch falls from {last_epoch} to {epoch}"));
+        }
+        last_epoch = last_epoch.max(epoch);
+        for offset in batch.records().map(|record| record.offset) {
+            if offset <= last_offset {
+                found.add("non-monotonic-poll", "Records", format!("offset {offset} comes after offset {last_offset}"));
+            }
+            last_offset = offset;
+        }
+        for bound in bounds.iter().filter(|_| !batch.is_control() && error_of(item.body) == 0) {
+            if let Some(end) = item.body.number_of(bound).filter(|end| (0..=last_offset).contains(end)) {
+                found.add("beyond-the-end", bound, format!("{bound} is {end}, but a record has offset {last_offset}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! The generations of classic groups: who joined with what, and what the leader assigned.
+
+use std::collections::BTreeMap;
+
+use super::{Answered, Found, Sent, bytes_of, error_of};
+use crate::case::expect::Datum;
+
+/// A group, a generation and a member id. A group that was deleted counts from the start again, but with other members.
+type Seat = (String, i64, String);
+
+#[derive(Default)]
+pub(super) struct Generations {
+    joins: BTreeMap<Seat, Join>,
+    /// What the leader was told of each member: the leader, the protocol and the metadata.
+    told: BTreeMap<Seat, Join>,
+    /// What the requests of the leader assign to each member.
+    assignments: BTreeMap<Seat, Vec<Vec<u8>>>,
+}
+
+struct Join {
+    leader: String,
+    protocol: String,
+    metadata: Vec<u8>,
+}
+
+fn text(parent: Datum, field: &str) -> String {
+    parent.text_of(field).unwrap_or_default().to_owned()
+}
+
+/// The seat of `member` in the group of a request.
+fn seat(request: Datum, generation: Option<i64>, member: Datum) -> Seat {
+    (text(request, "GroupId"), generation.unwrap_or(-1), text(member, "MemberId"))
+}
+
+impl Generations {
+    pub fn send(&mut self, Sent { api, body, .. }: Sent) {
+        if api != "SyncGroup" {
+            return;
+        }
+        let generation = body.number_of("GenerationId");
+        let own = seat(body, generation, body);
+        if self.joins.get(&own).is_some_and(|join| join.leader == own.2) {
+            for assignment in body.elements_of("Assignments") {
+                let assigned = self.assignments.entry(seat(body, generation, assignment)).or_default();
+                assigned.push(bytes_of(assignment, "Assignment").to_vec());
+            }
+        }
+    }
+
+    pub fn receive(&mut self, answered: Answered, found: &mut Found) {
+        let Answered { request, body, .. } = answered;
+        match (request.api, error_of(body)) {
+            // A static member that returns takes over its seat without a rebalance (KIP-345).
+            ("JoinGroup", 0) if request.body.text_of("GroupInstanceId").is_none() => self.join(answered, found),
+            ("SyncGroup", 0) => {
+                let own = seat(request.body, request.body.number_of("GenerationId"), request.body);
+                let assigned = bytes_of(body, "Assignment");
+                if self.assignments.get(&own).is_some_and(|sent| sent.iter().all(|one| one != assigned)) {
+                    let what = "a member gets another assignment than its leader sent".to_owned();
+                    found.add("changed-assignment", "Assignment", what);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn join(&mut self, Answered { request, body, .. }: Answered, found: &mut Found) {
+        let generation = body.number_of("GenerationId");
+        let own = seat(request.body, generation, body);
+        if let Some((_, later, _)) =
+            self.joins.keys().find(|other| (&other.0, &other.2) == (&own.0, &own.2) && other.1 > own.1)
+        {
+            found.add(
+                "one-generation",
+                "GenerationId",
+                format!("a member of generation {later} joins generation {}", own.1),
+            );
+        }
+        let (leader, protocol) = (text(body, "Leader"), text(body, "ProtocolName"));
+        let join = |entry: Datum| Join {
+            leader: leader.clone(),
+            protocol: protocol.clone(),
+            metadata: bytes_of(entry, "Metadata").to_vec(),
+        };
+        let offered = request.body.elements_of("Protocols").find(|offer| offer.text_of("Name") == Some(&protocol));
+        let Some(offered) = offered else { return };
+        self.joins.insert(own.clone(), join(offered));
+        let mut changed = vec![own];
+        for member in body.elements_of("Members") {
+            changed.push(seat(request.body, generation, member));
+            self.told.insert(seat(request.body, generation, member), join(member));
+        }
+        for (joined, told) in changed.iter().filter_map(|seat| self.joins.get(seat).zip(self.told.get(seat))) {
+            if joined.protocol != told.protocol {
+                found.add(
+                    "one-generation",
+                    "ProtocolName",
+                    "two members of a generation have other protocols".to_owned(),
+                );
+            } else if joined.metadata != told.metadata {
+                let what = "the leader has other metadata of a member than that member has sent".to_owned();
+                found.add("stale-subscription", "Metadata", what);
+            }
+        }
+    }
+}

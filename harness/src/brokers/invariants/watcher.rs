@@ -1,0 +1,75 @@
+//! Applies the rules to live traffic that is only a part of what a broker gets, as in `stress` and `proxy`.
+
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+use super::{Checker, Micros, Scope, Violation};
+use crate::api;
+use crate::history::Log;
+use crate::history::event::{Op, Part, TroubleKind};
+use crate::history::workload::{SUITE, noting_breaches};
+use crate::parallel::locked;
+use crate::rows::Level;
+use crate::wire::header::start_of_header;
+use crate::wire::watch::{Observer, Watch};
+
+/// Several connections can share it.
+pub(crate) struct Watcher {
+    checker: Mutex<Checker<'static>>,
+    began: Instant,
+}
+
+impl Default for Watcher {
+    fn default() -> Watcher {
+        Watcher { checker: Mutex::new(Checker::new(definitions::bundled(), Scope::Part)), began: Instant::now() }
+    }
+}
+
+impl std::fmt::Debug for Watcher {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Watcher")
+    }
+}
+
+impl Watcher {
+    /// Judges a response that has just arrived.
+    pub fn judge(&self, request: &[u8], sent: Instant, response: &[u8]) -> Vec<Violation> {
+        let micros = |time: Instant| time.saturating_duration_since(self.began).as_micros() as Micros;
+        let (sent, received) = (micros(sent), micros(Instant::now()));
+        locked(&self.checker).receive((request, sent), (response, received))
+    }
+}
+
+/// Keeps the first violations of each rule in the driver's traffic.
+#[derive(Debug, Default)]
+struct Collector {
+    watcher: Watcher,
+    found: Mutex<Vec<(Violation, String)>>,
+}
+
+impl Observer for Collector {
+    fn observe(&self, request: &[u8], sent: Instant, response: &[u8]) {
+        const OF_A_RULE: usize = 20;
+        for violation in self.watcher.judge(request, sent, response) {
+            let mut found = locked(&self.found);
+            let name = start_of_header(request).and_then(|(key, ..)| api::with_key(key.0)).map_or("", |api| &api.name);
+            if found.iter().filter(|(earlier, _)| earlier.rule.name == violation.rule.name).count() < OF_A_RULE {
+                let what = format!("{name} breaks the invariant {}: {}", violation.rule.name, violation.what);
+                found.push((violation, what));
+            }
+        }
+    }
+}
+
+/// Runs a workload, and adds to its history each response that breaks the protocol or an invariant.
+pub(crate) fn noting_violations<T>(log: &Log, watches: &[&Watch], run: impl FnOnce() -> T) -> T {
+    let collector = Arc::new(Collector::default());
+    watches.iter().for_each(|watch| watch.set_observer(Some(collector.clone())));
+    let result = noting_breaches(log, watches, run);
+    watches.iter().for_each(|watch| watch.set_observer(None));
+    for (violation, what) in locked(&collector.found).drain(..) {
+        let kind = if violation.rule.level == Level::Must { TroubleKind::WrongAnswer } else { TroubleKind::OddAnswer };
+        log.note(SUITE, None, Op::Trouble { part: Part::Produce, what, kind: Some(kind) });
+    }
+    result
+}

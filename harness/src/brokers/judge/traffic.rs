@@ -1,0 +1,202 @@
+//! Judges the traffic of a case by the invariants, and lets the harm of a deviation set its level.
+
+use codec::MessageKind;
+use serde_json::json;
+
+use super::Judge;
+use crate::brokers::evidence::{evidence, masked};
+use crate::brokers::invariants::Violation;
+use crate::brokers::message::{Answer, Request};
+use crate::brokers::traffic::{Exchange, Purpose, Record, Traffic};
+use crate::brokers::transcript::Transcript;
+use crate::brokers::{Send, Step};
+use crate::case::expect::Expect;
+use crate::judge::Judgement;
+use crate::rows::{About, Class, EVIDENCE_KEPT, Frame, Kind, Level, Symptom, Verdict, When, word};
+use crate::wire::header::start_of_header;
+
+/// The steps of a case have these rules already, each under a symptom of its own.
+const RULES_OF_STEPS: [&str; 2] = ["one-value", "known-code"];
+
+impl Judge<'_> {
+    /// Completes the judgement of the steps. A `must` of the case comes first, then one of the invariants.
+    pub(super) fn with_traffic(&self, mut judgement: Judgement, traffic: &Traffic) -> Judgement {
+        // A broker may do anything with input that no correct client sends, as long as it survives.
+        if self.case.input().is_some() || self.case.unadvertised || judgement.verdict == Verdict::HarnessError {
+            return judgement;
+        }
+        let is_closed = judgement.symptom_mut().is_some_and(|symptom| symptom.kind == Kind::ConnectionClosed);
+        if is_closed && judgement.verdict == Verdict::Fail && self.case.listener.is_none() {
+            // The client loses all requests that it has in flight.
+            judgement.level = Some(Level::Must);
+        }
+        let holds = matches!(judgement.verdict, Verdict::Pass | Verdict::Variant);
+        let fails =
+            judgement.verdict == Verdict::Fail && judgement.level.unwrap_or(self.case.head.level) == Level::Must;
+        let worst = (!fails).then(|| self.worst_violation(traffic)).flatten();
+        let (mut judgement, shown) = match worst.filter(|(_, violation)| holds || violation.rule.level == Level::Must) {
+            Some((number, violation)) => (self.violated(&traffic.exchanges[number], violation), Some(number)),
+            None if holds && traffic.skips_offsets => {
+                let differs =
+                    Judgement::showing(Class::WrongAnswer, Symptom::from(Kind::SkipsOffsets).in_request("Produce"));
+                (Judgement { level: Some(Level::Observed), ..differs }, traffic.exchanges.len().checked_sub(1))
+            }
+            None => self.with_real_bytes(judgement, traffic),
+        };
+        if let Some(last) = shown {
+            judgement.frames = self.frames_up_to(traffic, last);
+        }
+        if let Some(symptom) = judgement.symptom_mut().filter(|symptom| symptom.kind != Kind::SkipsOffsets) {
+            symptom.only_in = traffic.settings.iter().map(word).collect();
+            symptom.when = symptom.step.map(|step| self.circumstances(step - 1)).unwrap_or_default();
+        }
+        judgement
+    }
+
+    fn worst_violation(&self, traffic: &Traffic) -> Option<(usize, Violation)> {
+        let counts = |(number, violation): &(usize, Violation)| {
+            let is_judged = match traffic.exchanges[*number].purpose {
+                // The cases of an API judge the form of its responses.
+                Purpose::Setup => violation.rule.class() == Class::WrongValue && !violation.may_be_lag,
+                Purpose::Step(index) | Purpose::After(index) => {
+                    !violation.may_be_lag || self.case.steps.get(index).is_some_and(|step| step.within_ms == 0)
+                }
+                Purpose::Beside(_) => false,
+            };
+            is_judged && !RULES_OF_STEPS.contains(&violation.rule.name.as_str())
+        };
+        let violations = traffic.violations(self.protocol, self.case).into_iter();
+        violations.filter(counts).min_by_key(|(_, violation)| violation.rule.level)
+    }
+
+    fn violated(&self, exchange: &Exchange, Violation { rule, field, what, .. }: Violation) -> Judgement {
+        let about = self.request_of(exchange).map(|request| About::new(request.api, request.version.0));
+        let (api, version) = about.as_ref().map_or(("", 0), |about| (&*about.api, about.version));
+        let step = exchange.purpose.step().map(|index| index + 1);
+        let place = step.map_or("the setup".to_owned(), |step| format!("step {step}"));
+        let symptom = Symptom {
+            step,
+            fields: Vec::from_iter((!field.is_empty()).then_some(field)),
+            ..Kind::BrokenInvariant.saying(&what).in_request(api).in_call(&rule.name)
+        };
+        let found = Judgement {
+            class: Some(rule.class()),
+            level: Some(rule.level),
+            sent: Some(self.evidence(&exchange.request)),
+            want: Some(rule.sentence().into()),
+            got: Some(
+                json!({ "values": null, "frame": evidence(&self.masked_response(exchange, Some(self.facts.port))) }),
+            ),
+            ..self.judgement(Verdict::Fail, &format!("{place} ({api} version {version}): {what}")).with_symptom(symptom)
+        };
+        found.about_request(about.filter(|about| (&about.api, about.version) != (&self.case.head.api, self.version.0)))
+    }
+
+    /// The transcript has a step in the terms of its case. The evidence is what was on the wire, and its place there.
+    fn with_real_bytes(&self, mut judgement: Judgement, traffic: &Traffic) -> (Judgement, Option<usize>) {
+        let is_staged = !traffic.settings.is_empty() || traffic.skips_offsets;
+        let step = judgement.symptom_mut().and_then(|symptom| symptom.step?.checked_sub(1)).filter(|_| is_staged);
+        let is_it = |exchange: &Exchange| Some(exchange.purpose) == step.map(Purpose::Step);
+        let Some(exchange) = traffic.exchanges.iter().rfind(|one| is_it(one) && judgement.verdict == Verdict::Fail)
+        else {
+            return (judgement, None);
+        };
+        judgement.sent = Some(self.evidence(&exchange.request));
+        if let Some(frame) = judgement.got.as_mut().and_then(|got| got.get_mut("frame")) {
+            *frame = evidence(&self.masked_response(exchange, Some(self.facts.port))).into();
+        }
+        (judgement, traffic.exchanges.iter().rposition(|exchange| exchange.purpose.step() == step))
+    }
+
+    fn request_of(&self, exchange: &Exchange) -> Option<Request> {
+        let (key, version, correlation_id) = start_of_header(&exchange.request)?;
+        let api = self.protocol.api_by_key(key, MessageKind::Request)?.api_name();
+        Request::raw(self.protocol, api, version, correlation_id, Vec::new()).ok()
+    }
+
+    /// A response without its secrets. One that does not decode may have them anywhere, so it is left out.
+    fn masked_response(&self, exchange: &Exchange, port: Option<u16>) -> Vec<u8> {
+        let answer =
+            self.request_of(exchange).and_then(|one| Answer::read(self.protocol, &one, &exchange.response).ok());
+        answer.map(|answer| masked(&answer, port, self.secrets)).unwrap_or_default()
+    }
+
+    /// The frames in the order of time, until an exchange has ended.
+    fn frames_up_to(&self, traffic: &Traffic, last: usize) -> Vec<Frame> {
+        let end = traffic.exchanges[last].received_us.unwrap_or(u64::MAX);
+        let own_connection = self.case.steps.iter().map(|step| step.connection + 1).max().unwrap_or(1);
+        let mut frames = Vec::new();
+        for exchange in traffic.exchanges.iter().filter(|exchange| exchange.sent_us <= end) {
+            let note = match exchange.purpose {
+                Purpose::Setup => "setup".to_owned(),
+                Purpose::Step(index) => format!("step {}", index + 1),
+                Purpose::After(index) | Purpose::Beside(index) => format!("beside step {}", index + 1),
+            };
+            let connection = exchange.connection.unwrap_or(own_connection) as u8;
+            let frame = |sent, bytes: Vec<u8>| match bytes.len() {
+                0..=EVIDENCE_KEPT => Frame { connection, sent, bytes, note: note.clone() },
+                size => {
+                    Frame { connection, sent, bytes: Vec::new(), note: format!("{note}: {size} bytes are omitted") }
+                }
+            };
+            frames.push((exchange.sent_us, frame(true, self.secrets.blanked(exchange.request.clone()))));
+            let received = exchange.received_us.filter(|time| *time <= end);
+            frames.extend(
+                received.map(|time| (time, frame(false, self.masked_response(exchange, Some(self.facts.port))))),
+            );
+        }
+        frames.sort_by_key(|(time, _)| *time);
+        frames.into_iter().map(|(_, frame)| frame).collect()
+    }
+
+    /// What the request of a step has that an ordinary one lacks.
+    fn circumstances(&self, index: usize) -> Vec<String> {
+        let Some((step, earlier)) = self.case.steps.get(..=index).and_then(<[Step]>::split_last) else {
+            return Vec::new();
+        };
+        let body = |step: &'_ Step| if let Send::Value(body) = &step.send { body.clone() } else { json!({}) };
+        let own = body(step);
+        let before = earlier.iter().rfind(|other| other.connection == step.connection);
+        let is_write =
+            crate::api::named(&step.api).is_some_and(|api| api.access(Some(&own)) != crate::api::Access::Read);
+        let is_in_flight = |one: &Step, next: Option<&Step>| {
+            one.pipelined && next.is_some_and(|next| next.connection == one.connection)
+        };
+        let all = [
+            (
+                When::AfterAcks0,
+                before.is_some_and(|other| other.api == "Produce" && other.expect == Some(Expect::Nothing)),
+            ),
+            (When::Repeat, is_write && earlier.iter().any(|other| other.api == step.api && body(other) == own)),
+            (
+                When::Pipelined,
+                is_in_flight(step, self.case.steps.get(index + 1))
+                    || earlier.last().is_some_and(|last| is_in_flight(last, Some(step))),
+            ),
+            (When::Session, own["SessionEpoch"].as_i64() > Some(0)),
+            (When::ReadCommitted, own["IsolationLevel"] == 1),
+        ];
+        all.into_iter().filter(|(_, holds)| *holds).map(|(when, _)| word(when)).collect()
+    }
+
+    /// Returns the redacted record of an attempt. If redaction changes the verdict, it only states that.
+    pub(crate) fn record(&self, transcript: &Transcript, traffic: &Traffic, judgement: &Judgement) -> Record {
+        let mut kept = traffic.clone();
+        for exchange in &mut kept.exchanges {
+            exchange.response = self.masked_response(exchange, None);
+            exchange.request = self.secrets.blanked(std::mem::take(&mut exchange.request));
+            if exchange.response.is_empty() {
+                exchange.received_us = None;
+            }
+        }
+        let record = Record::new(self.redacted(transcript), kept);
+        match self.judge_record(&record).verdict == judgement.verdict {
+            true => record,
+            false => Record::new(Transcript::withheld(), Traffic::default()),
+        }
+    }
+
+    pub(crate) fn judge_record(&self, record: &Record) -> Judgement {
+        self.judge_with(&record.transcript, &record.traffic(self.case))
+    }
+}

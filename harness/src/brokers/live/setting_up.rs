@@ -1,0 +1,167 @@
+//! What the settings of a case need before its first step: neighbours, deleted records, a producer, an earlier topic.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use codec::{ApiVersion, Protocol};
+use serde_json::{Value as Json, json};
+
+use super::conversation::CaseRun;
+use super::own_request::FETCH;
+use super::settings::TOPIC;
+use crate::brokers::GROUP;
+use crate::brokers::stage::{Named, OffsetMap, Setting, Stage, TopicName, Turn};
+use crate::brokers::transcript::FailedRequest;
+use crate::driver::group::Member;
+use crate::driver::producer::Producer;
+use crate::driver::{Answered, CallError, Caller, Error, Outgoing, Partition, Route, admin, retrying};
+use crate::interrupt::{interrupted, pause};
+use crate::timeouts::{COORDINATOR, VISIBLE};
+
+/// The offset of the case's first record in the setting `far`.
+const FAR: i64 = 1000;
+
+/// Passes the driver's requests through the stage of a case.
+pub(super) struct Staged<'s> {
+    pub protocol: &'s Protocol,
+    pub stage: &'s RefCell<Stage>,
+    pub turn: Turn,
+    pub broker: &'s mut dyn Caller,
+}
+
+impl Caller for Staged<'_> {
+    fn send(&mut self, to: &Route, request: &Outgoing) -> Result<Answered, CallError> {
+        let (protocol, stage, turn) = (self.protocol, self.stage, self.turn);
+        let encode = |version: ApiVersion| {
+            let body = (request.encode)(version)?;
+            Ok(stage.borrow_mut().request(protocol, Named { api: request.api, version }, turn, &body).unwrap_or(body))
+        };
+        let Answered { version, body } = self.broker.send(to, &Outgoing { encode: &encode, ..request.clone() })?;
+        let heard = stage.borrow_mut().response(protocol, Named { api: request.api, version }, &body);
+        Ok(Answered { version, body: heard.map_or(body, |heard| heard.body) })
+    }
+
+    fn reroute(&mut self) {
+        self.broker.reroute();
+    }
+}
+
+impl CaseRun<'_, '_> {
+    /// Does the part of the setup that belongs to a setting, if the case has that. A failure counts as a refusal of the setting.
+    fn prepare_for(
+        &mut self,
+        setting: Setting,
+        work: impl FnOnce(&mut Self) -> Result<(), FailedRequest>,
+    ) -> Result<(), FailedRequest> {
+        if !self.stage.get_mut().has(setting) {
+            return Ok(());
+        }
+        work(self).inspect_err(|_| self.broker.staging.refusals.borrow_mut().push(setting))
+    }
+
+    /// Prepares the new scratch topic, which has these configs.
+    pub(super) fn prepare_topic(&mut self, configs: &BTreeMap<String, String>) -> Result<(), FailedRequest> {
+        self.name_topic();
+        let mut producer = None;
+        self.prepare_for(Setting::Idempotent, |run| {
+            let started = run.patiently(|broker| Producer::start(broker, None))?;
+            producer = Some(started.identity.ok_or_else(|| FailedRequest::unsent("no producer id".to_owned()))?);
+            Ok(())
+        })?;
+        let start_producer = |run: &mut Self| producer.inspect(|(id, epoch)| run.stage.get_mut().write_as(*id, *epoch));
+        start_producer(self);
+        self.prepare_for(Setting::Reused, |run| run.use_and_recreate_topic(configs))?;
+        start_producer(self);
+        self.prepare_for(Setting::Far, Self::move_start)?;
+        self.prepare_for(Setting::Busy, |run| run.add_neighbours(configs))
+    }
+
+    fn name_topic(&mut self) {
+        let variables = &self.transcript.variables;
+        let id = variables.topic_id.clone().filter(|_| variables.has_topic_id());
+        self.stage.get_mut().topic = TopicName { name: variables.topic(), id };
+    }
+
+    fn patiently<T>(&self, work: impl Fn(&mut dyn Caller) -> Result<T, Error>) -> Result<T, FailedRequest> {
+        let is_retriable = |error: &Error| error.code().is_some_and(|code| code.is_retriable());
+        self.broker.own(|broker| retrying(Instant::now() + COORDINATOR, is_retriable, || work(broker)))
+    }
+
+    /// The partition on the broker that stands for the case's.
+    pub(super) fn staged_partition(&self) -> Partition {
+        Partition { index: self.stage.borrow().index_of(0), ..self.partition() }
+    }
+
+    fn use_and_recreate_topic(&mut self, configs: &BTreeMap<String, String>) -> Result<(), FailedRequest> {
+        let (name, partition) = (self.transcript.variables.topic(), self.staged_partition());
+        if self.needs_log() {
+            for (number, count) in [2, 1].into_iter().enumerate() {
+                self.write(&partition, &records(count, "earlier"), Some(Turn::Setup(usize::MAX - number)))?;
+            }
+        }
+        let names = std::slice::from_ref(&name);
+        self.broker.own(|broker| self.broker.at_controller(broker, |broker| admin::delete_topics(broker, names)))?;
+        let deadline = Instant::now() + VISIBLE;
+        while self.broker.own(|broker| admin::configs(broker, (TOPIC, &name), Some(&["cleanup.policy"]))).is_ok() {
+            if Instant::now() > deadline || interrupted() {
+                return Err(FailedRequest::unsent("the deleted topic stays".to_owned()));
+            }
+            pause(Duration::from_millis(10));
+        }
+        self.create_topic(configs)?;
+        self.name_topic();
+        Ok(())
+    }
+
+    /// Lets an earlier group of the case's name commit an offset, and deletes that group.
+    pub(super) fn prepare_group(&mut self) -> Result<(), FailedRequest> {
+        let group = self.transcript.variables.kept.get(GROUP).and_then(Json::as_str).map(str::to_owned);
+        let Some(group) = group.filter(|_| !self.case.coordinated.member) else { return Ok(()) };
+        self.prepare_for(Setting::Reused, |run| {
+            let mut outsider = Member::new(&group, Vec::new());
+            outsider.generation = -1;
+            run.patiently(|broker| outsider.commit(broker, &[(&run.staged_partition(), 77)]))?;
+            run.patiently(|broker| admin::delete_group(broker, &group))
+        })
+    }
+
+    fn move_start(&mut self) -> Result<(), FailedRequest> {
+        let partition = self.staged_partition();
+        // They are older than any record of a case.
+        let old = |count: i64| json!({ "Records": vec![json!({ "Key": "", "Timestamp": 1 }); count as usize] });
+        for count in [FAR - 4, 4] {
+            self.write(&partition, &old(count), None)?;
+        }
+        self.patiently(|broker| admin::delete_records(broker, &partition, FAR))?;
+        self.stage.get_mut().offsets.insert(0, OffsetMap::starting_at(FAR));
+        Ok(())
+    }
+
+    fn add_neighbours(&mut self, configs: &BTreeMap<String, String>) -> Result<(), FailedRequest> {
+        let name = self.neighbour.insert(format!("{}-neighbour", self.transcript.variables.prefix)).clone();
+        let topic_id = self.request_topic(&name, 1, configs, true)?;
+        self.gather(&name).map_err(|why| FailedRequest::unsent(why.to_string()))?;
+        let neighbours = [self.partition(), Partition { topic: name.clone(), topic_id, index: 0 }];
+        // One has a full batch. So the offsets of all three partitions differ.
+        for (partition, batch) in neighbours.iter().zip([records(3, "neighbour"), records(100, &"n".repeat(160))]) {
+            self.wait_for_partition(partition)?;
+            if self.needs_log() {
+                self.write(partition, &batch, None)?;
+            }
+        }
+        let id = (topic_id != [0; 16]).then(|| codec::uuid_text(&topic_id));
+        self.stage.get_mut().add_neighbours(TopicName { name, id });
+        Ok(())
+    }
+
+    pub(super) fn end_session(&self) {
+        if let Some((version, body)) = self.stage.borrow().end_of_session() {
+            let _ = self.broker.answer_at(FETCH, version, &body);
+        }
+    }
+}
+
+fn records(count: usize, value: &str) -> Json {
+    json!({ "Records": Vec::from_iter((0..count).map(|key| json!({ "Key": key.to_string(), "Value": value }))) })
+}

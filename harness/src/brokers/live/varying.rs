@@ -1,0 +1,105 @@
+//! Runs a case in its settings. If it deviates there, finds the fewest settings in which it does.
+
+use std::collections::BTreeSet;
+
+use codec::ApiVersion;
+use messages::owned::*;
+
+use super::LiveBroker;
+use crate::brokers::Case;
+use crate::brokers::stage::Setting;
+use crate::brokers::traffic::Traffic;
+use crate::brokers::transcript::{Stopped, Transcript};
+use crate::interrupt::interrupted;
+use crate::judge::Judgement;
+use crate::rows::{Level, Reason, Verdict};
+
+/// A broker that has refused the setup of a setting so often is not asked for it again.
+const REFUSALS: usize = 3;
+
+/// One attempt at a case.
+pub(crate) struct Conversed {
+    pub transcript: Transcript,
+    pub traffic: Traffic,
+    pub judgement: Judgement,
+}
+
+impl Conversed {
+    /// The level of its deviation, if it has one that is more than a legal choice.
+    fn fault(&self, case: &Case) -> Option<Level> {
+        let level = self.judgement.level.unwrap_or(case.head.level);
+        (self.judgement.verdict == Verdict::Fail && level < Level::Observed).then_some(level)
+    }
+}
+
+impl LiveBroker<'_> {
+    pub(crate) fn converse(&self, case: &Case, version: ApiVersion) -> Conversed {
+        if case.settings.is_empty() {
+            return self.converse_in(case, version, BTreeSet::new());
+        }
+        let mut settings = BTreeSet::from_iter(case.settings.iter().copied().filter(|setting| self.offers(*setting)));
+        while !settings.is_empty() {
+            let earlier = self.staging.refusals.borrow().len();
+            let conversed = self.converse_in(case, version, settings.clone());
+            let refused = self.staging.refusals.borrow().get(earlier).copied();
+            match refused.filter(|_| !self.is_gone()) {
+                Some(refused) => settings.remove(&refused),
+                None => return self.narrow(case, version, conversed),
+            };
+        }
+        let names = Vec::from_iter(case.settings.iter().map(|setting| crate::rows::word(setting)));
+        self.skip(case, version, format!("the broker cannot provide the settings {}", names.join(", ")), None)
+    }
+
+    fn offers(&self, setting: Setting) -> bool {
+        let has = |apis: &[&str]| apis.iter().all(|api| self.highest(api).is_some());
+        // The suite cannot bring a second partition or a new topic of the same name to the node under test.
+        let places_topics = || !self.policy().refuses_assignments || self.nodes().is_ok_and(|nodes| nodes.count == 1);
+        let is_refused =
+            self.staging.refusals.borrow().iter().filter(|refused| **refused == setting).count() >= REFUSALS;
+        !is_refused
+            && match setting {
+                Setting::Busy => has(&[CreateTopicsRequest::API]) && places_topics(),
+                Setting::Reused => has(&[CreateTopicsRequest::API, DeleteTopicsRequest::API]) && places_topics(),
+                Setting::Far => has(&[DeleteRecordsRequest::API]),
+                Setting::Idempotent => has(&[InitProducerIdRequest::API]),
+                _ => true,
+            }
+    }
+
+    /// Leaves out one setting after the other, while the case still deviates.
+    fn narrow(&self, case: &Case, version: ApiVersion, mut shown: Conversed) -> Conversed {
+        let may_go_on = || !self.is_gone() && self.given_up().is_none() && !interrupted();
+        let Some(level) = shown.fault(case).filter(|_| may_go_on()) else { return shown };
+        let deviates = |settings: BTreeSet<Setting>| {
+            let conversed = may_go_on().then(|| self.converse_in(case, version, settings))?;
+            conversed.fault(case).is_some_and(|other| other <= level).then_some(conversed)
+        };
+        if let Some(plain) = deviates(BTreeSet::new()) {
+            // No other check would report a death.
+            return match self.is_gone() {
+                true => plain,
+                false => {
+                    let why = "the broker deviates in this case also without its settings".to_owned();
+                    self.skip(case, version, why, Some(Reason::BaseFailed))
+                }
+            };
+        }
+        for setting in shown.traffic.settings.clone() {
+            let mut fewer = shown.traffic.settings.clone();
+            fewer.remove(&setting);
+            if !fewer.is_empty() {
+                shown = deviates(fewer).unwrap_or(shown);
+            }
+        }
+        shown
+    }
+
+    fn skip(&self, case: &Case, version: ApiVersion, why: String, reason: Option<Reason>) -> Conversed {
+        let stopped = Some(Stopped::Unasked(Verdict::Unsupported, why));
+        let transcript = Transcript { stopped, reason, ..Transcript::default() };
+        let judgement =
+            crate::brokers::judge::judge(self.protocol, &self.facts, &self.secrets(), case, version, &transcript);
+        Conversed { transcript, traffic: Traffic::default(), judgement }
+    }
+}

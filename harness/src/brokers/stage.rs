@@ -1,0 +1,248 @@
+//! Stands between a case and the wire. A case speaks of one small partition whose offsets count from 0 without a gap. The stage
+//! changes its requests as the settings say, and turns each response back into what the case would have seen. It does no I/O.
+//! See docs/broker-settings.md.
+
+mod batches;
+mod neighbours;
+mod offsets;
+mod session;
+mod setting;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use codec::{AbsentFields, ApiVersion, MessageKind, Protocol, Value};
+use serde_json::Value as Json;
+
+use self::batches::Sequences;
+use self::neighbours::Neighbours;
+pub(crate) use self::offsets::OffsetMap;
+use self::session::Session;
+pub(crate) use self::setting::Setting;
+
+/// A topic as requests name it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TopicName {
+    pub name: String,
+    pub id: Option<String>,
+}
+
+/// Identifies a request across its retries, so that a batch keeps its sequence number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Turn {
+    Setup(usize),
+    Step(usize),
+}
+
+/// A response in the terms of the case.
+pub(crate) struct Heard {
+    pub body: Vec<u8>,
+    /// Whether a client would now send the request again, because the response was only about the setting.
+    pub is_preliminary: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Stage {
+    pub settings: BTreeSet<Setting>,
+    pub topic: TopicName,
+    /// For each partition of the case, by the case's number.
+    pub offsets: BTreeMap<i64, OffsetMap>,
+    neighbours: Option<Neighbours>,
+    sequences: Option<Sequences>,
+    session: Session,
+    /// The request whose first batch is the huge one.
+    huge: Option<Turn>,
+}
+
+impl Stage {
+    pub fn new(settings: BTreeSet<Setting>) -> Stage {
+        Stage { settings, ..Stage::default() }
+    }
+
+    pub fn has(&self, setting: Setting) -> bool {
+        self.settings.contains(&setting)
+    }
+
+    /// The number on the broker of a partition of the case.
+    pub fn index_of(&self, partition: i32) -> i32 {
+        partition + i32::from(self.has(Setting::Busy))
+    }
+
+    /// From now on, requests also name partition 0 of the scratch topic and of this one.
+    pub fn add_neighbours(&mut self, other: TopicName) {
+        self.neighbours = Some(Neighbours::new(self.topic.clone(), other));
+    }
+
+    /// From now on, batches are those of this producer, and count from 0.
+    pub fn write_as(&mut self, id: i64, epoch: i16) {
+        self.sequences = Some(Sequences::new(id, epoch));
+    }
+
+    /// The body of the request that ends the fetch session, if there is one, and its version.
+    pub fn end_of_session(&self) -> Option<(ApiVersion, Json)> {
+        self.session.last_request()
+    }
+
+    /// Whether it changes nothing.
+    pub fn is_idle(&self) -> bool {
+        self.settings.is_empty() && self.offsets.values().all(OffsetMap::is_plain)
+    }
+
+    /// Returns the body that goes on the wire, unless that is the case's own.
+    pub fn request(&mut self, protocol: &Protocol, request: Named, turn: Turn, body: &[u8]) -> Option<Vec<u8>> {
+        if self.is_idle() {
+            return None;
+        }
+        request.change(protocol, MessageKind::Request, body, |body| {
+            self.each_own_partition(body, |stage, index, partition| {
+                stage.offsets.get(&index).inspect(|offsets| offsets.to_broker(partition));
+                if request.api == "Produce" { stage.change_batches(turn, index, partition) } else { Some(()) }
+            })?;
+            if let Some(level) = body.get_mut("IsolationLevel").filter(|_| self.has(Setting::ReadCommitted)) {
+                *level = 1.into();
+            }
+            if let Some(neighbours) = &self.neighbours {
+                neighbours.add_to(request.api, body)?;
+            }
+            if request.api == "Fetch" && self.has(Setting::Session) {
+                self.session.request(request.version, body);
+            }
+            Some(())
+        })
+    }
+
+    /// Returns what the case would have seen, unless that is the response itself. A malformed one stays as it is.
+    pub fn response(&mut self, protocol: &Protocol, request: Named, body: &[u8]) -> Option<Heard> {
+        if self.is_idle() {
+            return None;
+        }
+        let mut is_preliminary = false;
+        let body = request.change(protocol, MessageKind::Response, body, |body| {
+            // The neighbours keep their positions, so the next request reads their records again.
+            if request.api == "Fetch" && self.has(Setting::Session) && !self.session.response(body) {
+                is_preliminary = true;
+                return Some(());
+            }
+            if let Some(neighbours) = &mut self.neighbours {
+                is_preliminary = neighbours.remove_from(body)?;
+            }
+            self.each_own_partition(body, |stage, index, partition| {
+                let offsets = stage.offsets.get(&index).cloned().unwrap_or_default();
+                offsets.to_case(partition);
+                batches::change(partition, |batches| {
+                    offsets.batches_to_case(batches);
+                    batches.iter_mut().for_each(batches::remove_padding);
+                })
+            })
+        })?;
+        Some(Heard { body, is_preliminary })
+    }
+
+    fn change_batches(&mut self, turn: Turn, index: i64, partition: &mut Json) -> Option<()> {
+        let is_huge = self.has(Setting::Huge) && *self.huge.get_or_insert(turn) == turn;
+        batches::change(partition, |all| {
+            for batch in all {
+                if is_huge {
+                    batches::pad(batch, batches::HUGE);
+                } else if self.has(Setting::Large) {
+                    batches::pad(batch, batches::LARGE);
+                }
+                if self.has(Setting::Compressed) {
+                    batch.codec = records::Codec::Gzip;
+                }
+                if let Some(sequences) = &mut self.sequences {
+                    sequences.number(turn, index, batch);
+                }
+            }
+        })
+    }
+
+    /// Passes each partition of the scratch topic to `change`, with its index.
+    fn each_own_partition(
+        &mut self,
+        body: &mut Json,
+        mut change: impl FnMut(&mut Stage, i64, &mut Json) -> Option<()>,
+    ) -> Option<()> {
+        let own = self.topic.clone();
+        let topics = topic_lists(body).into_iter().flatten().filter(|topic| own.is_of(topic));
+        for partition in topics.filter_map(partitions_of).flatten().filter(|partition| partition.is_object()) {
+            change(self, index_of(partition).as_i64()?, partition)?;
+        }
+        Some(())
+    }
+}
+
+/// The API and the version of a request.
+#[derive(Clone, Copy)]
+pub(crate) struct Named<'a> {
+    pub api: &'a str,
+    pub version: ApiVersion,
+}
+
+impl Named<'_> {
+    /// Decodes a body, changes it and encodes it again. `None` if it does not decode.
+    fn change(
+        self,
+        protocol: &Protocol,
+        kind: MessageKind,
+        body: &[u8],
+        change: impl FnOnce(&mut Json) -> Option<()>,
+    ) -> Option<Vec<u8>> {
+        let layout = protocol.layout(&protocol.api(self.api, kind)?.name, self.version).ok()?;
+        let mut json = codec::decode(&layout, body).ok()?.view().root().value().to_json();
+        change(&mut json)?;
+        codec::encode(&layout, &Value::from_json(&layout, &json, AbsentFields::Drop).ok()?).ok()
+    }
+}
+
+const NAME_FIELDS: [&str; 3] = ["Name", "Topic", "TopicName"];
+
+impl TopicName {
+    fn is_of(&self, topic: &Json) -> bool {
+        NAME_FIELDS.iter().any(|field| topic[field] == *self.name)
+            || self.id.as_ref().is_some_and(|id| topic["TopicId"] == **id)
+    }
+
+    /// Lets an entry of another topic name this one.
+    fn write_into(&self, topic: &mut Json) {
+        for field in NAME_FIELDS {
+            topic.get_mut(field).into_iter().for_each(|name| *name = self.name.clone().into());
+        }
+        if let Some((field, id)) = topic.get_mut("TopicId").zip(self.id.clone()) {
+            *field = id.into();
+        }
+    }
+}
+
+/// The lists of topics in a message.
+fn topic_lists(body: &mut Json) -> Vec<&mut Vec<Json>> {
+    let mut lists = Vec::new();
+    for (name, value) in body.as_object_mut().into_iter().flatten() {
+        let Json::Array(list) = value else { continue };
+        match name.as_str() {
+            "Topics" | "TopicData" | "Responses" | "V3AndBelowTopics" | "ResultsByTopicV3AndBelow" | "TopicResults" => {
+                lists.push(list);
+            }
+            "Groups" | "Transactions" | "ResultsByTransaction" | "TransactionStates" => {
+                lists.extend(list.iter_mut().flat_map(topic_lists));
+            }
+            _ => {}
+        }
+    }
+    lists
+}
+
+fn partitions_of(topic: &mut Json) -> Option<&mut Vec<Json>> {
+    let lists = ["Partitions", "PartitionData", "PartitionResponses", "PartitionIndexes", "ResultsByPartition"];
+    let list = lists.into_iter().find(|list| topic[list].is_array())?;
+    topic[list].as_array_mut()
+}
+
+/// The index of a partition, which may be a struct or only that number.
+fn index_of(partition: &mut Json) -> &mut Json {
+    match ["PartitionIndex", "Partition", "Index"].into_iter().find(|field| partition.get(field).is_some()) {
+        Some(field) => &mut partition[field],
+        None => partition,
+    }
+}

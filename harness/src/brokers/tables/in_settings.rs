@@ -1,0 +1,157 @@
+//! Each case once more in other settings, where it must give the same result. See docs/broker-settings.md.
+
+mod fit;
+
+use codec::{ApiVersion, VersionRange};
+use serde_json::{Value as Json, json};
+
+use self::fit::Base;
+use super::step::version_of;
+use crate::brokers::stage::Setting::{self, *};
+use crate::case::bundled;
+
+/// Each setting of the first five rows is in three of them, and no two are in the same three. So each pair of settings occurs
+/// together, and each without the other. A row's number is a part of ids.
+const ROWS: [&[Setting]; 6] = [
+    &[Pipelined, Repeated, Reused, Large, Idempotent, ReadCommitted],
+    &[Pipelined, Reused, Busy, Session, Idempotent, Compressed],
+    &[Pipelined, Busy, Far, Large, Compressed, ReadCommitted],
+    &[Repeated, Reused, Far, Large, Session, Compressed],
+    &[Repeated, Busy, Far, Session, Idempotent, ReadCommitted],
+    &[Huge],
+];
+const PAIRWISE: usize = 5;
+/// The sample has one in so many of the cases whose settings only repeat, pipeline and reuse, and of the cells of tables.
+const SAMPLED_ONE_IN: u32 = 8;
+
+/// How many of these cases to derive.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    /// One row for each written case about records or offsets, and some for the others. It depends only on the ids.
+    Sample,
+    All,
+}
+
+fn draw(slug: &str) -> u32 {
+    crc32fast::hash(slug.as_bytes())
+}
+
+fn id(api: &str, version: impl std::fmt::Display, slug: &str) -> String {
+    format!("broker/{}/v{version}/{slug}", cases::kebab(api))
+}
+
+fn slug_in(row: usize, slug: &str) -> String {
+    format!("setting-{}-{slug}", row + 1)
+}
+
+/// Returns each derived case with its API.
+pub(super) fn of_written_cases(extent: Extent, select: &dyn Fn(&str) -> bool) -> Vec<(&'static str, Json)> {
+    let mut all = Vec::new();
+    for (_, text) in bundled::texts("broker") {
+        let file: Json = serde_json::from_str(text).unwrap_or_default();
+        let Some((api, usual)) = file["api"].as_str().and_then(version_of) else { continue };
+        for case in file["cases"].as_array().into_iter().flatten() {
+            let versions = case["versions"].as_str().and_then(|text| text.parse::<VersionRange>().ok());
+            let nearest = versions.and_then(|all| all.iter().min_by_key(|version| version.0.abs_diff(usual)));
+            let (Some(version), Some(slug)) = (nearest, case["id"].as_str()) else { continue };
+            let (base, aged) = (Base::new(api, version, case), format!("aged-{slug}"));
+            if extent == Extent::All && base.can_age() && select(&id(api, version, &aged)) {
+                let mut case = derive(&base, &aged, &[Far]);
+                // Its rows judge what is a must.
+                if case["level"] == "must" {
+                    case["level"] = "should".into();
+                    case.as_object_mut()
+                        .into_iter()
+                        .for_each(|keys| keys.retain(|key, _| key != "harm" && key != "stated"));
+                }
+                all.push((api, case));
+            }
+            for (row, settings) in rows(&base, slug, extent) {
+                let slug = slug_in(row, slug);
+                all.extend(select(&id(api, version, &slug)).then(|| (api, derive(&base, &slug, &settings))));
+            }
+        }
+    }
+    all
+}
+
+/// The settings of each row that fit a case. A row that adds nothing to another is left out.
+fn rows(base: &Base, slug: &str, extent: Extent) -> Vec<(usize, Vec<Setting>)> {
+    let fitting = ROWS.map(|row| base.fitting(row));
+    let covers = |one: usize, other: usize| fitting[other].iter().all(|setting| fitting[one].contains(setting));
+    let is_covered =
+        |row: usize| (0..ROWS.len()).any(|other| covers(other, row) && (!covers(row, other) || other < row));
+    let mut rows = Vec::from_iter((0..ROWS.len()).filter(|row| !fitting[*row].is_empty() && !is_covered(*row)));
+    if extent == Extent::Sample {
+        let pairwise = Vec::from_iter(rows.iter().copied().filter(|row| *row < PAIRWISE));
+        let is_drawn = draw(slug).is_multiple_of(SAMPLED_ONE_IN);
+        let chosen = pairwise.get((draw(slug) / SAMPLED_ONE_IN) as usize % pairwise.len().max(1));
+        rows.retain(
+            |row| if *row < PAIRWISE { Some(row) == chosen && (pairwise.len() > 1 || is_drawn) } else { is_drawn },
+        );
+    }
+    rows.into_iter().map(|row| (row, fitting[row].clone())).collect()
+}
+
+/// A table has many similar cells, so each runs in one row. Returns the id of that case.
+pub(super) fn id_for_cell(cell_id: &str, extent: Extent) -> Option<String> {
+    let (folder, slug) = cell_id.rsplit_once('/')?;
+    let is_taken = extent == Extent::All || draw(slug).is_multiple_of(SAMPLED_ONE_IN);
+    is_taken.then(|| format!("{folder}/{}", slug_in(row_of_cell(slug), slug)))
+}
+
+fn row_of_cell(slug: &str) -> usize {
+    (draw(slug) / SAMPLED_ONE_IN) as usize % PAIRWISE
+}
+
+pub(super) fn of_cell(api: &'static str, cell: &Json) -> Option<Json> {
+    let (slug, version) = (cell["id"].as_str()?, cell["versions"].as_str()?.parse().ok()?);
+    let (base, row) = (Base::new(api, ApiVersion(version), cell), row_of_cell(slug));
+    let settings = base.fitting(ROWS[row]);
+    (base.has_data() && !settings.is_empty()).then(|| derive(&base, &slug_in(row, slug), &settings))
+}
+
+fn derive(base: &Base, slug: &str, settings: &[Setting]) -> Json {
+    let mut case = base.case.clone();
+    let names = Vec::from_iter(settings.iter().map(crate::rows::word));
+    let requires = case["requires"].as_str().unwrap_or_default().trim_end_matches('.');
+    case["requires"] = format!("{requires} (in the settings {}).", names.join(", ")).into();
+    (case["id"], case["versions"], case["consent"]) = (slug.into(), base.version.to_string().into(), "writes".into());
+    case["given"]["settings"] = names.into();
+    if case["given"]["topic"].is_null() {
+        case["given"]["topic"] = json!({});
+    }
+    if settings.contains(&Huge) {
+        case["given"]["topic"]["max.message.bytes"] = "2000000".into();
+    }
+    case
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_pair_of_settings_occurs_together_and_apart() {
+        let (rows, all) = (&ROWS[..PAIRWISE], ROWS[..PAIRWISE].concat());
+        for (one, other) in all.iter().flat_map(|one| all.iter().map(move |other| (one, other))) {
+            assert!(rows.iter().any(|row| row.contains(one) && row.contains(other)), "{one:?} with {other:?}");
+            let is_apart = rows.iter().any(|row| row.contains(one) && !row.contains(other));
+            assert_eq!(is_apart, one != other, "{one:?} without {other:?}");
+        }
+    }
+
+    #[test]
+    fn the_sample_has_each_row_and_is_a_part_of_all() {
+        let ids = |extent| {
+            Vec::from_iter(
+                of_written_cases(extent, &|_| true).into_iter().map(|(api, case)| (api, case["id"].to_string())),
+            )
+        };
+        let (sample, all) = (ids(Extent::Sample), ids(Extent::All));
+        assert!(sample.iter().all(|id| all.contains(id)) && 3 * sample.len() < all.len());
+        for row in 0..ROWS.len() {
+            assert!(sample.iter().any(|(_, id)| id.contains(&slug_in(row, ""))), "row {row}");
+        }
+    }
+}

@@ -198,7 +198,9 @@ impl<'t> Texts<'t> {
         let parts = [&self.codec, &self.broker, &self.client].into_iter().flatten().copied();
         let rest = [("rules.json", self.rules), ("sources.json", self.sources), ("apis.toml", api::TEXT)];
         // Derived cases are code, but ids.txt has their hashes.
-        let rest = rest.into_iter().chain([sessions::FILE, "ids.txt"].map(|file| (file, text(file))));
+        let rest = rest
+            .into_iter()
+            .chain([sessions::FILE, "ids.txt", "invariants.toml", "choices.toml"].map(|file| (file, text(file))));
         // An erratum changes certificates, and `verify` demands an equal one only if this hash is equal.
         let rest = rest.chain(crate::case::bundled::texts_of_type("profiles", "toml"));
         let definitions: Vec<(&str, &str)> = definitions::bundled_texts().chain(definitions::payload_texts()).collect();

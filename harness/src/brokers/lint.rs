@@ -62,9 +62,8 @@ impl Lint<'_> {
         if case.topic.is_none() && !case.records.is_empty() {
             self.wrong("given.records", "records without a topic");
         }
-        let is_plain = case.cluster.is_none() && case.listener.is_none() && case.guest.is_none();
-        if !case.settings.is_empty() && !(case.topic.is_some() && is_plain) {
-            self.wrong("given.settings", "settings need a topic, and no cluster, listener or guest");
+        if !case.settings.is_empty() && (case.topic.is_none() || case.cluster.is_some() || case.listener.is_some()) {
+            self.wrong("given.settings", "settings need a topic, and no cluster or listener");
         }
         if let Err(what) = records::write(&case.example(&case.records.clone().into())) {
             self.wrong("given.records", what);

@@ -113,6 +113,13 @@ impl Case {
         of_step.map(|(_, variant)| variant).collect()
     }
 
+    /// The last part of the id of the case that it runs in other settings, or else of its own.
+    pub(crate) fn base_slug(&self) -> &str {
+        let slug = &self.head.slug;
+        let of_row = || Some(slug.strip_prefix("setting-")?.split_once('-')?.1);
+        if self.settings.is_empty() { slug } else { slug.strip_prefix("aged-").or_else(of_row).unwrap_or(slug) }
+    }
+
     /// The kind of its input, if no correct client sends that.
     pub(crate) fn input(&self) -> Option<&'static str> {
         crate::case::input::Input::of_case(&self.head, self.consent == Consent::Hostile)

@@ -131,7 +131,7 @@ fn as_good(protocol: &Protocol, case: &Case, step: &Step, named: ApiVersion) -> 
         Send::Malformed => return request.valid_versions,
         _ => return VersionRange::NONE,
     };
-    let alike = api::named(&step.api).and_then(|facts| facts.alike(named, &case.head.slug, body));
+    let alike = api::named(&step.api).and_then(|facts| facts.alike(named, case.base_slug(), body));
     // A version without a field for errors can still show a success.
     let is_success = |path: &str, matcher: &Matcher| path == ERROR_CODE && *matcher == Matcher::Is(0.into());
     let mut expected = Vec::new();

@@ -151,7 +151,10 @@ impl<'o> Standing<'o> {
         let is_of_versions = |one: &&Outcome| {
             matches!(one.reason(), Some(Reason::LacksApi | Reason::LacksVersion | Reason::OtherVersions))
         };
-        if outcomes.iter().any(|one| passes(one) || is_by_choice(one) || self.lacks.contains(&one.api)) {
+        if outcomes
+            .iter()
+            .any(|one| passes(one) || is_by_choice(one) || meets_its_case(one) || self.lacks.contains(&one.api))
+        {
             return;
         }
         match why_unsupported(&outcomes) {
@@ -194,8 +197,13 @@ fn passes(outcome: &Outcome) -> bool {
 
 /// Whether only a legal choice of the peer keeps the check from passing. Such a check counts as held.
 pub(crate) fn is_by_choice(outcome: &Outcome) -> bool {
-    const CHOICES: [Kind; 2] = [Kind::LegalChoice, Kind::RuledOutByChoice];
+    const CHOICES: [Kind; 3] = [Kind::LegalChoice, Kind::RuledOutByChoice, Kind::SkipsOffsets];
     outcome.symptom().is_some_and(|symptom| CHOICES.contains(&symptom.kind))
+}
+
+/// Whether the broker did all that the case expects, and broke only a `should` of the invariants.
+fn meets_its_case(outcome: &Outcome) -> bool {
+    outcome.level == Level::Should && outcome.broken_invariant().is_some()
 }
 
 /// Whether the outcome makes a peer not conformant to each profile that has its check.

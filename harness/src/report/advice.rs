@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::words::deviates;
 use crate::case::bundled;
 use crate::pattern::matches;
-use crate::rows::{Class, Outcome, Role};
+use crate::rows::{Class, Kind, Outcome, Role};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -52,7 +52,11 @@ impl Advice {
             Some(field) if field.is_error_code() => "error",
             Some(field) => field.name(),
         };
-        !outcome.blames_helper() && self.fits.as_ref().is_none_or(|ways| ways.iter().any(|one| one == way))
+        // These say nothing about the subject of the case.
+        const ASIDE: [Kind; 4] =
+            [Kind::BrokenInvariant, Kind::SkipsOffsets, Kind::WrongCorrelationId, Kind::BytesAfterResponse];
+        let is_aside = outcome.symptom().is_some_and(|symptom| ASIDE.contains(&symptom.kind));
+        !is_aside && !outcome.blames_helper() && self.fits.as_ref().is_none_or(|ways| ways.iter().any(|one| one == way))
     }
 }
 

@@ -43,9 +43,10 @@ fn harm(class: Class) -> &'static str {
         Class::InventedValue => "An application acts on values that the broker never sent.",
         Class::WrongBytes => "A correct peer cannot decode these bytes, or reads another value from them.",
         Class::WrongValue | Class::ErrorHidden | Class::Lossy => {
-            "A response that contradicts itself or its request misleads a correct client, and one with a secret leaks it."
+            "A response that contradicts itself, its request or an earlier one misleads a correct client, and one with a secret leaks it."
         }
-        Class::WrongAnswer | Class::NoAnswer | Class::Closed | Class::TooStrict | Class::TooLenient => {
+        Class::Closed => "A correct client loses all requests that it has in flight on the connection.",
+        Class::WrongAnswer | Class::NoAnswer | Class::TooStrict | Class::TooLenient => {
             "A correct client cannot match this response to its request, or has to reject it."
         }
     }

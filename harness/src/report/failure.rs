@@ -25,7 +25,9 @@ const OPERATIONS: usize = 20;
 pub fn text(outcome: &Outcome, case: Option<&CaseInfo>, again: &str) -> String {
     let mut text = format!("{} ({})\n", visible_line(&outcome.case), word(outcome.op));
     let mut line = |what: &str| _ = writeln!(text, "  {}", visible_line(what));
-    if let Some(case) = case {
+    if let Some(rule) = outcome.broken_invariant() {
+        line(&format!("required of every response: {rule}"));
+    } else if let Some(case) = case {
         line(&format!("required: {} [{}]", case.requires, case.cite.join("; ")));
     }
     if let Some(basis) = basis::of_outcome(outcome, case) {

@@ -158,9 +158,18 @@ impl<'a> Finding<'a> {
     /// Picks the outcome that best explains the finding. Prefers one that fails the run, then one with valid input in a case
     /// about the request that failed, then the simplest.
     pub fn one(&self) -> &'a Outcome {
+        let slug = |outcome: &&'a Outcome| outcome.case.rsplit('/').next().unwrap_or_default();
+        let slugs = BTreeSet::from_iter(self.outcomes.iter().filter(|outcome| outcome.role == Role::Broker).map(slug));
+        // If `by-time` fails too, then `by-time-in-a-compressed-batch` would blame the compression.
+        let is_special = |slug: &str| slug.match_indices('-').any(|(end, _)| slugs.contains(&slug[..end]));
         let best = self.outcomes.iter().min_by_key(|outcome| {
             let is_mild = (outcome.verdict == Verdict::Differs, outcome.in_baseline, outcome.invalid_input().is_some());
-            let is_aside = (outcome.failed_api() != outcome.api, outcome.failed_step(), !is_about_its_place(outcome));
+            let is_aside = (
+                outcome.failed_api() != outcome.api,
+                is_special(slug(outcome)),
+                outcome.failed_step(),
+                !is_about_its_place(outcome),
+            );
             (
                 is_mild,
                 self.cause == UNREADABLE && outcome.reason() != Some(Reason::MalformedOutput),

@@ -2,7 +2,7 @@
 
 use messages::owned::{FetchRequest, ProduceRequest, Request as _};
 
-use crate::rows::{Class, Kind, Outcome, Role};
+use crate::rows::{Class, Outcome, Role};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Harm {
@@ -46,9 +46,7 @@ fn is_about_data(outcome: &Outcome) -> bool {
             let has_records = [ProduceRequest::API, FetchRequest::API].contains(&&*outcome.api);
             (has_records || outcome.is_of_session()) && (!is_about_form || outcome.at.is_some())
         }
-        Role::Broker if outcome.symptom().is_some_and(|symptom| symptom.kind == Kind::BrokenInvariant) => {
-            outcome.class == Some(Class::WrongValue)
-        }
+        Role::Broker if outcome.broken_invariant().is_some() => outcome.class == Some(Class::WrongValue),
         Role::Broker => {
             outcome.wrong_field().is_some_and(|field| field.path.split(['.', '[']).any(|name| DATA.contains(&name)))
         }

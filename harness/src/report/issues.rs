@@ -94,7 +94,9 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
         line("Proof", "withheld until the maintainers have it (SECURITY.md); `--private` adds it".to_owned());
         return text + "\n";
     }
-    if let Some(case) = case {
+    if let Some(rule) = one.broken_invariant() {
+        line("Required", escaped(rule));
+    } else if let Some(case) = case {
         line("Required", escaped(&format!("{} ({})", case.requires, case.cite.join("; "))));
     }
     line("Bytes", format!("`{}`", code(&row.replay(one))));

@@ -152,7 +152,10 @@ fn of_finding(row: &Row, finding: &Finding, cases: &BTreeMap<String, CaseInfo>) 
     let is_explained = one.known.is_some() || one.blames_helper();
     let case = cases.get(&one.case).filter(|_| !is_explained && (row.peer.certified || finding.is_new()));
     let lines = [
-        case.map(|case| format!("its case requires: {}", case.requires)),
+        case.map(|case| match one.broken_invariant() {
+            Some(rule) => format!("the invariant: {rule}"),
+            None => format!("its case requires: {}", case.requires),
+        }),
         finding.other_cases().filter(|_| case.is_some()).map(|cases| format!("also in: {cases}")),
         finding.advice().filter(|_| row.peer.certified),
         Some(format!("repeat: {}", row.replay(one))),

@@ -181,6 +181,11 @@ impl Outcome {
         }
     }
 
+    /// The sentence of the invariant that a broker broke, if that is the deviation.
+    pub(crate) fn broken_invariant(&self) -> Option<&str> {
+        self.symptom().filter(|symptom| symptom.kind == Kind::BrokenInvariant).and(self.want.as_ref()?.as_str())
+    }
+
     /// The number of the step or call at which a check failed.
     pub(crate) fn failed_step(&self) -> usize {
         self.symptom().map_or_else(|| untyped::step(self), |symptom| symptom.step).unwrap_or(1)

@@ -9,6 +9,7 @@ mod configs;
 mod groups;
 mod hunted;
 mod legal;
+mod multiplied;
 mod rare;
 mod records;
 mod topics;
@@ -57,6 +58,8 @@ pub const FAULTS: &[Fault] = all_of![
     cluster::NODES,
     cluster::SEVERAL,
     topics::TOPICS,
+    multiplied::BY_INVARIANTS,
+    multiplied::BY_SETTINGS,
     configs::CONFIGS
 ];
 

@@ -1,1 +1,352 @@
+use std::collections::BTreeSet;
 
+use codec::{ApiVersion, FieldSpec, MessageSpec, header_version};
+use serde_json::{Value as Json, json};
+
+use super::rules::{EXPECTATIONS, FILE, RULES};
+use super::*;
+use crate::api::{self, Access};
+use crate::brokers::message::encode_json;
+use crate::case::bundled;
+use crate::pattern::matches;
+use crate::wire::frame::sized;
+
+/// An API, its version, a request and its response.
+type Exchange = (&'static str, i16, Json, Json);
+
+/// The rules that a conversation breaks. Each response takes so many milliseconds.
+fn broken_in(scope: Scope, milliseconds: u64, exchanges: &[Exchange]) -> Vec<&'static str> {
+    let protocol = definitions::bundled();
+    let (mut checker, mut names, mut now) = (Checker::new(protocol, scope), Vec::new(), 0);
+    for (api, version, request, response) in exchanges {
+        let (version, spec) = (ApiVersion(*version), |kind| protocol.api(api, kind).unwrap());
+        let body = records::packed(spec(MessageKind::Request), request.clone()).unwrap();
+        let request = Request::new(protocol, api, version, 9, &body).unwrap().frame;
+        let spec = spec(MessageKind::Response);
+        let header =
+            encode_json(protocol, "ResponseHeader", header_version(spec, version), &json!({ "CorrelationId": 9 }));
+        let body = encode_json(protocol, &spec.name, version, &records::packed(spec, response.clone()).unwrap());
+        let (response, sent) = (sized(&[&header.unwrap(), &body.unwrap()]), now + 1);
+        now = sent + 1000 * milliseconds;
+        checker.send(&request, sent);
+        names.extend(checker.receive((&request, sent), (&response, now)).iter().map(|one| one.rule.name.as_str()));
+    }
+    names
+}
+
+fn broken(exchanges: &[Exchange]) -> Vec<&'static str> {
+    broken_in(Scope::Whole, 1, &[&[create()], exchanges].concat())
+}
+
+fn create() -> Exchange {
+    let configs = json!([{ "Name": "retention.ms", "Value": "-1" }, { "Name": "segment.ms", "Value": "5" }]);
+    let request = json!({ "Topics": [{ "Name": "t", "NumPartitions": 1, "Configs": configs }] });
+    ("CreateTopics", 7, request, json!({ "Topics": [{ "Name": "t", "TopicId": id(1), "NumPartitions": 1 }] }))
+}
+
+fn id(number: u8) -> String {
+    format!("00000000-0000-0000-0000-0000000000{number:02}")
+}
+
+fn with(mut json: Json, more: Json) -> Json {
+    json.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    json
+}
+
+/// One record for each letter.
+fn batch(offset: i64, letters: &str) -> Json {
+    let records = Vec::from_iter(letters.chars().map(|letter| json!({ "Value": letter.to_string(), "Timestamp": 50 })));
+    json!({ "BaseOffset": offset, "Records": records })
+}
+
+fn by_producer(batch: Json, sequence: i64) -> Json {
+    with(batch, json!({ "ProducerId": 5, "ProducerEpoch": 0, "BaseSequence": sequence }))
+}
+
+fn in_transaction(batch: Json) -> Json {
+    with(by_producer(batch, 0), json!({ "IsTransactional": true }))
+}
+
+fn produce(batch: Json, offset: i64) -> Exchange {
+    let request = json!({ "Acks": -1, "TopicData": [{ "Name": "t", "PartitionData": [{ "Records": [batch] }] }] });
+    ("Produce", 8, request, json!({ "Responses": [{ "Name": "t", "PartitionResponses": [{ "BaseOffset": offset }] }] }))
+}
+
+fn fetch(options: Json, end: i64, result: Json) -> Exchange {
+    let request = with(json!({ "Topics": [{ "Topic": "t", "Partitions": [{}] }] }), options);
+    let result = with(json!({ "HighWatermark": end }), result);
+    ("Fetch", 11, request, json!({ "Responses": [{ "Topic": "t", "Partitions": [result] }] }))
+}
+
+fn read(end: i64, batches: &[Json]) -> Exchange {
+    fetch(json!({}), end, json!({ "Records": batches }))
+}
+
+fn search(time: i64, result: Json) -> Exchange {
+    let request = json!({ "Topics": [{ "Name": "t", "Partitions": [{ "Timestamp": time }] }] });
+    ("ListOffsets", 5, request, json!({ "Topics": [{ "Name": "t", "Partitions": [result] }] }))
+}
+
+fn end_transaction(commits: bool) -> Exchange {
+    ("EndTxn", 3, json!({ "ProducerId": 5, "Committed": commits }), json!({}))
+}
+
+fn commit(offset: i64) -> Exchange {
+    let request = json!({ "GroupId": "g", "Topics": [{ "Name": "t", "Partitions": [{ "CommittedOffset": offset }] }] });
+    ("OffsetCommit", 8, request, json!({ "Topics": [{ "Name": "t", "Partitions": [{}] }] }))
+}
+
+fn committed(result: Json) -> Exchange {
+    let request = json!({ "GroupId": "g", "Topics": [{ "Name": "t", "PartitionIndexes": [0] }] });
+    ("OffsetFetch", 7, request, json!({ "Topics": [{ "Name": "t", "Partitions": [result] }] }))
+}
+
+fn join(sent: &str, generation: i64, told: &str) -> Exchange {
+    let request = json!({ "GroupId": "g", "Protocols": [{ "Name": "range", "Metadata": { "hex": sent } }] });
+    let members = json!([{ "MemberId": "m", "Metadata": { "hex": told } }]);
+    let response = json!({ "GenerationId": generation, "ProtocolName": "range", "Leader": "m", "MemberId": "m", "Members": members });
+    ("JoinGroup", 3, request, response)
+}
+
+fn sync(returned: &str) -> Exchange {
+    let assignments = json!([{ "MemberId": "m", "Assignment": { "hex": "0a" } }]);
+    let request = json!({ "GroupId": "g", "GenerationId": 1, "MemberId": "m", "Assignments": assignments });
+    ("SyncGroup", 3, request, json!({ "Assignment": { "hex": returned } }))
+}
+
+fn metadata(topic: Json) -> Exchange {
+    let listed = with(json!({ "Name": "t", "TopicId": id(1), "Partitions": [{ "LeaderId": 1 }] }), topic);
+    let response = json!({ "Brokers": [{ "NodeId": 1, "Host": "h", "Port": 9 }], "Topics": [listed] });
+    ("Metadata", 12, json!({ "Topics": null }), response)
+}
+
+fn configs(values: &[&str]) -> Exchange {
+    let resource = json!({ "ResourceType": 2, "ResourceName": "t" });
+    let configs =
+        Vec::from_iter(values.iter().map(|value| json!({ "Name": "segment.ms", "Value": value, "ConfigSource": 1 })));
+    let response = json!({ "Results": [with(resource.clone(), json!({ "Configs": configs }))] });
+    ("DescribeConfigs", 2, json!({ "Resources": [resource] }), response)
+}
+
+fn share_fetch(acknowledged: Json, first_acquired: i64) -> Exchange {
+    let request = json!({ "GroupId": "g", "Topics": [{ "TopicId": id(1), "Partitions": [{ "AcknowledgementBatches": acknowledged }] }] });
+    let acquired = json!([{ "FirstOffset": first_acquired, "LastOffset": first_acquired, "DeliveryCount": 1 }]);
+    (
+        "ShareFetch",
+        1,
+        request,
+        json!({ "Responses": [{ "TopicId": id(1), "Partitions": [{ "AcquiredRecords": acquired }] }] }),
+    )
+}
+
+/// For each rule: what comes first, a right exchange, and one that breaks only that rule.
+fn examples() -> Vec<(&'static str, Vec<Exchange>, Exchange, Exchange)> {
+    let two = || vec![produce(batch(0, "a"), 0), produce(batch(0, "b"), 1)];
+    let both = || read(2, &[batch(0, "a"), batch(1, "b")]);
+    let retry = |offset| produce(by_producer(batch(0, "b"), 1), offset);
+    let idempotent = || vec![produce(by_producer(batch(0, "a"), 0), 0), retry(1)];
+    let ended = |commits| vec![produce(in_transaction(batch(0, "a")), 0), end_transaction(commits)];
+    let filtered = |aborted: Json| {
+        fetch(
+            json!({ "IsolationLevel": 1 }),
+            2,
+            json!({ "Records": [in_transaction(batch(0, "a"))], "AbortedTransactions": aborted }),
+        )
+    };
+    let listed = || filtered(json!([{ "ProducerId": 5 }]));
+    let in_epochs = |first: i32| {
+        let of_epoch = |batch, epoch| with(batch, json!({ "PartitionLeaderEpoch": epoch }));
+        read(2, &[of_epoch(batch(0, "a"), first), of_epoch(batch(1, "b"), 3)])
+    };
+    let answer = |api, version, response: Json| (api, version, json!({}), response);
+    let init = |id: i64| answer("InitProducerId", 4, json!({ "ProducerId": id }));
+    let heartbeat =
+        |error: i16, throttle: i32| answer("Heartbeat", 3, json!({ "ErrorCode": error, "ThrottleTimeMs": throttle }));
+    let acls = |acls: Json| answer("DescribeAcls", 1, json!({ "Resources": [{ "Acls": acls }] }));
+    let groups = |groups: Json| answer("ListGroups", 4, json!({ "Groups": groups }));
+    let group = |state: &str| json!({ "GroupId": "g", "GroupState": state });
+    let coordinator = |port: i32| answer("FindCoordinator", 3, json!({ "Host": "h", "Port": port }));
+    let partitions = |partitions: Json| metadata(json!({ "Partitions": partitions }));
+    let (right_listing, leader) = (|| metadata(json!({})), || json!({ "LeaderId": 1 }));
+    let accept = json!([{ "AcknowledgeTypes": [1] }]);
+    let mut other_protocol = join("01", 1, "01");
+    other_protocol.3["ProtocolName"] = "sticky".into();
+    let mut no_result = search(-1, json!({}));
+    no_result.3["Topics"] = json!([]);
+    vec![
+        ("results-match", vec![], search(-1, json!({ "Offset": 0 })), no_result),
+        ("known-code", vec![], heartbeat(25, 0), heartbeat(9999, 0)),
+        ("one-value", vec![], configs(&["5", "5"]), configs(&["5", "five"])),
+        ("usable-address", vec![], coordinator(9), coordinator(-1)),
+        ("one-of-each", vec![], right_listing(), partitions(json!([leader(), leader()]))),
+        ("value-is-present", vec![], init(1), init(-1)),
+        ("partitions-from-zero", vec![], right_listing(), partitions(json!([{ "LeaderId": 1, "PartitionIndex": 1 }]))),
+        ("partitions-from-zero", vec![], right_listing(), partitions(json!([{ "LeaderId": 2 }]))),
+        ("offered-protocol", vec![], join("01", 1, "01"), other_protocol),
+        ("non-monotonic-poll", two(), both(), read(2, &[batch(0, "a"), batch(1, "b"), batch(1, "b")])),
+        ("falling-epoch", two(), in_epochs(3), in_epochs(4)),
+        (
+            "beyond-the-end",
+            two(),
+            both(),
+            fetch(json!({ "IsolationLevel": 1 }), 2, json!({ "LastStableOffset": 0, "Records": [batch(0, "a")] })),
+        ),
+        (
+            "fits-its-request",
+            two(),
+            search(50, json!({ "Offset": 0, "Timestamp": 50 })),
+            search(50, json!({ "Offset": 0, "Timestamp": 49 })),
+        ),
+        ("offsets-in-order", vec![], read(0, &[]), fetch(json!({}), 0, json!({ "LogStartOffset": 1 }))),
+        (
+            "replicas-agree",
+            vec![],
+            right_listing(),
+            partitions(json!([{ "LeaderId": 1, "ReplicaNodes": [1], "IsrNodes": [2] }])),
+        ),
+        ("no-empty-entry", vec![], acls(json!([{ "Principal": "User:a" }])), acls(json!([]))),
+        ("no-entry-twice", vec![], groups(json!([group("Stable")])), groups(json!([group("Stable"), group("Empty")]))),
+        ("known-state", vec![], groups(json!([group("Stable")])), groups(json!([group("STABLE_1")]))),
+        (
+            "numbers-in-range",
+            vec![],
+            answer("EndTxn", 5, json!({})),
+            answer("EndTxn", 5, json!({ "ProducerEpoch": -2 })),
+        ),
+        ("needless-throttle", vec![], heartbeat(0, 100), heartbeat(14, 100)),
+        ("lost-write", two(), read(2, &[batch(0, "a")]), read(2, &[batch(1, "b")])),
+        ("lost-write", two(), search(-2, json!({ "Offset": 0 })), search(-2, json!({ "Offset": 1 }))),
+        ("lost-write", two(), both(), fetch(json!({}), -1, json!({ "ErrorCode": 1 }))),
+        ("lost-write", ended(true), filtered(json!([])), listed()),
+        ("end-behind", two(), search(-1, json!({ "Offset": 3 })), search(-1, json!({ "Offset": 1 }))),
+        ("end-behind", vec![read(5, &[])], produce(batch(0, "a"), 5), produce(batch(0, "a"), 4)),
+        ("inconsistent-offset", two(), produce(batch(0, "c"), 7), produce(batch(0, "c"), 1)),
+        ("inconsistent-offset", two(), both(), read(2, &[batch(0, "b")])),
+        ("inconsistent-offset", idempotent(), retry(1), retry(0)),
+        ("non-monotonic-send", vec![produce(batch(0, "a"), 5)], produce(batch(0, "b"), 6), produce(batch(0, "b"), 2)),
+        ("duplicate", idempotent(), retry(1), retry(2)),
+        ("duplicate", two(), both(), read(3, &[batch(0, "abb")])),
+        ("phantom", two(), both(), read(3, &[batch(0, "abc")])),
+        ("corruption", two(), both(), read(2, &[batch(0, "aB")])),
+        ("changed-timestamp", two(), both(), read(2, &[json!({ "Records": [{ "Value": "a", "Timestamp": 51 }] })])),
+        ("aborted-read", ended(false), listed(), filtered(json!([]))),
+        ("search-skips", two(), search(50, json!({ "Offset": 0 })), search(50, json!({ "Offset": 1 }))),
+        (
+            "epoch-of-the-record",
+            [two(), vec![in_epochs(2)]].concat(),
+            search(50, json!({ "Offset": 0, "LeaderEpoch": 2 })),
+            search(50, json!({ "Offset": 0, "LeaderEpoch": 3 })),
+        ),
+        ("accepted-twice", vec![share_fetch(accept, 1)], share_fetch(json!([]), 1), share_fetch(json!([]), 0)),
+        (
+            "changed-offset",
+            vec![commit(3), commit(2)],
+            committed(json!({ "CommittedOffset": 2 })),
+            committed(json!({ "CommittedOffset": 3 })),
+        ),
+        (
+            "changed-offset",
+            vec![],
+            committed(json!({ "CommittedOffset": -1 })),
+            committed(json!({ "CommittedOffset": 0 })),
+        ),
+        (
+            "changed-offset",
+            vec![commit(2)],
+            committed(json!({ "CommittedOffset": 2, "Metadata": null })),
+            committed(json!({ "CommittedOffset": 2, "CommittedLeaderEpoch": 0 })),
+        ),
+        ("shared-producer-id", vec![init(1)], init(2), init(1)),
+        ("stale-subscription", vec![join("01", 1, "01")], join("02", 2, "02"), join("02", 2, "01")),
+        ("one-generation", vec![join("01", 2, "01")], join("01", 2, "01"), join("01", 1, "01")),
+        ("changed-assignment", vec![join("01", 1, "01")], sync("0a"), sync("")),
+        ("same-topic", vec![], right_listing(), metadata(json!({ "TopicId": id(2) }))),
+        ("changed-config", vec![], configs(&["5"]), configs(&["6"])),
+    ]
+}
+
+#[test]
+fn each_rule_tells_a_wrong_response_from_a_right_one() {
+    let mut shown = BTreeSet::from(["late-fetch"]);
+    for (rule, before, right, wrong) in examples() {
+        assert_eq!(broken(&[&before[..], &[right]].concat()), [""; 0], "{rule}");
+        assert_eq!(broken(&[&before[..], &[wrong]].concat()), [rule]);
+        shown.insert(rule);
+    }
+    assert_eq!(shown, BTreeSet::from_iter(RULES.iter().map(|rule| rule.name.as_str())));
+    assert!(RULES.iter().all(|rule| rule.sentence().ends_with('.')));
+}
+
+#[test]
+fn a_fetch_is_late_only_if_it_often_returns_at_the_end_of_its_wait() {
+    let waiting = || fetch(json!({ "MaxWaitMs": 500, "MinBytes": 1 }), 1, json!({ "Records": [batch(0, "a")] }));
+    let after = |milliseconds, fetches| {
+        broken_in(Scope::Part, milliseconds, &[vec![produce(batch(0, "a"), 0)], vec![waiting(); fetches]].concat())
+    };
+    assert_eq!(after(505, 3), ["late-fetch"]);
+    // A busy machine, and a broker that is only slow.
+    assert!(after(505, 2).is_empty() && after(400, 9).is_empty() && after(900, 9).is_empty());
+}
+
+#[test]
+fn a_part_of_the_traffic_proves_nothing_about_a_log() {
+    let foreign = [create(), read(1, &[batch(0, "a")])];
+    assert_eq!(broken_in(Scope::Whole, 1, &foreign), ["phantom"]);
+    assert!(broken_in(Scope::Part, 1, &foreign).is_empty() && broken_in(Scope::Whole, 1, &foreign[1..]).is_empty());
+}
+
+#[test]
+fn records_may_go_once_a_request_allows_that() {
+    let deletes = json!({ "Topics": [{ "Name": "t", "Partitions": [{ "Offset": 1 }] }] });
+    let deleted = json!({ "Topics": [{ "Name": "t", "Partitions": [{ "LowWatermark": 1 }] }] });
+    let resource = json!({ "ResourceType": 2, "ResourceName": "t" });
+    let compacts = with(resource.clone(), json!({ "Configs": [{ "Name": "cleanup.policy", "Value": "compact" }] }));
+    for allows in [
+        ("DeleteRecords", 1, deletes, deleted),
+        ("IncrementalAlterConfigs", 1, json!({ "Resources": [compacts] }), json!({ "Responses": [resource] })),
+    ] {
+        assert!(broken(&[produce(batch(0, "ab"), 0), allows, read(2, &[batch(1, "b")])]).is_empty());
+    }
+}
+
+/// The path of each field that holds values, such as `Fetch.Responses.Partitions.Records`.
+fn leaves(spec: &MessageSpec, fields: &[FieldSpec], start: &str) -> Vec<String> {
+    let of_field = |field: &FieldSpec| {
+        let path = format!("{start}.{}", field.name);
+        match field.field_type.struct_name().and_then(|name| spec.structs.get(name)) {
+            Some(inner) => leaves(spec, &inner.fields, &path),
+            None => vec![path],
+        }
+    };
+    fields.iter().flat_map(of_field).collect()
+}
+
+#[test]
+fn each_field_that_a_client_gets_has_a_rule_or_a_reason() {
+    let file: Json = toml::from_str(bundled::text(FILE)).unwrap();
+    let free = file["free"].as_array().unwrap().iter().flat_map(|one| one["fields"].as_array().unwrap());
+    let mut written = Vec::from_iter(free.map(|glob| glob.as_str().unwrap().to_owned()));
+    written.extend(RULES.iter().flat_map(|rule| rule.fields.clone()));
+    let (mut fields, mut judged) = (Vec::new(), written.clone());
+    // Only nodes send the last one, although it changes nothing.
+    for api in
+        api::all().iter().filter(|api| api.access != Access::BrokerWrite && api.name != "ReadShareGroupStateSummary")
+    {
+        let spec = definitions::bundled().api(&api.name, MessageKind::Response).unwrap();
+        fields.extend(leaves(spec, &spec.fields, &api.name));
+        let expected = EXPECTATIONS.get(&*api.name).into_iter().flatten().flat_map(|one| one.fields());
+        judged.extend(expected.map(|path| format!("{}.{}", api.name, path.replace("[]", ""))));
+        judged.extend(api.highest.keys().map(|field| format!("{}.*{field}", api.name)));
+        for (_, returned) in &api.answers {
+            let mut path = api.name.clone();
+            for list in &returned.0 {
+                path = format!("{path}.{}", list.field);
+                judged.extend(list.keys.iter().map(|key| format!("{path}.{key}{{,.*}}")));
+            }
+        }
+    }
+    let bare = Vec::from_iter(fields.iter().filter(|field| !judged.iter().any(|glob| matches(glob, field))));
+    assert!(bare.is_empty(), "give these fields a rule or a reason in vectors/{FILE}: {bare:#?}");
+    let idle = Vec::from_iter(written.iter().filter(|glob| !fields.iter().any(|field| matches(glob, field))));
+    assert!(idle.is_empty(), "these globs match no field: {idle:#?}");
+}

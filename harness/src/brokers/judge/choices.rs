@@ -138,7 +138,7 @@ impl Judge<'_> {
             }
             let mut choices = CHOICES.differs.iter().filter(|_| is_binding);
             let choice = choices.find(|choice| {
-                choice.concerns(&self.case.head.slug, request, &wrong.path) && choice.explains(wrong, &body)
+                choice.concerns(self.case.base_slug(), request, &wrong.path) && choice.explains(wrong, &body)
             });
             excuse = Some(Excuse::Chosen(choice?));
         }
@@ -156,7 +156,7 @@ impl Judge<'_> {
         let paths = Vec::from_iter(mismatch.values.iter().map(|wrong| &wrong.path).chain(of_errors));
         CHOICES.not_applicable.iter().find(|choice| {
             let shows = |path: &&Path| {
-                choice.concerns(&self.case.head.slug, request, path) && choice.is_at(path, answer.body())
+                choice.concerns(self.case.base_slug(), request, path) && choice.is_at(path, answer.body())
             };
             paths.iter().any(shows)
         })

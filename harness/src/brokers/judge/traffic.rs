@@ -37,9 +37,7 @@ impl Judge<'_> {
         let (mut judgement, shown) = match worst.filter(|(_, violation)| holds || violation.rule.level == Level::Must) {
             Some((number, violation)) => (self.violated(&traffic.exchanges[number], violation), Some(number)),
             None if holds && traffic.skips_offsets => {
-                let differs =
-                    Judgement::showing(Class::WrongAnswer, Symptom::from(Kind::SkipsOffsets).in_request("Produce"));
-                (Judgement { level: Some(Level::Observed), ..differs }, traffic.exchanges.len().checked_sub(1))
+                (self.skips_offsets(traffic), traffic.exchanges.len().checked_sub(1))
             }
             None => self.with_real_bytes(judgement, traffic),
         };
@@ -51,6 +49,13 @@ impl Judge<'_> {
             symptom.when = symptom.step.map(|step| self.circumstances(step - 1)).unwrap_or_default();
         }
         judgement
+    }
+
+    fn skips_offsets(&self, traffic: &Traffic) -> Judgement {
+        let mut requests = traffic.exchanges.iter().filter_map(|exchange| self.request_of(exchange));
+        let write = requests.rfind(|request| request.api == "Produce").map(|one| About::new(one.api, one.version.0));
+        let differs = Judgement::showing(Class::WrongAnswer, Symptom::from(Kind::SkipsOffsets).in_request("Produce"));
+        Judgement { level: Some(Level::Observed), ..differs.about_request(write) }
     }
 
     fn worst_violation(&self, traffic: &Traffic) -> Option<(usize, Violation)> {

@@ -47,6 +47,8 @@ const REPEATABLE: [&str; 8] = [
 ];
 /// The most requests for one attempt at a step.
 const MOST_SENDS: usize = 12;
+/// How long a survey waits for batches before it believes that the last offsets of a log have none.
+const LAST_WAIT_MS: i32 = 100;
 /// The most requests that a producer has in flight.
 const MOST_IN_FLIGHT: usize = 5;
 
@@ -289,18 +291,20 @@ impl CaseRun<'_, '_> {
     }
 
     fn survey_log(&self, index: i64, ends: usize) {
-        const LIMITS: Limits = Limits { read_committed: false, bytes: MOST, wait_ms: 0 };
+        let mut limits = Limits { read_committed: false, bytes: MOST, wait_ms: 0 };
         let (staging, mut stage) = (&self.broker.staging, self.stage.borrow_mut());
         let partition = Partition { index: stage.index_of(index as i32), ..self.partition() };
         let offsets = stage.offsets.entry(index).or_default();
         for _ in 0..MOST_SENDS {
             let from = offsets.next_to_survey();
-            let fetched = match self.broker.own(|broker| fetch_encoded(broker, &partition, from, LIMITS)) {
+            let fetched = match self.broker.own(|broker| fetch_encoded(broker, &partition, from, limits)) {
                 Ok(fetched) => fetched,
                 Err(failed) => return staging.is_surveyed.set(failed.why.fault().is_some()),
             };
             offsets.survey(&OwnedBatch::read_all(&fetched.batches, &mut Budget::default()).unwrap_or_default(), ends);
-            if offsets.next_to_survey() == from || fetched.high_watermark <= Some(offsets.next_to_survey()) {
+            let Some(end) = fetched.high_watermark.filter(|end| *end > offsets.next_to_survey()) else { break };
+            if offsets.next_to_survey() == from && std::mem::replace(&mut limits.wait_ms, LAST_WAIT_MS) > 0 {
+                offsets.end_survey(end);
                 break;
             }
         }

@@ -8,6 +8,9 @@ use serde_json::Value as Json;
 /// What a group's offsets gain in a log that starts far from 0. It does not fit into 32 bits.
 const FAR_COMMITS: i64 = 5_000_000_000;
 
+/// A longer gap is no choice of the broker, but a fault.
+const LONGEST_GAP: i64 = 8;
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OffsetMap {
     /// The broker's offset for the case's 0.
@@ -46,8 +49,8 @@ impl OffsetMap {
 
     /// Learns from the next batches of the log. So many transactions may have ended.
     pub fn survey(&mut self, batches: &[OwnedBatch], ends: usize) {
-        /// A longer gap is no choice of the broker, but a fault.
-        const LONGEST_GAP: i64 = 8;
+        // What seemed to be a gap at the end of the log may have been records that were late.
+        self.skipped.split_off(&self.next_to_survey());
         for batch in batches {
             let next = self.next_to_survey();
             if batch.base_offset < next {
@@ -71,10 +74,18 @@ impl OffsetMap {
         }
     }
 
-    /// The first of the broker's offsets that stand for one of the case.
+    /// Learns that the log ends at this offset, although it has no further batch.
+    pub fn end_survey(&mut self, end: i64) {
+        let (next, may_be_marker) = (self.next_to_survey(), self.has_transaction && !self.has_shown_marker);
+        if !may_be_marker && end.saturating_sub(next) <= LONGEST_GAP {
+            self.skipped.extend(next..end);
+        }
+    }
+
+    /// The offset of a record, or else the end of the log.
     fn on_broker(&self, offset: i64) -> i64 {
         let first = offset.saturating_add(self.start);
-        self.skipped.iter().fold(first, |offset, skipped| offset.saturating_add(i64::from(*skipped < offset)))
+        self.skipped.iter().fold(first, |offset, skipped| offset.saturating_add(i64::from(*skipped <= offset)))
     }
 
     fn in_case(&self, offset: i64) -> i64 {

@@ -14,7 +14,7 @@ use crate::brokers::live::Target;
 use crate::history::event::Part;
 use crate::history::workload::Settings;
 use crate::history::{self, FILE};
-use crate::rows::{Peer, Role, Run, Verdict};
+use crate::rows::{Level, Peer, Role, Run, Verdict};
 use crate::server::ScriptFile;
 use crate::server::Server;
 use crate::server::model::{Api as _, Call};
@@ -135,6 +135,14 @@ pub(crate) const RARE: &[Fault] = faults! {
                 }
                 answer
             });
+        "write-wakes-no-fetch": "one in two fetches with a long wait stays until its end, although its records are there", ["AutoMQ/automq#3530"]
+            => "stress/odd-answer", Instead(|model, call, asked| {
+                let answer = asked.answer(model, call);
+                if asked.max_wait_ms >= 500 && now_and_then(call, 2) {
+                    call.waits = Duration::from_millis(asked.max_wait_ms as u64);
+                }
+                answer
+            });
         "rare-dirty-read": "one fetch in 100 returns open transactions", []
             => "stress/precommitted-read", Instead(|model, call, asked| dirty(asked, now_and_then(call, 100)).answer(model, call));
         "dirty-reads-in-spells": "for one in 8 runs of 10 requests, fetches return open transactions", []
@@ -203,7 +211,8 @@ fn caught_by_stress(fault: Option<&'static Fault>, seed: u64, time: Duration) ->
     };
     plan.run(Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker), Vec::new(), &ProgressBar::hidden())?;
     let judged = history::judge(&folder.path().join(FILE))?;
-    let failures = judged.results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::Fail);
+    let outcomes = judged.results.outcomes.iter().filter(|outcome| outcome.level != Level::Observed);
+    let failures = outcomes.filter(|outcome| matches!(outcome.verdict, Verdict::Fail | Verdict::Differs));
     let found = BTreeSet::from_iter(failures.map(|outcome| outcome.case.replace("broker/stress/v0/", "stress/")));
     if let Some(missed) = fault.filter(|fault| !found.contains(fault.case)) {
         let kept = folder.keep().join(FILE);

@@ -81,8 +81,8 @@ const OF_REDPANDA: &[Variant] = variants! {
             answer.results.reverse();
             each!(answer.results, |result| result.configs.reverse());
         });
-    // "start-takes-an-offset": "the start of a transaction takes an offset", ["redpanda-data/redpanda cluster/rm_stm.cc"]
-    //     => None, On::<AddPartitionsToTxnRequest>::Answer(skip_an_offset);
+    "start-takes-an-offset": "the start of a transaction takes an offset", ["redpanda-data/redpanda cluster/rm_stm.cc"]
+        => Some("end-txn/committed-records-are-read"), On::<AddPartitionsToTxnRequest>::Answer(skip_an_offset);
 };
 
 const OF_SERVICES: &[Variant] = variants! {
@@ -219,7 +219,6 @@ fn forget_epochs(_: &mut Model, _: &FetchRequest, answer: &mut FetchResponse) {
 }
 
 /// Uses up an offset of each partition that a transaction has added.
-#[expect(dead_code, reason = "its variant still fails")]
 fn skip_an_offset(model: &mut Model, _: &AddPartitionsToTxnRequest, answer: &mut AddPartitionsToTxnResponse) {
     for topic in &answer.results_by_topic_v3_and_below {
         for added in topic.results_by_partition.iter().filter(|one| one.partition_error_code == ErrorCode::NONE) {

@@ -1,0 +1,110 @@
+//! Faults that no case is about. An invariant catches each in an ordinary case, or a setting brings it out.
+
+use codec::ErrorCode;
+use messages::owned::{describe_acls_response::DescribeAclsResource, *};
+use records::{Budget, OwnedBatch};
+
+use super::fault::{Fault, Wrong};
+use crate::server::model::{Api as _, Call, Model};
+
+pub(super) const BY_INVARIANTS: &[Fault] = faults! {
+    AddPartitionsToTxnRequest {
+        "errors-are-throttled": "a response with an error has a throttle time, without a quota", ["streamnative/kop#1991"]
+            => "add-partitions-to-txn/unknown-partition", Answer(|answer| {
+                let mut results = answer.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
+                answer.throttle_time_ms = i32::from(results.any(|one| one.partition_error_code != ErrorCode::NONE));
+            });
+    }
+    DescribeAclsRequest {
+        "resource-without-acls": "a listing has a resource without any ACL", []
+            => "describe-acls/memory-topic-acl-after-growth", Answer(|answer| {
+                answer.resources.push(DescribeAclsResource { resource_type: 2, pattern_type: 3, ..Default::default() });
+            });
+    }
+    CreateTopicsRequest {
+        "null-configs-of-a-new-topic": "a created topic has null as its configs", []
+            => "create-topics/create-with-configs-then-describe", Answer(|answer| each!(answer.topics, |one| one.configs = None));
+    }
+    OffsetFetchRequest {
+        "committed-epoch-plus-one": "a committed offset comes back with the next leader epoch", []
+            => "offset-commit/offset-and-metadata-are-kept", Answer(|answer| each!(answer.topics.partitions, |one| one.committed_leader_epoch += 1));
+    }
+    FetchRequest {
+        "aborted-only-from-the-start": "aborted transactions are listed only for a fetch from the start of the log", []
+            => "fetch/from-within-an-aborted-transaction", Instead(|model, call, asked| {
+                let (mut answer, mut positions) = (asked.answer(model, call), asked.topics.iter().flat_map(|topic| &topic.partitions));
+                if positions.any(|one| one.fetch_offset > 0) {
+                    answer.responses.iter_mut().flat_map(|topic| &mut topic.partitions).for_each(|one| one.aborted_transactions = None);
+                }
+                answer
+            });
+    }
+};
+
+pub(super) const BY_SETTINGS: &[Fault] = faults! {
+    ProduceRequest {
+        "only-partition-0-stores": "writes to partitions above 0 are acknowledged and dropped", []
+            => "fetch/setting-2-records-in-order", Instead(|model, call, asked| dropping(model, call, asked, |index, _| index > 0));
+        "large-batches-dropped": "batches above 16 KiB are acknowledged and dropped", []
+            => "produce/setting-1-timestamps-are-kept", Instead(|model, call, asked| dropping(model, call, asked, |_, size| size > 16 << 10));
+        "stalls-above-1-mib": "a batch above 1 MiB gets no response, also in a topic that allows it", []
+            => "produce/setting-6-timestamps-are-kept", Instead(|model, call, asked| {
+                let answer = asked.answer(model, call);
+                call.is_silent |= batches(asked).any(|bytes| bytes.len() > 1 << 20);
+                answer
+            });
+        "retry-gets-offset-0": "a repeated batch is acknowledged with offset 0", []
+            => "produce/setting-5-batches-in-flight", Instead(|model, call, asked| {
+                let ends = |model: &Model| model.topics.values().flat_map(|topic| &topic.logs).map(|log| log.end).sum::<i64>();
+                let (before, answer) = (ends(model), &mut asked.answer(model, call));
+                if ends(model) == before {
+                    each!(answer.responses.partition_responses, |one| one.base_offset = one.base_offset.min(0));
+                }
+                std::mem::take(answer)
+            });
+    }
+    OffsetCommitRequest {
+        "offsets-of-32-bits": "a committed offset loses its upper half", []
+            => "offset-commit/setting-4-group-without-members", Asked(|asked| each!(asked.topics.partitions, |one| one.committed_offset &= 0xffff_ffff));
+        "one-topic-for-a-commit": "all offsets of a commit are those of its first partition", []
+            => "offset-commit/setting-2-offset-goes-back", Asked(|asked| {
+                let first = asked.topics[0].partitions[0].committed_offset;
+                each!(asked.topics.partitions, |one| one.committed_offset = first);
+            });
+    }
+    FetchRequest {
+        "session-skips-a-batch": "an incremental fetch lacks its first batch", []
+            => "fetch/setting-4-offsets-of-the-log", Instead(|model, call, asked| {
+                let answer = &mut asked.answer(model, call);
+                each!(answer.responses.partitions.records, |bytes| {
+                    let batches = OwnedBatch::read_all(bytes, &mut Budget::default()).unwrap_or_default();
+                    let kept = batches.iter().skip((asked.session_epoch > 0).into());
+                    *bytes = kept.flat_map(|batch| batch.encode().unwrap_or_default()).collect();
+                });
+                std::mem::take(answer)
+            });
+    }
+};
+
+fn batches(asked: &ProduceRequest) -> impl Iterator<Item = &Vec<u8>> {
+    asked.topic_data.iter().flat_map(|topic| &topic.partition_data).flat_map(|one| &one.records)
+}
+
+/// Acknowledges the batches that `drops` picks by their partition and their size, and does not store them.
+fn dropping(
+    model: &mut Model,
+    call: &mut Call,
+    asked: &ProduceRequest,
+    drops: fn(i32, usize) -> bool,
+) -> ProduceResponse {
+    let kept = &mut asked.clone();
+    each!(kept.topic_data.partition_data, |one| if drops(one.index, one.records.as_ref().map_or(0, Vec::len)) {
+        one.records = Some(Vec::new());
+    });
+    let answer = &mut kept.answer(model, call);
+    if kept != asked {
+        each!(answer.responses.partition_responses, |one| (one.error_code, one.base_offset) =
+            (ErrorCode::NONE, one.base_offset.max(0)));
+    }
+    std::mem::take(answer)
+}

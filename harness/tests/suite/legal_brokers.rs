@@ -96,16 +96,18 @@ fn a_rule_runs_at_a_version_that_an_older_broker_has_and_names_it() {
         assert_eq!((outcome.verdict, outcome.about.map(|about| about.version)), (verdict, Some(7)));
     }
     assert_eq!(older(json!([]), "produce/v9/sequences-are-per-producer").verdict, Verdict::Unsupported);
-    // Before version 8, CORRUPT_MESSAGE stands for INVALID_RECORD.
-    let (corrupt, id) = (produce_error(2, json!(null)), "produce/v8/refuses-a-control-batch");
-    assert_eq!(older(corrupt.clone(), id).verdict, Verdict::Pass);
-    assert_eq!(outcome(corrupt, id).verdict, Verdict::Fail);
+    // Before version 4, INVALID_PRODUCER_EPOCH stands for PRODUCER_FENCED.
+    let id = "init-producer-id/v4/states-replaced-transaction-of-version-1";
+    assert_eq!(
+        outcome_with(Cases::shared(), json!({ "caps": { "InitProducerId": "0-3" } }), id).verdict,
+        Verdict::Pass
+    );
 }
 
 #[test]
 fn a_case_goes_on_after_a_legal_choice() {
-    let first_join = json!({ "api": "JoinGroup", "times": 1, "value": { "ErrorCode": 0, "MemberId": "forgotten" } });
-    let outcome = outcome(json!([first_join]), "join-group/v5/member-id-is-required");
+    let join = json!({ "api": "JoinGroup", "value": { "ErrorCode": 0, "MemberId": "forgotten" } });
+    let outcome = outcome(json!([join]), "join-group/v5/member-id-is-required");
     assert_eq!((outcome.verdict, outcome.level), (Verdict::Fail, Level::Must));
     assert!(outcome.detail.unwrap().starts_with("step 2"));
 }

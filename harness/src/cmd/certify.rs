@@ -40,6 +40,7 @@ use std::path::{Path, PathBuf};
   kafka-conform certify broker kafka.example.org:9093 --tls --ca ca.pem --sasl scram-sha-256 --user alice
   kafka-conform certify broker kafka.example.org:9093 --config client.properties
 
+A broker gets a sample of the cases in other settings, such as large batches; --case 'broker/**' runs all.
 Only a run with --profile gives a certificate (see docs/certify.md).
 An adapter is a program that speaks JSON lines on standard input and output (see docs/adapter-protocol.md).
 A broker receives only the requests that you allow. By default, these are well-formed requests that change

@@ -24,6 +24,7 @@ use std::time::Duration;
 ///
 /// Without options, this judges the peers that `peers list` marks "by default". Apache Kafka's brokers and Java codec
 /// need Java and Maven. Codecs get the cases of the most used messages; `--case 'codec/**'` selects all.
+/// Brokers get a sample of the cases in other settings; `--case 'broker/**'` selects all.
 /// Without --peer, --all or --case, clients get a sample of the session cases.
 /// `--peer NAME@latest`, or another version, builds a release that is not pinned, with the known deviations of the nearest
 /// pinned one. That runs code which nobody has checked.

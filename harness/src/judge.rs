@@ -110,6 +110,10 @@ impl Judgement {
         self
     }
 
+    pub(crate) fn symptom(&self) -> Option<&Symptom> {
+        self.about.as_ref()?.symptom.as_deref()
+    }
+
     pub(crate) fn symptom_mut(&mut self) -> Option<&mut Symptom> {
         self.about.as_mut()?.symptom.as_deref_mut()
     }

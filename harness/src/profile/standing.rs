@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Check, Load, Profile};
 use crate::pattern::matches;
-use crate::rows::{Kind, Level, Outcome, Peer, Reason, Role, Run, Verdict};
+use crate::rows::{Level, Outcome, Peer, Reason, Role, Run, Verdict};
 
 /// How a profile ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -197,8 +197,7 @@ fn passes(outcome: &Outcome) -> bool {
 
 /// Whether only a legal choice of the peer keeps the check from passing. Such a check counts as held.
 pub(crate) fn is_by_choice(outcome: &Outcome) -> bool {
-    const CHOICES: [Kind; 3] = [Kind::LegalChoice, Kind::RuledOutByChoice, Kind::SkipsOffsets];
-    outcome.symptom().is_some_and(|symptom| CHOICES.contains(&symptom.kind))
+    outcome.symptom().is_some_and(|symptom| symptom.kind.is_choice())
 }
 
 /// Whether the broker did all that the case expects, and broke only a `should` of the invariants.

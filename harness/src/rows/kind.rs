@@ -193,6 +193,11 @@ kinds! {
 }
 
 impl Kind {
+    /// Whether it is a legal choice of a broker, and no fault.
+    pub fn is_choice(self) -> bool {
+        [Kind::LegalChoice, Kind::RuledOutByChoice, Kind::SkipsOffsets].contains(&self)
+    }
+
     /// The kind that has exactly this sentence.
     pub fn of_sentence(sentence: &str) -> Option<Kind> {
         Kind::ALL.iter().copied().find(|kind| kind.sentence() == sentence)

@@ -29,6 +29,7 @@ mod legal_brokers;
 mod limits;
 mod logins;
 mod messages;
+mod multiplied;
 mod options;
 mod owner;
 mod profiles;

@@ -449,6 +449,20 @@ fn malformed_records_deviate_but_the_suites_own_limit_does_not() {
 }
 
 #[test]
+fn a_response_that_breaks_an_invariant_deviates() {
+    for (port, remarks) in
+        [(9092, vec![]), (-1, vec![("breaks the invariant usable-address, a must".to_owned(), true)])]
+    {
+        let (mut wire, _listener) = wire();
+        wire.request(&request("FindCoordinator", 3, 1, json!({ "Key": "g" })));
+        let answer = response("FindCoordinator", 3, 1, json!({ "Host": "127.0.0.1", "Port": port }));
+        wire.broker.write_all(&answer).unwrap();
+        read(&mut wire.client);
+        assert_eq!(wire.close(), remarks);
+    }
+}
+
+#[test]
 fn a_close_deviates_only_if_the_broker_stays_up_and_has_no_reason() {
     let fetch = request("Fetch", 12, 2, json!({}));
     let deviations =

@@ -221,6 +221,20 @@ fn files_of_format_7_have_symptoms_and_a_written_session() {
     }
 }
 
+#[test]
+fn files_of_format_8_have_traffic_settings_and_invariants() {
+    let folder = tempfile::tempdir().unwrap();
+    for (command, sample, exit, words) in [
+        ("rejudge", "recording", 1, "only on partition 1"),
+        ("known causes", "results.jsonl", 0, "symptom: broken-invariant"),
+        ("rejudge", "history.jsonl", 0, "late-fetch"),
+    ] {
+        let path = format!("{RELEASES}/format-8/{sample}");
+        let (code, printed, said) = suite(folder.path(), &Vec::from_iter(command.split(' ').chain([&*path])));
+        assert!(code == Some(exit) && printed.contains(words), "{sample}: {printed}{said}");
+    }
+}
+
 /// Runs `certify broker` with a journal of a killed run. Returns what it said, and whether the journal is left.
 fn after_killed_run(journal: &str) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use codec::{ApiVersion, Protocol};
 use records::{Batches, Budget};
+use serde_json::Value as Json;
 
 use super::rules::{EXPECTATIONS, Expectation};
 use super::{Answered, Found, Item, bytes_of, error_of, items};
@@ -22,6 +23,7 @@ pub(super) fn check(answered: Answered, found: &mut Found) {
     }
     match answered.request.api {
         "Metadata" => check_partitions(answered.body, found),
+        "CreateTopics" => answered.body.elements_of("Topics").for_each(|topic| check_new_topic(topic, found)),
         "JoinGroup" | "SyncGroup" => check_protocol(answered, found),
         "Fetch" => {
             check_session(answered, found);
@@ -111,6 +113,16 @@ fn check_partitions(metadata: Datum, found: &mut Found) {
                 found.add(RULE, "LeaderId", format!("the leader {leader} is not among the nodes"));
             }
         }
+    }
+}
+
+/// kafka-clients reads the configs of a new topic if the result has its number of partitions.
+fn check_new_topic(topic: Datum, found: &mut Found) {
+    let is_described = error_of(topic) == 0
+        && topic.number_of("TopicConfigErrorCode").unwrap_or(0) == 0
+        && topic.number_of("NumPartitions").is_some_and(|count| count != -1);
+    if is_described && topic.field("Configs").is_some_and(|configs| configs.is(&Json::Null)) {
+        found.add("value-is-present", "Configs", "Topics[].Configs is null".to_owned());
     }
 }
 

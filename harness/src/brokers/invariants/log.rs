@@ -114,7 +114,11 @@ impl Log {
         if let Some(first) = self.first_offset_of_retry(number) {
             if first != offset {
                 let what = format!("a repeated batch gets offset {offset}, but it had offset {first}");
-                let rule = if offset < first { "inconsistent-offset" } else { "duplicate" };
+                let rule = if offset < first || self.stored.contains_key(&offset) {
+                    "inconsistent-offset"
+                } else {
+                    "duplicate"
+                };
                 found.add(rule, "BaseOffset", what);
             }
             self.writes[number].fate = Fate::Retry;

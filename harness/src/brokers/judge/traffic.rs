@@ -25,7 +25,7 @@ impl Judge<'_> {
         if self.case.input().is_some() || self.case.unadvertised || judgement.verdict == Verdict::HarnessError {
             return judgement;
         }
-        let is_closed = judgement.symptom_mut().is_some_and(|symptom| symptom.kind == Kind::ConnectionClosed);
+        let is_closed = judgement.symptom().is_some_and(|symptom| symptom.kind == Kind::ConnectionClosed);
         if is_closed && judgement.verdict == Verdict::Fail && self.case.listener.is_none() {
             // The client loses all requests that it has in flight.
             judgement.level = Some(Level::Must);
@@ -44,7 +44,8 @@ impl Judge<'_> {
         if let Some(last) = shown {
             judgement.frames = self.frames_up_to(traffic, last);
         }
-        if let Some(symptom) = judgement.symptom_mut().filter(|symptom| symptom.kind != Kind::SkipsOffsets) {
+        let deviates = judgement.verdict == Verdict::Fail;
+        if let Some(symptom) = judgement.symptom_mut().filter(|symptom| deviates && !symptom.kind.is_choice()) {
             symptom.only_in = traffic.settings.iter().map(word).collect();
             symptom.when = symptom.step.map(|step| self.circumstances(step - 1)).unwrap_or_default();
         }
@@ -100,7 +101,7 @@ impl Judge<'_> {
     /// The transcript has a step in the terms of its case. The evidence is what was on the wire, and its place there.
     fn with_real_bytes(&self, mut judgement: Judgement, traffic: &Traffic) -> (Judgement, Option<usize>) {
         let is_staged = !traffic.settings.is_empty() || traffic.skips_offsets;
-        let step = judgement.symptom_mut().and_then(|symptom| symptom.step?.checked_sub(1)).filter(|_| is_staged);
+        let step = judgement.symptom().and_then(|symptom| symptom.step?.checked_sub(1)).filter(|_| is_staged);
         let is_it = |exchange: &Exchange| Some(exchange.purpose) == step.map(Purpose::Step);
         let Some(exchange) = traffic.exchanges.iter().rfind(|one| is_it(one) && judgement.verdict == Verdict::Fail)
         else {

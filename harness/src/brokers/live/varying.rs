@@ -27,8 +27,8 @@ pub(crate) struct Conversed {
 impl Conversed {
     /// The level of its deviation, if it has one that is more than a legal choice.
     fn fault(&self, case: &Case) -> Option<Level> {
-        let level = self.judgement.level.unwrap_or(case.head.level);
-        (self.judgement.verdict == Verdict::Fail && level < Level::Observed).then_some(level)
+        let is_choice = self.judgement.symptom().is_some_and(|symptom| symptom.kind.is_choice());
+        (self.judgement.verdict == Verdict::Fail && !is_choice).then(|| self.judgement.level.unwrap_or(case.head.level))
     }
 }
 

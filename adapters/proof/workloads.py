@@ -268,7 +268,40 @@ def offset_beside_refused_one(node: Node) -> dict[str, Any]:
     return {"the accepted offset of a committed transaction": min(offsets)}
 
 
+def sequence_wrap(node: Node) -> dict[str, Any]:
+    """The largest sequence number is followed by 0, in a log that already has a record."""
+    connection, topic = fixture.with_topic(node)
+    fixture.produce(connection, topic, {"Records": [RECORD]})
+    producer = call(connection, "InitProducerId", 1, {"TransactionalId": None, "TransactionTimeoutMs": 60000})["ProducerId"]
+    batch = {"ProducerId": producer, "ProducerEpoch": 0, "Records": [RECORD]}
+    fixture.produce(connection, topic, batch | {"BaseSequence": 2**31 - 1})
+    topics = [{"Name": topic, "PartitionData": [{"Records": [batch | {"BaseSequence": 0}]}]}]
+    response = connection.call("Produce", 7, {"Acks": -1, "TimeoutMs": 30000, "TopicData": topics})
+    return {"sequence 0 after the largest": value_at(response, WHOLE)}
+
+
+def two_topics(node: Node) -> dict[str, Any]:
+    connection, first = fixture.with_topic(node)
+    topics = [{"Name": name, "PartitionData": [{"Records": [{"Records": [RECORD]}]}]} for name in (first, fixture.with_topic(node)[1])]
+    response = connection.call("Produce", 9, {"Acks": -1, "TimeoutMs": 30000, "TopicData": topics})
+    return {"a write to two topics": value_at(response, WHOLE)}
+
+
+def pipelined_join(node: Node) -> dict[str, Any]:
+    """A broker answers the requests of a connection in their order."""
+    connection = Connection(node.ports["port"])
+    group = fixture.set_up(node, connection, {"group": True})["group"]
+    request = {"GroupId": group, "SessionTimeoutMs": 6000, "RebalanceTimeoutMs": 6000, "ProtocolType": "consumer"}
+    request["Protocols"] = [{"Name": "range", "Metadata": {"subscription": []}}]
+    join = connection.send(messages.KEYS["joingroup"], 3, request)
+    connection.send(messages.KEYS["metadata"], 1, {"Topics": []})
+    return {"the first response is that to JoinGroup": isinstance(connection.receive(join, 30), dict)}
+
+
 SCRIPTS = {
+    "sequence-wrap": sequence_wrap,
+    "two-topics": two_topics,
+    "pipelined-join": pipelined_join,
     "after-compressed": after_compressed,
     "after-producer-id": after_producer_id,
     "newer-api-versions": newer_api_versions,

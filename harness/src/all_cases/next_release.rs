@@ -75,7 +75,7 @@ fn a_new_version_of_every_api_only_adds_checks() {
         client: [reread("vectors/client", texts("client")), derived::files_of(protocol, |_| true)].concat(),
         ..Texts::bundled()
     }
-    .with_cells(&[]);
+    .with_cells(&[], Extent::All);
     let loaded = Cases::load(protocol, &texts, &texts.files().unwrap(), false, Box::new(String::new));
     let after = inputs(&loaded.unwrap_or_else(|lints| panic!("{lints:#?}")), &sessions::generate(protocol));
     let before = inputs(&Cases::like(definitions::bundled(), &[], &[]).unwrap(), sessions::all());

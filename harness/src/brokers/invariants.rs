@@ -30,6 +30,9 @@ use super::message::{Answer, Request};
 use crate::case::expect::Datum;
 use crate::wire::header::start_of_header;
 
+/// What a client stores with an offset, or tells the leader of its group.
+const METADATA_FIELD: &str = "Metadata";
+
 /// Microseconds since any start.
 pub(crate) type Micros = u64;
 

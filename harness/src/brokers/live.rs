@@ -35,6 +35,7 @@ mod settings;
 mod sound_version;
 mod staging;
 mod static_join;
+mod steps;
 mod traces;
 mod tunnel;
 mod varying;
@@ -1081,9 +1082,10 @@ mod tests {
 
     #[test]
     fn breaches_of_the_protocol_fail_whatever_the_level() {
-        let faults: [(Reply, Class); 9] = [
+        let faults: [(Reply, Class); 10] = [
             (|frame| changed(frame, |answer| answer[7] ^= 1), Class::WrongAnswer),
             (|frame| changed(frame, |answer| *answer = answer.repeat(2)), Class::WrongAnswer),
+            (|frame| own(frame).then(|| honest(frame))?, Class::Closed),
             // A missing byte, a trailing byte, and a count that exceeds the remaining bytes.
             (|frame| changed(frame, |answer| resize(answer, -1)), Class::WrongBytes),
             (|frame| changed(frame, |answer| resize(answer, 1)), Class::WrongBytes),
@@ -1110,8 +1112,7 @@ mod tests {
 
     #[test]
     fn other_deviations_fail_by_the_level_of_the_case() {
-        let differs: [(&str, Reply, Class); 5] = [
-            ("each-api-once", |frame| own(frame).then(|| honest(frame))?, Class::Closed),
+        let differs: [(&str, Reply, Class); 4] = [
             ("each-api-once", |frame| changed(frame, |answer| answer[9] = 42), Class::WrongAnswer),
             // These requests have no valid header, so the protocol does not constrain the response.
             (

@@ -239,7 +239,7 @@ fn too_light(load: Load, peer: &Peer) -> Option<String> {
 mod tests {
     use super::*;
     use crate::profile::Edition;
-    use crate::rows::About;
+    use crate::rows::{About, Kind};
     use serde_json::json;
 
     /// Judges a broker that passes each check of a profile, after `change` has had each outcome. `false` drops one.

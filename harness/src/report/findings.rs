@@ -35,7 +35,7 @@ pub fn of<'a>(row: &Row<'a>) -> Vec<Finding<'a>> {
 pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>> {
     let deviations: Vec<&Outcome> = outcomes.filter(|outcome| deviates(outcome.verdict)).collect();
     let framing = faults_of_framing(&deviations);
-    let layouts = wrong_layouts(&deviations);
+    let (layouts, settings) = (wrong_layouts(&deviations), needed_settings(&deviations));
     let mut causes: BTreeMap<_, Vec<&Outcome>> = BTreeMap::new();
     for outcome in deviations {
         // One fault may break a `must` in one case and a `should` in another.
@@ -43,7 +43,13 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
         // A crash or a stall is a fault of its own, whatever bytes cause it.
         let may_follow = verdict == Verdict::Fail && !matches!(Harm::of(outcome), Harm::Crash | Harm::Stall);
         let root = layouts.get(&(&*outcome.message, outcome.version)).filter(|_| may_follow).unwrap_or(&outcome);
-        causes.entry((verdict, root.class, cause(root, &framing))).or_default().push(outcome);
+        // A fault that needs a setting shows in other fields in each case that has the setting.
+        let of_setting = settings.iter().find(|root| only_in(root).iter().all(|one| only_in(outcome).contains(one)));
+        let key = match of_setting.filter(|_| verdict == Verdict::Fail) {
+            Some(root) => (verdict, None, format!("only in {}", only_in(root).join(", "))),
+            None => (verdict, root.class, cause(root, &framing)),
+        };
+        causes.entry(key).or_default().push(outcome);
     }
     let mut findings: Vec<_> = causes.into_iter().map(|((.., cause), outcomes)| Finding { cause, outcomes }).collect();
     for finding in &mut findings {
@@ -64,6 +70,19 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
         )
     });
     findings
+}
+
+fn only_in(outcome: &Outcome) -> &[String] {
+    outcome.symptom().map_or(&[], |symptom| &symptom.only_in)
+}
+
+/// An outcome for each set of settings without which a broker passes a case, the smallest sets first.
+fn needed_settings<'a>(deviations: &[&'a Outcome]) -> Vec<&'a Outcome> {
+    let is_proven = |outcome: &&Outcome| {
+        matches!(outcome.verdict, Verdict::Fail | Verdict::Differs) && !only_in(outcome).is_empty()
+    };
+    let by_settings = deviations.iter().copied().filter(is_proven).map(|one| ((only_in(one).len(), only_in(one)), one));
+    BTreeMap::from_iter(by_settings).into_values().collect()
 }
 
 /// The versions of messages whose plainest value a codec encodes so that nobody can read it, each with such a check. The

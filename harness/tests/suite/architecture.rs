@@ -209,6 +209,7 @@ fn only_the_listed_places_name_an_api() {
     for (path, code) in harness_code().filter(|(path, _)| !EXEMPT.iter().any(|place| path.starts_with(place))) {
         // A member of a group has metadata, which is a field and no API.
         let code = code.replace("\"Metadata\": {", "").replace("get_mut(\"Metadata\")", "");
+        let code = code.replace("METADATA_FIELD: &str = \"Metadata\"", "");
         for spec in definitions::bundled().messages().filter(|spec| spec.api_key.is_some()) {
             for name in [spec.api_name(), &*spec.name] {
                 assert!(!code.contains(&format!("\"{name}\"")), "{path}: facts about {name} belong in apis.toml");

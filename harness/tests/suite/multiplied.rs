@@ -47,7 +47,7 @@ fn a_fault_of_the_plain_case_fails_none_of_its_rows() {
 #[test]
 fn wrong_data_fails_a_case_that_is_only_a_should() {
     let (code, printed, outcomes) =
-        certify("committed-epoch-plus-one", "broker/offset-commit/v6/offset-beyond-the-end");
+        certify("committed-epoch-plus-one", "broker/offset-commit/v8/limits-at-longest-metadata");
     assert!(code == Some(1) && printed.contains("leader epoch 0, which nobody committed"), "{printed}");
     assert!(printed.contains("the invariant: A coordinator returns the offset that was committed last."), "{printed}");
     assert_eq!(outcomes[0]["level"], "must");

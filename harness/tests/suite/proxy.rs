@@ -442,7 +442,8 @@ fn malformed_records_deviate_but_the_suites_own_limit_does_not() {
         wire.request(&request("Produce", 9, 1, json!({ "Acks": 0, "TopicData": [{ "PartitionData": partitions }] })));
         assert_eq!(wire.close(), in_request);
         let (mut wire, _listener) = self::wire();
-        wire.request(&request("Fetch", 12, 1, json!({})));
+        wire.request(&request("Fetch", 12, 1, json!({ "Topics": [{ "Partitions": [{}] }] })));
+        let partitions = json!([{ "HighWatermark": 1, "Records": partitions[0]["Records"] }]);
         wire.respond(&response("Fetch", 12, 1, json!({ "Responses": [{ "Partitions": partitions }] })));
         assert_eq!(wire.close(), in_response);
     }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use messages::owned::{Request as _, *};
+
 use super::topics::Topics;
 use super::transactions::{Producer, Transactions, producer_of};
-use super::{Answered, Found, Item, Micros, Sent, error_of, is_refusal, is_true, items};
+use super::{Answered, Found, Item, METADATA_FIELD, Micros, Sent, error_of, is_refusal, is_true, items};
 use crate::case::expect::Datum;
 
 const RULE: &str = "changed-offset";
@@ -39,12 +41,14 @@ fn key(group: Datum, item: &Item, topics: &Topics) -> Option<Key> {
 impl Commits {
     pub fn send(&mut self, sent: Sent, topics: &Topics) {
         match sent.api {
-            "OffsetCommit" | "TxnOffsetCommit" => {
+            OffsetCommitRequest::API | TxnOffsetCommitRequest::API => {
                 self.may_have_removed |= sent.body.number_of("RetentionTimeMs").is_some_and(|time| time != -1)
-                    || sent.api == "OffsetCommit" && sent.version < 2;
+                    || sent.api == OffsetCommitRequest::API && sent.version < 2;
                 items(sent.body).iter().for_each(|item| self.add(sent, item, topics));
             }
-            "OffsetDelete" | "DeleteGroups" | "DeleteTopics" => self.may_have_removed = true,
+            OffsetDeleteRequest::API | DeleteGroupsRequest::API | DeleteTopicsRequest::API => {
+                self.may_have_removed = true
+            }
             _ => {}
         }
     }
@@ -63,9 +67,9 @@ impl Commits {
 
     pub fn receive(&mut self, answered: Answered, topics: &Topics, transactions: &Transactions, found: &mut Found) {
         match answered.request.api {
-            "OffsetCommit" | "TxnOffsetCommit" => self.confirm(answered, topics),
+            OffsetCommitRequest::API | TxnOffsetCommitRequest::API => self.confirm(answered, topics),
             // Version 0 reads from another store.
-            "OffsetFetch" if answered.request.version > 0 && !self.has_missed_some => {
+            OffsetFetchRequest::API if answered.request.version > 0 && !self.has_missed_some => {
                 // Before version 8, only the request names the group.
                 let groups = answered.body.elements_of("Groups").map(|group| (group, group));
                 for (named, group) in groups.chain([(answered.request.body, answered.body)]) {
@@ -127,8 +131,8 @@ impl Commits {
                     "CommittedLeaderEpoch",
                     format!("the offset has leader epoch {epoch}, which nobody committed"),
                 );
-            } else if same.iter().all(|commit| commit.metadata != result.text_of("Metadata").unwrap_or_default()) {
-                found.add(RULE, "Metadata", "the offset has other metadata than was committed".to_owned());
+            } else if same.iter().all(|commit| commit.metadata != result.text_of(METADATA_FIELD).unwrap_or_default()) {
+                found.add(RULE, METADATA_FIELD, "the offset has other metadata than was committed".to_owned());
             }
         }
     }

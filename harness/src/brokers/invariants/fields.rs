@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use codec::{ApiVersion, Protocol};
+use messages::owned::{Request as _, *};
 use records::{Batches, Budget};
 use serde_json::Value as Json;
 
@@ -22,16 +23,20 @@ pub(super) fn check(answered: Answered, found: &mut Found) {
         return;
     }
     match answered.request.api {
-        "Metadata" => check_partitions(answered.body, found),
-        "CreateTopics" => answered.body.elements_of("Topics").for_each(|topic| check_new_topic(topic, found)),
-        "JoinGroup" | "SyncGroup" => check_protocol(answered, found),
-        "Fetch" => {
+        MetadataRequest::API => check_partitions(answered.body, found),
+        CreateTopicsRequest::API => answered.body.elements_of("Topics").for_each(|topic| check_new_topic(topic, found)),
+        JoinGroupRequest::API | SyncGroupRequest::API => check_protocol(answered, found),
+        FetchRequest::API => {
             check_session(answered, found);
             items(answered.body).into_iter().for_each(|item| check_batches(answered, item, found));
         }
-        "ShareFetch" => items(answered.body).into_iter().for_each(|item| check_batches(answered, item, found)),
-        "ListOffsets" => check_times(answered, found),
-        "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat" | "StreamsGroupHeartbeat" => check_member(answered, found),
+        ShareFetchRequest::API => {
+            items(answered.body).into_iter().for_each(|item| check_batches(answered, item, found))
+        }
+        ListOffsetsRequest::API => check_times(answered, found),
+        ConsumerGroupHeartbeatRequest::API | ShareGroupHeartbeatRequest::API | StreamsGroupHeartbeatRequest::API => {
+            check_member(answered, found)
+        }
         _ => {}
     }
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Answered, Found, Sent, bytes_of, error_of};
+use messages::owned::{Request as _, *};
+
+use super::{Answered, Found, METADATA_FIELD, Sent, bytes_of, error_of};
 use crate::case::expect::Datum;
 
 /// A group, a generation and a member id. A group that was deleted counts from the start again, but with other members.
@@ -34,7 +36,7 @@ fn seat(request: Datum, generation: Option<i64>, member: Datum) -> Seat {
 
 impl Generations {
     pub fn send(&mut self, Sent { api, body, .. }: Sent) {
-        if api != "SyncGroup" {
+        if api != SyncGroupRequest::API {
             return;
         }
         let generation = body.number_of("GenerationId");
@@ -51,8 +53,10 @@ impl Generations {
         let Answered { request, body, .. } = answered;
         match (request.api, error_of(body)) {
             // A static member that returns takes over its seat without a rebalance (KIP-345).
-            ("JoinGroup", 0) if request.body.text_of("GroupInstanceId").is_none() => self.join(answered, found),
-            ("SyncGroup", 0) => {
+            (JoinGroupRequest::API, 0) if request.body.text_of("GroupInstanceId").is_none() => {
+                self.join(answered, found)
+            }
+            (SyncGroupRequest::API, 0) => {
                 let own = seat(request.body, request.body.number_of("GenerationId"), request.body);
                 let assigned = bytes_of(body, "Assignment");
                 if self.assignments.get(&own).is_some_and(|sent| sent.iter().all(|one| one != assigned)) {
@@ -80,7 +84,7 @@ impl Generations {
         let join = |entry: Datum| Join {
             leader: leader.clone(),
             protocol: protocol.clone(),
-            metadata: bytes_of(entry, "Metadata").to_vec(),
+            metadata: bytes_of(entry, METADATA_FIELD).to_vec(),
         };
         let offered = request.body.elements_of("Protocols").find(|offer| offer.text_of("Name") == Some(&protocol));
         let Some(offered) = offered else { return };
@@ -99,7 +103,7 @@ impl Generations {
                 );
             } else if joined.metadata != told.metadata {
                 let what = "the leader has other metadata of a member than that member has sent".to_owned();
-                found.add("stale-subscription", "Metadata", what);
+                found.add("stale-subscription", METADATA_FIELD, what);
             }
         }
     }

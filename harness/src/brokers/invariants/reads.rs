@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use codec::ErrorCode;
+use messages::owned::{Request as _, *};
 use records::{OwnedBatch, OwnedRecord};
 
 use super::log::{Fate, Log, Write};
@@ -27,7 +28,9 @@ struct Read<'r> {
 }
 
 pub(super) fn check(answered: Answered, topics: &mut Topics, transactions: &Transactions, found: &mut Found) {
-    if !["Fetch", "ShareFetch", "ListOffsets", "DeleteRecords"].contains(&answered.request.api) {
+    if ![FetchRequest::API, ShareFetchRequest::API, ListOffsetsRequest::API, DeleteRecordsRequest::API]
+        .contains(&answered.request.api)
+    {
         return;
     }
     let queries = items(answered.request.body);
@@ -44,13 +47,13 @@ pub(super) fn check(answered: Answered, topics: &mut Topics, transactions: &Tran
         let mut read = Read { answered, result, log, transactions, keeps_records, may_lag, found };
         let asked = |field| query.and_then(|query| query.number_of(field));
         match (answered.request.api, error_of(result.body)) {
-            ("Fetch", 0) => read.check_fetch(asked("FetchOffset").or(in_session)),
-            ("Fetch", code) if code == i64::from(ErrorCode::OFFSET_OUT_OF_RANGE) => {
+            (FetchRequest::API, 0) => read.check_fetch(asked("FetchOffset").or(in_session)),
+            (FetchRequest::API, code) if code == i64::from(ErrorCode::OFFSET_OUT_OF_RANGE) => {
                 read.check_gone(asked("FetchOffset"))
             }
-            ("ShareFetch", 0) => read.check_records(&result.batches().unwrap_or_default()),
-            ("ListOffsets", 0) => asked("Timestamp").into_iter().for_each(|time| read.check_search(time)),
-            ("DeleteRecords", 0) => read.check_start("LowWatermark"),
+            (ShareFetchRequest::API, 0) => read.check_records(&result.batches().unwrap_or_default()),
+            (ListOffsetsRequest::API, 0) => asked("Timestamp").into_iter().for_each(|time| read.check_search(time)),
+            (DeleteRecordsRequest::API, 0) => read.check_start("LowWatermark"),
             _ => {}
         }
     }

@@ -2,15 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use messages::owned::{Request as _, *};
+
 use super::{Answered, Found, Micros, Sent, error_of, items};
 use crate::case::expect::Datum;
 
 const ACCEPT: i64 = 1;
 
+/// The first and the last offset of an acknowledgement, and when the broker confirmed it.
+type Accepted = (i64, i64, Micros);
+
 #[derive(Default)]
 pub(super) struct Shares {
     /// For each group, topic id and partition: the first and the last offset of each accepted range, and when.
-    accepted: BTreeMap<(String, String, i64), Vec<(i64, i64, Micros)>>,
+    accepted: BTreeMap<(String, String, i64), Vec<Accepted>>,
     /// Whether a request may have moved a group back.
     may_have_rewound: bool,
 }
@@ -22,11 +27,15 @@ fn range(of: Datum) -> Option<(i64, i64)> {
 impl Shares {
     pub fn send(&mut self, sent: Sent) {
         self.may_have_rewound |=
-            ["AlterShareGroupOffsets", "DeleteShareGroupOffsets", "DeleteGroups"].contains(&sent.api);
+            [AlterShareGroupOffsetsRequest::API, DeleteShareGroupOffsetsRequest::API, DeleteGroupsRequest::API]
+                .contains(&sent.api);
     }
 
     pub fn receive(&mut self, Answered { request, body, at }: Answered, found: &mut Found) {
-        if !["ShareFetch", "ShareAcknowledge"].contains(&request.api) || self.may_have_rewound || error_of(body) != 0 {
+        if ![ShareFetchRequest::API, ShareAcknowledgeRequest::API].contains(&request.api)
+            || self.may_have_rewound
+            || error_of(body) != 0
+        {
             return;
         }
         let (group, asked) = (request.body.text_of("GroupId").unwrap_or_default(), items(request.body));

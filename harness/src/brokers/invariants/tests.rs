@@ -329,15 +329,16 @@ fn each_field_that_a_client_gets_has_a_rule_or_a_reason() {
     written.extend(RULES.iter().flat_map(|rule| rule.fields.clone()));
     let (mut fields, mut judged) = (Vec::new(), written.clone());
     // Only nodes send the last one, although it changes nothing.
-    for api in
-        api::all().iter().filter(|api| api.access != Access::BrokerWrite && api.name != "ReadShareGroupStateSummary")
+    for api in api::all()
+        .iter()
+        .filter(|api| api.access(None) != Access::BrokerWrite && api.name != "ReadShareGroupStateSummary")
     {
         let spec = definitions::bundled().api(&api.name, MessageKind::Response).unwrap();
         fields.extend(leaves(spec, &spec.fields, &api.name));
         let expected = EXPECTATIONS.get(&*api.name).into_iter().flatten().flat_map(|one| one.fields());
         judged.extend(expected.map(|path| format!("{}.{}", api.name, path.replace("[]", ""))));
         judged.extend(api.highest.keys().map(|field| format!("{}.*{field}", api.name)));
-        for (_, returned) in &api.answers {
+        for returned in api.answers.values() {
             let mut path = api.name.clone();
             for list in &returned.0 {
                 path = format!("{path}.{}", list.field);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use codec::ErrorCode;
+use messages::owned::{Request as _, *};
 use records::{Batches, Budget};
 
 use super::{Answered, Found, Item, Micros, bytes_of, error_of, items, topic_id};
@@ -35,14 +36,14 @@ impl Timing {
     pub fn receive(&mut self, answered: Answered, found: &mut Found) {
         self.check_throttle(answered, found);
         match answered.request.api {
-            "Produce" if answered.request.body.number_of("Acks") == Some(-1) => self.note_writes(answered),
-            "Fetch" => self.check_wait(answered, found),
-            "Metadata" | "CreateTopics" if self.names.len() < PARTITIONS => {
+            ProduceRequest::API if answered.request.body.number_of("Acks") == Some(-1) => self.note_writes(answered),
+            FetchRequest::API => self.check_wait(answered, found),
+            MetadataRequest::API | CreateTopicsRequest::API if self.names.len() < PARTITIONS => {
                 let topics = answered.body.elements_of("Topics");
                 self.names
                     .extend(topics.filter_map(|topic| Some((topic_id(topic)?, topic.text_of("Name")?.to_owned()))));
             }
-            "DeleteTopics" => self.acknowledged.clear(),
+            DeleteTopicsRequest::API => self.acknowledged.clear(),
             _ => {}
         }
     }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use messages::owned::{Request as _, *};
+
 use super::log::Log;
 use super::{Answered, Found, Item, Sent, error_of, is_true, items, topic_id, topic_key};
 use crate::brokers::checks::{DYNAMIC_TOPIC_CONFIG, TOPIC};
@@ -48,14 +50,14 @@ impl Topics {
 
     pub fn send(&mut self, sent: Sent) {
         match sent.api {
-            "Produce" => items(sent.body).iter().for_each(|item| self.write(sent, item)),
-            "DeleteRecords" => {
+            ProduceRequest::API => items(sent.body).iter().for_each(|item| self.write(sent, item)),
+            DeleteRecordsRequest::API => {
                 for item in items(sent.body) {
                     self.log(&item).into_iter().for_each(|log| log.delete(item.body.number_of("Offset").unwrap_or(-1)));
                 }
             }
-            "DeleteTopics" => self.delete(sent.body),
-            "AlterConfigs" | "IncrementalAlterConfigs" => {
+            DeleteTopicsRequest::API => self.delete(sent.body),
+            AlterConfigsRequest::API | IncrementalAlterConfigsRequest::API => {
                 sent.body.elements_of("Resources").for_each(|resource| self.alter(sent, resource));
             }
             _ => {}
@@ -89,17 +91,21 @@ impl Topics {
             self.by_name.values_mut().for_each(|topic| topic.keeps_records = false);
         } else if let Some(topic) = resource.text_of("ResourceName").and_then(|name| self.by_name.get_mut(name)) {
             // AlterConfigs removes all configs that it does not name.
-            topic.keeps_records &= sent.api != "AlterConfigs";
+            topic.keeps_records &= sent.api != AlterConfigsRequest::API;
             topic.configure(resource);
         }
     }
 
     pub fn receive(&mut self, answered: Answered, found: &mut Found) {
         match answered.request.api {
-            "CreateTopics" if !is_true(answered.request.body, "validateOnly") => self.create(answered),
-            "Produce" => self.acknowledge(answered, found),
-            "Metadata" => answered.body.elements_of("Topics").for_each(|listed| self.check_listing(listed, found)),
-            "DescribeConfigs" => answered.body.elements_of("Results").for_each(|one| self.check_configs(one, found)),
+            CreateTopicsRequest::API if !is_true(answered.request.body, "validateOnly") => self.create(answered),
+            ProduceRequest::API => self.acknowledge(answered, found),
+            MetadataRequest::API => {
+                answered.body.elements_of("Topics").for_each(|listed| self.check_listing(listed, found))
+            }
+            DescribeConfigsRequest::API => {
+                answered.body.elements_of("Results").for_each(|one| self.check_configs(one, found))
+            }
             _ => {}
         }
     }

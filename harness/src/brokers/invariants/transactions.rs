@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use messages::owned::{Request as _, *};
+
 use super::log::Write;
 use super::{Answered, Found, Micros, Sent, error_of, is_refusal, is_true};
 use crate::case::expect::Datum;
@@ -29,18 +31,18 @@ pub(super) fn producer_of(message: Datum) -> Option<Producer> {
 
 impl Transactions {
     pub fn send(&mut self, sent: Sent) {
-        if let ("EndTxn", Some(producer)) = (sent.api, producer_of(sent.body)) {
+        if let (EndTxnRequest::API, Some(producer)) = (sent.api, producer_of(sent.body)) {
             self.ends.push(End { producer, sent: sent.at, commits: is_true(sent.body, "Committed"), confirmed: None });
         }
     }
 
     pub fn receive(&mut self, Answered { request, body, at }: Answered, found: &mut Found) {
         match (request.api, error_of(body)) {
-            ("EndTxn", 0) => {
+            (EndTxnRequest::API, 0) => {
                 self.ends.iter_mut().filter(|end| end.sent == request.at).for_each(|end| end.confirmed = Some(at))
             }
-            ("EndTxn", code) if is_refusal(code) => self.ends.retain(|end| end.sent != request.at),
-            ("InitProducerId", 0) => {
+            (EndTxnRequest::API, code) if is_refusal(code) => self.ends.retain(|end| end.sent != request.at),
+            (InitProducerIdRequest::API, 0) => {
                 // A producer that names its id may be repeating its request.
                 let is_new = request.body.number_of("ProducerId").is_none_or(|id| id < 0);
                 if producer_of(body).is_some_and(|producer| !self.assigned.insert(producer)) && is_new {

@@ -1,12 +1,14 @@
 //! Judges the traffic of a case by the invariants, and lets the harm of a deviation set its level.
 
 use codec::MessageKind;
+use messages::owned::{Request as _, *};
 use serde_json::json;
 
 use super::Judge;
 use crate::brokers::evidence::{evidence, masked};
 use crate::brokers::invariants::Violation;
 use crate::brokers::message::{Answer, Request};
+use crate::brokers::stage::Setting;
 use crate::brokers::traffic::{Exchange, Purpose, Record, Traffic};
 use crate::brokers::transcript::Transcript;
 use crate::brokers::{Send, Step};
@@ -17,6 +19,8 @@ use crate::wire::header::start_of_header;
 
 /// The steps of a case have these rules already, each under a symptom of its own.
 const RULES_OF_STEPS: [&str; 2] = ["one-value", "known-code"];
+/// So is this one, but the steps do not see the results of the neighbours.
+const RESULTS_MATCH: &str = "results-match";
 
 impl Judge<'_> {
     /// Completes the judgement of the steps. A `must` of the case comes first, then one of the invariants.
@@ -54,8 +58,10 @@ impl Judge<'_> {
 
     fn skips_offsets(&self, traffic: &Traffic) -> Judgement {
         let mut requests = traffic.exchanges.iter().filter_map(|exchange| self.request_of(exchange));
-        let write = requests.rfind(|request| request.api == "Produce").map(|one| About::new(one.api, one.version.0));
-        let differs = Judgement::showing(Class::WrongAnswer, Symptom::from(Kind::SkipsOffsets).in_request("Produce"));
+        let write =
+            requests.rfind(|request| request.api == ProduceRequest::API).map(|one| About::new(one.api, one.version.0));
+        let differs =
+            Judgement::showing(Class::WrongAnswer, Symptom::from(Kind::SkipsOffsets).in_request(ProduceRequest::API));
         Judgement { level: Some(Level::Observed), ..differs.about_request(write) }
     }
 
@@ -69,7 +75,9 @@ impl Judge<'_> {
                 }
                 Purpose::Beside(_) => false,
             };
-            is_judged && !RULES_OF_STEPS.contains(&violation.rule.name.as_str())
+            let name = violation.rule.name.as_str();
+            let is_seen_by_steps = name == RESULTS_MATCH && !traffic.settings.contains(&Setting::Busy);
+            is_judged && !RULES_OF_STEPS.contains(&name) && !is_seen_by_steps
         };
         let violations = traffic.violations(self.protocol, self.case).into_iter();
         violations.filter(counts).min_by_key(|(_, violation)| violation.rule.level)
@@ -171,7 +179,7 @@ impl Judge<'_> {
         let all = [
             (
                 When::AfterAcks0,
-                before.is_some_and(|other| other.api == "Produce" && other.expect == Some(Expect::Nothing)),
+                before.is_some_and(|other| other.api == ProduceRequest::API && other.expect == Some(Expect::Nothing)),
             ),
             (When::Repeat, is_write && earlier.iter().any(|other| other.api == step.api && body(other) == own)),
             (

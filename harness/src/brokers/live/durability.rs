@@ -119,8 +119,8 @@ mod tests {
 
     #[test]
     fn an_empty_fetch_below_the_high_watermark_is_no_loss() {
-        let empty = json!({ "Responses": [{ "Partitions": [{ "HighWatermark": 1_000_000 }] }] });
-        let script = json!({ "replies": [{ "api": "Fetch", "times": 2, "value": empty, "unasked": true }] });
+        let empty = json!({ "Responses": [{ "Topic": "kept", "Partitions": [{ "HighWatermark": 1_000_000 }] }] });
+        let script = json!({ "caps": { "Fetch": "4-12" }, "replies": [{ "api": "Fetch", "times": 2, "value": empty, "unasked": true }] });
         let (address, _) = fake_broker::play(0, None, serde_json::from_value(script).unwrap()).unwrap();
         let kept = durability(&Target::new(vec![address], "fake"), "kept", 1, 1, &mut || Ok(())).unwrap();
         assert!(kept.faults.is_empty() && kept.acknowledged > 0, "{kept:?}");

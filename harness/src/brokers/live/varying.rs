@@ -47,7 +47,7 @@ impl LiveBroker<'_> {
                 None => return self.narrow(case, version, conversed),
             };
         }
-        let names = Vec::from_iter(case.settings.iter().map(|setting| crate::rows::word(setting)));
+        let names = Vec::from_iter(case.settings.iter().map(crate::rows::word));
         self.skip(case, version, format!("the broker cannot provide the settings {}", names.join(", ")), None)
     }
 

@@ -1,6 +1,7 @@
 //! The setting `busy`. The case's partition 0 is partition 1, and each request about it also names two neighbours: partition 0
 //! of the same topic, and partition 0 of another. Only the invariants judge those.
 
+use messages::owned::{Request as _, *};
 use serde_json::Value as Json;
 
 use super::{TopicName, batches, index_of, partitions_of, topic_lists};
@@ -29,7 +30,9 @@ impl Neighbours {
                 let first = partitions.iter_mut().position(|one| *index_of(one) == 0).map(|at| partitions[at].clone());
                 partitions.iter_mut().for_each(|partition| shift(partition, 1));
                 // A deletion that names only one partition must spare the others.
-                let Some(first) = first.filter(|_| api != "OffsetDelete" && other.is_none()) else { continue };
+                let Some(first) = first.filter(|_| api != OffsetDeleteRequest::API && other.is_none()) else {
+                    continue;
+                };
                 partitions.insert(0, self.copy(0, api, &first)?);
                 let entry = other.insert(topic.clone());
                 self.other.write_into(entry);
@@ -44,20 +47,20 @@ impl Neighbours {
     fn copy(&self, neighbour: usize, api: &str, of_case: &Json) -> Option<Json> {
         let mut copy = of_case.clone();
         match api {
-            "Produce" => batches::change(&mut copy, |batches| {
+            ProduceRequest::API => batches::change(&mut copy, |batches| {
                 let records = batches.iter_mut().flat_map(|batch| &mut batch.records);
                 records
                     .filter_map(|record| record.value.as_mut())
                     .for_each(|value| value.insert(0, b'1' + neighbour as u8));
             })?,
-            "Fetch" => {
+            FetchRequest::API => {
                 copy["FetchOffset"] = self.positions[neighbour].into();
                 for field in ["CurrentLeaderEpoch", "LastFetchedEpoch"] {
                     copy.get_mut(field).into_iter().for_each(|epoch| *epoch = (-1).into());
                 }
             }
-            "DeleteRecords" => copy["Offset"] = 0.into(),
-            "OffsetCommit" | "TxnOffsetCommit" => {
+            DeleteRecordsRequest::API => copy["Offset"] = 0.into(),
+            OffsetCommitRequest::API | TxnOffsetCommitRequest::API => {
                 let offset = copy["CommittedOffset"].as_i64().unwrap_or(0);
                 copy["CommittedOffset"] = (offset.rem_euclid(1000) + 1000 * (neighbour as i64 + 1)).into();
             }

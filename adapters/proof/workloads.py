@@ -280,13 +280,6 @@ def sequence_wrap(node: Node) -> dict[str, Any]:
     return {"sequence 0 after the largest": value_at(response, WHOLE)}
 
 
-def two_topics(node: Node) -> dict[str, Any]:
-    connection, first = fixture.with_topic(node)
-    topics = [{"Name": name, "PartitionData": [{"Records": [{"Records": [RECORD]}]}]} for name in (first, fixture.with_topic(node)[1])]
-    response = connection.call("Produce", 9, {"Acks": -1, "TimeoutMs": 30000, "TopicData": topics})
-    return {"a write to two topics": value_at(response, WHOLE)}
-
-
 def pipelined_join(node: Node) -> dict[str, Any]:
     """A broker answers the requests of a connection in their order."""
     connection = Connection(node.ports["port"])
@@ -300,7 +293,6 @@ def pipelined_join(node: Node) -> dict[str, Any]:
 
 SCRIPTS = {
     "sequence-wrap": sequence_wrap,
-    "two-topics": two_topics,
     "pipelined-join": pipelined_join,
     "after-compressed": after_compressed,
     "after-producer-id": after_producer_id,

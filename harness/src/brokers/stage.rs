@@ -13,6 +13,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use codec::{AbsentFields, ApiVersion, MessageKind, Protocol, Value};
+use messages::owned::{FetchRequest, ProduceRequest, Request as _};
 use serde_json::Value as Json;
 
 use self::batches::Sequences;
@@ -97,7 +98,7 @@ impl Stage {
         request.change(protocol, MessageKind::Request, body, |body| {
             self.each_own_partition(body, |stage, index, partition| {
                 stage.offsets.get(&index).inspect(|offsets| offsets.to_broker(partition));
-                if request.api == "Produce" { stage.change_batches(turn, index, partition) } else { Some(()) }
+                if request.api == ProduceRequest::API { stage.change_batches(turn, index, partition) } else { Some(()) }
             })?;
             if let Some(level) = body.get_mut("IsolationLevel").filter(|_| self.has(Setting::ReadCommitted)) {
                 *level = 1.into();
@@ -105,7 +106,7 @@ impl Stage {
             if let Some(neighbours) = &self.neighbours {
                 neighbours.add_to(request.api, body)?;
             }
-            if request.api == "Fetch" && self.has(Setting::Session) {
+            if request.api == FetchRequest::API && self.has(Setting::Session) {
                 self.session.request(request.version, body);
             }
             Some(())
@@ -120,7 +121,7 @@ impl Stage {
         let mut is_preliminary = false;
         let body = request.change(protocol, MessageKind::Response, body, |body| {
             // The neighbours keep their positions, so the next request reads their records again.
-            if request.api == "Fetch" && self.has(Setting::Session) && !self.session.response(body) {
+            if request.api == FetchRequest::API && self.has(Setting::Session) && !self.session.response(body) {
                 is_preliminary = true;
                 return Some(());
             }

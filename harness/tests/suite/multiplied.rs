@@ -49,7 +49,7 @@ fn wrong_data_fails_a_case_that_is_only_a_should() {
     let (code, printed, outcomes) =
         certify("committed-epoch-plus-one", "broker/offset-commit/v8/limits-at-longest-metadata");
     assert!(code == Some(1) && printed.contains("leader epoch 0, which nobody committed"), "{printed}");
-    assert!(printed.contains("the invariant: A coordinator returns the offset that was committed last."), "{printed}");
+    assert!(printed.contains("every response: A coordinator returns the offset that was committed last."), "{printed}");
     assert_eq!(outcomes[0]["level"], "must");
 }
 

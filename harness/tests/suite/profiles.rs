@@ -272,6 +272,7 @@ fn verify_refuses_each_edit_although_the_hash_is_mended() {
             if is_the_fault(line) {
                 line["record"]["stopped"] = json!({ "Unasked": [verdict, "no"] });
                 line["record"]["reason"] = json!("lacks-version");
+                line["record"].as_object_mut().map(|record| record.remove("traffic"));
             }
             true
         }

@@ -428,7 +428,8 @@ fn malformed_records_deviate_but_the_suites_own_limit_does_not() {
     let batch = |batch: Json| records::write(&json!([batch])).unwrap();
     let good = batch(json!({ "Records": [{ "Value": "a" }] }));
     let malformed = || vec![("malformed records".to_owned(), true)];
-    let huge = batch(json!({ "Codec": "snappy", "Records": [{ "Value": "a".repeat(1 << 20) }] })).repeat(40);
+    let large = batch(json!({ "Codec": "snappy", "Records": [{ "Value": "a".repeat(1 << 20) }] }));
+    let huge = Vec::from_iter((0..40_i64).flat_map(|offset| [&offset.to_be_bytes(), &large[8..]].concat()));
     let unchecked = || vec![("too many records to check".to_owned(), false)];
     for (bytes, in_request, in_response) in [
         (good.clone(), vec![], vec![]),
@@ -443,7 +444,7 @@ fn malformed_records_deviate_but_the_suites_own_limit_does_not() {
         assert_eq!(wire.close(), in_request);
         let (mut wire, _listener) = self::wire();
         wire.request(&request("Fetch", 12, 1, json!({ "Topics": [{ "Partitions": [{}] }] })));
-        let partitions = json!([{ "HighWatermark": 1, "Records": partitions[0]["Records"] }]);
+        let partitions = json!([{ "HighWatermark": 40, "Records": partitions[0]["Records"] }]);
         wire.respond(&response("Fetch", 12, 1, json!({ "Responses": [{ "Partitions": partitions }] })));
         assert_eq!(wire.close(), in_response);
     }

@@ -560,9 +560,9 @@ fn metadata_that_is_not_answered_fails_the_cases_that_stand_on_it() {
 }
 
 #[test]
-fn metadata_that_is_not_answered_differs_where_the_case_is_observed_unless_it_breaks_the_protocol() {
+fn metadata_that_is_not_answered_fails_even_where_the_case_is_observed() {
     let check = |act, verdict, class| check_not_answered(act, OF_THE_BROKER_OBSERVED, METADATA, verdict, class);
-    check(|_, request| metadata(request, |_| Act::Close), Verdict::Differs, Class::Closed);
+    check(|_, request| metadata(request, |_| Act::Close), Verdict::Fail, Class::Closed);
     check(|_, request| metadata(request, |request| frame(request, &UNREADABLE)), Verdict::Fail, Class::WrongBytes);
 }
 

@@ -9,10 +9,9 @@ use codec::properties::choices;
 
 use super::Target;
 use crate::brokers::Consent;
-use crate::brokers::invariants::noting_violations;
 use crate::driver::{Driver, Node};
 use crate::history::event::{Op, Part};
-use crate::history::workload::{SUITE, Settings, Stage, Workload};
+use crate::history::workload::{SUITE, Settings, Stage, Workload, noting_breaches};
 use crate::history::{self, Log};
 use crate::interrupt::interrupted;
 use crate::rows::{Peer, Role, Run, Verdict};
@@ -63,7 +62,7 @@ pub(crate) fn durability_with_history(
     let meanwhile = |stage: &Stage| {
         killed = kill_repeatedly(stage, kills, kill).inspect_err(|why| stage.stop(why.to_string()));
     };
-    noting_violations(&log, &[&target.access.security.watch], || workload.run(&log, &connect, &connect, meanwhile));
+    noting_breaches(&log, &[&target.access.security.watch], || workload.run(&log, &connect, &connect, meanwhile));
     killed.and(log.close().map_err(Into::into))?;
     anyhow::ensure!(!interrupted(), "the run was interrupted");
     let judged = history::judge(path)?;
@@ -119,8 +118,8 @@ mod tests {
 
     #[test]
     fn an_empty_fetch_below_the_high_watermark_is_no_loss() {
-        let empty = json!({ "Responses": [{ "Topic": "kept", "Partitions": [{ "HighWatermark": 1_000_000 }] }] });
-        let script = json!({ "caps": { "Fetch": "4-12" }, "replies": [{ "api": "Fetch", "times": 2, "value": empty, "unasked": true }] });
+        let empty = json!({ "Responses": [{ "Partitions": [{ "HighWatermark": 1_000_000 }] }] });
+        let script = json!({ "replies": [{ "api": "Fetch", "times": 2, "value": empty, "unasked": true }] });
         let (address, _) = fake_broker::play(0, None, serde_json::from_value(script).unwrap()).unwrap();
         let kept = durability(&Target::new(vec![address], "fake"), "kept", 1, 1, &mut || Ok(())).unwrap();
         assert!(kept.faults.is_empty() && kept.acknowledged > 0, "{kept:?}");

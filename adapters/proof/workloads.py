@@ -291,7 +291,46 @@ def pipelined_join(node: Node) -> dict[str, Any]:
     return {"the first response is that to JoinGroup": isinstance(connection.receive(join, 30), dict)}
 
 
+def end_of_missing_topic(node: Node) -> dict[str, Any]:
+    topics = [{"Name": "missing", "Partitions": [{"Timestamp": -1}]}]
+    response = Connection(node.ports["port"]).call("ListOffsets", 2, {"ReplicaId": -1, "Topics": topics})
+    return {"the end of a missing topic": value_at(response, WHOLE)}
+
+
+def watermark_after_write(node: Node) -> dict[str, Any]:
+    """A consumer reads the log after each of two writes."""
+    connection, topic = fixture.with_topic(node)
+    for offset in range(2):
+        fixture.produce(connection, topic, {"Records": [RECORD]})
+        topics = [{"Topic": topic, "Partitions": [{"FetchOffset": offset + 1, "PartitionMaxBytes": 1 << 20}]}]
+        fetched = call(connection, "Fetch", 7, {"ReplicaId": -1, "MaxWaitMs": 0, "SessionEpoch": -1, "Topics": topics})
+    return {"the high watermark after two writes": fetched["Responses"][0]["Partitions"][0]["HighWatermark"]}
+
+
+def offset_without_epoch(node: Node) -> dict[str, Any]:
+    connection, topic = fixture.with_topic(node)
+    ids = {"GroupId": fixture.set_up(node, connection, {"group": True})["group"]}
+    member = fixture.join(connection, ids["GroupId"])
+    commit = {"GenerationIdOrMemberEpoch": member["generation"], "MemberId": member["member"]}
+    call(connection, "OffsetCommit", 2, ids | commit | {"Topics": [{"Name": topic, "Partitions": [{"CommittedOffset": 1}]}]})
+    fetched = call(connection, "OffsetFetch", 5, ids | {"Topics": [{"Name": topic, "PartitionIndexes": [0]}]})
+    return {"the leader epoch of an offset without one": fetched["Topics"][0]["Partitions"][0]["CommittedLeaderEpoch"]}
+
+
+def commit_of_stranger(node: Node) -> dict[str, Any]:
+    """The group has a member, so it refuses a commit without a member id."""
+    topic, connection = fixture.with_topic(node)[1], Connection(node.ports["port"])
+    group = fixture.set_up(node, connection, {"group": True})["group"]
+    fixture.join(connection, group)
+    request = {"GroupId": group, "GenerationIdOrMemberEpoch": -1, "Topics": [{"Name": topic, "Partitions": [{"CommittedOffset": 1}]}]}
+    return {"a commit without a member id": value_at(connection.call("OffsetCommit", 2, request), WHOLE)}
+
+
 SCRIPTS = {
+    "end-of-missing-topic": end_of_missing_topic,
+    "watermark-after-write": watermark_after_write,
+    "offset-without-epoch": offset_without_epoch,
+    "commit-of-stranger": commit_of_stranger,
     "sequence-wrap": sequence_wrap,
     "pipelined-join": pipelined_join,
     "after-compressed": after_compressed,

@@ -326,7 +326,18 @@ def commit_of_stranger(node: Node) -> dict[str, Any]:
     return {"a commit without a member id": value_at(connection.call("OffsetCommit", 2, request), WHOLE)}
 
 
+def end_after_higher_epoch(node: Node) -> dict[str, Any]:
+    """The broker has refused an EndTxn with an epoch that it never gave out."""
+    topic, producer = fixture.with_topic(node)[1], TransactionalProducer(node)
+    producer.add(topic)
+    producer.write(topic)
+    producer.connection.call("EndTxn", 0, producer.ids | {"ProducerEpoch": 99, "Committed": True})
+    time.sleep(10)
+    return {"the error of the owner's commit, ten seconds later": producer.end(commits=True)}
+
+
 SCRIPTS = {
+    "end-after-higher-epoch": end_after_higher_epoch,
     "end-of-missing-topic": end_of_missing_topic,
     "watermark-after-write": watermark_after_write,
     "offset-without-epoch": offset_without_epoch,

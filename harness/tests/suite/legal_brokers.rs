@@ -260,3 +260,10 @@ fn evidence_has_only_what_the_broker_sent() {
     let got = values_with_fault("id-of-the-name", "create-topics/v7/topic-id-is-that-of-metadata");
     assert!(got.to_string().contains("01010101-0101"), "{got}");
 }
+
+#[test]
+fn a_closed_connection_only_differs_if_the_case_calls_its_request_invalid() {
+    let verdict = |id| outcome(json!([{ "api": "AlterConfigs", "close": true }]), id).verdict;
+    assert_eq!(verdict("alter-configs/v1/null-value"), Verdict::Differs);
+    assert_eq!(verdict("alter-configs/v1/negative-retention"), Verdict::Fail);
+}

@@ -1,10 +1,11 @@
 //! Judges the traffic of a case by the invariants, and lets the harm of a deviation set its level.
 
-use codec::MessageKind;
+use codec::{ErrorCode, MessageKind};
 use messages::owned::{Request as _, *};
 use serde_json::json;
 
 use super::Judge;
+use crate::brokers::environment::names;
 use crate::brokers::evidence::{evidence, masked};
 use crate::brokers::invariants::Violation;
 use crate::brokers::message::{Answer, Request};
@@ -29,7 +30,8 @@ impl Judge<'_> {
         if self.case.input().is_some() || self.case.unadvertised || judgement.verdict == Verdict::HarnessError {
             return judgement;
         }
-        let is_closed = judgement.symptom().is_some_and(|symptom| symptom.kind == Kind::ConnectionClosed);
+        let closed = judgement.symptom().filter(|symptom| symptom.kind == Kind::ConnectionClosed);
+        let is_closed = closed.is_some_and(|symptom| !symptom.step.is_some_and(|step| self.is_invalid(step - 1)));
         if is_closed && judgement.verdict == Verdict::Fail && self.case.listener.is_none() {
             // The client loses all requests that it has in flight.
             judgement.level = Some(Level::Must);
@@ -54,6 +56,12 @@ impl Judge<'_> {
             symptom.when = symptom.step.map(|step| self.circumstances(step - 1)).unwrap_or_default();
         }
         judgement
+    }
+
+    /// Whether the case itself calls the request of a step invalid.
+    fn is_invalid(&self, index: usize) -> bool {
+        let expect = self.case.steps.get(index).and_then(|step| step.expect.as_ref());
+        expect.is_some_and(|expect| names(expect, ErrorCode::INVALID_REQUEST.0.into()))
     }
 
     fn skips_offsets(&self, traffic: &Traffic) -> Judgement {

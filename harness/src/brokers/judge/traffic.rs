@@ -20,7 +20,7 @@ use crate::wire::header::start_of_header;
 
 /// The steps of a case have these rules already, each under a symptom of its own.
 const RULES_OF_STEPS: [&str; 2] = ["one-value", "known-code"];
-/// So is this one, but the steps do not see the results of the neighbours.
+/// The steps also have this rule, but they do not see the results of the neighbours.
 const RESULTS_MATCH: &str = "results-match";
 
 impl Judge<'_> {

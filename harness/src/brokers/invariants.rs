@@ -2,6 +2,7 @@
 //! has no clock. `vectors/invariants.toml` lists the rules, and docs/invariants.md explains them.
 
 mod commits;
+mod ends;
 mod fields;
 mod generations;
 mod log;
@@ -19,6 +20,7 @@ use codec::{MessageKind, Protocol};
 use records::{Budget, OwnedBatch};
 
 use self::commits::Commits;
+use self::ends::Ends;
 use self::generations::Generations;
 pub(crate) use self::rules::Rule;
 use self::shares::Shares;
@@ -27,8 +29,8 @@ use self::topics::Topics;
 use self::transactions::Transactions;
 pub(crate) use self::watcher::{Watcher, noting_violations};
 use super::message::{Answer, Request};
+use super::partition_fields::{PARTITION_INDEXES, PARTITION_LISTS, TOPIC_LISTS, TOPIC_NAMES};
 use crate::case::expect::Datum;
-use crate::wire::header::start_of_header;
 
 /// What a client stores with an offset, or tells the leader of its group.
 const METADATA_FIELD: &str = "Metadata";
@@ -98,6 +100,7 @@ struct Answered<'m> {
 pub(crate) struct Checker<'p> {
     protocol: &'p Protocol,
     timing: Timing,
+    ends: Ends,
     /// `None` if it may have missed a request.
     memory: Option<Memory>,
 }
@@ -114,7 +117,12 @@ struct Memory {
 
 impl<'p> Checker<'p> {
     pub fn new(protocol: &'p Protocol, scope: Scope) -> Checker<'p> {
-        Checker { protocol, timing: Timing::default(), memory: (scope == Scope::Whole).then(Memory::default) }
+        Checker {
+            protocol,
+            timing: Timing::default(),
+            ends: Ends::default(),
+            memory: (scope == Scope::Whole).then(Memory::default),
+        }
     }
 
     /// Notes a request, which may take effect from now on. No two requests may have the same time.
@@ -153,6 +161,7 @@ impl<'p> Checker<'p> {
         }
         fields::check(answered, &mut found);
         fields::check_as_cases_do(self.protocol, &request, &body, &answer, &mut found);
+        self.ends.receive(answered, &mut found);
         self.timing.receive(answered, &mut found);
         found.0.sort_by_key(|violation| violation.rule.level);
         found.0
@@ -161,10 +170,9 @@ impl<'p> Checker<'p> {
 
 /// Decodes the frame of a well-formed request.
 fn decoded<'f>(protocol: &Protocol, frame: &'f [u8]) -> Option<(Request, Answer<'f>)> {
-    let (key, version, correlation_id) = start_of_header(frame)?;
-    let spec = protocol.api_by_key(key, MessageKind::Request)?;
-    let body = Answer::decode(protocol.frame_layout(spec, version).ok()?, frame).ok()?;
-    let request = Request::raw(protocol, spec.api_name(), version, correlation_id, Vec::new()).ok()?;
+    let request = Request::named_by(protocol, frame)?;
+    let spec = protocol.api(&request.api, MessageKind::Request)?;
+    let body = Answer::decode(protocol.frame_layout(spec, request.version).ok()?, frame).ok()?;
     (body.values() <= MOST_VALUES).then_some((request, body))
 }
 
@@ -209,7 +217,7 @@ impl Item<'_> {
 }
 
 fn topic_key(topic: Datum) -> String {
-    let name = ["Name", "Topic", "TopicName"].into_iter().find_map(|field| topic.text_of(field));
+    let name = TOPIC_NAMES.into_iter().find_map(|field| topic.text_of(field));
     name.map(str::to_owned).or_else(|| topic_id(topic)).unwrap_or_default()
 }
 
@@ -220,10 +228,9 @@ fn topic_id(topic: Datum) -> Option<String> {
 /// The partitions of all topics in a message, or in one of its groups.
 fn items(body: Datum<'_>) -> Vec<Item<'_>> {
     let mut items = Vec::new();
-    for topic in ["Topics", "TopicData", "Responses"].into_iter().flat_map(|list| body.elements_of(list)) {
-        let lists = ["Partitions", "PartitionData", "PartitionResponses"];
-        for body in lists.into_iter().flat_map(|list| topic.elements_of(list)) {
-            let index = ["PartitionIndex", "Partition", "Index"].into_iter().find_map(|field| body.number_of(field));
+    for topic in TOPIC_LISTS.into_iter().flat_map(|list| body.elements_of(list)) {
+        for body in PARTITION_LISTS.into_iter().flat_map(|list| topic.elements_of(list)) {
+            let index = PARTITION_INDEXES.into_iter().find_map(|field| body.number_of(field));
             items.extend(index.map(|index| Item { topic, index, body }));
         }
     }

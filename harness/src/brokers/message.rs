@@ -125,6 +125,13 @@ impl Request {
         })
     }
 
+    /// The API, the version and the correlation id in the header of a frame. The result does not keep the frame.
+    pub(crate) fn named_by(protocol: &Protocol, frame: &[u8]) -> Option<Request> {
+        let (key, version, correlation_id) = crate::wire::header::start_of_header(frame)?;
+        let api = protocol.api_by_key(key, MessageKind::Request)?.api_name();
+        Request::raw(protocol, api, version, correlation_id, Vec::new()).ok()
+    }
+
     /// Encodes a request that carries a login token.
     pub fn with_token(
         protocol: &Protocol,

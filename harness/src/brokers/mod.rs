@@ -17,6 +17,7 @@ pub(crate) mod message;
 mod mismatch;
 mod negotiation;
 pub(crate) mod oracle;
+mod partition_fields;
 pub(crate) mod reach;
 pub mod releases;
 mod results;

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::LazyLock;
 
 use codec::{ApiVersion, FieldDefault, FieldSpec, MessageKind, MessageSpec, Protocol, VersionRange};
+use messages::owned::{FindCoordinatorRequest, Request as _};
 use serde_json::Value as Json;
 
 use super::message::encode_json;
@@ -94,7 +95,9 @@ pub(super) fn lack(protocol: &Protocol, facts: &Facts, case: &Case, at: ApiVersi
     } else if !own.contains(of_check(protocol, facts, case, at)) || why == advertises(&case.head.api, own) {
         Some(Reason::LacksVersion)
     } else {
-        case.steps.iter().chain(&case.finally).any(is_unfit).then_some(Reason::OtherVersions)
+        let lacks_coordinator =
+            why == needs(FindCoordinatorRequest::API, VersionRange::new(ApiVersion(0), ApiVersion(0)));
+        (lacks_coordinator || case.steps.iter().chain(&case.finally).any(is_unfit)).then_some(Reason::OtherVersions)
     }
 }
 

@@ -21,6 +21,7 @@ use self::neighbours::Neighbours;
 pub(crate) use self::offsets::OffsetMap;
 use self::session::Session;
 pub(crate) use self::setting::Setting;
+use super::partition_fields::{PARTITION_INDEXES, PARTITION_LISTS, TOPIC_LISTS, TOPIC_NAMES};
 
 /// A topic as requests name it.
 #[derive(Clone, Debug, Default)]
@@ -197,17 +198,15 @@ impl Named<'_> {
     }
 }
 
-const NAME_FIELDS: [&str; 3] = ["Name", "Topic", "TopicName"];
-
 impl TopicName {
     fn is_of(&self, topic: &Json) -> bool {
-        NAME_FIELDS.iter().any(|field| topic[field] == *self.name)
+        TOPIC_NAMES.iter().any(|field| topic[field] == *self.name)
             || self.id.as_ref().is_some_and(|id| topic["TopicId"] == **id)
     }
 
     /// Lets an entry of another topic name this one.
     fn write_into(&self, topic: &mut Json) {
-        for field in NAME_FIELDS {
+        for field in TOPIC_NAMES {
             topic.get_mut(field).into_iter().for_each(|name| *name = self.name.clone().into());
         }
         if let Some((field, id)) = topic.get_mut("TopicId").zip(self.id.clone()) {
@@ -222,9 +221,7 @@ fn topic_lists(body: &mut Json) -> Vec<&mut Vec<Json>> {
     for (name, value) in body.as_object_mut().into_iter().flatten() {
         let Json::Array(list) = value else { continue };
         match name.as_str() {
-            "Topics" | "TopicData" | "Responses" | "V3AndBelowTopics" | "ResultsByTopicV3AndBelow" | "TopicResults" => {
-                lists.push(list);
-            }
+            name if TOPIC_LISTS.contains(&name) => lists.push(list),
             "Groups" | "Transactions" | "ResultsByTransaction" | "TransactionStates" => {
                 lists.extend(list.iter_mut().flat_map(topic_lists));
             }
@@ -235,14 +232,13 @@ fn topic_lists(body: &mut Json) -> Vec<&mut Vec<Json>> {
 }
 
 fn partitions_of(topic: &mut Json) -> Option<&mut Vec<Json>> {
-    let lists = ["Partitions", "PartitionData", "PartitionResponses", "PartitionIndexes", "ResultsByPartition"];
-    let list = lists.into_iter().find(|list| topic[list].is_array())?;
+    let list = PARTITION_LISTS.into_iter().find(|list| topic[list].is_array())?;
     topic[list].as_array_mut()
 }
 
 /// The index of a partition, which may be a struct or only that number.
 fn index_of(partition: &mut Json) -> &mut Json {
-    match ["PartitionIndex", "Partition", "Index"].into_iter().find(|field| partition.get(field).is_some()) {
+    match PARTITION_INDEXES.into_iter().find(|field| partition.get(field).is_some()) {
         Some(field) => &mut partition[field],
         None => partition,
     }

@@ -87,3 +87,15 @@ pub fn current(id: &str) -> String {
     warn(&successors);
     format!("{{{id},{successors}}}")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_correction_names_an_earlier_release() {
+        for (key, last) in CORRECTED.iter() {
+            assert!((Release::named("b277411")..Release::current()).contains(last), "{key}");
+        }
+    }
+}

@@ -126,9 +126,11 @@ fn values(want: Option<&Json>, got: Option<&Json>) -> Vec<String> {
     if let Some(error) = got.get("error") {
         return vec![format!("wanted  {}", brief(Some(want))), format!("got     the error {error}")];
     }
-    let frame = got.get("frame").and_then(Json::as_str).and_then(bytes::parse);
-    if let Some(frame) = frame.filter(|_| told(got).is_null()) {
-        return dump("got", &frame, &bytes::Fields::default());
+    if let Some(frame) = got.get("frame").and_then(Json::as_str).filter(|_| told(got).is_null()) {
+        return match bytes::parse(frame) {
+            Some(frame) => dump("got", &frame, &bytes::Fields::default()),
+            None => vec![format!("got     {}", brief(got.get("frame")))],
+        };
     }
     let mut found = Vec::new();
     match got.get("values").and_then(Json::as_object) {

@@ -41,11 +41,14 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
         // One fault may break a `must` in one case and a `should` in another.
         let verdict = if outcome.verdict == Verdict::Differs { Verdict::Fail } else { outcome.verdict };
         // A crash or a stall is a fault of its own, whatever bytes cause it.
-        let may_follow = verdict == Verdict::Fail && !matches!(Harm::of(outcome), Harm::Crash | Harm::Stall);
+        let may_follow = verdict == Verdict::Fail && !is_crash_or_stall(outcome);
         let root = layouts.get(&(&*outcome.message, outcome.version)).filter(|_| may_follow).unwrap_or(&outcome);
         // A fault that needs a setting shows in other fields in each case that has the setting.
-        let of_setting = settings.iter().find(|root| only_in(root).iter().all(|one| only_in(outcome).contains(one)));
-        let key = match of_setting.filter(|_| verdict == Verdict::Fail) {
+        let explains = |root: &&&Outcome| {
+            let is_as_bad = root.verdict == Verdict::Fail || outcome.verdict == Verdict::Differs;
+            is_as_bad && only_in(root).iter().all(|one| only_in(outcome).contains(one))
+        };
+        let key = match settings.iter().find(explains).filter(|_| may_follow) {
             Some(root) => (verdict, None, format!("only in {}", only_in(root).join(", "))),
             None => (verdict, root.class, cause(root, &framing)),
         };
@@ -76,13 +79,21 @@ fn only_in(outcome: &Outcome) -> &[String] {
     outcome.symptom().map_or(&[], |symptom| &symptom.only_in)
 }
 
-/// An outcome for each set of settings without which a broker passes a case, the smallest sets first.
+/// For each set of settings without which a broker passes a case, the outcome with the worst verdict. The smallest sets
+/// come first.
 fn needed_settings<'a>(deviations: &[&'a Outcome]) -> Vec<&'a Outcome> {
-    let is_proven = |outcome: &&Outcome| {
-        matches!(outcome.verdict, Verdict::Fail | Verdict::Differs) && !only_in(outcome).is_empty()
-    };
-    let by_settings = deviations.iter().copied().filter(is_proven).map(|one| ((only_in(one).len(), only_in(one)), one));
-    BTreeMap::from_iter(by_settings).into_values().collect()
+    let mut roots = BTreeMap::new();
+    for verdict in [Verdict::Fail, Verdict::Differs] {
+        let proven = deviations.iter().filter(|one| one.verdict == verdict && !only_in(one).is_empty());
+        for outcome in proven.filter(|one| !is_crash_or_stall(one)) {
+            roots.entry((only_in(outcome).len(), only_in(outcome))).or_insert(*outcome);
+        }
+    }
+    roots.into_values().collect()
+}
+
+fn is_crash_or_stall(outcome: &Outcome) -> bool {
+    matches!(Harm::of(outcome), Harm::Crash | Harm::Stall)
 }
 
 /// The versions of messages whose plainest value a codec encodes so that nobody can read it, each with such a check. The

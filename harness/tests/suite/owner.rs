@@ -90,8 +90,10 @@ fn an_owner_loses_nothing_on_kafka_3_8_0() {
 #[ignore = "needs Java and Maven, and takes minutes for each release"]
 fn slow_every_broken_release_keeps_what_its_owner_has() {
     let pairs: toml::Table = std::fs::read_to_string(format!("{ROOT}/backtest/pairs.toml")).unwrap().parse().unwrap();
-    let releases: BTreeSet<(&str, &str)> =
+    let mut releases: BTreeSet<(&str, &str)> =
         pairs.values().filter_map(|pair| Some((pair.get("broker")?.as_str()?, pair["broken"].as_str()?))).collect();
+    // The owner's data depends on Apache Kafka's settings.
+    releases.retain(|(name, _)| name.starts_with("apache-kafka"));
     assert!(!releases.is_empty());
     assert_eq!(Vec::from_iter(releases.into_iter().flat_map(|(name, version)| harm_on(name, version))), [""; 0]);
 }

@@ -28,11 +28,9 @@ pub(super) fn check(answered: Answered, found: &mut Found) {
         JoinGroupRequest::API | SyncGroupRequest::API => check_protocol(answered, found),
         FetchRequest::API => {
             check_session(answered, found);
-            items(answered.body).into_iter().for_each(|item| check_batches(answered, item, found));
+            items(answered.body).into_iter().for_each(|item| check_batches(item, found));
         }
-        ShareFetchRequest::API => {
-            items(answered.body).into_iter().for_each(|item| check_batches(answered, item, found))
-        }
+        ShareFetchRequest::API => items(answered.body).into_iter().for_each(|item| check_batches(item, found)),
         ListOffsetsRequest::API => check_times(answered, found),
         ConsumerGroupHeartbeatRequest::API | ShareGroupHeartbeatRequest::API | StreamsGroupHeartbeatRequest::API => {
             check_member(answered, found)
@@ -172,15 +170,8 @@ fn check_times(answered: Answered, found: &mut Found) {
     }
 }
 
-/// Checks the order of the batches of one partition, and that they end where the response says that the log does.
-fn check_batches(answered: Answered, item: Item, found: &mut Found) {
-    let request = answered.request.body;
-    let replica = request.number_of("ReplicaId").or_else(|| request.field("ReplicaState")?.number_of("ReplicaId"));
-    let bounds: &[&str] = match (replica.unwrap_or(-1), request.number_of("IsolationLevel")) {
-        (-1, Some(1)) => &["HighWatermark", "LastStableOffset"],
-        (-1, _) => &["HighWatermark"],
-        _ => &[],
-    };
+/// Checks the order of the batches of one partition.
+fn check_batches(item: Item, found: &mut Found) {
     let (mut last_offset, mut last_epoch, mut budget) = (-1, -1, Budget::default());
     // Legacy messages and damaged batches end the loop. Other checks read those.
     for batch in Batches::new(bytes_of(item.body, "Records"), &mut budget).map_while(Result::ok) {
@@ -194,11 +185,6 @@ fn check_batches(answered: Answered, item: Item, found: &mut Found) {
                 found.add("non-monotonic-poll", "Records", format!("offset {offset} comes after offset {last_offset}"));
             }
             last_offset = offset;
-        }
-        for bound in bounds.iter().filter(|_| !batch.is_control() && error_of(item.body) == 0) {
-            if let Some(end) = item.body.number_of(bound).filter(|end| (0..=last_offset).contains(end)) {
-                found.add("beyond-the-end", bound, format!("{bound} is {end}, but a record has offset {last_offset}"));
-            }
         }
     }
 }

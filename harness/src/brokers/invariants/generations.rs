@@ -89,21 +89,34 @@ impl Generations {
         let offered = request.body.elements_of("Protocols").find(|offer| offer.text_of("Name") == Some(&protocol));
         let Some(offered) = offered else { return };
         self.joins.insert(own.clone(), join(offered));
-        let mut changed = vec![own];
         for member in body.elements_of("Members") {
-            changed.push(seat(request.body, generation, member));
             self.told.insert(seat(request.body, generation, member), join(member));
         }
-        for (joined, told) in changed.iter().filter_map(|seat| self.joins.get(seat).zip(self.told.get(seat))) {
-            if joined.protocol != told.protocol {
-                found.add(
-                    "one-generation",
-                    "ProtocolName",
-                    "two members of a generation have other protocols".to_owned(),
-                );
-            } else if joined.metadata != told.metadata {
-                let what = "the leader has other metadata of a member than that member has sent".to_owned();
-                found.add("stale-subscription", METADATA_FIELD, what);
+        self.check_generation(&own.0, own.1, found);
+    }
+
+    /// Compares what each member of a generation sent and heard with what its leader was told.
+    fn check_generation(&self, group: &str, generation: i64, found: &mut Found) {
+        let members = || self.joins.iter().filter(|(seat, _)| seat.0 == group && seat.1 == generation);
+        for (seat, joined) in members() {
+            let has_leader_joined = members().any(|(other, _)| other.2 == joined.leader);
+            match self.told.get(seat) {
+                Some(told) if joined.leader != told.leader => {
+                    found.add("one-generation", "Leader", "two members of a generation have other leaders".to_owned());
+                }
+                Some(told) if joined.protocol != told.protocol => {
+                    let what = "two members of a generation have other protocols".to_owned();
+                    found.add("one-generation", "ProtocolName", what);
+                }
+                Some(told) if joined.metadata != told.metadata => {
+                    let what = "the leader has other metadata of a member than that member has sent".to_owned();
+                    found.add("stale-subscription", METADATA_FIELD, what);
+                }
+                None if has_leader_joined => {
+                    let what = "the leader is not told of a member of its generation".to_owned();
+                    found.add("stale-subscription", "Members", what);
+                }
+                _ => {}
             }
         }
     }

@@ -74,12 +74,17 @@ fn produce(batch: Json, offset: i64) -> Exchange {
 
 fn fetch(options: Json, end: i64, result: Json) -> Exchange {
     let request = with(json!({ "Topics": [{ "Topic": "t", "Partitions": [{}] }] }), options);
-    let result = with(json!({ "HighWatermark": end }), result);
+    let result = with(json!({ "HighWatermark": end, "Records": [] }), result);
     ("Fetch", 11, request, json!({ "Responses": [{ "Topic": "t", "Partitions": [result] }] }))
 }
 
 fn read(end: i64, batches: &[Json]) -> Exchange {
     fetch(json!({}), end, json!({ "Records": batches }))
+}
+
+/// A consumer of committed records gets offset 0.
+fn stable_up_to(end: i64) -> Exchange {
+    fetch(json!({ "IsolationLevel": 1 }), 2, json!({ "LastStableOffset": end, "Records": [batch(0, "a")] }))
 }
 
 fn search(time: i64, result: Json) -> Exchange {
@@ -106,6 +111,19 @@ fn join(sent: &str, generation: i64, told: &str) -> Exchange {
     let members = json!([{ "MemberId": "m", "Metadata": { "hex": told } }]);
     let response = json!({ "GenerationId": generation, "ProtocolName": "range", "Leader": "m", "MemberId": "m", "Members": members });
     ("JoinGroup", 3, request, response)
+}
+
+/// A second member joins, and hears of this leader.
+fn follow(generation: i64, leader: &str) -> Exchange {
+    let (api, version, request, response) = join("01", generation, "01");
+    (api, version, request, with(response, json!({ "Leader": leader, "MemberId": "n", "Members": [] })))
+}
+
+/// The leader of generation 1 joins, and is told of both members.
+fn lead_both() -> Exchange {
+    let (api, version, request, response) = join("01", 1, "01");
+    let members = ["m", "n"].map(|id| json!({ "MemberId": id, "Metadata": { "hex": "01" } }));
+    (api, version, request, with(response, json!({ "Members": members })))
 }
 
 fn sync(returned: &str) -> Exchange {
@@ -184,13 +202,9 @@ fn examples() -> Vec<(&'static str, Vec<Exchange>, Exchange, Exchange)> {
         ("partitions-from-zero", vec![], right_listing(), partitions(json!([{ "LeaderId": 2 }]))),
         ("offered-protocol", vec![], join("01", 1, "01"), other_protocol),
         ("non-monotonic-poll", two(), both(), read(2, &[batch(0, "a"), batch(1, "b"), batch(1, "b")])),
+        ("value-is-present", vec![], read(0, &[]), fetch(json!({}), 0, json!({ "Records": null }))),
         ("falling-epoch", two(), in_epochs(3), in_epochs(4)),
-        (
-            "beyond-the-end",
-            two(),
-            both(),
-            fetch(json!({ "IsolationLevel": 1 }), 2, json!({ "LastStableOffset": 0, "Records": [batch(0, "a")] })),
-        ),
+        ("beyond-the-end", [two(), vec![stable_up_to(0)]].concat(), stable_up_to(1), stable_up_to(0)),
         (
             "fits-its-request",
             two(),
@@ -258,6 +272,8 @@ fn examples() -> Vec<(&'static str, Vec<Exchange>, Exchange, Exchange)> {
         ),
         ("shared-producer-id", vec![init(1)], init(2), init(1)),
         ("stale-subscription", vec![join("01", 1, "01")], join("02", 2, "02"), join("02", 2, "01")),
+        ("stale-subscription", vec![follow(1, "m")], lead_both(), join("01", 1, "01")),
+        ("one-generation", vec![lead_both()], follow(1, "m"), follow(1, "n")),
         ("one-generation", vec![join("01", 2, "01")], join("01", 2, "01"), join("01", 1, "01")),
         ("changed-assignment", vec![join("01", 1, "01")], sync("0a"), sync("")),
         ("same-topic", vec![], right_listing(), metadata(json!({ "TopicId": id(2) }))),
@@ -286,6 +302,20 @@ fn a_fetch_is_late_only_if_it_often_returns_at_the_end_of_its_wait() {
     assert_eq!(after(505, 3), ["late-fetch"]);
     // A busy machine, and a broker that is only slow.
     assert!(after(505, 2).is_empty() && after(400, 9).is_empty() && after(900, 9).is_empty());
+}
+
+#[test]
+fn a_refused_write_counts_against_the_quota_of_bytes() {
+    let (api, version, request, _) = produce(batch(0, "a"), 0);
+    let results = json!([{ "Name": "t", "PartitionResponses": [{ "ErrorCode": 87, "BaseOffset": -1 }] }]);
+    assert!(broken(&[(api, version, request, json!({ "Responses": results, "ThrottleTimeMs": 1021 }))]).is_empty());
+}
+
+#[test]
+fn a_write_may_overtake_the_high_watermark_of_one_response() {
+    let overtaken = || read(46, &[batch(46, "a")]);
+    assert!(broken_in(Scope::Part, 1, &[overtaken(), read(47, &[])]).is_empty());
+    assert_eq!(broken_in(Scope::Part, 1, &[overtaken(), read(46, &[])]), ["beyond-the-end"]);
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use codec::ErrorCode;
 use messages::owned::{Request as _, *};
 use records::{Batches, Budget};
 
@@ -18,6 +17,16 @@ const ENOUGH: u32 = 3;
 /// How many acknowledgements of a partition are remembered, and of how many partitions.
 const ACKNOWLEDGEMENTS: usize = 64;
 const PARTITIONS: usize = 10_000;
+
+/// Quotas of bytes or partitions hit only these APIs, so the success of another says nothing about them.
+const WITH_OWN_QUOTA: [&str; 6] = [
+    ProduceRequest::API,
+    FetchRequest::API,
+    ShareFetchRequest::API,
+    CreateTopicsRequest::API,
+    CreatePartitionsRequest::API,
+    DeleteTopicsRequest::API,
+];
 
 #[derive(Default)]
 pub(super) struct Timing {
@@ -53,9 +62,9 @@ impl Timing {
         const RULE: &str = "needless-throttle";
         const FIELD: &str = "ThrottleTimeMs";
         let Some(time) = body.number_of(FIELD) else { return };
-        let error = api::codes(request.api, body).find(|code| *code != 0);
-        match error.filter(|code| *code != i64::from(ErrorCode::THROTTLING_QUOTA_EXCEEDED)) {
+        match api::codes(request.api, body).find(|code| *code != 0) {
             _ if time < 0 => found.add(RULE, FIELD, format!("{FIELD} is {time}")),
+            _ if time > 0 && WITH_OWN_QUOTA.contains(&request.api) => self.has_quota = true,
             None if time > 0 => self.has_quota = true,
             None => self.has_unthrottled_success = true,
             Some(code) if time > 0 && self.has_unthrottled_success && !self.has_quota => {

@@ -1,6 +1,6 @@
 //! Judges the traffic of a case by the invariants, and lets the harm of a deviation set its level.
 
-use codec::{ErrorCode, MessageKind};
+use codec::ErrorCode;
 use messages::owned::{Request as _, *};
 use serde_json::json;
 
@@ -16,7 +16,6 @@ use crate::brokers::{Send, Step};
 use crate::case::expect::Expect;
 use crate::judge::Judgement;
 use crate::rows::{About, Class, EVIDENCE_KEPT, Frame, Kind, Level, Symptom, Verdict, When, word};
-use crate::wire::header::start_of_header;
 
 /// The steps of a case have these rules already, each under a symptom of its own.
 const RULES_OF_STEPS: [&str; 2] = ["one-value", "known-code"];
@@ -131,9 +130,7 @@ impl Judge<'_> {
     }
 
     fn request_of(&self, exchange: &Exchange) -> Option<Request> {
-        let (key, version, correlation_id) = start_of_header(&exchange.request)?;
-        let api = self.protocol.api_by_key(key, MessageKind::Request)?.api_name();
-        Request::raw(self.protocol, api, version, correlation_id, Vec::new()).ok()
+        Request::named_by(self.protocol, &exchange.request)
     }
 
     /// A response without its secrets. One that does not decode may have them anywhere, so it is left out.

@@ -59,7 +59,9 @@ impl CaseRun<'_, '_> {
             (FIND_COORDINATOR, case.coordinated != Coordinated::default()),
         ];
         let own = own.into_iter().find(|&(api, wanted)| wanted && broker.highest(api).is_none()).map(|(api, _)| api);
-        if let Some(api) = steps.or(own) {
+        // Version 0 finds only the coordinators of groups.
+        let lacks_key_type = case.coordinated.transaction && broker.highest(FIND_COORDINATOR) == Some(ApiVersion(0));
+        if let Some(api) = steps.or(own).or(lacks_key_type.then_some(FIND_COORDINATOR)) {
             return Some((Verdict::Unsupported, negotiation::needs(api, broker.advertised(api))));
         }
         if let Some(lack) = self.lack_of_cluster() {

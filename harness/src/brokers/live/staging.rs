@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::conversation::CaseRun;
 use super::own_request::{DELETE_TOPICS, METADATA, PRODUCE};
+use super::retry::throttle_of;
 use crate::brokers::invariants::Micros;
 use crate::brokers::judge::{codes, is_due};
 use crate::brokers::message::{Answer, Request};
@@ -217,6 +218,7 @@ impl CaseRun<'_, '_> {
             }
             if let Some(sent) = sent {
                 self.broker.staging.tape.borrow_mut().receive(*sent, frame);
+                self.note_throttle(request, frame);
             }
             if number == posted.frames.len() / 2 || !is_to(request) {
                 let is_in_step = is_to(request);
@@ -227,6 +229,16 @@ impl CaseRun<'_, '_> {
             }
         }
         own
+    }
+
+    /// After a throttled response, a broker mutes the connection. That holds up the requests that a setting adds.
+    fn note_throttle(&self, request: &[u8], frame: &[u8]) {
+        if !self.stage.borrow().settings.is_empty()
+            && let Some(request) = Request::named_by(self.broker.protocol, request)
+            && Answer::read(self.broker.protocol, &request, frame).is_ok_and(|answer| throttle_of(&answer).is_some())
+        {
+            self.broker.quirks.throttles.note();
+        }
     }
 
     /// Also returns whether a client would send the request again.

@@ -276,7 +276,10 @@ impl CaseRun<'_, '_> {
     /// mutes a connection without notice after a request that has no response. `before` is the earlier number of throttles.
     fn was_throttled(&self, requests: &[Request], before: u64, unexpected: Option<&Deviation>) -> bool {
         let throttles = self.broker.quirks.throttles.count();
-        let is_emptied = throttles > before && requests.iter().any(|request| request.api == FETCH);
+        // Version 0 has no field for a throttle time.
+        let may_hide_it = |fetch: &Request| fetch.version.0 == 0 && throttles > 0 && unexpected.is_some();
+        let is_emptied =
+            requests.iter().any(|request| request.api == FETCH && (throttles > before || may_hide_it(request)));
         let timed_out =
             unexpected.is_some() && self.transcript.steps.last().is_some_and(|last| last.received == Received::Silent);
         let moves_records = self.case.steps.iter().any(|step| [PRODUCE, FETCH].contains(&&*step.api));
@@ -367,9 +370,12 @@ impl CaseRun<'_, '_> {
             (Expect::Closed, _) => ANSWER,
             _ => timeout_for(&step.api),
         };
+        let throttles = self.broker.quirks.throttles.count();
         let mut received = self.collect(connection, (request, posted), timeout, is_last && is_due(expect));
         if is_due(expect) {
-            self.broker.waited(timeout, &received);
+            if self.broker.quirks.throttles.count() == throttles {
+                self.broker.waited(timeout, &received);
+            }
             if !request.is_bare && self.case.consent != Consent::Hostile {
                 self.broker.watch().check(&request.frame, &received);
             }

@@ -2,6 +2,8 @@
 
 mod fit;
 
+use std::collections::BTreeSet;
+
 use codec::{ApiVersion, VersionRange};
 use serde_json::{Value as Json, json};
 
@@ -54,8 +56,13 @@ pub(super) fn of_written_cases(extent: Extent, select: &dyn Fn(&str) -> bool) ->
             let versions = case["versions"].as_str().and_then(|text| text.parse::<VersionRange>().ok());
             let nearest = versions.and_then(|all| all.iter().min_by_key(|version| version.0.abs_diff(usual)));
             let (Some(version), Some(slug)) = (nearest, case["id"].as_str()) else { continue };
-            let (base, aged) = (Base::new(api, version, case), format!("aged-{slug}"));
-            if extent == Extent::All && base.can_age() && select(&id(api, version, &aged)) {
+            let aged = format!("aged-{slug}");
+            let is_selected = |slug: &str| select(&id(api, version, slug));
+            if !is_selected(&aged) && !(0..ROWS.len()).any(|row| is_selected(&slug_in(row, slug))) {
+                continue;
+            }
+            let base = Base::new(api, version, case);
+            if extent == Extent::All && base.can_age() && is_selected(&aged) {
                 let mut case = derive(&base, &aged, &[Far]);
                 // Its rows judge what is a must.
                 if case["level"] == "must" {
@@ -68,7 +75,7 @@ pub(super) fn of_written_cases(extent: Extent, select: &dyn Fn(&str) -> bool) ->
             }
             for (row, settings) in rows(&base, slug, extent) {
                 let slug = slug_in(row, slug);
-                all.extend(select(&id(api, version, &slug)).then(|| (api, derive(&base, &slug, &settings))));
+                all.extend(is_selected(&slug).then(|| (api, derive(&base, &slug, &settings))));
             }
         }
     }
@@ -77,7 +84,8 @@ pub(super) fn of_written_cases(extent: Extent, select: &dyn Fn(&str) -> bool) ->
 
 /// The settings of each row that fit a case. A row that adds nothing to another is left out.
 fn rows(base: &Base, slug: &str, extent: Extent) -> Vec<(usize, Vec<Setting>)> {
-    let fitting = ROWS.map(|row| base.fitting(row));
+    let of_all_rows = base.fitting(&Vec::from_iter(BTreeSet::from_iter(ROWS.concat())));
+    let fitting = ROWS.map(|row| Vec::from_iter(of_all_rows.iter().copied().filter(|setting| row.contains(setting))));
     let covers = |one: usize, other: usize| fitting[other].iter().all(|setting| fitting[one].contains(setting));
     let is_covered =
         |row: usize| (0..ROWS.len()).any(|other| covers(other, row) && (!covers(row, other) || other < row));

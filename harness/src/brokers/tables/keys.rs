@@ -1,6 +1,7 @@
 //! Every config key, by both APIs that alter configs, with each operation, and with values at and beyond its bounds.
 
 use codec::ErrorCode;
+use serde_json::json;
 
 use super::cell::{Cell, Table};
 use super::requests::configs::{CLUSTER, GROUP, METRICS, NODE, Operation, Resource, TOPIC};
@@ -138,6 +139,8 @@ fn of_node(api: Api, name: &str, key: &Key, heir: Option<&str>) -> Cell {
         .then(refusals(api, NODE, name, key))
         .then([NODE.has_none_from(NODE, name)])
         .finally([NODE.delete(name), CLUSTER.delete(name)])
+        // A network thread that ends takes its connections along, and that of the case may be one of them.
+        .when(name == "num.network.threads", |cell| cell.needs(name, json!({ "one_of": ["1", for_node] })))
         .disruptive()
 }
 

@@ -261,7 +261,7 @@ fn of_unknown_topics() -> Vec<Cell> {
         (open(), own.commit_offset(7), "Topics/0/Name"),
         (vec![start()], own.add_partition(), "V3AndBelowTopics/0/Name"),
         (vec![commit(7)], delete_offset().code_at("Topics[0].Partitions[0].ErrorCode"), "Topics/0/Name"),
-        (with_offsets(), delete_share_offsets().code_at("Responses[0].ErrorCode"), "Topics/0/TopicName"),
+        (with_offsets(), delete_share_offsets().code_at("Responses[0].ErrorCode").soon(), "Topics/0/TopicName"),
         (vec![], describe_producers(), "Topics/0/Name"),
         (vec![], end_of_epoch(), "Topics/0/Topic"),
     ];

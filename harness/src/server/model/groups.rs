@@ -111,6 +111,13 @@ impl Model {
         self.groups.get(group).is_some_and(|group| group.size() > 0)
     }
 
+    /// Lets a new member lead the generation that each classic group prepares.
+    pub(crate) fn promote_new_members(&mut self) {
+        let groups = self.groups.values_mut().map(|group| &mut group.classic);
+        let preparing = groups.filter(|group| group.state == classic::State::PreparingRebalance);
+        preparing.for_each(|group| group.members.sort_by_key(|member| !member.is_new));
+    }
+
     /// Checks the group id of a member's request. Only commits may use the empty id.
     fn serves_members(&self, call: &Call, id: &str) -> Done {
         self.may(call, access::GROUP, id)?;

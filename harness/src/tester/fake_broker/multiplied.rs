@@ -30,6 +30,8 @@ pub(super) const BY_INVARIANTS: &[Fault] = faults! {
             => "offset-commit/offset-and-metadata-are-kept", Answer(|answer| each!(answer.topics.partitions, |one| one.committed_leader_epoch += 1));
     }
     FetchRequest {
+        "null-records-at-the-end": "a partition without new records has null as its records", ["KAFKA-18646"]
+            => "fetch/at-the-end", Answer(|answer| each!(answer.responses.partitions, |one| drop(one.records.take_if(|bytes| bytes.is_empty()))));
         "aborted-only-from-the-start": "aborted transactions are listed only for a fetch from the start of the log", []
             => "fetch/from-within-an-aborted-transaction", Instead(|model, call, asked| {
                 let (mut answer, mut positions) = (asked.answer(model, call), asked.topics.iter().flat_map(|topic| &topic.partitions));

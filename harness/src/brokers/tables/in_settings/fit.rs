@@ -213,8 +213,8 @@ impl<'c> Base<'c> {
 
     /// The settings of a row that fit.
     pub fn fitting(&self, row: &[Setting]) -> Vec<Setting> {
-        let mut settings =
-            Vec::from_iter(row.iter().copied().filter(|setting| self.is_ordinary() && self.fits(*setting)));
+        let is_ordinary = self.is_ordinary();
+        let mut settings = Vec::from_iter(row.iter().copied().filter(|setting| is_ordinary && self.fits(*setting)));
         settings.sort();
         settings
     }

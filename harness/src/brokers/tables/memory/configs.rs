@@ -73,8 +73,10 @@ fn size_limit((word, level): (&str, Resource<'static>)) -> State {
         );
     state.set.push(is_refused());
     let survives = |state: State, events: &[Event]| state.survives(events, [is_refused()]);
+    // A new topic may be compacted by default.
+    let with_key = large().with("TopicData/0/PartitionData/0/Records/0/Records/0/Key", "k");
     match word {
-        "topic" => survives(state, &[Reconfiguration, RecordDeletion, NewLeader]).ends_with(&[Recreation], [large()]),
+        "topic" => survives(state, &[Reconfiguration, RecordDeletion, NewLeader]).ends_with(&[Recreation], [with_key]),
         // The value of one node does not count at the next leader, and that of the cluster gets there like a topic's.
         _ => survives(state, &[Reconfiguration, Recreation]).left_out(&[RecordDeletion, NewLeader], LIKE_ANOTHER),
     }

@@ -44,6 +44,7 @@ fn sequence() -> State {
     let last = || produce(0, own.batch(2, &["c"]));
     let goes_on = || produce(0, own.batch(3, &["d"])).should();
     let kept = || [has_no_effect(is_acknowledged(last())), vec![goes_on()]].concat();
+    let starts_at_0 = init().with("TransactionalId", ()).shows("ProducerEpoch", 0).needed();
     let in_next_epoch = produce(0, Producer::in_epoch(1).batch(0, &["x", "y"]));
     State::new("sequence", IN_A_LOG, [idempotent(), produce(0, own.batch(0, &["a", "b"])), last()])
         .harm("A broker stores a retry twice, or acknowledges new records as a retry and loses them.")
@@ -59,7 +60,7 @@ fn sequence() -> State {
         .returns(
             "in the next epoch",
             "A batch of a new epoch is no retry of an old batch with the same sequence.",
-            [in_next_epoch.should(), holds(&["a", "b", "c", "x", "y"])],
+            [starts_at_0, in_next_epoch.should(), holds(&["a", "b", "c", "x", "y"])],
         )
         .judged_by(Failover, "produce/nodes-records-and-producers-survive-a-failover")
         .left_out(&[TopicDeletion], CANNOT_BE_SEEN)
@@ -103,6 +104,12 @@ fn open_transaction() -> State {
         .cite(&["KIP-98"])
         .survives(&[Growth, Reconfiguration, NewLeader], [is_hidden, own.commit().should(), read_committed(&["a"])])
         .ends_with(&[Recreation], [write(&["x"]).needed(), read_committed(&["x"])])
+        .meets_in_form(
+            Recreation,
+            "across recreation",
+            "A transaction that goes on in a new topic of the same name gets its marker there.",
+            [own.write(0, "x").needed(), own.commit().needed(), read_committed(&["x"]).soon()],
+        )
         .after(
             TopicDeletion,
             "A producer can abort a transaction whose topic is deleted, and start again.",

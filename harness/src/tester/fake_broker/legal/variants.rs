@@ -122,6 +122,14 @@ const OF_SERVICES: &[Variant] = variants! {
                 each!(answer.responses.partitions, |one| one.last_stable_offset = -1);
             }
         });
+    "no-topic-ids": "topics have no ids, and no request names one", []
+        => Some("delete-topics/new-topic-has-a-new-id"),
+        Always::EndsAt(WITHOUT_TOPIC_IDS),
+        Always::Sets(|model| _ = model.caps.remove(&ConsumerGroupHeartbeatRequest::KEY.0)),
+        On::<MetadataRequest>::Answer(|_, _, answer| each!(answer.topics, |topic| topic.topic_id = [0; 16])),
+        On::<CreateTopicsRequest>::Answer(|_, _, answer| each!(answer.topics, |topic| topic.topic_id = [0; 16]));
+    "only-group-coordinators": "FindCoordinator ends at version 0, so no client finds the coordinator of a transaction", []
+        => None, Always::EndsAt(&[(FindCoordinatorRequest::KEY, 0)]);
     "slow-writes": "a write takes 400 ms", [] => None, Always::DelaysWrites(400);
     "unknown-tags": "responses have a tagged field that no definition has", [] => None, Always::AddsTag;
     "one-batch-in-each-fetch": "Fetch returns one batch of each partition", []
@@ -179,12 +187,29 @@ const OF_OTHER_STORES: &[Variant] = variants! {
         => Some("offset-commit/old-generation"),
         On::<OffsetCommitRequest>::Recodes(ErrorCode::ILLEGAL_GENERATION, ErrorCode::UNKNOWN_MEMBER_ID),
         On::<TxnOffsetCommitRequest>::Recodes(ErrorCode::ILLEGAL_GENERATION, ErrorCode::UNKNOWN_MEMBER_ID);
+    "new-member-leads": "the newest member leads each generation of a classic group", []
+        => Some("join-group/memory-subscription-of-a-follower-with-another-topic"), Always::Sets(Model::promote_new_members);
+    "first-epoch-is-1": "a producer without transactions starts at epoch 1", []
+        => Some("init-producer-id/ids-differ"), On::<InitProducerIdRequest>::Answer(|_, asked, answer| {
+            if asked.transactional_id.is_none() && answer.producer_epoch == 0 {
+                answer.producer_epoch = 1;
+            }
+        });
     "errors-without-messages": "the errors of Produce have no message", ["klaudworks/klite handler/produce.go"]
         => None, On::<ProduceRequest>::Answer(|_, _, answer| each!(answer.responses.partition_responses, |one| one.error_message = None));
 };
 
 const FEW_CONFIGS: [&str; 5] =
     ["listeners", "log.dirs", "log.retention.ms", "num.partitions", "auto.create.topics.enable"];
+
+const WITHOUT_TOPIC_IDS: &[(ApiKey, i16)] = &[
+    (FetchRequest::KEY, 12),
+    (MetadataRequest::KEY, 11),
+    (OffsetCommitRequest::KEY, 9),
+    (OffsetFetchRequest::KEY, 9),
+    (DeleteTopicsRequest::KEY, 5),
+    (TxnOffsetCommitRequest::KEY, 5),
+];
 
 const VERSIONS_OF_2024: &[(ApiKey, i16)] = &[
     (ProduceRequest::KEY, 7),

@@ -1,0 +1,1 @@
+../../adapters/kfake/guest.go

@@ -1,0 +1,1 @@
+../../adapters/kfake/main.go

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the adapter in the current folder, and its proofs, with the librdkafka that a Python package in $1 bundles. $2 is its version.
+# Builds the adapter in the current folder, its proofs and those of librdkafka, with the librdkafka that a Python package in $1 bundles. $2 is its version.
 set -e
 library=$(find "$1/venv" -name 'librdkafka*.so.1' -o -name 'librdkafka*.dylib')
 [ -f "$library" ] || { echo "the package in $1/venv has no single librdkafka" >&2; exit 1; }
@@ -16,9 +16,8 @@ esac
 printf 'Name: rdkafka\nDescription: librdkafka\nVersion: %s\nLibs: -L%s/lib -lrdkafka\n' "$2" "$1" > "$1/lib/rdkafka.pc"
 export PKG_CONFIG_PATH="$1/lib" RUSTFLAGS="-C link-arg=-Wl,-rpath,$(dirname "$library")"
 cargo build --release --locked --bins --examples --target-dir "$1"
-[ -f proof.c ] || exit 0
 # The package has no header, but the crate with the declarations does.
 crate=$(cargo metadata --locked --format-version 1 | "$1/venv/bin/python" -c '
 import json, sys
 print(*(one["manifest_path"] for one in json.load(sys.stdin)["packages"] if one["name"] == "rdkafka-sys"))')
-exec cc -pthread -I"$(dirname "$crate")/librdkafka/src" proof.c -o "$1/proof" -L"$1/lib" -lrdkafka -Wl,-rpath,"$(dirname "$library")"
+exec cc -pthread -I"$(dirname "$crate")/librdkafka/src" "$(dirname "$0")/proof.c" -o "$1/proof" -L"$1/lib" -lrdkafka -Wl,-rpath,"$(dirname "$library")"

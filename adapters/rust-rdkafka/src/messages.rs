@@ -14,7 +14,7 @@ use rdkafka::{Offset, TopicPartitionList};
 use serde_json::{Value, json};
 
 use crate::protocol::Failure;
-use crate::records::{Asked, Shown, shown};
+use crate::records::{Asked, Record, Shown, shown};
 
 /// librdkafka's own error codes lie below this one; the broker's begin at -1 (UNKNOWN).
 pub(crate) const LOCAL_CODES_END: i32 = -100;
@@ -58,11 +58,7 @@ pub(crate) fn produce(asked: &Asked) -> Result<Vec<Value>, Failure> {
         message.key = record.key.as_ref().map(|key| key.0.as_slice());
         message.payload = record.value.as_ref().map(|value| value.0.as_slice());
         message.timestamp = record.timestamp;
-        message.headers = (!record.headers.is_empty()).then(|| {
-            record.headers.iter().fold(OwnedHeaders::new(), |headers, header| {
-                headers.insert(Header { key: &header.key, value: header.value.as_ref().map(|value| &value.0) })
-            })
-        });
+        message.headers = headers(record);
         if let Err((error, _)) = producer.send(message) {
             producer.context().with(|reports| reports.insert(place, Err(failure(&error))));
         }
@@ -78,6 +74,14 @@ pub(crate) fn produce(asked: &Asked) -> Result<Vec<Value>, Failure> {
         end.map_err(|error| failure(&error))?;
     }
     Ok(asked.written(reports))
+}
+
+pub(crate) fn headers(record: &Record) -> Option<OwnedHeaders> {
+    (!record.headers.is_empty()).then(|| {
+        record.headers.iter().fold(OwnedHeaders::new(), |headers, header| {
+            headers.insert(Header { key: &header.key, value: header.value.as_ref().map(|value| &value.0) })
+        })
+    })
 }
 
 pub(crate) fn consume(asked: &Asked) -> Result<Vec<Value>, Failure> {
@@ -104,7 +108,7 @@ pub(crate) fn consume(asked: &Asked) -> Result<Vec<Value>, Failure> {
     results.finish(asked, || consumer.commit_consumer_state(CommitMode::Sync).map_err(|error| failure(&error)))
 }
 
-fn record(message: &impl Message) -> Value {
+pub(crate) fn record(message: &impl Message) -> Value {
     let headers = message.headers().map(|headers| {
         headers.iter().map(|header| json!({ "Key": header.key, "Value": shown(header.value) })).collect::<Vec<Value>>()
     });
@@ -114,7 +118,7 @@ fn record(message: &impl Message) -> Value {
     })
 }
 
-fn failure(error: &KafkaError) -> Failure {
+pub(crate) fn failure(error: &KafkaError) -> Failure {
     let code = error.rdkafka_error_code().map(|code| code as i32).filter(|code| *code > LOCAL_CODES_END);
     Failure::Error { text: error.to_string(), code }
 }

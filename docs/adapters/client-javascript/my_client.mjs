@@ -1,6 +1,8 @@
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 
+import * as sessions from "./sessions.mjs";
+
 class Refused extends Error {} // the client declines to send the call
 
 async function listGroups(bootstrap, timeout) { // your client goes here
@@ -29,8 +31,11 @@ async function listGroups(bootstrap, timeout) { // your client goes here
 }
 
 async function answer(ask) {
-  if (ask.op === "start") return { protocol: 1, peer: "my-client", version: "0.1", operations: { list_groups: { shows: [] } } };
-  if (ask.op !== "list_groups") return { unsupported: "no such operation" };
+  if (ask.op === "start") {
+    const operations = { list_groups: { shows: [] } };
+    return { protocol: 1, peer: "my-client", version: "0.1", operations, sessions: sessions.FEATURES };
+  }
+  if (ask.op !== "list_groups") return sessions.answer(ask);
   try {
     const groups = await listGroups(ask.bootstrap, ask.timeout_ms);
     return { value: { Groups: groups.map(GroupId => ({ GroupId })) } };

@@ -105,16 +105,18 @@ pub const CLIENT_STARTERS: [Starter; 5] = [
         ),
         ..STARTERS[2]
     },
-    Starter { files: files!("client-javascript": "my_client.mjs"), run: "node my_client.mjs", ..STARTERS[3] },
     Starter {
-        files: files!(crate "client-rust": "src/main.rs", "src/client.rs"),
+        files: files!("client-javascript": "my_client.mjs", "sessions.mjs", "example_client.mjs"),
+        run: "node my_client.mjs",
+        ..STARTERS[3]
+    },
+    Starter {
+        files: files!(crate "client-rust": "src/main.rs", "src/client.rs", "src/sessions.rs", "src/example_client.rs"),
         run: "target/debug/my_client",
         ..STARTERS[4]
     },
 ];
 
-/// The languages whose client starter has sessions.
-const WITH_SESSIONS: [&str; 3] = ["python", "go", "java"];
 /// Selects the sessions without trouble, at the versions that the example clients speak.
 const SESSION_OPTIONS: &str = " --case client/produce/v3/session-producer --case client/fetch/v4/session-consumer";
 
@@ -143,7 +145,7 @@ pub fn run(args: Args) -> CommandResult {
     }
     let folder = folder.display().to_string();
     let build = if starter.build.is_empty() { String::new() } else { format!("{}\n", starter.build) };
-    let sessions = if role == "client" && WITH_SESSIONS.contains(&starter.language) { SESSION_OPTIONS } else { "" };
+    let sessions = if role == "client" { SESSION_OPTIONS } else { "" };
     output::print(&format!(
         "cd {}\n{build}kafka-conform certify {role} --case '{cases}'{sessions} -- {}\n",
         shell_words::quote(&folder),

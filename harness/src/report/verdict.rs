@@ -101,6 +101,17 @@ pub(crate) fn next_when_conformant(row: &Row, bundle: Option<&std::path::Path>) 
     format!("{}  # {why}", visible_line(&command))
 }
 
+/// Whether `fuzz` has something to start from. For a client, that is a response of the cases `answer-*`.
+fn can_be_fuzzed(row: &Row) -> bool {
+    match row.peer.role {
+        Role::Codec => true,
+        Role::Client => {
+            row.outcomes().any(|one| one.case.ends_with("/answer-unchanged") && one.verdict == Verdict::Pass)
+        }
+        Role::Broker => false,
+    }
+}
+
 /// The one command to run next, and its purpose. `more` is the consent that would let the suite judge more.
 pub fn next(row: &Row, more: Option<&str>) -> String {
     let (program, findings) = (row.run.program(), findings::of(row));
@@ -121,7 +132,7 @@ pub fn next(row: &Row, more: Option<&str>) -> String {
         (None, Some(option)) => {
             (format!("{} {option}", words::certify(&program, &row.peer, "")), "judges more; only on a test broker")
         }
-        (None, None) if row.peer.role == Role::Broker => {
+        (None, None) if !can_be_fuzzed(row) => {
             (words::certify(&program, &row.peer, "--profile core --bundle report.zip"), "asks for a certificate")
         }
         (None, None) => {

@@ -913,9 +913,10 @@ fn starters_pass(role: &str) {
             "{}: {output:?}",
             starter.language
         );
-        if role == "client" && ["python", "go", "java"].contains(&starter.language) {
+        if role == "client" {
             // Three of ListGroups, and the sessions of a producer and of a consumer.
             assert!(said.contains("3 APIs judged, all 5 checks pass"), "{}: {said}", starter.language);
+            assert!(said.contains("asks for a certificate"), "{}: {said}", starter.language);
         }
     }
 }

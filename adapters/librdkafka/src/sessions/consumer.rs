@@ -10,16 +10,14 @@ use rdkafka_sys as rd;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Failed, GroupMetadata, List, NO_TIMEOUT, Open, Position, Settings, check, list, set};
+use super::{GroupMetadata, List, NO_TIMEOUT, check, failed_with, list};
 use crate::messages::{self, Message, checked};
 use crate::native::{self, Client, Owned, text};
+use crate::session_protocol::{self, Consuming, Failed, Position, Settings, polled};
 
 const MAX_POLL: usize = 500;
-/// The library's defaults that limit other settings.
-const FETCH_WAIT_MS: u32 = 500;
-const SESSION_TIMEOUT_MS: u32 = 45_000;
 
-pub(super) struct Consumer {
+pub(crate) struct Consumer {
     // The client is dropped first, because its callbacks use the inbox.
     client: Client,
     inbox: Rc<Inbox>,
@@ -42,26 +40,10 @@ struct Rebalance {
     partitions: List,
 }
 
-impl Consumer {
-    pub(super) fn new(open: &Open, mut settings: Settings) -> Result<Consumer, Failed> {
-        let isolation = open.read_committed.map(|only| if only { "read_committed" } else { "read_uncommitted" });
-        set(&mut settings, "enable.auto.commit", Some(open.auto_commit_ms.is_some()));
-        set(&mut settings, "auto.commit.interval.ms", open.auto_commit_ms);
-        set(&mut settings, "client.rack", open.rack.as_ref());
-        set(&mut settings, "fetch.wait.max.ms", open.request_timeout_ms.map(|limit| FETCH_WAIT_MS.min(limit / 2)));
-        set(&mut settings, "isolation.level", isolation);
-        // `rd_kafka_assign` needs a group id, too.
-        set(&mut settings, "group.id", open.group.as_deref().or(Some("none")));
-        set(&mut settings, "auto.offset.reset", Some("earliest"));
-        set(&mut settings, "group.protocol", open.protocol.as_ref());
-        // In the protocol of KIP-848 the broker has the session's settings, and the library rejects them.
-        let mut least_poll_interval = 0;
-        if open.protocol.as_deref() != Some("consumer") {
-            set(&mut settings, "session.timeout.ms", open.session_timeout_ms);
-            set(&mut settings, "heartbeat.interval.ms", open.heartbeat_ms);
-            least_poll_interval = open.session_timeout_ms.unwrap_or(SESSION_TIMEOUT_MS);
-        }
-        set(&mut settings, "max.poll.interval.ms", open.rebalance_timeout_ms.map(|ms| ms.max(least_poll_interval)));
+impl Consuming for Consumer {
+    type Member = GroupMetadata;
+
+    fn new(settings: Settings) -> Result<Consumer, Failed> {
         let inbox = Rc::<Inbox>::default();
         // SAFETY: the inbox outlives the client.
         let client = Client::with(rd::rd_kafka_type_t::RD_KAFKA_CONSUMER, &settings, |conf| unsafe {
@@ -74,11 +56,11 @@ impl Consumer {
         Ok(Consumer { client, inbox, group_metadata: None })
     }
 
-    pub(super) fn group_metadata(&self) -> Option<Rc<GroupMetadata>> {
+    fn member(&self) -> Option<Rc<GroupMetadata>> {
         self.group_metadata.clone()
     }
 
-    pub(super) fn perform(&mut self, op: &str, message: &Value) -> Result<Value, Failed> {
+    fn perform(&mut self, op: &str, message: &Value) -> Result<Value, Failed> {
         let client = self.client.ptr();
         // SAFETY: the client is alive and copies each list, and we own each error.
         unsafe {
@@ -112,7 +94,9 @@ impl Consumer {
         }
         Ok(json!({}))
     }
+}
 
+impl Consumer {
     /// Makes a call that takes a list, with one partition. Returns the offset that it leaves there.
     fn on_partition(&self, op: &str, message: &Value) -> Result<i64, Failed> {
         let partitions = list(&[Position::deserialize(message)?])?;
@@ -168,7 +152,7 @@ impl Consumer {
                 };
                 let message = &*owned.ptr().cast::<Message>();
                 if message.error != 0 {
-                    self.inbox.fail(Failed::new(message.error, text(rd::rd_kafka_message_errstr(owned.ptr()))));
+                    self.inbox.fail(failed_with(message.error, text(rd::rd_kafka_message_errstr(owned.ptr()))));
                     break;
                 }
                 let mut record = messages::record(message, owned.ptr());
@@ -184,22 +168,12 @@ impl Consumer {
                 Owned::new(metadata, rd::rd_kafka_consumer_group_metadata_destroy).map(Rc::new)
             };
         }
-        let mut polled = json!({ "Records": self.inbox.records.take() });
-        for (field, news) in [("Rebalances", self.inbox.rebalances.take()), ("Errors", self.inbox.errors.take())] {
-            if !news.is_empty() {
-                polled[field] = news.into();
-            }
-        }
-        polled
+        polled(self.inbox.records.take(), self.inbox.rebalances.take(), self.inbox.errors.take())
     }
 }
 
-/// The library takes a name that starts with `^` as a pattern.
 fn subscription(message: &Value) -> Result<List, Failed> {
-    let topics = match message["pattern"].as_str() {
-        Some(pattern) => vec![pattern.to_owned()],
-        None => Vec::deserialize(&message["topics"])?,
-    };
+    let topics = session_protocol::subscription(message)?;
     list(&topics.into_iter().map(|topic| Position { topic, partition: -1, offset: 0 }).collect::<Vec<_>>())
 }
 
@@ -273,5 +247,5 @@ unsafe extern "C" fn rebalanced(
 
 unsafe extern "C" fn failed(_: *mut rd::rd_kafka_t, code: c_int, reason: *const c_char, inbox: *mut c_void) {
     // SAFETY: the text lives during this call, and `Consumer::new` chose the last argument.
-    unsafe { (*inbox.cast::<Inbox>()).fail(Failed::new(code, text(reason))) }
+    unsafe { (*inbox.cast::<Inbox>()).fail(failed_with(code, text(reason))) }
 }

@@ -10,18 +10,15 @@ use rdkafka_sys as rd;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Failed, GroupMetadata, NO_TIMEOUT, Open, Position, Settings, check, list, set};
+use super::{GroupMetadata, NO_TIMEOUT, check, failed_with, list};
 use crate::messages::{self, Message, checked};
 use crate::native::{self, Client, Owned, text};
-use crate::records::Record;
+use crate::session_protocol::{
+    self, AFTER_ALARM_MS, Failed, OUTAGE_MS, Outgoing, Position, Producing, Settings, acknowledged,
+};
 
 /// `RD_KAFKA_PARTITION_UA`: the partitioner chooses.
 const ANY_PARTITION: i32 = -1;
-
-/// How long a flush goes on after an alarm. A fatal error comes before the reports of the records that it fails.
-const AFTER_ALARM_MS: c_int = 1_000;
-/// How long a flush waits although all brokers are down. The library calls that informational, and keeps trying.
-const OUTAGE_MS: c_int = 10_000;
 
 /// What the callbacks were told. The library calls them inside a flush, in the thread of that call.
 #[derive(Default)]
@@ -37,29 +34,14 @@ struct Reports {
     outage: Cell<Option<Failed>>,
 }
 
-pub(super) struct Producer {
+pub(crate) struct Producer {
     // The client is dropped first, because its callbacks use the reports.
     client: Client,
     reports: Rc<Reports>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Outgoing {
-    topic: String,
-    partition: Option<i32>,
-    #[serde(flatten)]
-    record: Record,
-}
-
-impl Producer {
-    pub(super) fn new(open: &Open, mut settings: Settings) -> Result<Producer, Failed> {
-        set(&mut settings, "acks", Some("all"));
-        set(&mut settings, "enable.idempotence", open.idempotent.then_some(true));
-        set(&mut settings, "transactional.id", open.transactional_id.as_ref());
-        set(&mut settings, "delivery.timeout.ms", open.delivery_timeout_ms);
-        set(&mut settings, "linger.ms", open.linger_ms);
-        set(&mut settings, "compression.type", open.compression.as_ref());
+impl Producing<GroupMetadata> for Producer {
+    fn new(settings: Settings) -> Result<Producer, Failed> {
         let reports = Rc::<Reports>::default();
         // SAFETY: the reports outlive the client.
         let client = Client::with(rd::rd_kafka_type_t::RD_KAFKA_PRODUCER, &settings, |conf| unsafe {
@@ -70,12 +52,7 @@ impl Producer {
         Ok(Producer { client, reports })
     }
 
-    pub(super) fn perform(
-        &self,
-        op: &str,
-        message: &Value,
-        member: Option<Rc<GroupMetadata>>,
-    ) -> Result<Value, Failed> {
+    fn perform(&mut self, op: &str, message: &Value, member: Option<Rc<GroupMetadata>>) -> Result<Value, Failed> {
         let client = self.client.ptr();
         // SAFETY: the client is alive, and we own each error.
         unsafe {
@@ -95,7 +72,9 @@ impl Producer {
         }
         Ok(json!({}))
     }
+}
 
+impl Producer {
     fn send(&self, one: &Outgoing) {
         let number = self.reports.next_number.get();
         self.reports.next_number.set(number + 1);
@@ -108,7 +87,7 @@ impl Producer {
         // SAFETY: the client is alive.
         let flush = |timeout_ms| checked(unsafe { rd::rd_kafka_flush(self.client.ptr(), timeout_ms) } as c_int);
         self.reports.is_flushing.set(true);
-        let mut flushed = flush(OUTAGE_MS);
+        let mut flushed = flush(OUTAGE_MS.into());
         let alarm = self.reports.alarm.take().or_else(|| self.reports.outage.take().filter(|_| flushed.is_err()));
         if alarm.is_none() && flushed.is_err() {
             flushed = flush(NO_TIMEOUT);
@@ -116,11 +95,9 @@ impl Producer {
         self.reports.is_flushing.set(false);
         match alarm.or_else(|| self.reports.alarm.take()) {
             None => flushed?,
-            Some(alarm) => flush(AFTER_ALARM_MS).map_err(|_| alarm)?,
+            Some(alarm) => flush(AFTER_ALARM_MS.into()).map_err(|_| alarm)?,
         }
-        let sent = self.reports.sent.take().into_values();
-        let sent: Vec<_> = sent.map(|result| result.unwrap_or_else(|| json!({ "pending": true }))).collect();
-        Ok(json!({ "Sent": sent }))
+        Ok(session_protocol::flushed(self.reports.sent.take().into_values()))
     }
 
     fn send_offsets(&self, message: &Value, member: Option<Rc<GroupMetadata>>) -> Result<(), Failed> {
@@ -150,8 +127,7 @@ unsafe extern "C" fn delivered(_: *mut rd::rd_kafka_t, message: *const rd::rd_ka
     // SAFETY: the message lives during this call, and `Producer::new` chose the last argument.
     let (message, reports) = unsafe { (&*message.cast::<Message>(), &*reports.cast::<Reports>()) };
     let result = match checked(message.error) {
-        Ok(()) if message.offset < 0 => json!({ "Partition": message.partition }),
-        Ok(()) => json!({ "Partition": message.partition, "Offset": message.offset }),
+        Ok(()) => acknowledged(message.partition, message.offset),
         Err(failure) => Failed::from(failure).0,
     };
     reports.outage.take();
@@ -161,7 +137,7 @@ unsafe extern "C" fn delivered(_: *mut rd::rd_kafka_t, message: *const rd::rd_ka
 /// Interrupts the flush for an alarm, and notes an outage. The documentation calls the other errors informational.
 unsafe extern "C" fn failed(client: *mut rd::rd_kafka_t, code: c_int, reason: *const c_char, reports: *mut c_void) {
     // SAFETY: the text lives during this call, and `Producer::new` chose the last argument.
-    let (failure, reports) = unsafe { (Failed::new(code, text(reason)), &*reports.cast::<Reports>()) };
+    let (failure, reports) = unsafe { (failed_with(code, text(reason)), &*reports.cast::<Reports>()) };
     let is_alarm =
         code == Code::RD_KAFKA_RESP_ERR__FATAL as c_int || code == Code::RD_KAFKA_RESP_ERR__AUTHENTICATION as c_int;
     if code == Code::RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN as c_int {

@@ -33,6 +33,8 @@ pub(super) struct Choice {
     apis: Vec<String>,
     #[serde(default)]
     cases: Vec<String>,
+    #[serde(default)]
+    always: bool,
     request: Option<Form>,
     field: Option<String>,
     #[serde(deserialize_with = "matcher")]
@@ -145,16 +147,18 @@ impl Judge<'_> {
         excuse
     }
 
-    /// The choice that explains why a case gets no verdict from this response.
+    /// The choice that explains why a case gets no verdict from this response. `is_moot` says that it gets none anyway.
     pub(super) fn ruling_out(
         &self,
         request: &Request,
         answer: &Answer,
         mismatch: &Mismatch,
+        is_moot: bool,
     ) -> Option<&'static Choice> {
         let of_errors = api::named(&request.api)?.error_codes.iter().filter(|_| mismatch.blocked_by.is_some());
         let paths = Vec::from_iter(mismatch.values.iter().map(|wrong| &wrong.path).chain(of_errors));
-        CHOICES.not_applicable.iter().find(|choice| {
+        let is_alone = mismatch.values.len() == 1 && !mismatch.must;
+        CHOICES.not_applicable.iter().filter(|choice| is_moot || choice.always && is_alone).find(|choice| {
             let shows = |path: &&Path| {
                 choice.concerns(self.case.base_slug(), request, path) && choice.is_at(path, answer.body())
             };

@@ -77,7 +77,7 @@ impl Judge<'_> {
         };
         let text = format!("{}{why}{change}", mismatch.symptom.sentence());
         let is_final = instead.is_some() && !(is_late && may_be_early);
-        let choice = answer.filter(|_| is_final).and_then(|answer| self.ruling_out(request, answer, &mismatch));
+        let choice = answer.and_then(|answer| self.ruling_out(request, answer, &mismatch, is_final));
         let (instead, blocked_by, kind, text) = match choice {
             Some(choice) => {
                 let found = mismatch.blocked_by.map_or(text, |code| format!("the error is {code}"));

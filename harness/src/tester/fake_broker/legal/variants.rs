@@ -188,7 +188,7 @@ const OF_OTHER_STORES: &[Variant] = variants! {
         On::<OffsetCommitRequest>::Recodes(ErrorCode::ILLEGAL_GENERATION, ErrorCode::UNKNOWN_MEMBER_ID),
         On::<TxnOffsetCommitRequest>::Recodes(ErrorCode::ILLEGAL_GENERATION, ErrorCode::UNKNOWN_MEMBER_ID);
     "new-member-leads": "the newest member leads each generation of a classic group", []
-        => Some("join-group/memory-subscription-of-a-follower-with-another-topic"), Always::Sets(Model::promote_new_members);
+        => Some("sync-group/each-member-has-its-own"), Always::Sets(Model::promote_new_members);
     "first-epoch-is-1": "a producer without transactions starts at epoch 1", []
         => Some("init-producer-id/ids-differ"), On::<InitProducerIdRequest>::Answer(|_, asked, answer| {
             if asked.transactional_id.is_none() && answer.producer_epoch == 0 {

@@ -234,6 +234,7 @@ impl CaseRun<'_, '_> {
     /// After a throttled response, a broker mutes the connection. That holds up the requests that a setting adds.
     fn note_throttle(&self, request: &[u8], frame: &[u8]) {
         if !self.stage.borrow().settings.is_empty()
+            && !self.case.tests_throttling()
             && let Some(request) = Request::named_by(self.broker.protocol, request)
             && Answer::read(self.broker.protocol, &request, frame).is_ok_and(|answer| throttle_of(&answer).is_some())
         {

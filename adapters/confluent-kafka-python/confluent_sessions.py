@@ -77,6 +77,8 @@ class ProducerSession:
         settings = {**shared(asked), **given(asked, names), "acks": "all"}
         if asked.get("idempotent"):
             settings["enable.idempotence"] = True
+        if "buffer_bytes" in asked:
+            settings["queue.buffering.max.kbytes"] = asked["buffer_bytes"] // 1024
         if "transactional_id" in asked:
             settings["transactional.id"] = asked["transactional_id"]
             for name in settings.keys() & {"socket.timeout.ms", "delivery.timeout.ms"}:
@@ -153,6 +155,8 @@ class ConsumerSession:
         }
         if "read_committed" in asked:
             settings["isolation.level"] = "read_committed" if asked["read_committed"] else "read_uncommitted"
+        if "assignor" in asked:
+            settings["partition.assignment.strategy"] = asked["assignor"].replace("_", "-")
         if asked.get("protocol") == "consumer":
             settings["group.protocol"] = "consumer"
             settings.update(given(asked, {"rebalance_timeout_ms": "max.poll.interval.ms"}))
@@ -251,7 +255,7 @@ def sessions() -> Sessions:
     features = [
         "producer", "idempotent", "transactions", "send_offsets", "delivery_timeout", "consumer", "seek", "read_committed", "group",
         "linger", "compression", "end_unflushed", "member_offsets", "pause", "position", "committed", "end_offset", "auto_commit",
-        "pattern", "rack",
+        "pattern", "rack", "topics", "new_topics", "buffer", "range", "roundrobin", "cooperative_sticky", "commit_on_revoke",
     ]
     if hasattr(Producer, "close"):
         features.append("finish")

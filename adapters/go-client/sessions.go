@@ -37,7 +37,9 @@ type Settings struct {
 	TransactionalID  string `json:"transactional_id"`
 	DeliveryTimeout  Millis `json:"delivery_timeout_ms"`
 	Linger           Millis `json:"linger_ms"`
+	BufferBytes      int    `json:"buffer_bytes"`
 	Compression      string
+	Assignor         string
 	AutoCommit       Millis `json:"auto_commit_ms"`
 	Rack             string
 	ReadCommitted    bool `json:"read_committed"`

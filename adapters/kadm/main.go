@@ -17,7 +17,7 @@ const topic, broker = 2, 4
 
 func main() {
 	client.Library[*kadm.Client]{
-		Peer: "kadm", Module: "github.com/twmb/franz-go/pkg/kadm",
+		Peer: "franz-go", Module: "github.com/twmb/franz-go",
 		Operations: map[string]any{
 			"describe_configs": map[string]any{
 				"synonyms": true, "shows": []string{"ErrorMessage", "Value", "IsSensitive", "ConfigSource", "Synonyms", "Source"},

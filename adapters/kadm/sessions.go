@@ -18,6 +18,7 @@ func sessions(consumerProtocol kgo.Opt) client.Sessions {
 	features := []string{
 		"producer", "idempotent", "transactions", "delivery_timeout", "consumer", "seek", "read_committed", "group",
 		"plain", "scram-sha-256", "scram-sha-512", "linger", "compression", "pause", "auto_commit", "pattern", "rack",
+		"topics", "new_topics", "buffer", "range", "roundrobin", "sticky", "cooperative_sticky",
 	}
 	if consumerProtocol != nil {
 		features = append(features, "consumer_protocol")
@@ -58,6 +59,9 @@ func newSender(s client.Settings) (client.Sender, error) {
 	}
 	if s.Linger != 0 {
 		options = append(options, kgo.ProducerLinger(min(s.Linger.Duration(), time.Minute)))
+	}
+	if s.BufferBytes != 0 {
+		options = append(options, kgo.MaxBufferedBytes(s.BufferBytes))
 	}
 	if s.Compression == "gzip" {
 		options = append(options, kgo.ProducerBatchCompression(kgo.GzipCompression()))
@@ -153,6 +157,11 @@ func newReceiver(s client.Settings, inbox *client.Inbox, consumerProtocol kgo.Op
 	return &receiver{options: options, inbox: inbox}
 }
 
+var balancers = map[string]func() kgo.GroupBalancer{
+	"range": kgo.RangeBalancer, "roundrobin": kgo.RoundRobinBalancer, "sticky": kgo.StickyBalancer,
+	"cooperative_sticky": kgo.CooperativeStickyBalancer,
+}
+
 func groupOptions(s client.Settings, inbox *client.Inbox) []kgo.Opt {
 	note := func(change string) func(context.Context, *kgo.Client, map[string][]int32) {
 		return func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
@@ -169,6 +178,9 @@ func groupOptions(s client.Settings, inbox *client.Inbox) []kgo.Opt {
 			kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 			kgo.OnPartitionsAssigned(note("assigned")), kgo.OnPartitionsRevoked(note("revoked")), kgo.OnPartitionsLost(note("lost")),
 		)
+	}
+	if s.Assignor != "" {
+		options = append(options, kgo.Balancers(balancers[s.Assignor]()))
 	}
 	if s.SessionTimeout != 0 {
 		options = append(options, kgo.SessionTimeout(s.SessionTimeout.Duration()))

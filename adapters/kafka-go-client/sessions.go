@@ -16,7 +16,7 @@ import (
 var sessions = client.Sessions{
 	Features: []string{
 		"producer", "consumer", "seek", "read_committed", "group", "plain", "scram-sha-256", "scram-sha-512",
-		"linger", "compression", "finish", "position", "auto_commit",
+		"linger", "compression", "finish", "position", "auto_commit", "topics", "range", "roundrobin",
 	},
 	Producer: newSender,
 	Consumer: newReceiver,
@@ -108,6 +108,12 @@ func newReceiver(s client.Settings, inbox *client.Inbox) (client.Receiver, error
 		WatchPartitionChanges: s.MetadataAge != 0, PartitionWatchInterval: s.MetadataAge.Duration(),
 		SessionTimeout: s.SessionTimeout.Duration(), HeartbeatInterval: s.Heartbeat.Duration(),
 		RebalanceTimeout: s.RebalanceTimeout.Duration(), CommitInterval: s.AutoCommit.Duration(),
+	}
+	switch s.Assignor {
+	case "range":
+		config.GroupBalancers = []kafka.GroupBalancer{kafka.RangeGroupBalancer{}}
+	case "roundrobin":
+		config.GroupBalancers = []kafka.GroupBalancer{kafka.RoundRobinGroupBalancer{}}
 	}
 	if s.ReadCommitted {
 		config.IsolationLevel = kafka.ReadCommitted

@@ -160,11 +160,12 @@ const openConsumer = async (library, asked) => {
   }
 }
 
+// The library's only assignor is `roundrobin`.
 // There is no `pause`: the library's only stops new fetches, so the batches in its queue still come.
 export const sessions = library => new Sessions({
   features: [
     'producer', 'idempotent', 'transactions', 'send_offsets', 'consumer', 'seek', 'read_committed', 'group', ...logins,
-    'compression', 'auto_commit', 'pattern', 'rack',
+    'compression', 'auto_commit', 'pattern', 'rack', 'topics', 'roundrobin',
   ],
   producer: asked => openProducer(library, asked),
   consumer: asked => openConsumer(library, asked),

@@ -8,7 +8,7 @@ import { Shown, sendWithin, toBytes, toNumber, toText } from '../javascript/reco
 import { sessions } from './sessions.mjs'
 
 const folder = process.argv[2]
-const { Admin, Consumer, Producer, baseOptionsSchema } = await import(`${folder}/dist/index.js`)
+const { Admin, COOPERATIVE_STICKY_ASSIGNOR, Consumer, Producer, baseOptionsSchema } = await import(`${folder}/dist/index.js`)
 const { version } = JSON.parse(readFileSync(`${folder}/package.json`))
 
 const settings = asked => {
@@ -198,5 +198,5 @@ await serve({
   connect: asked => new Admin(settings(asked)),
   close: admin => admin.close(),
   failure,
-  sessions: sessions({ Consumer, Producer, baseOptionsSchema }),
+  sessions: sessions({ COOPERATIVE_STICKY_ASSIGNOR, Consumer, Producer, baseOptionsSchema }),
 })

@@ -65,7 +65,8 @@ const openProducer = ({ Producer }, asked) => {
   })
 }
 
-const openConsumer = ({ Consumer }, asked) => {
+const openConsumer = ({ Consumer, COOPERATIVE_STICKY_ASSIGNOR }, asked) => {
+  const isCooperative = asked.assignor === 'cooperative_sticky'
   const { group, protocol, read_committed: isCommitted, session_timeout_ms: sessionTimeout, rebalance_timeout_ms: inRebalance } = asked
   const inbox = new Inbox()
   // The last message that a poll has returned.
@@ -75,6 +76,7 @@ const openConsumer = ({ Consumer }, asked) => {
     ...shared(asked),
     groupId: group ?? `conform-${randomUUID()}`,
     groupProtocol: protocol,
+    protocols: isCooperative ? [{ name: COOPERATIVE_STICKY_ASSIGNOR, version: 3 }] : undefined,
     clientRack: asked.rack,
     sessionTimeout,
     heartbeatInterval: asked.heartbeat_ms,
@@ -111,7 +113,7 @@ const openConsumer = ({ Consumer }, asked) => {
     subscribe: ({ topics }) => {
       // In the protocol of KIP-848, the events name no partitions.
       if (protocol !== 'consumer') {
-        consumer.on('consumer:group:rebalance', () => inbox.gaveUp('revoked'))
+        if (!isCooperative) consumer.on('consumer:group:rebalance', () => inbox.gaveUp('revoked'))
         consumer.on('consumer:group:join', ({ assignments }) =>
           inbox.assigned(assignments.flatMap(one => one.partitions.map(Partition => ({ Topic: one.topic, Partition })))))
       }
@@ -133,8 +135,9 @@ const openConsumer = ({ Consumer }, asked) => {
 export const sessions = library => new Sessions({
   features: [
     'producer', 'idempotent', 'transactions', 'consumer', 'read_committed', 'group', 'consumer_protocol', ...logins,
-    'compression', 'member_offsets', 'committed', 'end_offset',
+    'compression', 'member_offsets', 'committed', 'end_offset', 'topics', 'roundrobin',
     ...('clientRack' in library.baseOptionsSchema.properties ? ['rack'] : []),
+    ...(library.COOPERATIVE_STICKY_ASSIGNOR ? ['cooperative_sticky'] : []),
   ],
   producer: asked => openProducer(library, asked),
   consumer: asked => openConsumer(library, asked),

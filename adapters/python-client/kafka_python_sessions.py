@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import importlib
 import inspect
 import queue
 import threading
@@ -13,6 +14,14 @@ from typing import Any
 
 from kafka_python import access
 from sessions import LOGINS, MOST_RECORDS, PENDING, News, Sessions, drain, fetch_wait, given, receipt, received, to_send
+
+# The module and the class of each assignor that some release has.
+ASSIGNORS = {
+    "range": ("range", "RangePartitionAssignor"),
+    "roundrobin": ("roundrobin", "RoundRobinPartitionAssignor"),
+    "sticky": ("sticky.sticky_assignor", "StickyPartitionAssignor"),
+    "cooperative_sticky": ("cooperative_sticky", "CooperativeStickyAssignor"),
+}
 
 
 class KafkaPython:
@@ -35,6 +44,13 @@ class KafkaPython:
         if hasattr(self.package.KafkaConsumer, "group_metadata"):
             features.append("member_offsets")
         return features
+
+    def assignor(self, name: str) -> type | None:
+        module, kind = ASSIGNORS[name]
+        try:
+            return getattr(importlib.import_module(f"{self.package.__name__}.coordinator.assignors.{module}"), kind)
+        except ImportError:
+            return None
 
     def call(self, function: Callable, *arguments: Any, **named: Any) -> Any:
         return function(*arguments, **named)
@@ -228,6 +244,8 @@ class ConsumerSession:
         }
         if "read_committed" in asked:
             settings["isolation_level"] = "read_committed" if asked["read_committed"] else "read_uncommitted"
+        if "assignor" in asked:
+            settings["partition_assignment_strategy"] = [library.assignor(asked["assignor"])]
         self.library = library
         self.consumer = library.consumer(settings)
         self.news = News()
@@ -302,6 +320,7 @@ class ConsumerSession:
 def sessions(library: KafkaPython) -> Sessions:
     features = [
         "producer", "consumer", "seek", "group", "linger", "compression", "finish", "pause", "position", "committed",
-        "end_offset", "auto_commit", "pattern", *library.features(), *LOGINS,
+        "end_offset", "auto_commit", "pattern", "topics", "new_topics", "commit_on_revoke", *filter(library.assignor, ASSIGNORS),
+        *library.features(), *LOGINS,
     ]
     return Sessions(features, functools.partial(ProducerSession, library), functools.partial(ConsumerSession, library), library.failure)

@@ -10,7 +10,7 @@ use crate::protocol::{Access, Failure};
 use crate::records::Record;
 
 /// What the handshake declares. There is no `finish`, because `rd_kafka_destroy` sends no records.
-pub const FEATURES: [&str; 24] = [
+pub const FEATURES: [&str; 31] = [
     "producer",
     "idempotent",
     "transactions",
@@ -35,6 +35,13 @@ pub const FEATURES: [&str; 24] = [
     "auto_commit",
     "pattern",
     "rack",
+    "topics",
+    "new_topics",
+    "buffer",
+    "range",
+    "roundrobin",
+    "cooperative_sticky",
+    "commit_on_revoke",
 ];
 
 /// How long a flush goes on after an alarm. A fatal error comes before the reports of the records that it fails.
@@ -142,7 +149,9 @@ struct Open {
     transactional_id: Option<String>,
     delivery_timeout_ms: Option<u32>,
     linger_ms: Option<u32>,
+    buffer_bytes: Option<u32>,
     compression: Option<String>,
+    assignor: Option<String>,
     auto_commit_ms: Option<u32>,
     rack: Option<String>,
     read_committed: Option<bool>,
@@ -175,6 +184,7 @@ impl Open {
         set(&mut settings, "transactional.id", self.transactional_id.as_ref());
         set(&mut settings, "delivery.timeout.ms", self.delivery_timeout_ms);
         set(&mut settings, "linger.ms", self.linger_ms);
+        set(&mut settings, "queue.buffering.max.kbytes", self.buffer_bytes.map(|bytes| bytes / 1024));
         set(&mut settings, "compression.type", self.compression.as_ref());
         settings
     }
@@ -191,6 +201,7 @@ impl Open {
         set(&mut settings, "group.id", self.group.as_deref().or(Some("none")));
         set(&mut settings, "auto.offset.reset", Some("earliest"));
         set(&mut settings, "group.protocol", self.protocol.as_ref());
+        set(&mut settings, "partition.assignment.strategy", self.assignor.as_ref().map(|name| name.replace('_', "-")));
         // In the protocol of KIP-848 the broker has the session's settings, and the library rejects them.
         let mut least_poll_interval = 0;
         if self.protocol.as_deref() != Some("consumer") {

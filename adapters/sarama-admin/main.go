@@ -52,7 +52,7 @@ func main() {
 		Close:    func(c sarama.Client) { c.Close() },
 		Producer: newProducer,
 		Consume:  consume,
-		Sessions: sessions.With("member_offsets"),
+		Sessions: sessions.With("member_offsets", "cooperative_sticky"),
 	}.Run()
 }
 

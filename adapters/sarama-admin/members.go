@@ -5,6 +5,9 @@ import (
 	"github.com/IBM/sarama"
 )
 
+// Older releases lack this strategy.
+func init() { strategies["cooperative_sticky"] = sarama.NewBalanceStrategyCooperativeSticky }
+
 // SendMemberOffsets is apart from sessions.go, which must also build with releases that lack this call.
 func (s sender) SendMemberOffsets(member client.Receiver, positions []client.Position) error {
 	r := member.(*receiver)

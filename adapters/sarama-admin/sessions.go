@@ -16,11 +16,16 @@ var sessions = client.Sessions{
 	Features: []string{
 		"producer", "idempotent", "transactions", "send_offsets", "consumer", "read_committed", "group",
 		"plain", "scram-sha-256", "scram-sha-512", "linger", "compression", "finish", "end_unflushed", "end_offset",
-		"auto_commit", "rack",
+		"auto_commit", "rack", "topics", "range", "roundrobin", "sticky", "commit_on_revoke",
 	},
 	Producer: newSender,
 	Consumer: newReceiver,
 	Outcome:  brokerOutcome,
+}
+
+var strategies = map[string]func() sarama.BalanceStrategy{
+	"range": sarama.NewBalanceStrategyRange, "roundrobin": sarama.NewBalanceStrategyRoundRobin,
+	"sticky": sarama.NewBalanceStrategySticky,
 }
 
 func sessionConfig(s client.Settings) *sarama.Config {
@@ -189,6 +194,9 @@ func newReceiver(s client.Settings, inbox *client.Inbox) (client.Receiver, error
 	if s.ReadCommitted {
 		config.Consumer.IsolationLevel = sarama.ReadCommitted
 	}
+	if s.Assignor != "" {
+		config.Consumer.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{strategies[s.Assignor]()}
+	}
 	s.SessionTimeout.Override(&config.Consumer.Group.Session.Timeout)
 	s.Heartbeat.Override(&config.Consumer.Group.Heartbeat.Interval)
 	s.RebalanceTimeout.Override(&config.Consumer.Group.Rebalance.Timeout)
@@ -281,7 +289,10 @@ func (r *receiver) Setup(session sarama.ConsumerGroupSession) error {
 }
 
 func (r *receiver) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
-	r.offer(session.Context(), claim.Messages())
+	// A cooperative rebalance commits as soon as this returns, and the poll may not have marked its record by then.
+	if last := r.offer(session.Context(), claim.Messages()); last != nil {
+		session.MarkMessage(last, "")
+	}
 	return nil
 }
 
@@ -299,8 +310,8 @@ func (r *receiver) change(change string, claims map[string][]int32, session sara
 	r.inbox.Rebalance(change, claims)
 }
 
-// offer holds each message until a poll takes it.
-func (r *receiver) offer(ctx context.Context, messages <-chan *sarama.ConsumerMessage) {
+// offer holds each message until a poll takes it. It returns the last that was taken.
+func (r *receiver) offer(ctx context.Context, messages <-chan *sarama.ConsumerMessage) (last *sarama.ConsumerMessage) {
 	for {
 		select {
 		case m, open := <-messages:
@@ -310,6 +321,7 @@ func (r *receiver) offer(ctx context.Context, messages <-chan *sarama.ConsumerMe
 			r.unfinished.Add(1)
 			select {
 			case r.messages <- m:
+				last = m
 			case <-ctx.Done():
 				r.unfinished.Done()
 				return

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 const SPOKEN: &str = "AddOffsetsToTxn AddPartitionsToTxn AlterClientQuotas AlterConfigs \
     AlterPartitionReassignments ApiVersions ConsumerGroupDescribe ElectLeaders \
     ConsumerGroupHeartbeat CreateAcls CreatePartitions CreateTopics DeleteAcls DeleteGroups DeleteRecords DeleteTopics \
-    DescribeAcls DescribeClientQuotas DescribeConfigs DescribeGroups DescribeProducers DescribeTopicPartitions \
+    DescribeAcls DescribeClientQuotas DescribeCluster DescribeConfigs DescribeGroups DescribeProducers DescribeTopicPartitions \
     DescribeTransactions EndTxn Fetch FindCoordinator \
     Heartbeat IncrementalAlterConfigs InitProducerId JoinGroup LeaveGroup ListGroups ListOffsets ListTransactions Metadata \
     OffsetCommit OffsetDelete OffsetFetch OffsetForLeaderEpoch Produce RequestHeader ResponseHeader SaslAuthenticate SaslHandshake SyncGroup \

@@ -4,13 +4,14 @@ mod load;
 
 use super::access::{AccessArgs, resolved};
 use super::baseline::{check_peers, compare_with, has_one_peer};
-use super::matrix::{Select, finish, judged, select_cases};
+use super::matrix::{Select, finish, judged, keep_sample, select_cases};
 use super::options::warn_unused;
 use super::selection::cases_like;
 use super::{CommandResult, Exit, Failure};
 use crate::all_cases::Cases;
 use crate::brokers::live::{Access, Target, new_run_id};
 use crate::brokers::{Case, Consent};
+use crate::clients::sessions::Sample;
 use crate::codecs::Vector;
 use crate::format::{self, Format};
 use crate::pattern::name_and_version;
@@ -41,6 +42,7 @@ use std::path::{Path, PathBuf};
   kafka-conform certify broker kafka.example.org:9093 --config client.properties
 
 A broker gets a sample of the cases in other settings, such as large batches; --case 'broker/**' runs all.
+A client gets a covering sample of the sessions; --case 'client/**' runs all.
 Only a run with --profile gives a certificate (see docs/certify.md).
 An adapter is a program that speaks JSON lines on standard input and output (see docs/adapter-protocol.md).
 A broker receives only the requests that you allow. By default, these are well-formed requests that change
@@ -320,7 +322,10 @@ fn adapter(args: AdapterArgs, role: Role) -> CommandResult {
         true => cases_like(&["codec/**".to_owned()], &args.select.vectors)?,
         false => args.select.cases(&[role])?,
     };
-    let selected = terms.narrowed(select_cases(&cases, &[role], &args.select)?);
+    let mut selected = terms.narrowed(select_cases(&cases, &[role], &args.select)?);
+    if role == Role::Client && args.select.case.is_empty() && terms.claim.is_none() {
+        keep_sample(&mut selected, Sample::Covering, terms.known.iter())?;
+    }
     let plan = terms.plan(&args.select, 1);
     let launch =
         Launch { command: args.command, env: BTreeMap::new(), reserves: None, longest_line: longest_line(&[role]) };

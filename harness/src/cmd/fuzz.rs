@@ -3,7 +3,7 @@
 use super::access::AccessArgs;
 use super::ending::{Ending, tell};
 use super::side::side;
-use super::{Adapters, CommandResult, Failure, fuzz_peer};
+use super::{Adapters, CommandResult, Failure, fuzz_client, fuzz_peer};
 use crate::brokers::Consent;
 use crate::brokers::lease::Lease;
 use crate::brokers::live::{Fault, Fuzzer, Settings};
@@ -34,12 +34,15 @@ enum What {
     /// Half of the inputs are values, which the codec must encode, decode and re-encode. The other half have mutated
     /// bytes. The results are judged by the same rules as the cases. Each cause is shown once, with its smallest input.
     Codec(fuzz_peer::Args),
-    /// Fuzz a client with generated and mutated responses
+    /// Fuzz a client with generated responses, and with faults in its sessions
     ///
-    /// The client must survive, must not report a false success, and must serve the next call. Each cause is shown
-    /// once, with its smallest input. Addresses are never mutated: if a response contains any, the input is the part
-    /// after the last address.
-    Client(fuzz_peer::Args),
+    /// With a generated or mutated response, the client must survive, must not report a false success, and must serve the
+    /// next call. Each cause is shown once, with its smallest input. Addresses are never mutated: if a response contains
+    /// any, the input is the part after the last address.
+    ///
+    /// In sessions, producers and consumers work under traffic, while requests are held or fail and the cluster changes.
+    /// Each deviation is repeated for its rate, and shrunk into a case file (see docs/session-search.md).
+    Client(fuzz_client::Args),
 }
 
 /// Fuzz a broker with generated and mutated requests.
@@ -92,7 +95,7 @@ pub fn run(args: Args) -> CommandResult {
     match args.what {
         What::Broker(args) => run_broker(*args),
         What::Codec(args) => fuzz_peer::run(&args, Role::Codec),
-        What::Client(args) => fuzz_peer::run(&args, Role::Client),
+        What::Client(args) => fuzz_client::run(&args),
     }
 }
 

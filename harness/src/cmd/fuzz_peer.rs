@@ -17,14 +17,14 @@ use crate::report::words::word;
 use crate::rows::{Role, Verdict, kept};
 use crate::secrets::Secrets;
 use crate::session::Candidate;
-use codec::{ApiVersion, hex};
+use codec::{ApiVersion, MessageSpec, hex};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value as Json, json};
 use show::text::{counted, visible};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Options shared by `fuzz codec` and `fuzz client`.
@@ -34,6 +34,7 @@ use std::time::{Duration, Instant};
   kafka-conform fuzz codec --api DescribeConfigsResponse -- ./my-adapter
   kafka-conform fuzz codec --peer kmsg
   kafka-conform fuzz client -- python3 my_client.py
+  kafka-conform fuzz client --only sessions --seconds 300 -- python3 my_client.py
 
 Exit codes: 0 nothing found; 1 at least one fault; 2 usage error;
 3 the adapter did not run, violated the adapter protocol, or took no input.")]
@@ -43,16 +44,16 @@ pub struct Args {
     peer: Option<String>,
     /// Stop after N seconds
     #[arg(long, value_name = "N", default_value_t = 60)]
-    seconds: u64,
+    pub(super) seconds: u64,
     /// Stop after N inputs, with no time limit
     #[arg(long, value_name = "N", conflicts_with = "seconds")]
-    inputs: Option<u64>,
+    pub(super) inputs: Option<u64>,
     /// Seed for the inputs. The same seed generates the same inputs
     #[arg(long, value_name = "N", default_value_t = 1)]
-    seed: u32,
+    pub(super) seed: u32,
     /// Fuzz only this API, or only one of its messages, such as MetadataResponse. A codec also has RecordBatch
     #[arg(long = "api", alias = "message", value_name = "API")]
-    message: Option<String>,
+    pub(super) message: Option<String>,
     /// Fuzz only this version of the message
     #[arg(long, value_parser = version, allow_hyphen_values = true, requires = "message")]
     version: Option<ApiVersion>,
@@ -109,7 +110,37 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
         "--adapters",
         "without --peer",
     );
-    let (launch, again) = launch(args, role)?;
+    let (peer, mut ending) = (launch(args, role)?, Ending::default());
+    let aim = Aim { only, input: layout.zip(bytes).map(|(layout, bytes)| Input { layout, bytes }), is_optional: false };
+    fuzz(args, role, &peer, &aim, Duration::from_secs(args.seconds), &mut ending)?;
+    ending.exit()
+}
+
+/// Sends a client responses. Returns `false` if its adapter has no call that reads them.
+pub(super) fn fuzz_if_able(args: &Args, peer: &Fuzzed, time: Duration, ending: &mut Ending) -> anyhow::Result<bool> {
+    fuzz(args, Role::Client, peer, &Aim { only: None, input: None, is_optional: true }, time, ending)
+}
+
+/// What a run sends.
+struct Aim<'p> {
+    /// The messages, if not all.
+    only: Option<Vec<&'p Arc<MessageSpec>>>,
+    /// The one input to replay.
+    input: Option<Input>,
+    /// Whether the run is also complete if the peer takes no input.
+    is_optional: bool,
+}
+
+/// Returns whether the peer took any input.
+fn fuzz(
+    args: &Args,
+    role: Role,
+    peer: &Fuzzed,
+    aim: &Aim,
+    time: Duration,
+    ending: &mut Ending,
+) -> anyhow::Result<bool> {
+    let (protocol, Fuzzed { launch, again, .. }, Aim { only, .. }) = (definitions::bundled(), peer, aim);
     let found = Mutex::new(Found::default());
     let has_judged = AtomicBool::new(false);
     let bar = crate::progress::counting(ProgressBar::new_spinner(), "inputs");
@@ -119,8 +150,8 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
     let first = u64::from(args.seed) << 32;
     let numbers = first..args.inputs.map_or(u64::MAX, |inputs| first + inputs);
     let since = || began.get_or_init(Instant::now).elapsed();
-    let is_over = || since() >= Duration::from_secs(args.seconds) && args.inputs.is_none();
-    let processes = if bytes.is_some() { 1 } else { cores() };
+    let is_over = || since() >= time && args.inputs.is_none();
+    let processes = if aim.input.is_some() { 1 } else { cores() };
     let ran = in_parts(processes, |part| -> anyhow::Result<Option<String>> {
         let mut adapter = Adapter::start(launch.clone())?;
         check_adapter(protocol, &mut adapter)?;
@@ -140,6 +171,9 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
         } else {
             let client = Client::meet(protocol, &handshake.peer, &handshake.operations, &mut ask)?;
             let fuzzer = clients::fuzz::Fuzzer::new(protocol, client, &wanted);
+            if aim.is_optional && fuzzer.is_empty() {
+                return Ok(None);
+            }
             anyhow::ensure!(
                 !fuzzer.is_empty(),
                 "the client reads no such response: check `operations` in its handshake"
@@ -156,13 +190,13 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
             if locked(&found).is_new(&fault) {
                 let fault = smallest_fault(&*fuzzer, fault, ask);
                 let json = || json!({ "type": "fault", "input": hex(&fault.input.bytes), "outcome": fault.outcome });
-                bar.suspend(|| output::result(&visible(&described(&fault, role, &again)), json))?;
+                bar.suspend(|| output::result(&visible(&described(&fault, role, again)), json))?;
             }
             Ok(())
         };
-        if let (Some(bytes), Some(layout)) = (&bytes, &layout) {
+        if let Some(input) = &aim.input {
             bar.inc(1);
-            judge(&Input { layout: layout.clone(), bytes: bytes.clone() }, &mut ask)?;
+            judge(input, &mut ask)?;
             return Ok(None);
         }
         for number in numbers.clone().skip(part).step_by(processes) {
@@ -183,17 +217,20 @@ pub fn run(args: &Args, role: Role) -> CommandResult {
     bar.finish_and_clear();
     let given_up = ran.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next();
     let Found { causes, broken, .. } = found.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let has_judged = has_judged.into_inner();
+    if aim.is_optional && !has_judged && !broken {
+        return Ok(false);
+    }
     let json = || json!({ "type": "summary", "faults": causes.len(), "inputs": inputs, "given_up": given_up });
     output::result(&visible(&summary(&causes, inputs, since(), given_up.as_deref())), json)?;
-    let mut ending = Ending::default();
     // A cause without a class is a mistake of the adapter.
     ending.has_findings = causes.keys().any(|Cause(class, ..)| class.is_some());
     ending.require(!broken, "the adapter violated the adapter protocol");
-    ending.require(has_judged.into_inner(), "nothing was judged: the peer got no input that it supports");
+    ending.require(has_judged, "nothing was judged: the peer got no input that it supports");
     if let Some(why) = given_up {
         ending.stop(format!("the suite gave up on the peer: {why}"));
     }
-    ending.exit()
+    Ok(has_judged)
 }
 
 /// Whether the library never saw the input.
@@ -209,13 +246,21 @@ fn message_of(input: &Input) -> (String, i16) {
     (input.layout.spec().name.to_string(), input.layout.version().0)
 }
 
-/// Returns the peer's launch settings, and the command-line arguments that select the same peer again.
-fn launch(args: &Args, role: Role) -> Result<(Launch, String), Failure> {
+/// The peer of a run.
+pub(super) struct Fuzzed {
+    pub launch: Launch,
+    /// The command-line arguments that select it again.
+    pub again: String,
+    /// Whether it has a manifest.
+    pub is_named: bool,
+}
+
+pub(super) fn launch(args: &Args, role: Role) -> Result<Fuzzed, Failure> {
     let Some(name) = &args.peer else {
         let (command, longest_line) = (args.command.clone(), longest_line(&[role]));
         let launch = Launch { command, env: BTreeMap::new(), reserves: None, longest_line };
         let again = format!("-- {}", shell_words::join(&args.command));
-        return Ok((launch, Secrets::of_environment().blanked_text(&again)));
+        return Ok(Fuzzed { launch, again: Secrets::of_environment().blanked_text(&again), is_named: false });
     };
     let mut names = [name.clone()];
     let mut peers = args.adapters.candidates_with(&mut names)?;
@@ -226,7 +271,7 @@ fn launch(args: &Args, role: Role) -> Result<(Launch, String), Failure> {
         return Err(Failure::usage("the reference codec is this fuzzer's oracle: fuzz it with `cargo fuzz run laws`"));
     };
     build_one(peer)?;
-    Ok((peer.launch()?, format!("--peer {}", candidate.name())))
+    Ok(Fuzzed { launch: peer.launch()?, again: format!("--peer {}", candidate.name()), is_named: true })
 }
 
 impl Found {

@@ -5,9 +5,10 @@ use super::options::{warn_unmatched, warn_unused};
 use super::selection::{cases_like, loaded, unknown_case};
 use super::{Adapters, CommandResult, Exit, Failure, globs, unknown_peer};
 use crate::all_cases::{Cases, Listed};
-use crate::clients::sessions;
+use crate::clients::sessions::{SAMPLED_ONE_IN, Sample, SessionCase};
 use crate::interrupt;
 use crate::pattern::is_glob;
+use crate::peer::Known;
 use crate::record::{Recorder, paths};
 use crate::report::{matrix::Matrix, success};
 use crate::rows::{Aspect, Level, Peer, Results, Role, Status};
@@ -293,24 +294,28 @@ fn select_peers(args: &Args, all: Vec<Candidate>) -> Result<Vec<Candidate>, Fail
     Ok(selected)
 }
 
-/// Removes the session cases that are not in the sample. Those of known deviations stay, so that their counts hold.
-fn keep_sample(selected: &mut BTreeSet<String>, peers: &[Candidate]) -> Result<(), Failure> {
-    let mut known = Vec::new();
-    for candidate in peers {
-        if let Candidate::Manifest(peer, Role::Client) = candidate {
-            known.extend(peer.manifest.known.iter().flat_map(|entry| entry.cases.clone()));
+/// Removes the session cases that are not in a sample. Those of known deviations stay, so that their counts hold.
+/// Sessions with traffic depend on timing, so no entry counts them.
+pub(super) fn keep_sample<'k>(
+    selected: &mut BTreeSet<String>,
+    sample: Sample,
+    known: impl Iterator<Item = &'k Known>,
+) -> Result<(), Failure> {
+    let (known, before) = (globs(&Vec::from_iter(known.flat_map(|entry| entry.cases.clone())))?, selected.len());
+    for (case, version) in sample.left_out().into_iter().flat_map(SessionCase::checks) {
+        let id = case.head.id(version);
+        if case.has_traffic() || !known.matches(&id) {
+            selected.remove(&id);
         }
     }
-    let (known, before) = (globs(&known)?, selected.len());
-    let others = sessions::checks().filter(|(case, _)| !case.is_in_sample());
-    for id in others.map(|(case, version)| case.head.id(version)).filter(|id| !known.matches(id)) {
-        selected.remove(&id);
-    }
-    if selected.len() < before {
-        let share = sessions::SAMPLED_ONE_IN;
-        output::tell(format_args!(
-            "clients get one in {share} of the session cases with a failing request; --peer or --all runs all"
-        ));
+    match sample {
+        _ if selected.len() == before => {}
+        Sample::Quick => output::tell(format_args!(
+            "clients get one in {SAMPLED_ONE_IN} of the sessions with a failing request, and none with traffic; --peer or --all runs all"
+        )),
+        Sample::Covering => {
+            output::tell("the client gets a covering sample of the sessions; --case 'client/**' runs all")
+        }
     }
     Ok(())
 }
@@ -325,7 +330,11 @@ pub fn run(mut args: Args) -> CommandResult {
     let peers = select_peers(&args, all)?;
     let mut selected = select_cases(&cases, &args.role, &args.select)?;
     if !args.all && args.peer.is_empty() && args.select.case.is_empty() {
-        keep_sample(&mut selected, &peers)?;
+        let clients = peers.iter().filter_map(|candidate| match candidate {
+            Candidate::Manifest(peer, Role::Client) => Some(peer),
+            _ => None,
+        });
+        keep_sample(&mut selected, Sample::Quick, clients.flat_map(|peer| &peer.manifest.known))?;
     }
     // Peers with no selected cases are left out of the report.
     let roles: BTreeSet<Role> =

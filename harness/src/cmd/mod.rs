@@ -28,6 +28,7 @@ mod ending;
 pub mod explain;
 pub mod fake;
 pub mod fuzz;
+mod fuzz_client;
 mod fuzz_peer;
 mod help;
 pub mod interop;

@@ -41,9 +41,22 @@ pub enum Feature {
     AutoCommit,
     Pattern,
     Rack,
+    Topics,
+    NewTopics,
+    Buffer,
+    Range,
+    Roundrobin,
+    Sticky,
+    CooperativeSticky,
+    CommitOnRevoke,
+    NoPartitionChoice,
 }
 
 impl Feature {
+    /// Each has the name of its value of the setting `assignor`.
+    pub const ASSIGNORS: [Feature; 4] =
+        [Feature::Range, Feature::Roundrobin, Feature::Sticky, Feature::CooperativeSticky];
+
     /// Reads `sessions` of a handshake. An unknown name is an error, so that a typo does not skip cases.
     pub fn declared(handshake: &Json) -> anyhow::Result<BTreeSet<Feature>> {
         let declared = Option::deserialize(&handshake["sessions"]);
@@ -195,7 +208,7 @@ pub enum Rebalance {
     Lost(#[serde(deserialize_with = "or_none")] Vec<Numbered>),
 }
 
-/// A partition of the session's topic.
+/// A partition of the session's topics.
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize)]
 pub struct Numbered {
     #[serde(rename = "Partition")]

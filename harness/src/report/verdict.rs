@@ -9,7 +9,7 @@ use super::profiles::{self, Claimed};
 use super::words::{self, word};
 use super::{names, success};
 use crate::profile::Claim;
-use crate::rows::{Role, Verdict, kept};
+use crate::rows::{Outcome, Role, Verdict, kept};
 use show::text::{counted, visible_line};
 
 /// How many reasons for skipped checks are listed.
@@ -101,12 +101,13 @@ pub(crate) fn next_when_conformant(row: &Row, bundle: Option<&std::path::Path>) 
     format!("{}  # {why}", visible_line(&command))
 }
 
-/// Whether `fuzz` has something to start from. For a client, that is a response of the cases `answer-*`.
+/// Whether `fuzz` has something to start from. For a client, that is a response of the cases `answer-*`, or a session.
 fn can_be_fuzzed(row: &Row) -> bool {
     match row.peer.role {
         Role::Codec => true,
         Role::Client => {
-            row.outcomes().any(|one| one.case.ends_with("/answer-unchanged") && one.verdict == Verdict::Pass)
+            let is_start = |one: &Outcome| one.case.ends_with("/answer-unchanged") || one.is_of_session();
+            row.outcomes().any(|one| is_start(one) && one.verdict == Verdict::Pass)
         }
         Role::Broker => false,
     }

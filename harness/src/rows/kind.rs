@@ -159,6 +159,7 @@ kinds! {
     FalseAbort "the producer reports an abort, but the transaction is committed",
     ZombieCommit "the producer commits offsets for a member that its group has dropped",
 
+    CorruptBatch "the producer sends a batch that does not decode",
     // Consumers
     SkippedRecords "the consumer skips records",
     RepeatedRecord "the consumer returns a record again",
@@ -172,6 +173,8 @@ kinds! {
     WrongPosition "position is not the offset of the next record",
     WrongLookup "a look-up returns another offset than the broker has",
 
+    TwoOwners "two members of a stable group return new records of one partition",
+    RepeatsInRebalance "an orderly rebalance repeats records, although the library commits before it gives up a partition",
     // The progress and the manners of a session
     GivesUp "the client gives up",
     ErrorInPoll "the client bothers its application in poll",
@@ -188,6 +191,8 @@ kinds! {
     NoBackoff "the client repeats a failed request without a pause",
     IgnoresPause "the consumer returns a record of a paused partition",
     EarlyAbort "an abort returns while its transaction is still open",
+    ReadsRevoked "a member returns records of a partition that it has given up",
+    LosesPartitions "a member reports its partitions as lost, although its group has kept it",
     StaysInGroup "a closed consumer stays in its group",
     NoFinalCommit "a consumer with automatic commits closes without a commit",
 }

@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::panic::RefUnwindSafe;
+use std::time::Instant;
 
 use codec::ApiKey;
 
@@ -34,6 +35,11 @@ pub trait Hook: Debug + Sync + RefUnwindSafe {
 
     /// Sees a malformed request, before its connection is closed.
     fn malformed(&self, model: &mut Model, key: ApiKey, frame: &[u8]) {}
+
+    /// Says until when a request waits before the model sees it. Its connection is not read meanwhile.
+    fn holds(&self, model: &mut Model, call: &Call, request: &dyn AnyRequest) -> Option<Instant> {
+        None
+    }
 
     /// Answers in place of the model, which it may call. It runs again for a request that waits.
     fn answer(&self, model: &mut Model, call: &mut Call, request: &dyn AnyRequest) -> Option<Box<dyn AnyResponse>> {

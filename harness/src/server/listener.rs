@@ -26,6 +26,8 @@ use crate::wire::port::{close, refusing};
 
 /// The maximum number of concurrent connections in a client case.
 const CONNECTION_LIMIT: usize = 64;
+/// Apache Kafka's default. Without it, the system grows the buffer, and a client never notices that a node stops reading.
+const RECEIVE_BUFFER: usize = 100 << 10;
 /// The first byte of a TLS handshake (RFC 8446, 5.1).
 const HANDSHAKE: u8 = 22;
 
@@ -57,7 +59,9 @@ impl Server {
 
     /// Reads or changes the model between two requests. Those that wait see the change.
     pub(crate) fn with_model<T>(&self, act: impl FnOnce(&mut Model) -> T) -> T {
-        let result = act(&mut self.shared.state().model);
+        let mut state = self.shared.state();
+        let result = act(&mut state.model);
+        state.disconnect_if_due();
         self.shared.changed.notify_all();
         result
     }
@@ -212,6 +216,9 @@ fn accept(node: i32, listener: TcpListener, stage: &Stage, shared: &Shared) {
 /// Serves a connection, over TLS if the listener has it.
 fn serve(shared: &Shared, mut socket: &TcpStream, origin: Origin, stage: &Stage) -> io::Result<Close> {
     unless_closed(socket.set_nodelay(true))?;
+    if shared.is_of_session() {
+        unless_closed(net::sockopt::set_socket_recv_buffer_size(socket, RECEIVE_BUFFER).map_err(io::Error::from))?;
+    }
     let (mut first, mut clients, timed) = ([0], None, Some(socket));
     let (certificate, stage) = match stage {
         Stage::Tls if socket.peek(&mut first)? > 0 && first == [HANDSHAKE] => {

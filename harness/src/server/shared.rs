@@ -1,7 +1,7 @@
 //! What the connections of one server share.
 
 use std::collections::BTreeMap;
-use std::net::{SocketAddr, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -55,6 +55,15 @@ pub(super) struct State {
     pub given_up: Vec<SocketAddr>,
 }
 
+impl State {
+    /// Closes all connections if the model asks for that.
+    pub fn disconnect_if_due(&mut self) {
+        if std::mem::take(&mut self.model.is_disconnecting) {
+            self.sockets.values().for_each(|socket| _ = socket.shutdown(Shutdown::Both));
+        }
+    }
+}
+
 impl Shared {
     pub fn new(protocol: &'static Protocol, script: Script, addresses: Addresses, purpose: Purpose) -> Shared {
         let is_case = matches!(purpose, Purpose::Case);
@@ -95,6 +104,10 @@ impl Shared {
         locked(&self.state)
     }
 
+    pub fn is_of_session(&self) -> bool {
+        matches!(self.purpose, Purpose::Session(_))
+    }
+
     pub fn hooks(&self) -> impl Iterator<Item = &dyn Hook> {
         let fault = match &self.purpose {
             Purpose::Case => None,
@@ -115,9 +128,14 @@ impl Shared {
     pub fn answer(&self, call: &mut Call, request: &dyn AnyRequest) -> Option<Box<dyn AnyResponse>> {
         let mut state = self.state();
         let (arrived, mut is_first) = (call.arrived.unwrap_or_else(|| state.model.clock.now()), true);
+        let mut was_held = false;
         while !state.stop {
             let (now, model) = (state.model.clock.now(), &mut state.model);
-            let mut until = model.muted_until(&call.client);
+            let held = self.hooks().find_map(|hook| hook.holds(model, call, request));
+            if held.is_some() && !std::mem::replace(&mut was_held, true) {
+                self.changed.notify_all();
+            }
+            let mut until = held.or_else(|| model.muted_until(&call.client));
             if until.is_none() {
                 let hooked = self.hooks().find_map(|hook| hook.answer(model, call, request));
                 let (response, end) = (hooked.unwrap_or_else(|| request.respond(model, call)), arrived + call.waits);
@@ -126,11 +144,13 @@ impl Shared {
                     self.changed.notify_all();
                 }
                 if end <= now {
+                    state.disconnect_if_due();
                     return Some(response);
                 }
                 until = model.next_timeout(now).into_iter().chain([end]).min();
             }
             let left = until?.saturating_duration_since(model.clock.now());
+            state.disconnect_if_due();
             (state, _) = self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner);
         }
         None

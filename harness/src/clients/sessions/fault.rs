@@ -6,6 +6,7 @@ use codec::ErrorCode;
 use messages::owned::{MetadataRequest, Request as _};
 use serde::Serialize;
 
+use super::step::Step;
 use crate::server::model::Change;
 
 /// Longer than several polls, and shorter than any client's timeout.
@@ -22,6 +23,8 @@ pub enum Effect {
     Late,
     Never,
     Close,
+    /// The request waits before the cluster applies it, and the node reads no further one from that connection.
+    Queued,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -66,6 +69,10 @@ pub struct Fault {
     pub is_at_same_node: bool,
     /// Whether the case also counts for a client that never sends the request.
     pub is_optional: bool,
+    /// The only node that has it.
+    pub node: Option<i32>,
+    /// What the application does at the first injection, as soon as its current call has returned.
+    pub meanwhile: Vec<Step>,
 }
 
 impl Fault {
@@ -75,7 +82,7 @@ impl Fault {
             api: api.to_owned(),
             effect,
             delay_ms: is_late.then_some(LATE_MS),
-            is_applied: is_late,
+            is_applied: is_late || effect == Effect::Queued,
             lasts: Lasts::Once,
             since: 0,
             skip: 0,
@@ -83,6 +90,8 @@ impl Fault {
             after: None,
             is_at_same_node: false,
             is_optional: false,
+            node: None,
+            meanwhile: Vec::new(),
         }
     }
 
@@ -114,6 +123,7 @@ impl Fault {
         let effect = match self.effect {
             Effect::Error(code) => format!("gets {}", error_name(code)),
             Effect::Late => "is answered".to_owned(),
+            Effect::Queued => return format!("{} waits in a queue, and the node stops reading", self.api),
             Effect::Never => "gets no response".to_owned(),
             Effect::Close => "meets a closed connection".to_owned(),
         };

@@ -18,6 +18,7 @@ use super::troubles::{self, Trouble, with_faults};
 use super::works::Work;
 use super::{About, SessionCase};
 use crate::peer::session::Feature;
+use crate::rows::Level;
 use crate::server::model::Change;
 
 /// Returns a session whose faults are armed before the client first needs the API, or once it is at work. Also returns how many
@@ -150,6 +151,12 @@ fn of_early_close(request: &Request, work: Work) -> Option<SessionCase> {
     is_of_joining.then(|| about.case(&format!("{name}-late-at-close"), requires, Plan { steps, ..plan }))
 }
 
+/// No poll may report an error. No source demands that, so it is a `should`.
+fn in_silence(case: SessionCase) -> SessionCase {
+    let quiet = SessionCase::new(case.head, Plan { is_quiet: true, ..case.plan });
+    SessionCase { only_transactions: case.only_transactions, ..quiet }.at_level(Level::Should)
+}
+
 pub fn cases() -> Vec<SessionCase> {
     let mut cases = Vec::from_iter(of_expiry().chain([of_partial_expiry()]).chain(of_second_login()));
     cases.extend(of_own_rebalance().into_iter().chain(of_straggler()));
@@ -157,6 +164,7 @@ pub fn cases() -> Vec<SessionCase> {
         for &work in &request.works {
             let all = troubles::of_network(request, work).chain(troubles::of_errors(request, work));
             cases.extend(all.map(|trouble| at_work(work, trouble)).chain(of_early_close(request, work)));
+            cases.extend(troubles::of_retriable(request, work).map(|trouble| in_silence(at_work(work, trouble))));
         }
     }
     // The member does not join again, so its next transaction may fail too.

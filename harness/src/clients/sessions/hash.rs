@@ -28,6 +28,9 @@ pub fn of(plan: &Plan) -> String {
 
 /// `None` if the released form cannot express the faults.
 fn released_form(faults: &[Fault]) -> Option<Json> {
+    if faults.iter().any(|fault| fault.node.is_some() || !fault.meanwhile.is_empty()) {
+        return None;
+    }
     let alone = |fault: &Fault| Fault { after: None, is_at_same_node: false, is_optional: false, ..fault.clone() };
     let (fault, switch) = match faults {
         [] => return Some(Json::Null),

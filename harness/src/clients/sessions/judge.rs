@@ -6,6 +6,7 @@ mod consumed;
 mod gist;
 mod manners;
 mod produced;
+mod rebalances;
 mod stall;
 mod story;
 #[cfg(test)]
@@ -71,7 +72,7 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
     } else if transactions::is_declined(plan, &ran.versions) {
         let why = "the client stays with transaction version 1";
         return Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) };
-    } else if let Err(wrong) = produced::check(plan, ran).and_then(|()| consumed::check(plan, ran)) {
+    } else if let Err(wrong) = check_data(plan, ran) {
         return against(wrong);
     }
     let strike = ran.events.iter().position(|event| matches!(event, Event::Struck { .. }));
@@ -83,7 +84,7 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
             Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) }
         }
         (Err(Wrong { class: Class::NoAnswer, at, .. }), _) if let Some(what) = &ran.stuck => {
-            against(Wrong::new(Class::NoAnswer, stall::for_good(ran, at, what), at))
+            against(Wrong::new(Class::NoAnswer, stall::for_good(plan, ran, at, what), at))
         }
         (Err(wrong), _) if plan.is_calm() && wrong.class != Class::NoAnswer => against(wrong),
         (Err(mut wrong), _) => {
@@ -92,7 +93,9 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
             }
             at_most_should(wrong)
         }
-        (Ok(()), _) if let Err(wrong) = manners::check(plan, ran) => at_most_should(wrong),
+        (Ok(()), _) if let Err(wrong) = manners::check(plan, ran).and_then(|()| rebalances::check_news(plan, ran)) => {
+            at_most_should(wrong)
+        }
         (Ok(()), _) if let Some(fault) = unmet_fault(plan, ran) => {
             let why = format!("the client sends no {} request that this fault applies to", fault.api);
             Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::Unsupported, why) }
@@ -102,6 +105,12 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
             Judgement { got: logs.map(|logs| partitioner::profile(logs)), ..Judgement::pass() }
         }
     }
+}
+
+fn check_data(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
+    produced::check(plan, ran)?;
+    consumed::check(plan, ran)?;
+    rebalances::check(plan, ran)
 }
 
 /// The index of the event at which a fault was first injected.
@@ -128,6 +137,10 @@ fn loss(at: usize, event: &Event) -> Option<Result<Wrong, Box<Judgement>>> {
         NoValue::Lost(Answer::Crashed(how)) => wrong(Class::Crash, Kind::Death.saying("the client died").quoting(how)),
         NoValue::Lost(Answer::Memory(_) | Answer::Reserved { .. }) => {
             wrong(Class::Memory, Kind::OverMemory.saying("the client exceeded its memory cap"))
+        }
+        NoValue::Unsupported(why) if op == "send" => {
+            let hint = "if the library chooses each partition itself, declare `no_partition_choice` in `sessions`";
+            unjudged(Verdict::Unsupported, &format!("{why}; {hint}"))
         }
         NoValue::Unsupported(why) => unjudged(Verdict::Unsupported, why),
         NoValue::Gap(why) => unjudged(Verdict::AdapterGap, why),
@@ -158,7 +171,10 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
     let is_end = |event: &Event| matches!(event, Event::Committed(_));
     let aborts =
         last.filter(|_| plan.due == Due::Abort).and_then(|from| Some(from + events[from..].iter().position(is_end)?));
-    let commits_retry = plan.has_fault(|fault| fault.api == OffsetCommitRequest::API) && plan.due != Due::Rejoin;
+    // Under traffic, a commit may also meet a rebalance.
+    let commits_retry = plan.has_fault(|fault| fault.api == OffsetCommitRequest::API)
+        && plan.due != Due::Rejoin
+        && plan.traffic.is_none();
     // An abort fails the records that were not sent yet.
     let mut is_aborted = false;
     for (at, event) in events.iter().enumerate().take(report.filter(|_| plan.due.may_end()).unwrap_or(usize::MAX)) {
@@ -166,11 +182,11 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
         let may_fail = Some(at) >= strike && Some(at) < aborts;
         let (op, error, code) = match event {
             Event::Stalled(what) => {
-                return Err(Wrong::new(Class::NoAnswer, stall::symptom(ran, at, what), at));
+                return Err(Wrong::new(Class::NoAnswer, stall::symptom(plan, ran, at, what), at));
             }
             Event::Call { op, failure: Some(NoValue::Lost(_)), .. } => {
                 let what = format!("{op} does not return within {seconds} s");
-                return Err(Wrong::new(Class::NoAnswer, stall::symptom(ran, at, &what), at));
+                return Err(Wrong::new(Class::NoAnswer, stall::symptom(plan, ran, at, &what), at));
             }
             Event::Call { op, failure: Some(NoValue::Failed(reported)), .. } => match &**op {
                 // The suite goes on after a failed poll or commit, and sees whether the client does.

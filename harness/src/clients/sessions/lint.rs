@@ -6,7 +6,7 @@ use anyhow::{bail, ensure};
 use codec::Protocol;
 use serde_json::{Value as Json, json};
 
-use super::fault::{Fault, Lasts};
+use super::fault::{Effect, Fault, Lasts};
 use super::plan::{Plan, Step, Who};
 use super::{PREFIX, SessionCase, errors, versions};
 use crate::case::cite;
@@ -16,6 +16,10 @@ use crate::rows::word;
 use crate::server::model::Change;
 
 const MOST_PARTITIONS: i32 = 16;
+const MOST_TOPICS: usize = 4;
+/// The limits of one round of traffic, in all partitions.
+const ROUND_RECORDS: usize = 2_000;
+const ROUND_BYTES: usize = 1 << 20;
 const HIGHEST_OFFSET: i64 = i32::MAX as i64;
 const NODES: std::ops::RangeInclusive<i32> = 1..=3;
 /// A consumer that returns far more records than this counts as one that repeats them.
@@ -53,10 +57,10 @@ pub fn check(protocol: &Protocol, case: &SessionCase) -> Vec<Wrong> {
         note(format!("settings.{key}"), check_setting(plan, key, value));
     }
     for (index, fault) in plan.faults.iter().enumerate() {
-        note(format!("faults[{index}]"), check_fault(index, fault));
+        note(format!("faults[{index}]"), check_fault(index, fault).and_then(|()| check_traffic_fault(plan, fault)));
     }
-    let mut walk =
-        Walk { plan, partitions: plan.partitions, open: [].into(), reading: [].into(), stopped: 0, records: 0 };
+    let partitions = plan.partitions.saturating_mul(plan.topics.min(MOST_TOPICS) as i32);
+    let mut walk = Walk { plan, partitions, open: [].into(), reading: [].into(), stopped: 0, records: 0 };
     match plan.steps.iter().enumerate().find_map(|(index, step)| Some((index, walk.take(*step).err()?))) {
         Some((index, what)) => note(format!("steps[{index}]"), Err(what)),
         None => note("steps".to_owned(), check_steps(plan)),
@@ -80,6 +84,17 @@ fn check_api(api: &str) -> Checked {
 
 fn check_cluster(plan: &Plan) -> Checked {
     ensure!((1..=MOST_PARTITIONS).contains(&plan.partitions), "partitions must be 1 to {MOST_PARTITIONS}");
+    ensure!((1..=MOST_TOPICS).contains(&plan.topics), "topics must be 1 to {MOST_TOPICS}");
+    if let Some(traffic) = plan.traffic {
+        let records = traffic.records.saturating_mul(plan.topics * plan.partitions as usize);
+        ensure!(records > 0, "traffic.records must be at least 1");
+        let fits = records <= ROUND_RECORDS && records.saturating_mul(traffic.bytes) <= ROUND_BYTES;
+        ensure!(
+            fits,
+            "traffic is at most {ROUND_RECORDS} records and {ROUND_BYTES} bytes in a round, in all partitions"
+        );
+        ensure!(!plan.uses(Feature::MemberOffsets), "this work has no traffic");
+    }
     ensure!(plan.committed.keys().all(|one| (0..plan.partitions).contains(one)), "committed names no partition");
     plan.committed.values().chain(&plan.breaks).try_for_each(|offset| check_offset(*offset))?;
     records::write(&json!(plan.log)).map_err(|what| anyhow::anyhow!("log: {what}"))?;
@@ -101,7 +116,17 @@ fn check_setting(plan: &Plan, key: &str, value: &Json) -> Checked {
         "read_committed" => ensure!(value.is_boolean(), "must be true or false"),
         "compression" => ensure!(value == "gzip", "must be \"gzip\""),
         "rack" => ensure!(value.is_string(), "must be a name, such as \"rack-1\""),
-        _ => bail!("unknown setting: use read_committed, compression, rack, {}", TIMES.join(", ")),
+        "assignor" => {
+            ensure!(plan.assignor().is_some(), "must be one of {}", Feature::ASSIGNORS.map(Feature::name).join(", "));
+            ensure!(plan.uses(Feature::Group), "only a classic group has an assignor");
+        }
+        "buffer_bytes" => {
+            ensure!(value.as_u64().is_some_and(|size| (1 << 20..1 << 30).contains(&size)), "must be 1 MiB to 1 GiB")
+        }
+        _ => bail!(
+            "unknown setting: use read_committed, compression, rack, assignor, buffer_bytes, {}",
+            TIMES.join(", ")
+        ),
     }
     let lacks_partner = key == "delivery_timeout_ms" && !plan.settings.contains_key("request_timeout_ms");
     ensure!(!lacks_partner, "also set a shorter request_timeout_ms");
@@ -115,7 +140,18 @@ fn check_fault(index: usize, fault: &Fault) -> Checked {
     ensure!(fault.after.is_some() || !fault.is_at_same_node, "same_node needs after_fault");
     ensure!(index > 0 || !fault.is_optional, "the first fault cannot be optional");
     ensure!(fault.lasts != Lasts::Times(0), "times must be at least 1");
-    let of_faults = [MoveLeaders, MoveCoordinators, Evict, Rebalance, Fence, ForgetFetchSessions, ForgetProducers];
+    ensure!(fault.node.is_none_or(|node| NODES.contains(&node)), "the cluster has no node {}", fault.node.unwrap_or(0));
+    let of_faults = [
+        MoveLeaders,
+        MoveCoordinators,
+        Evict,
+        Rebalance,
+        Fence,
+        ForgetFetchSessions,
+        ForgetProducers,
+        AddTopic,
+        Disconnect,
+    ];
     let names = || of_faults.map(word).join(", ");
     ensure!(fault.change.is_none_or(|one| of_faults.contains(&one)), "make this change a step, or use {}", names());
     if let Lasts::Millis(time) = fault.lasts {
@@ -124,8 +160,35 @@ fn check_fault(index: usize, fault: &Fault) -> Checked {
     fault.delay_ms.map_or(Ok(()), check_time)
 }
 
+/// The steps of `meanwhile` can come at any time, so they must not depend on other steps.
+fn check_traffic_fault(plan: &Plan, fault: &Fault) -> Checked {
+    use Step::*;
+    let needs_traffic = fault.effect == Effect::Queued || !fault.meanwhile.is_empty();
+    ensure!(!needs_traffic || plan.traffic.is_some(), "queued and meanwhile need the step \"run\"");
+    let (is_member, is_producer) = (plan.work.is_member(), plan.work.is_producer());
+    for (index, step) in fault.meanwhile.iter().enumerate() {
+        let is_fit = match *step {
+            Close(Who::Consumer) => is_member && fault.meanwhile.get(index + 1) == Some(&Join(Who::Consumer)),
+            Join(who) | Close(who) => is_member && who != Who::Producer,
+            Flush => is_producer && !plan.work.has_transactions(),
+            Seek(offset) => !is_member && !is_producer && check_offset(offset).is_ok(),
+            SetPaused(_) => !is_member && !is_producer,
+            Linger(time) => !is_producer && check_time(time).is_ok(),
+            _ => false,
+        };
+        ensure!(is_fit, "meanwhile cannot have {} here: see docs/session-cases.md", json!(step));
+    }
+    Ok(())
+}
+
 fn check_steps(plan: &Plan) -> Checked {
-    ensure!(plan.steps.iter().any(|step| matches!(step, Step::Open(_))), "no step opens a client");
+    ensure!(plan.steps.iter().any(|step| matches!(step, Step::Open(_) | Step::Join(_))), "no step opens a client");
+    let replaces_log = |step: &Step| {
+        use Change::{DeleteBefore, Recreate, Truncate};
+        matches!(step, Step::Overtake(_) | Step::Change(Recreate | Truncate(_) | DeleteBefore(_)))
+    };
+    let has_topics = plan.uses(Feature::Topics);
+    ensure!(!has_topics || !plan.steps.iter().any(replaces_log), "removing records needs a session with one topic");
     ensure!(plan.faults.is_empty() || plan.steps.contains(&Step::Arm), "add the step \"arm\" where the faults begin");
     Ok(())
 }
@@ -187,11 +250,14 @@ impl Walk<'_> {
                 self.need_member(who)
             }
             Seek(offset) => self.need_reader(Who::Consumer).and_then(|()| check_offset(offset)),
+            AwaitFaults if self.plan.traffic.is_some() => self.need_worker(),
+            Run(time) => self.need_worker().and_then(|()| check_time(time)),
+            Join(who) => self.take(Open(who)).and_then(|()| self.take(Subscribe(who))),
             Drain | AwaitFaults | SetPaused(_) | LookUp(_) => self.need_reader(Who::Consumer),
             Linger(time) => self.need_reader(Who::Consumer).and_then(|()| check_time(time)),
             Settle => self.need_member(Who::Consumer),
             Share => self.need_member(Who::Second),
-            Stay(time) | StayBusy(time) => self.need_member(Who::Consumer).and_then(|()| check_time(time)),
+            Stay(time) | StayBusy(time) | Busy(time) => self.need_member(Who::Consumer).and_then(|()| check_time(time)),
         }
     }
 
@@ -241,6 +307,15 @@ impl Walk<'_> {
     fn need_open(&self, who: Who) -> Checked {
         ensure!(self.open.contains(&who), "this step needs {} before it", json!(Step::Open(who)));
         Ok(())
+    }
+
+    /// Each open consumer polls in a round of traffic.
+    fn need_worker(&self) -> Checked {
+        if self.plan.work.is_producer() {
+            return self.need_open(Who::Producer);
+        }
+        let first = self.open.first().copied().unwrap_or(Who::Consumer);
+        self.open.iter().chain([&first]).try_for_each(|who| self.need_reader(*who))
     }
 
     fn need_reader(&self, who: Who) -> Checked {

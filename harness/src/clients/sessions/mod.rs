@@ -11,13 +11,17 @@ mod faults;
 mod hash;
 mod judge;
 mod lint;
+mod orders;
 mod partitioner;
 mod plan;
 mod record;
 mod run;
+mod sample;
 mod schedule;
+pub mod search;
 mod settings;
 mod shapes;
+mod step;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -25,6 +29,7 @@ mod troubles;
 mod versions;
 mod warm_up;
 mod watch;
+mod workloads;
 mod works;
 mod written;
 
@@ -39,13 +44,12 @@ use self::fault::{Effect, Fault, Lasts};
 pub use self::judge::judge;
 use self::plan::{Plan, Step};
 pub use self::run::{Abilities, run, run_patiently};
+pub use self::sample::{SAMPLED_ONE_IN, Sample};
 pub use self::warm_up::warm_up;
 pub use self::written::{is_session, load};
 use crate::case::file::Head;
+use crate::peer::session::Feature;
 use crate::rows::{Basis, Level, Role};
-
-/// The default matrix runs one in so many of the cases that strike a request.
-pub const SAMPLED_ONE_IN: u32 = 8;
 
 /// The start of each id, by which users select sessions.
 const PREFIX: &str = "session-";
@@ -120,10 +124,11 @@ impl SessionCase {
         SessionCase { only_transactions: self.only_transactions, ..SessionCase::new(head, plan) }
     }
 
-    /// Whether the default matrix runs it. The sample depends only on the ids.
-    pub fn is_in_sample(&self) -> bool {
-        let name = format!("{}/{}", self.head.api, self.head.slug);
-        self.plan.faults.is_empty() || crc32fast::hash(name.as_bytes()).is_multiple_of(SAMPLED_ONE_IN)
+    /// `None` keeps the library's default.
+    fn with_assignor(self, assignor: Option<Feature>) -> SessionCase {
+        let Some(assignor) = assignor else { return self };
+        let name = assignor.name().replace('_', "-");
+        self.varied(&format!("with-{name}"), &format!("the assignor {name}"), self.plan.clone().with_assignor(assignor))
     }
 
     fn at_level(self, level: Level) -> SessionCase {
@@ -132,17 +137,18 @@ impl SessionCase {
 
     /// A sort key by which the cases that are most likely to wait for a timeout come first.
     pub fn turn(&self) -> impl Ord + use<> {
-        use Step::{Change, Overtake, Share, Stay, Subscribe, Transact};
+        use Step::{Change, Join, Overtake, Share, Stay, Subscribe, Transact};
         let Plan { faults, steps, log, is_about_version, .. } = &self.plan;
         let has = |is_it: fn(&Step) -> bool| steps.iter().any(is_it);
-        let joins = has(|step| matches!(step, Subscribe(_)));
+        let joins = has(|step| matches!(step, Subscribe(_) | Join(_)));
         // A stalled client may spin. Such stalls waste the least CPU time if they overlap.
         let is_long = |fault: &Fault| {
             let lasts = matches!(fault.lasts, Lasts::Millis(_) | Lasts::UntilReported) && !fault.lasts.is_brief();
             lasts || joins && fault.effect == Effect::Never
         };
         let is_first = faults.iter().any(is_long) || log.iter().any(shapes::is_rare);
-        let is_slow = faults.iter().any(Fault::is_slow)
+        let is_slow = self.has_traffic()
+            || faults.iter().any(Fault::is_slow)
             || has(|step| matches!(step, Stay(_) | Change(_) | Overtake(_) | Share | Transact(_)));
         (!is_first, !is_slow, !is_slow && !joins, !is_slow && *is_about_version)
     }
@@ -163,6 +169,8 @@ pub fn generate(protocol: &Protocol) -> Vec<SessionCase> {
         vec![partitioner::case()],
         calls::cases(),
         settings::cases(),
+        workloads::cases(),
+        orders::cases(),
     ];
     let mut all = Vec::from_iter(all.into_iter().flatten().flat_map(transactions::in_each_version));
     let later = Vec::from_iter(all.iter().filter_map(|case| versions::at_later_versions(protocol, case)));

@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-use super::fault::Fault;
+use super::fault::{Effect, Fault};
+pub use super::step::{Lookup, Step, Transaction, Who};
 use crate::peer::session::Feature;
 use crate::server::model::Change;
 
 /// The interval of heartbeats in KIP-848 groups.
 pub const HEARTBEAT_MS: i32 = 300;
 
-/// The cluster has three nodes. Its one topic, the group and the transactional id have the same name.
+/// The cluster has three nodes. Its first topic, the group and the transactional id have the same name.
 ///
 /// Its JSON identifies the case in `vectors/ids.txt`, so a new field must not show while it has its default.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -48,9 +49,33 @@ pub struct Plan {
     /// How long the application works on the records of each poll.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub work_ms: Option<u64>,
+    /// How many topics the cluster starts with. Each has `partitions`.
+    #[serde(skip_serializing_if = "is_one")]
+    pub topics: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<Traffic>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+fn is_one(count: &usize) -> bool {
+    *count == 1
+}
+
+/// The records that each partition gets in one round.
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Traffic {
+    pub records: usize,
+    /// The least length of a value.
+    pub bytes: usize,
+}
+
+impl Default for Traffic {
+    fn default() -> Traffic {
+        Traffic { records: 3, bytes: 0 }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Work {
     #[default]
@@ -100,120 +125,9 @@ impl Due {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Who {
-    Producer,
-    Consumer,
-    /// A second member of the consumer's group.
-    Second,
-}
-
-impl Who {
-    pub fn name(self) -> &'static str {
-        match self {
-            Who::Producer => "producer",
-            Who::Consumer => "consumer",
-            Who::Second => "second",
-        }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Step {
-    Open(Who),
-    Close(Who),
-    /// Arms the faults.
-    Arm,
-    Change(Change),
-    Pause(u64),
-    /// Sends three records to each partition, and does not wait.
-    Send,
-    /// Likewise, to one partition.
-    SendTo(i32),
-    /// Sends each key of the partitioner's case twice, without a partition.
-    SendKeys,
-    Flush,
-    Transact(Transaction),
-    /// The suite writes a batch of three records to each partition.
-    Append,
-    /// Likewise, in a transaction that stays open.
-    AppendOpen,
-    /// The suite commits or aborts that transaction.
-    AppendMarker(bool),
-    /// The suite appends three batches whose timestamps are so many milliseconds old, and deletes the first with all before it.
-    Overtake(i64),
-    /// Assigns each partition at this offset.
-    Assign(i64),
-    Subscribe(Who),
-    /// Seeks to this offset in partition 0.
-    Seek(i64),
-    /// Polls until the last record of each partition that has a leader was returned.
-    Drain,
-    /// Drains and commits, until the group's offsets are at the end.
-    Settle,
-    /// Appends and drains, until the second member has returned a record.
-    Share,
-    /// Polls until the group has all open consumers, and then for so many milliseconds, in which it must not rebalance.
-    Stay(u64),
-    /// Likewise, and the suite appends before each poll.
-    StayBusy(u64),
-    /// Polls for so many milliseconds.
-    Linger(u64),
-    /// Polls until each fault was injected, and until the client has reported an error if it has to.
-    AwaitFaults,
-    /// Waits until a lasting error is over.
-    AwaitRecovery,
-    /// Closes the producer with the call that first sends its records.
-    Finish,
-    /// Like `Transact`, but flushes only after the end.
-    TransactUnflushed(Transaction),
-    /// Pauses partition 0, or resumes it.
-    SetPaused(bool),
-    /// Asks the consumer for an offset of partition 0.
-    LookUp(Lookup),
-    /// Closes the consumer, and notes what it leaves behind in its group.
-    Leave,
-}
-
-/// An offset that a consumer can look up.
-#[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Lookup {
-    Position,
-    Committed,
-    EndOffset,
-}
-
-impl Lookup {
-    /// The feature has the name of the operation.
-    pub fn feature(self) -> Feature {
-        match self {
-            Lookup::Position => Feature::Position,
-            Lookup::Committed => Feature::Committed,
-            Lookup::EndOffset => Feature::EndOffset,
-        }
-    }
-}
-
-/// One transaction. It aborts if one of its steps fails.
-#[derive(Clone, Copy, Debug, PartialEq, Deserialize, Serialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Transaction {
-    pub has_records: bool,
-    pub has_offsets: bool,
-    pub commits: bool,
-}
-
-impl Default for Transaction {
-    fn default() -> Transaction {
-        Transaction { has_records: true, has_offsets: false, commits: true }
-    }
-}
-
 /// The settings that only an adapter with a feature understands.
-const OPTIONAL_SETTINGS: [(&str, Feature); 6] = [
+const OPTIONAL_SETTINGS: [(&str, Feature); 7] = [
+    ("buffer_bytes", Feature::Buffer),
     ("delivery_timeout_ms", Feature::DeliveryTimeout),
     ("linger_ms", Feature::Linger),
     ("compression", Feature::Compression),
@@ -236,12 +150,34 @@ impl Plan {
         };
         let is_on = |setting| self.settings.get(setting).is_some_and(|value| *value != false);
         let of_settings = OPTIONAL_SETTINGS.iter().filter(|(setting, _)| is_on(*setting)).map(|(_, feature)| *feature);
-        self.steps
-            .iter()
-            .filter_map(of_step)
-            .chain(of_settings)
-            .chain(self.login.map(|login| login.mechanism))
-            .collect()
+        let has_topics = self.topics > 1 || self.changes().any(|change| change == Change::AddTopic);
+        let of_steps = self.steps.iter().chain(self.faults.iter().flat_map(|fault| &fault.meanwhile));
+        let others = [self.login.map(|login| login.mechanism), self.assignor(), has_topics.then_some(Feature::Topics)];
+        of_steps.filter_map(of_step).chain(of_settings).chain(others.into_iter().flatten()).collect()
+    }
+
+    pub fn assignor(&self) -> Option<Feature> {
+        let name = self.settings.get("assignor")?;
+        Feature::ASSIGNORS.into_iter().find(|assignor| *name == assignor.name())
+    }
+
+    /// The changes of its steps and its faults.
+    pub fn changes(&self) -> impl Iterator<Item = Change> {
+        let of_steps =
+            self.steps.iter().filter_map(|step| if let Step::Change(one) = step { Some(*one) } else { None });
+        of_steps.chain(self.faults.iter().filter_map(|fault| fault.change))
+    }
+
+    /// Whether nothing gives a member a reason to doubt its membership. Requests are only slow.
+    pub fn is_orderly(&self) -> bool {
+        use Change::{AddTopic, Grow, MoveLeaders, Rebalance};
+        self.faults.iter().all(|fault| matches!(fault.effect, Effect::Late | Effect::Queued))
+            && self.changes().all(|change| [MoveLeaders, Grow, AddTopic, Rebalance].contains(&change))
+    }
+
+    /// The most requests and injections that are noted. A client may retry without a pause.
+    pub fn most_noted(&self) -> usize {
+        if self.traffic.is_some() { 5_000 } else { 400 }
     }
 
     pub fn has_fault(&self, is_it: impl Fn(&Fault) -> bool) -> bool {
@@ -265,6 +201,10 @@ impl Plan {
     pub fn with(mut self, setting: &str, value: impl Into<Json>) -> Plan {
         self.settings.insert(setting.to_owned(), value.into());
         self
+    }
+
+    pub fn with_assignor(self, assignor: Feature) -> Plan {
+        self.needing(assignor).with("assignor", assignor.name())
     }
 
     pub fn in_rack(self) -> Plan {

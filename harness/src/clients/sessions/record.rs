@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::plan::{Lookup, Who};
+use crate::peer::CLOSE;
 use crate::peer::session::{NoValue, Polled, Rebalance, Receipt};
 use crate::rows::Verdict;
-use crate::server::model::{Change, Standing, Stored};
+use crate::server::model::{Change, GroupState, Standing, Stored};
 
-/// The most requests and strikes that are noted. A client may retry without a pause.
-pub const NOTED: usize = 400;
+/// A longer value is noted by its start, its length and its checksum.
+const LONGEST_VALUE: usize = 100;
 
 /// The offsets of the group, by partition.
 pub type Offsets = BTreeMap<i32, i64>;
@@ -38,6 +39,9 @@ pub struct Ran {
     pub times: Vec<u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exchanges: Vec<Exchange>,
+    /// The index of the first event of each step. Only a search needs it.
+    #[serde(skip)]
+    pub steps: Vec<usize>,
 }
 
 impl Record {
@@ -81,6 +85,15 @@ impl End {
 /// Names a record for people. One of its key and its value tells it from all others.
 pub fn name_of<'r>(key: &'r Option<String>, value: &'r Option<String>) -> &'r str {
     value.as_deref().or(key.as_deref()).unwrap_or("a record without key and value")
+}
+
+/// Shortens a long value. Two values that differ still do.
+pub fn abridge(value: &mut String) {
+    if value.len() > LONGEST_VALUE {
+        let start = String::from_iter(value.chars().take(20));
+        let checksum = crc32fast::hash(value.as_bytes());
+        *value = format!("{} ({} bytes, {checksum:08x})", start.trim_end_matches('.'), value.len());
+    }
 }
 
 /// A record that the application gave to the producer.
@@ -142,6 +155,15 @@ pub enum Event {
         is_member: bool,
         offsets: Offsets,
     },
+    /// The group is in a new state, and the partitions end here. Only a session with traffic notes that.
+    Group {
+        state: GroupState,
+        ends: Vec<i64>,
+    },
+    /// A node got a batch that does not decode.
+    Corrupt {
+        node: i32,
+    },
 }
 
 impl Event {
@@ -171,6 +193,7 @@ impl Event {
             Event::Struck { node, what, .. } => format!("FAULT at node {node}: {what}"),
             Event::Asked(offsets) => format!("the client asks for the group's offsets, which are {offsets:?}"),
             Event::Changed(change) => format!("CHANGE: {change:?}"),
+            Event::Call { who, op, failure: None } if op == CLOSE => format!("{}: close begins", who.name()),
             Event::Call { who, op, failure: None } => format!("{}: {op} succeeds", who.name()),
             Event::Call { who, op, failure: Some(NoValue::Failed(reported)) } => {
                 format!("{}: {op} fails: {}", who.name(), reported.error)
@@ -219,6 +242,11 @@ impl Event {
             Event::Found { lookup, offset, .. } => {
                 format!("consumer: {} of partition 0 returns {}", lookup.feature().name(), offset_name(*offset))
             }
+            Event::Group { state: GroupState { generation: Some(generation), .. }, .. } => {
+                format!("the group is stable in generation {generation}")
+            }
+            Event::Group { .. } => "the group is changing".to_owned(),
+            Event::Corrupt { node } => format!("node {node} gets a batch that does not decode"),
             Event::Left { offsets, .. } => format!("consumer: close returns, and the group's offsets are {offsets:?}"),
         }
     }

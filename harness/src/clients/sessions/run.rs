@@ -5,6 +5,8 @@ mod calls;
 mod consume;
 mod patience;
 mod produce;
+mod topics;
+mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +22,7 @@ use self::patience::METADATA_AGE_MS;
 use super::SessionCase;
 use super::fault::Lasts;
 use super::plan::{HEARTBEAT_MS, Plan, Step, Who};
-use super::record::{Event, Offsets, Ran, Record};
+use super::record::{Event, Offsets, Ran, Record, abridge};
 use super::transactions::NEW_END;
 use super::watch::Watch;
 use crate::case::expect::map_text;
@@ -30,7 +32,7 @@ use crate::peer::session::{Ask, Feature, NoValue, value_of};
 use crate::peer::{Answer, CLOSE, OperationSupport};
 use crate::rows::{Level, Verdict};
 use crate::server::model::login::{PASSWORD, Sasl, USER};
-use crate::server::model::{self, Change, Stored};
+use crate::server::model::{self, Change, GroupState, Stored};
 use crate::server::{Script, Server};
 use crate::timeouts::PATIENCE;
 
@@ -96,9 +98,18 @@ struct Player<'p> {
     ask: Ask<'p>,
     open: BTreeSet<Who>,
     logs: Vec<Vec<Vec<Stored>>>,
-    /// How many records were made, and how many of them wait for a flush.
+    /// How many records were made.
     records: usize,
-    unflushed: usize,
+    /// For each record that waits for a flush, the number of the first partition of its topic.
+    unflushed: Vec<i32>,
+    /// Whether the library can be told the partition of a record.
+    can_choose_partition: bool,
+    /// The members that have returned records since their last commit in a round of traffic.
+    uncommitted: BTreeSet<Who>,
+    /// Whether the last round of polls has returned records.
+    is_flowing: bool,
+    /// As it was last noted.
+    group: GroupState,
     transactions: i32,
     /// The highest offset that a poll returned, by partition.
     reached: BTreeMap<i32, i64>,
@@ -135,7 +146,7 @@ fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask
     }
     let (plan, name) =
         (&case.plan, format!("session-{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed)));
-    let watch = Arc::new(Watch::new(&name, &plan.faults));
+    let watch = Arc::new(Watch::new(&name, plan));
     let server = match Server::hooked(script(case, version, &name), watch.clone()) {
         Ok(server) => server,
         Err(error) => return Record::Unasked(Verdict::HarnessError, format!("the cluster did not start: {error}")),
@@ -148,6 +159,7 @@ fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask
         if plan.has_fault(|fault| !matches!(fault.lasts, Lasts::Once | Lasts::Times(_))) {
             model.session_slots = 0;
         }
+        (1..plan.topics).for_each(|_| model.undergo(&name, Change::AddTopic));
         // The group and the transactions start on the first node, whatever their name.
         model.apply(&model::Move::Group { group: name.clone(), to: 1 });
         model.apply(&model::Move::Transaction { transaction: name.clone(), to: 1 });
@@ -164,7 +176,11 @@ fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask
         open: BTreeSet::new(),
         logs: Vec::new(),
         records: 0,
-        unflushed: 0,
+        unflushed: Vec::new(),
+        can_choose_partition: !abilities.features.contains(&Feature::NoPartitionChoice),
+        uncommitted: BTreeSet::new(),
+        is_flowing: false,
+        group: GroupState::default(),
         transactions: 0,
         reached: BTreeMap::new(),
         leaderless: BTreeSet::new(),
@@ -178,7 +194,11 @@ fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask
         has_stalled: false,
         stuck: None,
     };
-    let (Ok(()) | Err(Over)) = plan.steps.iter().try_for_each(|step| player.take(*step));
+    let mut steps = Vec::new();
+    let (Ok(()) | Err(Over)) = plan.steps.iter().try_for_each(|step| {
+        steps.push(player.watch.seen().events.len());
+        player.take(*step)
+    });
     while let Some(who) = player.open.last() {
         let (Ok(()) | Err(Over)) = player.take(Step::Close(*who));
     }
@@ -194,6 +214,7 @@ fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask
         stuck: player.stuck,
         times: std::mem::take(&mut seen.times),
         exchanges: std::mem::take(&mut seen.exchanges),
+        steps,
     })
 }
 
@@ -225,12 +246,13 @@ impl Player<'_> {
     fn take(&mut self, step: Step) -> Result<(), Over> {
         match step {
             Step::Open(who) => self.open(who)?,
+            Step::Close(who) if !self.open.contains(&who) => {}
             Step::Close(who) => self.close(who)?,
             Step::Arm => self.watch.seen().schedule.arm(),
             Step::Change(change) => self.change(change)?,
             Step::Pause(millis) => pause(Duration::from_millis(millis)),
             Step::Send => self.send(0..self.partitions())?,
-            Step::SendTo(partition) => self.send(partition..partition + 1)?,
+            Step::SendTo(partition) => self.send_to(partition)?,
             Step::SendKeys => self.send_keys()?,
             Step::Flush => _ = self.results_of("flush")?,
             Step::Finish => _ = self.results_of("finish")?,
@@ -254,6 +276,9 @@ impl Player<'_> {
             Step::SetPaused(is_paused) => self.set_paused(is_paused)?,
             Step::LookUp(lookup) => self.look_up(lookup)?,
             Step::Leave => self.leave()?,
+            Step::Join(who) => self.join(who)?,
+            Step::Run(millis) => self.run_for(Duration::from_millis(millis))?,
+            Step::Busy(millis) => self.stay_away(Duration::from_millis(millis))?,
         }
         Ok(())
     }
@@ -284,6 +309,9 @@ impl Player<'_> {
 
     fn close(&mut self, who: Who) -> Result<(), Over> {
         self.open.remove(&who);
+        if self.plan.traffic.is_some() {
+            self.note(Event::Call { who, op: CLOSE.to_owned(), failure: None });
+        }
         // A change of the model wakes the requests that wait.
         self.server.with_model(|_| self.watch.seen().is_closing = self.open.is_empty());
         let answer = (self.ask)(json!({ "op": CLOSE, "client": who.name() }), PATIENCE);
@@ -324,12 +352,10 @@ impl Player<'_> {
         self.watch.seen().schedule.time_to_recovery()
     }
 
-    fn partitions(&self) -> i32 {
-        self.server.with_model(|model| model.logs(&self.name).len() as i32)
-    }
-
     fn keep_logs(&mut self) {
-        self.logs.push(self.server.with_model(|model| model.stored(&self.name)));
+        let mut logs = self.server.with_model(|model| model.stored(&self.name));
+        logs.iter_mut().flatten().flat_map(|record| &mut record.value).for_each(abridge);
+        self.logs.push(logs);
     }
 
     fn note(&self, event: Event) {
@@ -353,7 +379,10 @@ impl Player<'_> {
         loop {
             let answer = match self.ask_in_time(op, message.clone()) {
                 Answer::Line(line) => {
-                    Answer::Line(map_text(&line, &|text| masked(&text.replace(&self.name, "t"), &ports)))
+                    let mut line = map_text(&line, &|text| masked(&text.replace(&self.name, topics::MASKED), &ports));
+                    let has_topics = op == "poll" && self.plan.uses(Feature::Topics);
+                    let numbered = if has_topics { self.number_partitions(&mut line) } else { Ok(()) };
+                    numbered.map_or_else(Answer::Garbage, |()| Answer::Line(line))
                 }
                 lost => lost,
             };

@@ -2,13 +2,18 @@
 
 use std::time::{Duration, Instant};
 
-use super::fault::{Fault, Lasts, SPELL};
+use super::fault::{Effect, Fault, Lasts, SPELL};
 use crate::server::model::{AnyRequest, Call, can_refuse};
+
+/// How long after a fault the request may come that gets it again.
+const ECHO: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
 pub struct Schedule {
     entries: Vec<Entry>,
     is_armed: bool,
+    /// When the last of the faults so far ends.
+    ends: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -24,9 +29,11 @@ struct Entry {
 #[derive(Clone, Debug)]
 pub struct Injection {
     pub index: usize,
-    /// It has its change only if that happens now.
+    /// It has its change and its steps only if they happen now.
     pub fault: Fault,
     pub is_first: bool,
+    /// The end of the wait, if the request is queued.
+    pub queued_until: Option<Instant>,
 }
 
 impl Entry {
@@ -43,7 +50,7 @@ impl Entry {
 impl Schedule {
     pub fn new(faults: &[Fault]) -> Schedule {
         let entry = |fault: &Fault| Entry { fault: fault.clone(), skipped: 0, injections: 0, first: None };
-        Schedule { entries: faults.iter().map(entry).collect(), is_armed: false }
+        Schedule { entries: faults.iter().map(entry).collect(), ..Schedule::default() }
     }
 
     pub fn arm(&mut self) {
@@ -52,6 +59,11 @@ impl Schedule {
 
     pub fn has_injected(&self) -> bool {
         self.entries.iter().any(|entry| entry.first.is_some())
+    }
+
+    /// Whether the faults that were injected so far are over.
+    pub fn is_at_rest(&self) -> bool {
+        self.ends.is_none_or(|ends| ends + ECHO < Instant::now())
     }
 
     /// The faults that the case needs, and that no request has got yet.
@@ -90,13 +102,21 @@ impl Schedule {
                 continue;
             }
             let is_first = entry.first.is_none();
-            entry.first.get_or_insert_with(|| (Instant::now(), call.node));
+            let (first, _) = *entry.first.get_or_insert_with(|| (Instant::now(), call.node));
             entry.injections += 1;
             let mut fault = entry.fault.clone();
             if !is_first && !matches!(fault.lasts, Lasts::Times(_)) {
-                fault.change = None;
+                (fault.change, fault.meanwhile) = (None, Vec::new());
             }
-            return Some(Injection { index, fault, is_first });
+            let ends = match fault.lasts {
+                Lasts::Millis(time) => first + Duration::from_millis(time),
+                // Nothing waits for a fault that has no end of its own.
+                Lasts::UntilReported => first,
+                _ => Instant::now() + Duration::from_millis(fault.delay_ms.unwrap_or(0)),
+            };
+            self.ends = self.ends.max(Some(ends));
+            let queued_until = (fault.effect == Effect::Queued).then_some(ends);
+            return Some(Injection { index, fault, is_first, queued_until });
         }
         None
     }
@@ -116,6 +136,7 @@ impl Schedule {
         let faults = self.entries.iter().map(|entry| &entry.fault).filter(is_of_retry).chain([fault]);
         call.api == fault.api
             && call.version.0 >= fault.since
+            && fault.node.is_none_or(|node| node == call.node)
             && faults.filter_map(Fault::error).all(|code| can_refuse(request, code))
     }
 }

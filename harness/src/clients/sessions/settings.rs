@@ -15,7 +15,7 @@ use crate::peer::session::Feature;
 use crate::server::model::Change;
 
 #[derive(Clone, Copy, PartialEq)]
-enum Setting {
+pub enum Setting {
     Batching,
     Compression,
     AutoCommit,
@@ -25,7 +25,7 @@ enum Setting {
 }
 
 impl Setting {
-    fn of(work: Work) -> &'static [Setting] {
+    pub fn of(work: Work) -> &'static [Setting] {
         match work {
             _ if work.is_producer() => &[Setting::Batching, Setting::Compression],
             Work::Consumer => &[Setting::Slow, Setting::Rack],
@@ -33,9 +33,9 @@ impl Setting {
         }
     }
 
-    fn apply(self, case: &SessionCase) -> SessionCase {
-        let plan = case.plan.clone();
-        let (slug, told, plan) = match self {
+    /// Returns its part of an id and of a sentence, and the plan with it.
+    pub fn vary(self, plan: Plan) -> (&'static str, &'static str, Plan) {
+        match self {
             // The first two sends of a pipeline share a batch, and the third has its own.
             Setting::Batching => ("batching", "batching", plan.needing(Feature::Linger).with("linger_ms", 60)),
             Setting::Compression => ("gzip", "gzip", plan.needing(Feature::Compression).with("compression", "gzip")),
@@ -45,7 +45,11 @@ impl Setting {
             // That is longer than the intervals of heartbeats and commits.
             Setting::Slow => ("slow-polls", "a slow application", Plan { work_ms: Some(400), ..plan }),
             Setting::Rack => ("rack", "a preferred read replica", plan.in_rack()),
-        };
+        }
+    }
+
+    fn apply(self, case: &SessionCase) -> SessionCase {
+        let (slug, told, plan) = self.vary(case.plan.clone());
         case.varied(&format!("with-{slug}"), told, plan)
     }
 }

@@ -101,6 +101,16 @@ pub fn of_each_code(request: &'static Request, work: Work) -> impl Iterator<Item
     })
 }
 
+/// Each retriable error that the table lets a client report. A client that retries spares its application the error.
+pub fn of_retriable(request: &'static Request, work: Work) -> impl Iterator<Item = Trouble> {
+    let rows = request.rows(work).filter(|row| row.client == Due::Either && row.code.is_retriable());
+    rows.map(move |row| {
+        let trouble = of_error(request, row, Moment::Before, Lasts::Once);
+        let when = format!(", and retries in silence if {} gets {} once", request.api, error_name(row.code.0));
+        Trouble { slug: format!("retries-{}", trouble.slug), when, due: Due::Retry, ..trouble }
+    })
+}
+
 /// A lost connection, and for each thing that a client does about errors the one with the lowest code.
 pub fn typical(request: &'static Request, work: Work) -> Vec<Trouble> {
     let mut troubles = Vec::from_iter(of_each_code(request, work));

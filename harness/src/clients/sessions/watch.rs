@@ -9,9 +9,11 @@ use codec::ErrorCode;
 use messages::owned::{
     FetchRequest, JoinGroupRequest, OffsetFetchRequest, ProduceRequest, Request as _, SaslAuthenticateRequest,
 };
+use records::{Budget, OwnedBatch};
 
-use super::fault::{Effect, Fault};
-use super::record::{Event, Exchange, NOTED};
+use super::fault::Effect;
+use super::plan::{Plan, Step};
+use super::record::{Event, Exchange};
 use super::schedule::{Injection, Schedule};
 use crate::parallel::locked;
 use crate::server::model::{AnyRequest, AnyResponse, Call, Model};
@@ -25,7 +27,7 @@ const QUEUE_MS: u64 = 120;
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// The same while the last client closes, which many do only after their last Fetch.
 const LAST_FETCH_WAIT: Duration = Duration::from_millis(20);
-/// How long each response takes after [`NOTED`] requests, so that a client that spins leaves the cores to the other cases.
+/// How long each response takes after [`Plan::most_noted`] requests, so that a client that spins leaves the cores to the other cases.
 const BRAKE_MS: u64 = 50;
 /// The longest frame that is kept as evidence. Those of correct clients have a few hundred bytes.
 const LONGEST_FRAME: usize = 16 << 10;
@@ -33,6 +35,7 @@ const LONGEST_FRAME: usize = 16 << 10;
 #[derive(Debug)]
 pub struct Watch {
     name: String,
+    has_traffic: bool,
     seen: Mutex<Seen>,
 }
 
@@ -47,9 +50,14 @@ pub struct Seen {
     pub is_closing: bool,
     /// Whether the client has reported an error since the first fault.
     pub is_reported: bool,
+    /// The steps that go with the faults so far, and that the application has yet to take.
+    pub meanwhile: Vec<Step>,
+    /// Under traffic, the fault that is due for each request, by its number.
+    due: BTreeMap<u64, Option<Injection>>,
     /// The fault of each request that got one, by its number.
     injected: BTreeMap<u64, Injection>,
     noted: usize,
+    most_noted: usize,
     started: Option<Instant>,
     /// The index of the event of each noted request, by its number.
     requests: BTreeMap<u64, usize>,
@@ -65,7 +73,7 @@ impl Seen {
     /// Returns the index of the event if it is noted.
     fn note_if_few(&mut self, event: Event) -> Option<usize> {
         self.noted += 1;
-        (self.noted <= NOTED).then(|| {
+        (self.noted <= self.most_noted).then(|| {
             self.note(event);
             self.events.len() - 1
         })
@@ -78,9 +86,16 @@ fn asks_for_id(call: &Call, request: &dyn AnyRequest) -> bool {
     join.is_some_and(|join| call.version.0 >= 4 && join.member_id.is_empty())
 }
 
+fn has_corrupt_batch(request: &dyn AnyRequest) -> bool {
+    let Some(produce) = (request as &dyn Any).downcast_ref::<ProduceRequest>() else { return false };
+    let mut all = produce.topic_data.iter().flat_map(|topic| &topic.partition_data).flat_map(|one| &one.records);
+    all.any(|bytes| OwnedBatch::read_all(bytes, &mut Budget::default()).is_err())
+}
+
 impl Watch {
-    pub fn new(name: &str, faults: &[Fault]) -> Watch {
-        Watch { name: name.to_owned(), seen: Mutex::new(Seen { schedule: Schedule::new(faults), ..Seen::default() }) }
+    pub fn new(name: &str, plan: &Plan) -> Watch {
+        let seen = Seen { schedule: Schedule::new(&plan.faults), most_noted: plan.most_noted(), ..Seen::default() };
+        Watch { name: name.to_owned(), has_traffic: plan.traffic.is_some(), seen: Mutex::new(seen) }
     }
 
     pub fn seen(&self) -> MutexGuard<'_, Seen> {
@@ -88,12 +103,23 @@ impl Watch {
     }
 
     /// The fault of a request. The model answers a request that waits again and again, each time with the same one.
+    /// Without traffic a request may wait for long, so a fault can also strike it then.
     fn injection(&self, call: &Call, request: &dyn AnyRequest) -> Option<Injection> {
         let seen = &mut *self.seen();
-        match seen.injected.get(&call.number) {
+        if let Some(due) = seen.due.get(&call.number) {
+            return due.clone();
+        }
+        let injection = match seen.injected.get(&call.number) {
             None if !asks_for_id(call, request) => seen.schedule.inject(call, request, seen.is_reported),
             earlier => earlier.cloned(),
+        };
+        if self.has_traffic {
+            seen.due.insert(call.number, injection.clone());
+            if has_corrupt_batch(request) {
+                seen.note(Event::Corrupt { node: call.node });
+            }
         }
+        injection
     }
 
     /// Returns the response to a request that gets a fault.
@@ -113,11 +139,17 @@ impl Watch {
                 .refuse(call, request, code.unwrap_or(ErrorCode::UNKNOWN_SERVER_ERROR))
                 .unwrap_or_else(|| request.respond(model, call)),
         };
-        let mut seen = self.seen();
-        if seen.injected.insert(call.number, injection.clone()).is_some() {
-            return response;
-        }
         let body = code.and_then(|_| response.bytes(call.version).ok()).map(|body| codec::hex(&body));
+        self.begin(injection, model, call, body);
+        response
+    }
+
+    /// Notes a fault and lets its change happen, once for each request.
+    fn begin(&self, injection: &Injection, model: &mut Model, call: &Call, body: Option<String>) {
+        let (mut seen, fault) = (self.seen(), &injection.fault);
+        if seen.injected.insert(call.number, injection.clone()).is_some() {
+            return;
+        }
         let struck = Event::Struck { node: call.node, fault: injection.index, what: fault.describe(), body };
         if injection.is_first {
             seen.note(struck);
@@ -128,7 +160,7 @@ impl Watch {
             model.undergo(&self.name, change);
             seen.note(Event::Changed(change));
         }
-        response
+        seen.meanwhile.extend(&fault.meanwhile);
     }
 }
 
@@ -147,6 +179,13 @@ impl Hook for Watch {
         (!model.has_node(call.node)).then(|| Reply { close: true, ..Reply::default() })
     }
 
+    fn holds(&self, model: &mut Model, call: &Call, request: &dyn AnyRequest) -> Option<Instant> {
+        let injection = self.has_traffic.then(|| self.injection(call, request))??;
+        let until = injection.queued_until?;
+        self.begin(&injection, model, call, None);
+        (Instant::now() < until).then_some(until)
+    }
+
     fn answer(&self, model: &mut Model, call: &mut Call, request: &dyn AnyRequest) -> Option<Box<dyn AnyResponse>> {
         let response = match self.injection(call, request) {
             Some(injection) => self.inject(&injection, model, call, request),
@@ -161,13 +200,14 @@ impl Hook for Watch {
     fn delivery(&self, call: &Call) -> Option<Reply> {
         let seen = self.seen();
         let Some(Injection { fault, is_first, .. }) = seen.injected.get(&call.number) else {
-            return (seen.noted > NOTED).then(|| Reply { delay_ms: BRAKE_MS, ..Reply::default() });
+            return (seen.noted > seen.most_noted).then(|| Reply { delay_ms: BRAKE_MS, ..Reply::default() });
         };
         let delay_ms = match fault.delay_ms {
+            _ if fault.effect == Effect::Queued => 0,
             Some(delay_ms) => delay_ms,
             _ if fault.effect == Effect::Never => NEVER_MS,
             _ if fault.api == ProduceRequest::API && (*is_first || !fault.lasts.is_brief()) => QUEUE_MS,
-            _ if seen.noted > NOTED => BRAKE_MS,
+            _ if seen.noted > seen.most_noted => BRAKE_MS,
             _ => 0,
         };
         Some(Reply { delay_ms, close: fault.effect == Effect::Close, ..Reply::default() })

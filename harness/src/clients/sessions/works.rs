@@ -85,7 +85,7 @@ impl Work {
 
     /// Returns a session without steps.
     pub fn blank(self) -> Plan {
-        let plan = Plan { partitions: 2, breaks: [3, 6].into(), ..Plan::default() };
+        let plan = Plan { topics: 1, partitions: 2, breaks: [3, 6].into(), ..Plan::default() };
         let plan = plan.needing(if self.is_producer() { Feature::Producer } else { Feature::Consumer });
         // Partition 1 has no offset, so the client has to find its start.
         let member = |plan: Plan| Plan { committed: [(0, 3)].into(), ..plan.with("group", true) };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value as Json, json};
 
 use super::fault::{Effect, Fault, Lasts};
-use super::plan::{Due, Login, Plan, Step};
+use super::plan::{Due, Login, Plan, Step, Traffic};
 use super::works::Work;
 use super::{HARM, SessionCase, errors, faults, lint, troubles};
 use crate::case::Lint;
@@ -31,7 +31,9 @@ struct WrittenPlan {
     login: Option<Login>,
     work_ms: Option<u64>,
     transaction_version: Option<u8>,
+    topics: Option<usize>,
     partitions: Option<i32>,
+    traffic: Option<Traffic>,
     committed: Option<BTreeMap<i32, i64>>,
     #[serde(default)]
     log: Vec<Json>,
@@ -55,6 +57,8 @@ pub struct WrittenFault {
     close: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     silent: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    queued: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     delay_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -78,6 +82,10 @@ pub struct WrittenFault {
     same_node: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     optional: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<i32>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    meanwhile: Vec<Step>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -135,8 +143,11 @@ impl WrittenPlan {
             None => faults::usual_steps(self.work, &faults),
         };
         let usual = troubles::with_faults(self.work.blank(), faults, self.expect.unwrap_or_default());
+        let runs = steps.iter().any(|step| matches!(step, Step::Run(_)));
         let mut plan = Plan {
             steps,
+            topics: self.topics.unwrap_or(usual.topics),
+            traffic: self.traffic.or(runs.then(Traffic::default)),
             login: self.login.or(usual.login),
             work_ms: self.work_ms,
             has_new_transactions: self.transaction_version == Some(2),
@@ -161,6 +172,12 @@ impl TryFrom<WrittenFault> for Fault {
 
     fn try_from(written: WrittenFault) -> anyhow::Result<Fault> {
         let effect = match (&written.error, written.close, written.silent, written.delay_ms) {
+            (None, false, false, delay) if written.queued && delay.is_some() != written.for_ms.is_some() => {
+                Effect::Queued
+            }
+            _ if written.queued => {
+                anyhow::bail!("queued needs either delay_ms or for_ms, and goes with no other fault")
+            }
             (Some(error), false, false, _) => Effect::Error(code_of(error)?.0),
             (None, true, false, _) => Effect::Close,
             (None, false, true, None) => Effect::Never,
@@ -187,6 +204,8 @@ impl TryFrom<WrittenFault> for Fault {
             after: written.after_fault,
             is_at_same_node: written.same_node,
             is_optional: written.optional,
+            node: written.node,
+            meanwhile: written.meanwhile,
             ..usual
         })
     }
@@ -210,8 +229,9 @@ impl From<&Fault> for WrittenFault {
             error: fault.error().map(|code| code.name().map_or(code.0.into(), Json::from)),
             close: fault.effect == Effect::Close,
             silent: fault.effect == Effect::Never,
+            queued: fault.effect == Effect::Queued,
             delay_ms: fault.delay_ms,
-            applied: fault.is_applied,
+            applied: fault.is_applied && fault.effect != Effect::Queued,
             times: if let Lasts::Times(times) = fault.lasts { Some(times) } else { None },
             for_ms: if let Lasts::Millis(time) = fault.lasts { Some(time) } else { None },
             until_reported: fault.lasts == Lasts::UntilReported,
@@ -221,6 +241,8 @@ impl From<&Fault> for WrittenFault {
             after_fault: fault.after,
             same_node: fault.is_at_same_node,
             optional: fault.is_optional,
+            node: fault.node,
+            meanwhile: fault.meanwhile.clone(),
         }
     }
 }
@@ -237,6 +259,8 @@ impl SessionCase {
             login: plan.login,
             work_ms: plan.work_ms,
             transaction_version: plan.has_new_transactions.then_some(2),
+            topics: (plan.topics != usual.topics).then_some(plan.topics),
+            traffic: plan.traffic,
             partitions: (plan.partitions != usual.partitions).then_some(plan.partitions),
             committed: (plan.committed != usual.committed).then_some(plan.committed),
             breaks: (plan.breaks != usual.breaks).then_some(plan.breaks),
@@ -340,6 +364,18 @@ mod tests {
             (json!({ "settings": { "bootstrap": "elsewhere" } }), "settings.bootstrap: unknown setting"),
             (json!({ "settings": { "transactional_id": "mine" } }), "`work` decides this"),
             (json!({ "partitions": 0 }), "partitions must be"),
+            (json!({ "topics": 0 }), "topics must be"),
+            (json!({ "traffic": { "records": 0 } }), "traffic.records must be"),
+            (json!({ "traffic": { "records": 100, "bytes": 1_000_000 } }), "traffic is at most"),
+            (json!({ "topics": 2, "steps": [open, { "change": "recreate" }] }), "needs a session with one topic"),
+            (json!({ "settings": { "assignor": "mine" } }), "must be one of range"),
+            (json!({ "faults": [{ "api": "EndTxn", "queued": true }] }), "queued needs either"),
+            (json!({ "faults": [{ "api": "EndTxn", "queued": true, "delay_ms": 9 }] }), "need the step \"run\""),
+            (json!({ "faults": [{ "api": "EndTxn", "close": true, "node": 4 }] }), "no node 4"),
+            (
+                json!({ "traffic": {}, "faults": [{ "api": "EndTxn", "close": true, "meanwhile": ["drain"] }] }),
+                "meanwhile cannot have \"drain\"",
+            ),
         ] {
             let error = loaded(keys).unwrap_err();
             assert!(error.contains(words), "{error}");

@@ -132,6 +132,8 @@ impl Model {
             FetchRequest::KEY | OffsetCommitRequest::KEY => READ,
             JoinGroupRequest::KEY | SyncGroupRequest::KEY | HeartbeatRequest::KEY | LeaveGroupRequest::KEY => READ,
             ConsumerGroupHeartbeatRequest::KEY if kind == GROUP => READ,
+            OffsetDeleteRequest::KEY if kind == GROUP => DELETE,
+            OffsetDeleteRequest::KEY => READ,
             DeleteTopicsRequest::KEY | DeleteRecordsRequest::KEY | DeleteGroupsRequest::KEY => DELETE,
             CreatePartitionsRequest::KEY | CreateAclsRequest::KEY | DeleteAclsRequest::KEY => ALTER,
             DescribeConfigsRequest::KEY | DescribeClientQuotasRequest::KEY => DESCRIBE_CONFIGS,

@@ -1,18 +1,22 @@
 //! Which node does what, and the APIs that tell a client so.
 
 use codec::{ErrorCode, VersionRange};
+use messages::owned::describe_cluster_response::DescribeClusterBroker;
 use messages::owned::metadata_request::MetadataRequestTopic;
 use messages::owned::{api_versions_response::*, find_coordinator_response::*, metadata_response::*, *};
 use serde::Deserialize;
 
 use super::log::Log;
-use super::{Call, Done, Model, TopicId, access, default, distinct, each, require, topics};
+use super::{Call, Done, Model, TopicId, access, default, distinct, each, message, require, topics};
 
 const CLUSTER: &str = "fake-cluster";
 /// The key types of FindCoordinator.
 pub(super) const GROUP: i8 = 0;
 pub(super) const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
+/// The endpoint types of DescribeCluster (KIP-919).
+const BROKERS: i8 = 1;
+const CONTROLLERS: i8 = 2;
 /// The bit mask of all operations on a topic (KIP-430).
 pub const TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
 
@@ -163,6 +167,28 @@ impl Model {
             answer.cluster_authorized_operations = if call.is_guest { 0 } else { CLUSTER_OPERATIONS };
         }
         answer
+    }
+
+    pub(super) fn describe_cluster(&self, call: &Call, request: &DescribeClusterRequest) -> DescribeClusterResponse {
+        let error_code = match request.endpoint_type {
+            BROKERS => ErrorCode::NONE,
+            CONTROLLERS => ErrorCode::MISMATCHED_ENDPOINT_TYPE,
+            _ => ErrorCode::UNSUPPORTED_ENDPOINT_TYPE,
+        };
+        if error_code != ErrorCode::NONE {
+            return DescribeClusterResponse { error_code, error_message: message(error_code), ..default() };
+        }
+        let brokers = self.addresses.keys().map(|node| {
+            let MetadataResponseBroker { node_id, host, port, rack } = self.broker(*node);
+            DescribeClusterBroker { broker_id: node_id, host, port, rack, is_fenced: false }
+        });
+        let (cluster_id, controller_id) = (CLUSTER.into(), self.up[0]);
+        let mut response =
+            DescribeClusterResponse { cluster_id, controller_id, brokers: brokers.collect(), ..default() };
+        if request.include_cluster_authorized_operations {
+            response.cluster_authorized_operations = if call.is_guest { 0 } else { CLUSTER_OPERATIONS };
+        }
+        response
     }
 
     /// If a request has any topic id, its names do not count.

@@ -9,7 +9,8 @@ use super::cluster::{GROUP, TRANSACTION};
 use super::transactions::Producer;
 use super::{Log, Model, Move, Stored};
 
-/// A change to a topic, a group and a transactional id that all have the same name.
+/// A change to a topic, a group and a transactional id that all have the same name. What happens to nodes and leaders also
+/// happens in the further topics of [`topic_name`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Change {
@@ -25,7 +26,7 @@ pub enum Change {
     Leaderless(i32),
     /// Each partition without a leader gets one.
     Elect,
-    /// The topic gets one more partition.
+    /// The last topic gets one more partition.
     Grow,
     /// The topic is deleted and created again, with a new id.
     Recreate,
@@ -55,6 +56,25 @@ pub enum Change {
     CommitPending,
     /// This node has restarted at another address. The server tells which, with [`Model::set_address`].
     Readdress(i32),
+    /// The next topic appears, with as many partitions as the first.
+    AddTopic,
+    /// Each node closes all its connections.
+    Disconnect,
+}
+
+/// What tells an orderly rebalance from another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, Serialize)]
+pub struct GroupState {
+    /// Its generation or epoch, if it is stable and has exactly the expected members.
+    pub generation: Option<i32>,
+    /// How many members it has removed so far although they did not leave.
+    pub dropped: usize,
+    pub refused_commits: usize,
+}
+
+/// The name of a topic in the series that starts with `first`. A series numbers its partitions through.
+pub fn topic_name(first: &str, index: usize) -> String {
+    if index == 0 { first.to_owned() } else { format!("{first}-topic{}", index + 1) }
 }
 
 /// The producer id of [`Change::PendOffset`]. No client gets it.
@@ -66,8 +86,8 @@ impl Model {
         let next = |node: i32| up.iter().copied().find(|other| *other > node).unwrap_or(up[0]);
         let count = self.logs(name).len();
         match change {
-            Change::MoveLeaders => self.logs(name).iter_mut().for_each(|log| log.elect(next(log.leader()))),
-            Change::MoveLeadersWithoutEpoch => self.logs(name).iter_mut().for_each(|log| {
+            Change::MoveLeaders => self.all_logs(name).for_each(|log| log.elect(next(log.leader()))),
+            Change::MoveLeadersWithoutEpoch => self.all_logs(name).for_each(|log| {
                 log.has_no_epoch = true;
                 log.lead(next(log.leader()));
             }),
@@ -83,7 +103,7 @@ impl Model {
                 let stopped = self.up.remove(0);
                 self.addresses.remove(&stopped);
                 self.coordinators.retain(|_, node| *node != stopped);
-                for log in self.logs(name) {
+                for log in self.all_logs(name) {
                     if log.leader() == stopped {
                         log.elect(next(stopped));
                     }
@@ -96,8 +116,10 @@ impl Model {
                 leaderless.for_each(|log| log.elect(next(log.leader())));
             }
             Change::Grow => {
+                let last = self.series(name).pop().unwrap_or_default();
+                let count = self.logs(&last).len();
                 let new = self.spread(count..count + 1, usize::MAX);
-                self.topics.get_mut(name).into_iter().zip([new]).for_each(|(topic, new)| topic.logs.extend(new));
+                self.topics.get_mut(&last).into_iter().zip([new]).for_each(|(topic, new)| topic.logs.extend(new));
             }
             Change::Recreate => {
                 self.add_topic(name, self.spread(0..count, usize::MAX));
@@ -112,9 +134,9 @@ impl Model {
             Change::Rebalance => self.groups.get_mut(name).into_iter().for_each(|group| group.rebalance(now)),
             Change::Fence => self.fence(name),
             Change::ForgetFetchSessions => self.sessions.clear(),
-            Change::ForgetProducers => self.logs(name).iter_mut().for_each(Log::forget_producers),
+            Change::ForgetProducers => self.all_logs(name).for_each(Log::forget_producers),
             Change::FallBehind(node) => self.followed_by(name, node).for_each(|log| _ = log.lagging.insert(node)),
-            Change::CatchUp => self.logs(name).iter_mut().for_each(|log| log.lagging.clear()),
+            Change::CatchUp => self.all_logs(name).for_each(|log| log.lagging.clear()),
             Change::DropReplica(node) => self.followed_by(name, node).for_each(|log| {
                 log.replicas.retain(|other| *other != node);
                 log.elect(log.leader());
@@ -126,13 +148,19 @@ impl Model {
             }
             Change::Readdress(node) => {
                 self.sessions.retain(|(at, _), _| *at != node);
-                self.logs(name).iter_mut().filter(|log| log.leader() == node).for_each(|log| log.elect(node));
+                self.all_logs(name).filter(|log| log.leader() == node).for_each(|log| log.elect(node));
             }
+            Change::AddTopic => {
+                // The nodes go on taking turns to lead.
+                let (index, first) = (self.series(name).len(), self.all_logs(name).count());
+                self.add_topic(&topic_name(name, index), self.spread(first..first + count, usize::MAX));
+            }
+            Change::Disconnect => self.is_disconnecting = true,
         }
     }
 
     fn followed_by(&mut self, topic: &str, node: i32) -> impl Iterator<Item = &mut Log> {
-        self.logs(topic).iter_mut().filter(move |log| log.is_followed_by(node))
+        self.all_logs(topic).filter(move |log| log.is_followed_by(node))
     }
 
     /// Changes the address that clients are told for a node.
@@ -145,19 +173,53 @@ impl Model {
         self.topics.get_mut(topic).map(|topic| &mut *topic.logs).unwrap_or_default()
     }
 
+    fn series(&self, first: &str) -> Vec<String> {
+        (0..).map(|index| topic_name(first, index)).take_while(|name| self.topics.contains_key(name)).collect()
+    }
+
+    /// The partitions of a series of topics.
+    pub fn all_logs(&mut self, first: &str) -> impl Iterator<Item = &mut Log> + use<'_> {
+        let series = self.series(first);
+        let own = self
+            .topics
+            .iter_mut()
+            .filter_map(|(name, topic)| Some((series.iter().position(|one| one == name)?, &mut topic.logs)));
+        BTreeMap::from_iter(own).into_values().flatten()
+    }
+
+    /// The topic and the index of each partition of a series.
+    pub fn places(&self, first: &str) -> Vec<(String, i32)> {
+        let of_topic = |name: String| (0..).take(self.topics[&name].logs.len()).map(move |index| (name.clone(), index));
+        self.series(first).into_iter().flat_map(of_topic).collect()
+    }
+
     /// Whether a node still belongs to the cluster.
     pub fn has_node(&self, node: i32) -> bool {
         self.addresses.contains_key(&node)
     }
 
-    /// The records in each partition of a topic.
+    /// The records in each partition of a series of topics.
     pub fn stored(&mut self, topic: &str) -> Vec<Vec<Stored>> {
-        self.logs(topic).iter().map(Log::stored).collect()
+        self.all_logs(topic).map(|log| log.stored()).collect()
     }
 
-    /// The offsets of the group in the topic of the same name, by partition.
+    /// The offsets of the group in the series of topics of the same name, by partition.
     pub fn committed(&self, name: &str) -> BTreeMap<i32, i64> {
-        self.groups.get(name).map(|group| group.offsets.of_topic(name)).unwrap_or_default()
+        let Some(group) = self.groups.get(name) else { return BTreeMap::new() };
+        let (mut offsets, mut first) = (BTreeMap::new(), 0);
+        for topic in self.series(name) {
+            offsets.extend(group.offsets.of_topic(&topic).into_iter().map(|(index, offset)| (first + index, offset)));
+            first += self.topics[&topic].logs.len() as i32;
+        }
+        offsets
+    }
+
+    /// The state of a group that should have so many members.
+    pub fn group_state(&mut self, name: &str, members: usize) -> GroupState {
+        let stable = self.stable_group(name).filter(|(_, size)| *size == members);
+        let Some(group) = self.groups.get(name) else { return GroupState::default() };
+        let generation = stable.map(|(generation, _)| generation);
+        GroupState { generation, dropped: group.dropped, refused_commits: group.refused_commits }
     }
 
     /// The generation or epoch of a group and the number of its members, unless it is empty or rebalances.

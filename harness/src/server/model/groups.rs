@@ -3,6 +3,7 @@
 mod assignors;
 mod classic;
 mod consumers;
+mod described;
 mod member;
 mod mixed;
 mod offsets;
@@ -34,6 +35,9 @@ pub(super) struct Group {
     classic: ClassicGroup,
     consumers: Option<ConsumerGroup>,
     pub(super) offsets: offsets::Offsets,
+    /// How many members it has removed although they did not leave.
+    pub(super) dropped: usize,
+    pub(super) refused_commits: usize,
 }
 
 impl Group {
@@ -66,14 +70,29 @@ impl Group {
 
     /// Removes all members.
     pub(super) fn evict(&mut self, topics: &Topics, now: Instant) {
+        self.dropped += self.size();
         self.remove_consumers(|_| true, topics, now);
         self.classic.evict(now);
     }
 
     /// Removes the members whose time is up.
     pub(super) fn expire(&mut self, topics: &Topics, now: Instant) {
+        let before = self.size();
         self.remove_consumers(member::Member::is_overdue, topics, now);
         self.classic.expire(now);
+        self.dropped += before.saturating_sub(self.size());
+    }
+
+    /// A member whose subscription does not decode counts as a reader of each topic.
+    fn reads(&self, topic: &str) -> bool {
+        let Some(group) = &self.consumers else {
+            let mut subscriptions =
+                self.classic.members.iter().map(|member| {
+                    mixed::decode::<ConsumerProtocolSubscription>(member.metadata(&self.classic.protocol)?)
+                });
+            return subscriptions.any(|one| one.is_none_or(|one| one.topics.iter().any(|name| name == topic)));
+        };
+        group.members.values().flat_map(|member| group.names(member)).any(|name| name == topic)
     }
 
     /// Another coordinator loads the group, and starts each session anew.

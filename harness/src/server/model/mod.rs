@@ -31,7 +31,7 @@ use messages::owned::*;
 
 pub(crate) use access::has_unknown_code;
 pub use cluster::{Move, TOPIC_OPERATIONS};
-pub use events::Change;
+pub use events::{Change, GroupState, topic_name};
 pub use log::{Log, Standing, Stored};
 pub use refusals::can_refuse;
 
@@ -75,6 +75,7 @@ apis! {
     HeartbeatRequest 0..=NEWEST => heartbeat,
     LeaveGroupRequest 0..=NEWEST => leave_group,
     SyncGroupRequest 0..=NEWEST => sync_group,
+    DescribeGroupsRequest 0..=NEWEST => describe_groups,
     ListGroupsRequest 0..=NEWEST => list_groups,
     SaslHandshakeRequest 0..=NEWEST => sasl_handshake,
     ApiVersionsRequest 0..=NEWEST => api_versions,
@@ -96,10 +97,13 @@ apis! {
     CreatePartitionsRequest 0..=NEWEST => create_partitions,
     DeleteGroupsRequest 0..=2 => delete_groups,
     IncrementalAlterConfigsRequest 0..=NEWEST => alter_configs,
+    OffsetDeleteRequest 0..=NEWEST => delete_offsets,
     DescribeClientQuotasRequest 0..=NEWEST => describe_quotas,
     AlterClientQuotasRequest 0..=NEWEST => alter_quotas,
+    DescribeClusterRequest 0..=NEWEST => describe_cluster,
     DescribeTransactionsRequest 0..=NEWEST => describe_transactions,
     ConsumerGroupHeartbeatRequest 0..=NEWEST => consumer_heartbeat,
+    ConsumerGroupDescribeRequest 0..=NEWEST => describe_consumer_groups,
 }
 
 /// The message that goes with an error code.
@@ -272,6 +276,8 @@ pub struct Model {
     pub quotas: access::Quotas,
     /// Whether the cluster accepts no more connections.
     pub has_ended: bool,
+    /// Whether the server has yet to close all connections.
+    pub is_disconnecting: bool,
 }
 
 impl Model {

@@ -23,6 +23,8 @@ struct Place {
     floor: i64,
     /// The lowest offset that the coordinator gave it since the first record.
     given: Option<i64>,
+    /// Whether any member has returned a record.
+    is_read: bool,
 }
 
 struct Reader<'r> {
@@ -49,11 +51,11 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
         reader.is_warned |= reader.log > 0 && event.is_report();
         reader.at = at;
         match event {
-            Event::Moved(only, next) => {
-                (0..plan.partitions).filter(|at| only.is_none_or(|only| only == *at)).for_each(|at| {
+            Event::Moved(only, next) => (0..plan.partitions * plan.topics as i32)
+                .filter(|at| only.is_none_or(|only| only == *at))
+                .for_each(|at| {
                     reader.places.insert(at, Place { next: *next, ..Place::default() });
-                })
-            }
+                }),
             Event::Changed(Change::Recreate) => reader.cut(0),
             Event::Changed(Change::Truncate(offset)) => reader.cut(*offset),
             Event::Changed(Change::DeleteBefore(_)) => reader.log += 1,
@@ -61,7 +63,10 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             Event::Polled(who, polled) => {
                 polled.records.iter().try_for_each(|record| reader.take(*who, record))?;
             }
-            Event::Struck { fault, .. } => is_struck |= plan.api_of_fault(*fault) == OffsetCommitRequest::API,
+            // Under traffic, the commit may be that of another member.
+            Event::Struck { fault, .. } if plan.traffic.is_none() => {
+                is_struck |= plan.api_of_fault(*fault) == OffsetCommitRequest::API
+            }
             Event::Call { op, failure, .. } if op == "commit" => commit = Some(failure.is_none()),
             Event::Committed(offsets) => {
                 let is_struck = std::mem::take(&mut is_struck);
@@ -94,19 +99,28 @@ impl<'r> Reader<'r> {
     /// The first record from an offset on that the application has to get.
     fn due(&self, partition: i32, from: i64) -> Option<i64> {
         let is_shown = |record: &&Stored| record.standing == Standing::Committed || !self.plan.is_set("read_committed");
-        self.stored(partition).iter().filter(is_shown).map(|record| record.offset).find(|offset| *offset >= from)
+        self.since(partition, from).iter().find(is_shown).map(|record| record.offset)
+    }
+
+    fn at_offset(&self, partition: i32, offset: i64) -> Option<&'r Stored> {
+        self.since(partition, offset).first().filter(|stored| stored.offset == offset)
+    }
+
+    fn since(&self, partition: i32, offset: i64) -> &'r [Stored] {
+        let stored = self.stored(partition);
+        &stored[stored.partition_point(|stored| stored.offset < offset)..]
     }
 
     /// The log has other records from this offset on.
     fn cut(&mut self, offset: i64) {
         self.log += 1;
         for place in self.places.values_mut() {
-            *place = Place { next: place.next.min(offset), floor: 0, last: None, given: Some(0) };
+            *place = Place { next: place.next.min(offset), floor: 0, last: None, given: Some(0), is_read: false };
         }
     }
 
     fn give(&mut self, offsets: &Offsets) {
-        for (partition, place) in self.places.iter_mut().filter(|(_, place)| place.last.is_some()) {
+        for (partition, place) in self.places.iter_mut().filter(|(_, place)| place.is_read) {
             let offset = offsets.get(partition).copied().unwrap_or(0);
             place.given = Some(place.given.map_or(offset, |given| given.min(offset)));
         }
@@ -117,7 +131,7 @@ impl<'r> Reader<'r> {
     }
 
     fn told(&self, partition: i32, offset: i64) -> String {
-        let stored = self.stored(partition).iter().find(|stored| stored.offset == offset);
+        let stored = self.at_offset(partition, offset);
         let name = stored.map(|stored| format!(" ({})", name_of(&stored.key, &stored.value))).unwrap_or_default();
         format!("{partition}@{offset}{name}")
     }
@@ -150,7 +164,7 @@ impl<'r> Reader<'r> {
         let (&Consumed { partition, offset, .. }, is_group) = (record, self.plan.is_set("group"));
         let place = self.places.get(&partition).copied().unwrap_or_default();
         let wrong = |what| Err(self.wrong(what, self.told(partition, offset)));
-        let Some(stored) = self.stored(partition).iter().find(|stored| stored.offset == offset) else {
+        let Some(stored) = self.at_offset(partition, offset) else {
             return wrong(Kind::PhantomRecord);
         };
         let is_early = offset < self.floor(place);
@@ -170,7 +184,7 @@ impl<'r> Reader<'r> {
             return wrong(Kind::ReadBeforeStart);
         }
         let last = if who == Who::Consumer { Some(offset + 1) } else { place.last };
-        self.places.insert(partition, Place { next: place.next.max(offset + 1), last, ..place });
+        self.places.insert(partition, Place { next: place.next.max(offset + 1), last, is_read: true, ..place });
         Ok(())
     }
 

@@ -65,11 +65,17 @@ struct Transaction {
     at: usize,
 }
 
-fn copies<'r>(ran: &'r Ran, sent: &Sent) -> Vec<((usize, i32), &'r Stored)> {
-    let partitions =
-        ran.logs.iter().enumerate().flat_map(|(log, all)| (0..).zip(all).map(move |(at, of)| ((log, at), of)));
-    let all = partitions.flat_map(|(place, records)| records.iter().map(move |record| (place, record)));
-    all.filter(|(_, record)| (&record.key, &record.value) == (&sent.key, &sent.value)).collect()
+/// A record's key and value.
+type Content<'r> = (&'r Option<String>, &'r Option<String>);
+
+fn copies(ran: &Ran) -> BTreeMap<Content<'_>, Vec<((usize, i32), &Stored)>> {
+    let mut copies = BTreeMap::<_, Vec<_>>::new();
+    for (log, partitions) in ran.logs.iter().enumerate() {
+        for (partition, record) in (0..).zip(partitions).flat_map(|(at, all)| all.iter().map(move |one| (at, one))) {
+            copies.entry((&record.key, &record.value)).or_default().push(((log, partition), record));
+        }
+    }
+    copies
 }
 
 /// The partitions when the call at this event returned. `None` if a log was replaced, or the recording does not say.
@@ -84,10 +90,14 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     let (mut records, mut flushed, mut transactions) = (Vec::new(), 0, Vec::<Transaction>::new());
     let mut offsets: Vec<&Offsets> = Vec::new();
     let mut is_evicted = false;
+    let all_copies = copies(ran);
     for (at, event) in ran.events.iter().enumerate() {
         match (event, transactions.last_mut()) {
             (Event::Sent(all), _) => {
-                records.extend(all.iter().map(|sent| Written { sent, receipt: None, at, copies: copies(ran, sent) }));
+                records.extend(all.iter().map(|sent| {
+                    let copies = all_copies.get(&(&sent.key, &sent.value)).cloned().unwrap_or_default();
+                    Written { sent, receipt: None, at, copies }
+                }));
             }
             (Event::Flushed(receipts), _) => {
                 for (record, receipt) in records.iter_mut().skip(flushed).zip(receipts) {
@@ -107,6 +117,7 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             }
             (Event::Changed(Change::Evict), _) => is_evicted = plan.uses(Feature::MemberOffsets),
             (Event::Committed(all), _) => offsets.push(all),
+            (Event::Corrupt { .. }, _) => return Err(Wrong::new(Class::WrongValue, Kind::CorruptBatch, at)),
             _ => {}
         }
     }

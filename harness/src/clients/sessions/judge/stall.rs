@@ -7,7 +7,8 @@ use messages::owned::{
     LeaveGroupRequest, MetadataRequest, Request as _, SaslAuthenticateRequest, SaslHandshakeRequest, SyncGroupRequest,
 };
 
-use crate::clients::sessions::record::{Event, NOTED, Ran};
+use crate::clients::sessions::plan::Plan;
+use crate::clients::sessions::record::{Event, Ran};
 use crate::rows::{Kind, Stall, Symptom};
 use crate::timeouts::STUCK;
 
@@ -27,32 +28,33 @@ const LAST_MS: u64 = 8_000;
 const LAST_REQUESTS: usize = 60;
 
 /// `what` is the sentence that the recording has for the stall at this event. That of a call starts with its name.
-pub(super) fn symptom(ran: &Ran, at: usize, what: &str) -> Symptom {
+pub(super) fn symptom(plan: &Plan, ran: &Ran, at: usize, what: &str) -> Symptom {
     let of_call = || Kind::CallStalls.saying(what).in_call(what.split(' ').next().unwrap_or_default());
     match Kind::of_sentence(what) {
         // These end a session at once, in the middle of its usual traffic.
         Some(kind @ (Kind::NeedlessRebalance | Kind::EndlessRecords)) => kind.into(),
-        kind => Symptom { stall: Some(last_requests(ran, at)), ..kind.map_or_else(of_call, Symptom::from) },
+        kind => Symptom { stall: Some(last_requests(plan, ran, at)), ..kind.map_or_else(of_call, Symptom::from) },
     }
 }
 
 /// The symptom of a client that the longer try has shown to be stuck.
-pub(super) fn for_good(ran: &Ran, at: usize, what: &str) -> Symptom {
+pub(super) fn for_good(plan: &Plan, ran: &Ran, at: usize, what: &str) -> Symptom {
     Symptom {
         text: Some(format!("stuck for {} s on a healthy cluster: {what}", STUCK.as_secs())),
-        stall: Some(Stall { stuck: true, ..last_requests(ran, at) }),
-        ..symptom(ran, at, what)
+        stall: Some(Stall { stuck: true, ..last_requests(plan, ran, at) }),
+        ..symptom(plan, ran, at, what)
     }
 }
 
-fn last_requests(ran: &Ran, at: usize) -> Stall {
+fn last_requests(plan: &Plan, ran: &Ran, at: usize) -> Stall {
     let events = || ran.events.iter().zip(&ran.times).take(at);
     let mut requests = Vec::from_iter(events().filter_map(|(event, time)| match event {
         Event::Request { api, .. } => Some((api, *time)),
         _ => None,
     }));
     // A recording that is full lacks the later requests.
-    let is_full = requests.len() + events().filter(|(event, _)| matches!(event, Event::Struck { .. })).count() >= NOTED;
+    let is_full = requests.len() + events().filter(|(event, _)| matches!(event, Event::Struck { .. })).count()
+        >= plan.most_noted();
     let end = if is_full { requests.last().map(|(_, time)| time) } else { ran.times.get(at) };
     let since = end.map_or(0, |end| end.saturating_sub(LAST_MS));
     requests.retain(|(api, _)| !BACKGROUND.contains(&api.as_str()));
@@ -88,7 +90,8 @@ mod tests {
             let events = Vec::from_iter(early.iter().chain(late).chain(late).map(request));
             let times = (0..=events.len()).map(|at| if at < early.len() { 0 } else { 15_000 }).collect();
             let at = events.len();
-            symptom(&Ran { events, times, ..Ran::default() }, at, Kind::RecordsStall.sentence()).to_string()
+            symptom(&Plan::default(), &Ran { events, times, ..Ran::default() }, at, Kind::RecordsStall.sentence())
+                .to_string()
         };
         assert_eq!(described(&["Fetch", "Fetch"], &["Metadata"]), "records-stall after Fetch");
         assert_eq!(described(&["Heartbeat", "SyncGroup", "ListOffsets"], &[]), "records-stall after SyncGroup");

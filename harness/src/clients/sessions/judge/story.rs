@@ -90,6 +90,10 @@ fn frames_of(exchange: &Exchange, note: &str) -> Vec<Frame> {
 /// What somebody needs to know to repeat the finding on a real cluster.
 fn conditions(plan: &Plan) -> String {
     let mut parts = vec![format!("3 nodes, {}", show::text::counted(plan.partitions as usize, "partition"))];
+    if plan.topics > 1 {
+        parts[0] += &format!(" in each of {} topics, numbered through", plan.topics);
+    }
+    parts.extend(plan.traffic.map(|traffic| format!("each partition gets {} records every 100 ms", traffic.records)));
     if plan.uses(Feature::Transactions) {
         parts.push(match plan.has_new_transactions {
             true => "transaction.version=2".to_owned(),

@@ -10,18 +10,19 @@ use crate::server::model::{Change, Model};
 const PRODUCER: i64 = 77;
 
 fn append(model: &mut Model, topic: &str, batches: Vec<OwnedBatch>) {
-    model.logs(topic).iter_mut().zip(batches).for_each(|(log, batch)| log.append(batch));
+    model.all_logs(topic).zip(batches).for_each(|(log, batch)| log.append(batch));
 }
 
 impl Player<'_> {
-    /// Returns a batch of three records for each partition.
+    /// Returns a batch for each partition.
     fn batches(&mut self, age_ms: i64) -> Vec<OwnedBatch> {
         let (timestamp, partitions) = (chrono::Utc::now().timestamp_millis() - age_ms, self.partitions());
+        let count = self.plan.traffic.unwrap_or_default().records;
         let mut record = || {
             let (key, value) = self.new_record();
             OwnedRecord { key: key.map(Into::into), value: value.map(Into::into), timestamp, ..Default::default() }
         };
-        (0..partitions).map(|_| OwnedBatch::new(vec![record(), record(), record()])).collect()
+        (0..partitions).map(|_| OwnedBatch::new((0..count).map(|_| record()).collect())).collect()
     }
 
     pub(super) fn append(&mut self) {
@@ -43,9 +44,8 @@ impl Player<'_> {
 
     pub(super) fn append_marker(&self, commits: bool) {
         let now = chrono::Utc::now().timestamp_millis();
-        self.server.with_model(|model| {
-            model.logs(&self.name).iter_mut().for_each(|log| log.mark_end(PRODUCER, 0, commits, now))
-        });
+        self.server
+            .with_model(|model| model.all_logs(&self.name).for_each(|log| log.mark_end(PRODUCER, 0, commits, now)));
     }
 
     /// No fetch comes between the writes and the deletion.

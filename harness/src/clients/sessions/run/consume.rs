@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use super::patience::SHORT_PATIENCE;
 use super::{BACKOFF, Over, Player};
 use crate::clients::sessions::plan::{Due, Who};
-use crate::clients::sessions::record::Event;
+use crate::clients::sessions::record::{Event, abridge};
 use crate::interrupt::pause;
 use crate::peer::session::{Feature, Polled, Rebalance};
 use crate::rows::Kind;
@@ -17,13 +17,18 @@ use crate::server::model::{Standing, Stored};
 use crate::timeouts::{BACKGROUND, REPLAY};
 
 const POLL_MS: u64 = 200;
-/// No case has so many records, so a client that returns more repeats them.
+/// The same under traffic, where a member that waits holds up the others: after a round with records, and after one without.
+const BUSY_POLL_MS: u64 = 10;
+const IDLE_POLL_MS: u64 = 100;
+/// No case without traffic has so many records, so a client that returns more repeats them.
 const MOST_RECORDS: usize = 2_000;
+/// Under traffic, it may also return each record so many times.
+const MOST_REPEATS: usize = 10;
 
 impl Player<'_> {
     pub(super) fn assign(&mut self, offset: i64) -> Result<(), Over> {
-        let partition = |partition| json!({ "Topic": self.name, "Partition": partition, "Offset": offset });
-        let message = json!({ "partitions": (0..self.partitions()).map(partition).collect::<Json>() });
+        let partition = |(topic, index)| json!({ "Topic": topic, "Partition": index, "Offset": offset });
+        let message = json!({ "partitions": self.places().into_iter().map(partition).collect::<Json>() });
         self.note(Event::Moved(None, offset));
         self.must(Who::Consumer, "assign", message)
     }
@@ -31,7 +36,7 @@ impl Player<'_> {
     pub(super) fn subscribe(&mut self, who: Who) -> Result<(), Over> {
         let message = match self.plan.uses(Feature::Pattern) {
             true => json!({ "pattern": format!("^{}.*", self.name) }),
-            false => json!({ "topics": [self.name] }),
+            false => json!({ "topics": self.first_topics() }),
         };
         self.must(who, "subscribe", message)
     }
@@ -44,13 +49,25 @@ impl Player<'_> {
 
     /// Polls each consumer once.
     pub(super) fn poll(&mut self) -> Result<(), Over> {
-        for who in self.open.clone().into_iter().filter(|who| *who != Who::Producer) {
+        self.act_meanwhile()?;
+        let timeout_ms = match (self.plan.traffic, std::mem::take(&mut self.is_flowing)) {
+            (None, _) => POLL_MS,
+            (Some(_), true) => BUSY_POLL_MS,
+            (Some(_), false) => IDLE_POLL_MS,
+        };
+        for who in self.consumers() {
             self.note_automatic_commits();
             let started = Instant::now();
-            let polled: Polled = self.call(who, "poll", json!({ "timeout_ms": POLL_MS }))?.unwrap_or_default();
-            for record in &polled.records {
+            let mut polled: Polled = self.call(who, "poll", json!({ "timeout_ms": timeout_ms }))?.unwrap_or_default();
+            self.note_group();
+            for record in &mut polled.records {
                 let reached = self.reached.entry(record.partition).or_default();
                 *reached = record.offset.max(*reached);
+                if let Json::String(value) = &mut record.value {
+                    abridge(value);
+                }
+                self.is_flowing = true;
+                self.uncommitted.insert(who);
             }
             self.has_second_read |= who == Who::Second && !polled.records.is_empty();
             self.has_given_up |= polled.rebalances.iter().any(|change| match change {
@@ -59,7 +76,7 @@ impl Player<'_> {
             });
             self.returned += polled.records.len();
             let rest = match polled.records.is_empty() {
-                true => BACKOFF.saturating_sub(started.elapsed()),
+                true => BACKOFF.min(Duration::from_millis(timeout_ms)).saturating_sub(started.elapsed()),
                 false => Duration::from_millis(self.plan.work_ms.unwrap_or(0)),
             };
             if polled != Polled::default() {
@@ -67,7 +84,12 @@ impl Player<'_> {
             }
             pause(rest);
         }
-        if self.returned > MOST_RECORDS { Err(self.stalled(Kind::EndlessRecords)) } else { Ok(()) }
+        let most = MOST_RECORDS + self.plan.traffic.map_or(0, |_| MOST_REPEATS * self.records);
+        if self.returned > most { Err(self.stalled(Kind::EndlessRecords)) } else { Ok(()) }
+    }
+
+    fn consumers(&self) -> Vec<Who> {
+        self.open.iter().copied().filter(|who| *who != Who::Producer).collect()
     }
 
     fn note_automatic_commits(&mut self) {
@@ -83,7 +105,7 @@ impl Player<'_> {
         self.poll()
     }
 
-    fn stalled(&self, what: Kind) -> Over {
+    pub(super) fn stalled(&self, what: Kind) -> Over {
         self.note(Event::Stalled(what.sentence().to_owned()));
         Over
     }
@@ -98,8 +120,13 @@ impl Player<'_> {
     }
 
     pub(super) fn drain(&mut self) -> Result<(), Over> {
-        let (started, last) = (Instant::now(), self.last_offsets());
+        let (mut started, last) = (Instant::now(), self.last_offsets());
+        let mut reached = self.reached.clone();
         while last.iter().any(|(partition, last)| self.reached.get(partition) < Some(last)) {
+            // A backlog takes its time on a busy machine.
+            if self.plan.traffic.is_some() && reached != self.reached {
+                (started, reached) = (Instant::now(), self.reached.clone());
+            }
             if let Err(over) = self.check_time(started, Kind::RecordsStall) {
                 self.reveal_skip()?;
                 return Err(over);
@@ -125,8 +152,7 @@ impl Player<'_> {
             if self.plan.uses(Feature::AutoCommit) {
                 self.note_automatic_commits();
             } else {
-                self.tries(Who::Consumer, "commit", json!({}))?;
-                self.note_offsets();
+                self.consumers().into_iter().try_for_each(|who| self.commit(who))?;
             }
             if last.iter().all(|(partition, last)| self.offsets.get(partition) > Some(last)) {
                 return Ok(());
@@ -151,12 +177,12 @@ impl Player<'_> {
     }
 
     /// The generation of the group, if it has all open consumers and does not rebalance.
-    fn generation(&self) -> Option<i32> {
+    pub(super) fn generation(&self) -> Option<i32> {
         let (generation, members) = self.server.with_model(|model| model.stable_group(&self.name))?;
         (members >= self.open.len()).then_some(generation)
     }
 
-    fn await_generation(&mut self) -> Result<i32, Over> {
+    pub(super) fn await_generation(&mut self) -> Result<i32, Over> {
         let started = Instant::now();
         loop {
             if let Some(generation) = self.generation() {
@@ -195,15 +221,15 @@ impl Player<'_> {
         let is_pending =
             |player: &Player| player.watch.seen().schedule.pending().any(|fault| fault.api != LeaveGroupRequest::API);
         while is_pending(self) && started.elapsed() < BACKGROUND {
-            self.poll()?;
+            self.work()?;
         }
-        if self.plan.due == Due::Either {
+        if self.plan.due == Due::Either && self.plan.traffic.is_none() {
             self.linger(self.time_to_recovery())?;
         }
         let has_struck = |player: &Player| player.watch.seen().schedule.has_injected() && !is_pending(player);
         while self.plan.due == Due::Report && has_struck(self) && !self.watch.seen().is_reported {
             self.check_time(started, Kind::ReportStalls)?;
-            self.poll()?;
+            self.work()?;
         }
         Ok(())
     }

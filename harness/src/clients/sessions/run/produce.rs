@@ -11,7 +11,7 @@ use crate::clients::sessions::plan::{
     Transaction,
     Who::{Consumer, Producer},
 };
-use crate::clients::sessions::record::{End, Event, Sent};
+use crate::clients::sessions::record::{End, Event, Sent, abridge};
 use crate::clients::sessions::transactions::is_declined;
 use crate::interrupt::pause;
 use crate::peer::session::{Feature, Flushed, NoValue, Produced};
@@ -20,17 +20,25 @@ impl Player<'_> {
     /// Returns the key and the value of a new record. One of the two tells it from all others.
     pub(super) fn new_record(&mut self) -> (Option<String>, Option<String>) {
         self.records += 1;
-        let number = self.records;
-        ((number % 5 != 2).then(|| format!("key{number}")), (number % 5 != 4).then(|| format!("value{number}")))
+        let (number, width) = (self.records, self.plan.traffic.unwrap_or_default().bytes);
+        let value = format!("{:.<width$}", format!("value{number}"));
+        ((number % 5 != 2).then(|| format!("key{number}")), (number % 5 != 4).then_some(value))
     }
 
     pub(super) fn send(&mut self, partitions: Range<i32>) -> Result<(), Over> {
-        let records = partitions.flat_map(|partition| [partition; 3]).map(|partition| {
+        let count = self.plan.traffic.unwrap_or_default().records;
+        let records = partitions.flat_map(|partition| std::iter::repeat_n(partition, count)).map(|partition| {
             let (key, value) = self.new_record();
             Sent { partition: Some(partition), key, value }
         });
         let records = records.collect();
         self.hand_over(records)
+    }
+
+    /// A library that chooses by itself might hit a partition without a leader, which the case wants to avoid here.
+    pub(super) fn send_to(&mut self, partition: i32) -> Result<(), Over> {
+        let avoids_outage = !self.leaderless.is_empty() && !self.leaderless.contains(&partition);
+        if avoids_outage && !self.can_choose_partition { Ok(()) } else { self.send(partition..partition + 1) }
     }
 
     pub(super) fn send_keys(&mut self) -> Result<(), Over> {
@@ -42,28 +50,36 @@ impl Player<'_> {
         self.hand_over(records)
     }
 
-    fn hand_over(&mut self, records: Vec<Sent>) -> Result<(), Over> {
-        let produced = |Sent { partition, key, value }| Produced {
-            topic: self.name.clone(),
-            partition,
-            key,
-            value,
-            headers: Vec::new(),
-        };
-        let message = json!({ "records": Vec::from_iter(records.iter().cloned().map(produced)) });
-        self.unflushed += records.len();
+    fn hand_over(&mut self, mut records: Vec<Sent>) -> Result<(), Over> {
+        let (places, mut produced) = (self.places(), Vec::new());
+        for record in &mut records {
+            let number = record.partition.unwrap_or(0);
+            let (topic, index) = places[number as usize].clone();
+            self.unflushed.push(number - index);
+            if !self.can_choose_partition {
+                record.partition = None;
+            }
+            let Sent { partition, key, value } = record.clone();
+            produced.push(Produced { topic, partition: partition.and(Some(index)), key, value, headers: Vec::new() });
+            record.value.iter_mut().for_each(abridge);
+        }
+        let message = json!({ "records": produced });
         self.note(Event::Sent(records));
         self.call::<Json>(Producer, "send", message)?.map(drop).ok_or(Over)
     }
 
     /// Makes a call that waits for the records. Returns whether all succeeded.
     pub(super) fn results_of(&mut self, op: &str) -> Result<bool, Over> {
-        let Flushed { sent } = self.call(Producer, op, json!({}))?.ok_or(Over)?;
-        let due = std::mem::take(&mut self.unflushed);
+        let Flushed { mut sent } = self.call(Producer, op, json!({}))?.ok_or(Over)?;
+        let firsts = std::mem::take(&mut self.unflushed);
+        let due = firsts.len();
         if sent.len() != due {
             let failure = Some(NoValue::Broken(format!("`Sent` has {} elements for {due} records", sent.len())));
             self.note(Event::Call { who: Producer, op: op.to_owned(), failure });
             return Err(Over);
+        }
+        for (receipt, first) in sent.iter_mut().zip(firsts) {
+            receipt.partition = receipt.partition.map(|index| index.saturating_add(first));
         }
         let is_written = sent.iter().all(|receipt| receipt.error.is_none());
         self.note(Event::Flushed(sent));

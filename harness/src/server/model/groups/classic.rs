@@ -39,6 +39,7 @@ pub(super) struct ClassicMember {
     pub id: String,
     /// The instance id that identifies a static member across restarts.
     pub instance: Option<String>,
+    pub client: String,
     pub protocols: Vec<JoinGroupRequestProtocol>,
     pub assignment: Vec<u8>,
     pub session: Duration,
@@ -70,6 +71,7 @@ impl ClassicMember {
     }
 
     fn update(&mut self, call: &Call, asked: &JoinGroupRequest) {
+        self.client = call.client.clone();
         self.protocols = asked.protocols.clone();
         self.session = millis(asked.session_timeout_ms);
         self.rebalance_timeout = rebalance_timeout(call, asked);

@@ -55,6 +55,7 @@ fn compile(pattern: &str) -> Done<Regex> {
 /// Returns a member with the fields that its heartbeat states.
 fn updated(mut member: Member, asked: &Asked) -> Done<Member> {
     member.instance = asked.instance_id.clone().or(member.instance);
+    member.rack = asked.rack_id.clone().or(member.rack);
     member.assignor = asked.server_assignor.clone().or(member.assignor);
     member.names = asked.subscribed_topic_names.clone().map_or(member.names, BTreeSet::from_iter);
     if let Some(pattern) = &asked.subscribed_topic_regex {
@@ -125,7 +126,7 @@ impl ConsumerGroup {
             self.member((&id, &asked.instance_id))?.clone()
         };
         before.check_heartbeat(asked.member_epoch, asked.topic_partitions.as_deref())?;
-        let member = Member { session, ..updated(before.clone(), asked)? };
+        let member = Member { session, client: call.client.clone(), ..updated(before.clone(), asked)? };
         let member = self.update(&before, member, owned.as_ref(), topics, true)?;
         let assignment = (is_full(asked) || member.assigned != before.assigned).then(|| {
             let topic = |(topic_id, partitions)| TopicPartitions { topic_id, partitions };
@@ -191,7 +192,7 @@ impl ConsumerGroup {
         self.members.values().flat_map(|member| member.assigned.keys().chain(member.revoking.keys())).copied().collect()
     }
 
-    fn names<'g>(&'g self, member: &'g Member) -> impl Iterator<Item = &'g String> {
+    pub fn names<'g>(&'g self, member: &'g Member) -> impl Iterator<Item = &'g String> {
         member.names.iter().chain(self.matches.get(&member.pattern).into_iter().flatten())
     }
 
@@ -205,7 +206,7 @@ impl ConsumerGroup {
     }
 
     /// The assignor that most members ask for.
-    fn assignor(&self) -> &'static str {
+    pub fn assignor(&self) -> &'static str {
         let votes = |name| self.members.values().filter(|member| member.assignor.as_deref() == Some(name)).count();
         if votes(RANGE) > votes(UNIFORM) { RANGE } else { UNIFORM }
     }

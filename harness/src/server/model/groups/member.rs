@@ -18,6 +18,8 @@ pub(super) type Partitions = BTreeSet<Partition>;
 pub(super) struct Member {
     pub id: String,
     pub instance: Option<String>,
+    pub client: String,
+    pub rack: Option<String>,
     pub epoch: i32,
     pub previous_epoch: i32,
     pub progress: Progress,

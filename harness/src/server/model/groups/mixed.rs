@@ -45,6 +45,7 @@ impl Group {
             instance: instance.clone().or(before.instance.clone()),
             names: subscription.topics.into_iter().collect(),
             pattern: String::new(),
+            client: call.client.clone(),
             protocols: asked.protocols.clone(),
             session: millis(asked.session_timeout_ms),
             rebalance_timeout: rebalance_timeout(call, asked),
@@ -83,6 +84,7 @@ impl Group {
             assignment: encode_assignment(&member, &member.target, topics),
             id: member.id,
             instance: member.instance,
+            client: member.client,
             protocols: member.protocols,
             session: member.session,
             rebalance_timeout: member.rebalance_timeout,
@@ -165,6 +167,7 @@ fn upgraded(group: &ClassicGroup, member: &ClassicMember, topics: &Topics) -> Op
     assignment.user_data.is_none_or(|data| data.is_empty()).then(|| Member {
         id: member.id.clone(),
         instance: member.instance.clone(),
+        client: member.client.clone(),
         epoch: group.generation,
         previous_epoch: group.generation,
         names: subscription.topics.into_iter().collect(),
@@ -189,7 +192,7 @@ fn version_of(bytes: &[u8]) -> Option<ApiVersion> {
 }
 
 /// Decodes a subscription or an assignment.
-fn decode<M: Message>(bytes: &[u8]) -> Option<M> {
+pub(super) fn decode<M: Message>(bytes: &[u8]) -> Option<M> {
     M::decode_from(version_of(bytes)?, &mut Reader::at(bytes, 2)).ok()
 }
 

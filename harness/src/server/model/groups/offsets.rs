@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use codec::ErrorCode;
 use messages::owned::{offset_commit_response::*, offset_fetch_request::*, offset_fetch_response::*};
-use messages::owned::{txn_offset_commit_response::*, *};
+use messages::owned::{offset_delete_response::*, txn_offset_commit_response::*, *};
 
-use super::Identity;
 use super::member::Partition;
+use super::{CONSUMER, Identity};
 use crate::server::model::transactions::{Part, Producer};
 use crate::server::model::{Call, Done, Model, Place, TopicId, access, cluster, default, each, grouped, require};
 
@@ -68,6 +68,11 @@ impl Offsets {
     pub fn forget_topic(&mut self, name: &str) {
         self.committed.retain(|(topic, _), _| topic != name);
         self.pending.retain(|(_, (topic, _)), _| topic != name);
+    }
+
+    fn forget(&mut self, place: &Place) {
+        self.committed.remove(place);
+        self.pending.retain(|(_, at), _| at != place);
     }
 
     fn read(&self, place: &Place, must_be_stable: bool) -> Done<Option<Committed>> {
@@ -180,6 +185,9 @@ impl Model {
         }
         let entries = known.iter().flat_map(|(_, name, entries)| entries.iter().map(move |entry| (name, *entry)));
         let stored = if known.is_empty() { Ok(()) } else { self.store(call, committer, entries.collect()) };
+        if let (Err(_), Some(group)) = (stored, self.groups.get_mut(committer.group)) {
+            group.refused_commits += 1;
+        }
         let result = |entry: &&Entry| (entry.index, ErrorCode::of(&stored.and(entry.check_size())));
         let results = each(&known, |(topic, _, entries)| ((*topic).clone(), each(entries, result)));
         if refused.is_empty() {
@@ -232,6 +240,35 @@ impl Model {
             None if transaction.is_some() => group.classic.check(member, epoch).map(drop),
             None => group.classic.hear_commit(member, epoch, self.clock.now()),
         }
+    }
+
+    pub(crate) fn delete_offsets(&mut self, call: &Call, request: &OffsetDeleteRequest) -> OffsetDeleteResponse {
+        let id = &request.group_id;
+        let is_served = self.serves_members(call, id).and_then(|()| {
+            let classic = &self.groups.get(id).ok_or(ErrorCode::GROUP_ID_NOT_FOUND)?.classic;
+            require(classic.members.is_empty() || classic.protocol_type == CONSUMER, ErrorCode::NON_EMPTY_GROUP)
+        });
+        if let Err(error_code) = is_served {
+            return OffsetDeleteResponse { error_code, ..default() };
+        }
+        let topics = each(&request.topics, |topic| {
+            let partitions = each(&topic.partitions, |one| {
+                let deleted = self.delete_offset(call, id, (topic.name.clone(), one.partition_index));
+                let error_code = ErrorCode::of(&deleted);
+                OffsetDeleteResponsePartition { partition_index: one.partition_index, error_code }
+            });
+            OffsetDeleteResponseTopic { name: topic.name.clone(), partitions }
+        });
+        OffsetDeleteResponse { topics, ..default() }
+    }
+
+    fn delete_offset(&mut self, call: &Call, group: &str, place: Place) -> Done {
+        self.may(call, access::TOPIC, &place.0)?;
+        self.log(&place.0, place.1)?;
+        let group = self.groups.get_mut(group).ok_or(ErrorCode::GROUP_ID_NOT_FOUND)?;
+        require(!group.reads(&place.0), ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC)?;
+        group.offsets.forget(&place);
+        Ok(())
     }
 
     pub(crate) fn fetch_offsets(&self, call: &Call, asked: &OffsetFetchRequest) -> OffsetFetchResponse {

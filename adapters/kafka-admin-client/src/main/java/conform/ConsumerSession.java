@@ -16,13 +16,21 @@ import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.clients.consumer.RangeAssignor;
+import org.apache.kafka.clients.consumer.RoundRobinAssignor;
+import org.apache.kafka.clients.consumer.StickyAssignor;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /** A KafkaConsumer that lives across requests. */
 final class ConsumerSession implements Sessions.Session, ConsumerRebalanceListener {
+    static final Map<String, Class<?>> ASSIGNORS = Map.of(
+        "range", RangeAssignor.class, "roundrobin", RoundRobinAssignor.class, "sticky", StickyAssignor.class,
+        "cooperative_sticky", CooperativeStickyAssignor.class);
+
     private final KafkaConsumer<byte[], byte[]> consumer;
     /** What the listener was told since the last poll. The consumer calls it in the application's thread. */
     private final ArrayNode rebalances = JsonNodeFactory.instance.arrayNode();
@@ -45,6 +53,9 @@ final class ConsumerSession implements Sessions.Session, ConsumerRebalanceListen
         Sessions.copy(asked, "group", settings, "group.id");
         Sessions.copy(asked, "protocol", settings, "group.protocol");
         Sessions.copy(asked, "rebalance_timeout_ms", settings, "max.poll.interval.ms");
+        if (asked.hasNonNull("assignor")) {
+            settings.put("partition.assignment.strategy", ASSIGNORS.get(asked.path("assignor").asText()).getName());
+        }
         // In the protocol of KIP-848 the broker has these settings, and the consumer rejects them.
         if (!asked.path("protocol").asText().equals("consumer")) {
             Sessions.copy(asked, "session_timeout_ms", settings, "session.timeout.ms");

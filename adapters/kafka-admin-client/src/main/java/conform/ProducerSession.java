@@ -40,6 +40,7 @@ final class ProducerSession implements Sessions.Session {
         }
         Sessions.copy(asked, "transactional_id", settings, "transactional.id");
         Sessions.copy(asked, "linger_ms", settings, "linger.ms");
+        Sessions.copy(asked, "buffer_bytes", settings, "buffer.memory");
         Sessions.copy(asked, "compression", settings, "compression.type");
         Sessions.copy(asked, "delivery_timeout_ms", settings, "delivery.timeout.ms");
         // The delivery timeout starts only when send() returns.

@@ -27,7 +27,8 @@ final class Sessions {
         List.of("producer", "idempotent", "transactions", "send_offsets", "delivery_timeout", "consumer", "seek",
             "read_committed", "group", "plain", "scram-sha-256", "scram-sha-512", "linger", "compression", "finish",
             "end_unflushed", "member_offsets", "pause", "position", "committed", "end_offset", "auto_commit", "pattern",
-            "rack").forEach(features::add);
+            "rack", "topics", "new_topics", "buffer", "commit_on_revoke").forEach(features::add);
+        ConsumerSession.ASSIGNORS.keySet().forEach(features::add);
         if (ConsumerConfig.configNames().contains("group.protocol")) {
             features.add("consumer_protocol");
         }

@@ -1,0 +1,119 @@
+//! The steps of a workload whose traffic goes on, whatever happens.
+
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+
+use super::{Over, Player};
+use crate::clients::sessions::plan::{Transaction, Who};
+use crate::clients::sessions::record::Event;
+use crate::interrupt::pause;
+use crate::peer::session::Feature;
+use crate::rows::Kind;
+
+/// The time from one round of records to the next.
+const ROUND: Duration = Duration::from_millis(100);
+/// The traffic ends here, so that a session that stalls does not fill the memory.
+const MOST_RECORDS: usize = 30_000;
+/// The results of more records do not fit into one reply.
+const MOST_UNFLUSHED: usize = 10_000;
+
+impl Player<'_> {
+    /// Works until the faults so far are over and the group is whole, and then for this time.
+    pub(super) fn run_for(&mut self, time: Duration) -> Result<(), Over> {
+        while !self.watch.seen().schedule.is_at_rest() {
+            self.work()?;
+        }
+        let started = Instant::now();
+        while self.plan.is_set("group") && self.generation().is_none() {
+            self.check_time(started, Kind::JoinStalls)?;
+            self.work()?;
+        }
+        let started = Instant::now();
+        while started.elapsed() < time {
+            self.work()?;
+        }
+        Ok(())
+    }
+
+    /// One round of the application. Without traffic, that is a poll.
+    pub(super) fn work(&mut self) -> Result<(), Over> {
+        if self.plan.traffic.is_none() {
+            return self.poll();
+        }
+        let next = Instant::now() + ROUND;
+        self.act_meanwhile()?;
+        if self.plan.work.is_producer() { self.produce_round() } else { self.consume_round(next) }?;
+        pause(next.saturating_duration_since(Instant::now()));
+        Ok(())
+    }
+
+    fn produce_round(&mut self) -> Result<(), Over> {
+        if self.records >= MOST_RECORDS {
+            return Ok(());
+        } else if self.plan.is_set("transactional_id") {
+            return self.transact(Transaction { commits: self.transactions % 3 != 1, ..Transaction::default() });
+        } else if self.unflushed.len() >= MOST_UNFLUSHED {
+            self.results_of("flush")?;
+        }
+        self.send(0..self.partitions())
+    }
+
+    fn consume_round(&mut self, end: Instant) -> Result<(), Over> {
+        self.note_group();
+        if self.records < MOST_RECORDS {
+            self.append();
+        }
+        self.poll()?;
+        while Instant::now() < end {
+            self.poll()?;
+        }
+        if self.plan.is_set("group") && !self.plan.uses(Feature::AutoCommit) {
+            for who in &std::mem::take(&mut self.uncommitted) & &self.open {
+                self.commit(who)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn commit(&mut self, who: Who) -> Result<(), Over> {
+        self.tries(who, "commit", json!({}))?;
+        self.note_offsets();
+        Ok(())
+    }
+
+    /// Takes the steps that go with the faults which were injected since the last call.
+    pub(super) fn act_meanwhile(&mut self) -> Result<(), Over> {
+        let steps = std::mem::take(&mut self.watch.seen().meanwhile);
+        steps.into_iter().try_for_each(|step| self.take(step))
+    }
+
+    pub(super) fn join(&mut self, who: Who) -> Result<(), Over> {
+        if self.open.contains(&who) {
+            return Ok(());
+        }
+        self.open(who)?;
+        self.subscribe(who)
+    }
+
+    /// Makes no call for this time, in which the group must not rebalance.
+    pub(super) fn stay_away(&mut self, time: Duration) -> Result<(), Over> {
+        let generation = self.await_generation()?;
+        pause(time);
+        if self.generation() == Some(generation) { Ok(()) } else { Err(self.stalled(Kind::NeedlessRebalance)) }
+    }
+
+    /// Notes the state of the group if it has changed.
+    pub(super) fn note_group(&mut self) {
+        if self.plan.traffic.is_none() || !self.plan.is_set("group") {
+            return;
+        }
+        let (state, ends) = self.server.with_model(|model| {
+            let state = model.group_state(&self.name, self.open.len());
+            (state, model.all_logs(&self.name).map(|log| log.end).collect())
+        });
+        if std::mem::replace(&mut self.group, state) != state {
+            self.note(Event::Group { state, ends });
+        }
+    }
+}

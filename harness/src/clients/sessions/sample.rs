@@ -1,0 +1,78 @@
+//! The samples that runs take unless they are asked for all sessions. Each is the same in every run.
+
+use std::collections::BTreeSet;
+use std::mem::discriminant;
+
+use serde_json::json;
+
+use super::SessionCase;
+
+/// The default matrix runs one in so many of the cases that strike a request.
+pub const SAMPLED_ONE_IN: u32 = 8;
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Sample {
+    /// For the default matrix. It has no workloads with traffic.
+    Quick,
+    /// For `certify`. It has each fault of each request, and each kind of work with each reaction.
+    Covering,
+}
+
+impl SessionCase {
+    pub fn has_traffic(&self) -> bool {
+        self.plan.traffic.is_some()
+    }
+
+    /// A number that depends only on its id.
+    fn lot(&self) -> u32 {
+        crc32fast::hash(format!("{}/{}", self.head.api, self.head.slug).as_bytes())
+    }
+
+    /// What a covering sample must have in one case at least.
+    fn traits(&self) -> [String; 2] {
+        let (plan, api) = (&self.plan, &self.head.api);
+        let faults = plan.faults.iter();
+        let forms = Vec::from_iter(faults.clone().map(|one| (one.effect, one.lasts, one.is_applied, one.delay_ms)));
+        let kinds = Vec::from_iter(faults.map(|one| (discriminant(&one.effect), one.change)));
+        let work = json!([plan.work, plan.has_new_transactions, plan.needs, plan.work_ms, plan.steps, plan.due]);
+        [format!("{api} {forms:?}"), format!("{api} {kinds:?} {work}")]
+    }
+}
+
+impl Sample {
+    /// Returns the generated cases that it leaves out.
+    pub fn left_out(self) -> Vec<&'static SessionCase> {
+        let mut cases = Vec::from_iter(super::all());
+        cases.sort_by_key(|case| case.lot());
+        let mut covered = BTreeSet::new();
+        let mut is_in = |case: &SessionCase| {
+            let (has_traffic, has_fault) = (case.has_traffic(), !case.plan.faults.is_empty());
+            if self == Sample::Quick {
+                return !has_traffic && (!has_fault || case.lot().is_multiple_of(SAMPLED_ONE_IN));
+            }
+            let before = covered.len();
+            covered.extend(case.traits());
+            has_traffic || !has_fault || covered.len() > before
+        };
+        cases.retain(|case| !is_in(case));
+        cases
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clients::sessions::all;
+
+    #[test]
+    fn the_covering_sample_has_each_error_of_each_request() {
+        let left_out = Sample::Covering.left_out();
+        let is_in = |case: &&SessionCase| !left_out.iter().any(|other| std::ptr::eq(*other, *case));
+        let errors = |case: &SessionCase| {
+            Vec::from_iter(case.plan.faults.iter().map(|fault| (fault.api.clone(), fault.error())))
+        };
+        let sampled = BTreeSet::from_iter(all().iter().filter(is_in).flat_map(errors));
+        assert_eq!(sampled, all().iter().flat_map(errors).collect());
+        assert!(!left_out.is_empty());
+    }
+}

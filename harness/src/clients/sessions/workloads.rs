@@ -1,0 +1,150 @@
+//! Sessions like an application's: traffic in several topics that goes on whatever happens, and members that come and go.
+
+use messages::owned::{ConsumerGroupHeartbeatRequest, FetchRequest, JoinGroupRequest, ProduceRequest, Request as _};
+
+use super::fault::{Effect, Fault, Lasts};
+use super::plan::Step::{self, Change as Undergo, *};
+use super::plan::{Due, Plan, Traffic, Who};
+use super::works::Work;
+use super::{About, SessionCase};
+use crate::peer::session::Feature;
+use crate::server::model::Change;
+
+/// Each round fills more than one batch of 16 KiB in each partition, which is the Java client's size.
+const HEAVY: Traffic = Traffic { records: 20, bytes: 1_000 };
+
+/// The parts of a workload. Faults can begin with each.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Phase {
+    Start,
+    /// The client is at work. In a group, a second member joins.
+    Middle,
+    /// That member leaves.
+    End,
+}
+
+impl Work {
+    pub fn is_member(self) -> bool {
+        matches!(self, Work::Group | Work::NewGroup | Work::NewMember)
+    }
+
+    pub fn has_transactions(self) -> bool {
+        self.blank().uses(Feature::Transactions)
+    }
+
+    pub fn phase(self, phase: Phase) -> Vec<Step> {
+        let consumer = Who::Consumer;
+        match phase {
+            Phase::Start if self.is_producer() => vec![Open(Who::Producer), Run(200)],
+            Phase::Start if self.is_member() => vec![Append, Append, Join(consumer), Run(200)],
+            Phase::Start => vec![Append, Append, Open(consumer), Assign(3), Run(200)],
+            Phase::Middle if self.is_member() => vec![Join(Who::Second), Run(500)],
+            Phase::End if self.is_member() => vec![Close(Who::Second), Run(300)],
+            Phase::Middle => vec![Run(300)],
+            Phase::End => Vec::new(),
+        }
+    }
+
+    /// The steps that show whether the client has done all its work.
+    pub fn wind_up(self) -> Vec<Step> {
+        match self {
+            _ if self.has_transactions() => vec![Run(300)],
+            _ if self.is_producer() => vec![Run(300), Flush],
+            _ if self.is_member() => vec![Run(500), Settle],
+            _ => vec![Run(300), Drain],
+        }
+    }
+
+    /// Returns a session with traffic in two topics. `between` follows the client's start.
+    pub fn with_traffic(self, between: &[Step]) -> Plan {
+        let steps = [&self.phase(Phase::Start), between, &self.wind_up()].concat();
+        let plan = Plan { steps, topics: 2, partitions: 3, traffic: Some(Traffic::default()), ..self.blank() };
+        plan.needing(Feature::Topics)
+    }
+}
+
+/// Each of these changes, with some work after it.
+fn in_a_row(changes: &[&[Change]]) -> Vec<Step> {
+    changes.iter().flat_map(|changes| changes.iter().copied().map(Undergo).chain([Run(400)])).collect()
+}
+
+fn of_clusters() -> Vec<SessionCase> {
+    use Change::{Disconnect, MoveCoordinators, MoveLeaders, Readdress, StopNode};
+    let restart = |node| [MoveLeaders, MoveCoordinators, Readdress(node)];
+    let troubles = [
+        ("", "", vec![Run(1_500)]),
+        ("-leaders-move", ", while the leaders move three times", in_a_row(&[&[MoveLeaders][..]; 3])),
+        ("-coordinators-move", ", while the coordinators move three times", in_a_row(&[&[MoveCoordinators][..]; 3])),
+        ("-connections-close", ", while all connections close three times", in_a_row(&[&[Disconnect][..]; 3])),
+        ("-nodes-restart", ", while two nodes restart in turn", in_a_row(&[&restart(1), &restart(2)])),
+        ("-node-stops", ", while a node stops", in_a_row(&[&[StopNode]])),
+    ];
+    let mut cases = Vec::new();
+    for work in [Work::Producer, Work::Idempotent, Work::Commit, Work::Consumer, Work::Group, Work::NewMember] {
+        let api = if work.is_producer() { ProduceRequest::API } else { FetchRequest::API };
+        let about = About::new(api, "guide:partitioning-and-bootstrapping");
+        let has_coordinator = work.is_member() || work.has_transactions();
+        for (slug, when, steps) in &troubles {
+            if steps.contains(&Undergo(MoveCoordinators)) && !steps.contains(&Undergo(MoveLeaders)) && !has_coordinator
+            {
+                continue;
+            }
+            let second = if work.is_member() { work.phase(Phase::Middle) } else { Vec::new() };
+            let plan = Plan { traffic: Some(HEAVY), ..work.with_traffic(&[second, steps.clone()].concat()) };
+            cases.push(work.case(&about, (&format!("under-load{slug}"), &format!(" under load{when}")), plan));
+        }
+    }
+    cases
+}
+
+/// Writes pile up in the client and in its sockets.
+fn of_backlogs() -> Vec<SessionCase> {
+    let about = About::new(ProduceRequest::API, "guide:network");
+    let unread = |millis| Fault { lasts: Lasts::Millis(millis), ..Fault::new(ProduceRequest::API, Effect::Queued) };
+    let mut cases = Vec::new();
+    for work in [Work::Producer, Work::Idempotent] {
+        let plan = Plan { traffic: Some(HEAVY), ..work.with_traffic(&[Arm, AwaitFaults]) };
+        let plan = Plan { faults: vec![unread(2_000)], ..plan };
+        let told = ("under-load-reading-stops", " under load, while the nodes stop reading");
+        cases.push(work.case(&about, told, plan.clone()));
+        // A library may refuse a record for which it has no room.
+        let full = Plan { due: Due::Either, ..plan.clone() }.needing(Feature::Buffer).with("buffer_bytes", 1 << 20);
+        cases.push(work.case(&about, ("under-load-buffer-fills", " under load, while its buffer is full"), full));
+        // The client connects again after its request timeout, and its records expire while it still writes them.
+        let (faults, traffic) = (vec![Fault { node: Some(1), ..unread(3_800) }], Traffic { records: 8, ..HEAVY });
+        let expires = Plan { faults, traffic: Some(traffic), partitions: 16, due: Due::Either, ..plan };
+        let expires = expires.with("request_timeout_ms", 2_000).with("delivery_timeout_ms", 3_000);
+        let told = ("under-load-expiry-unread", " under load, while records expire on their way to a node");
+        cases.push(work.case(&about, told, expires.needing(Feature::DeliveryTimeout)));
+    }
+    cases
+}
+
+/// Three members come and go, with each assignor.
+fn of_members() -> Vec<SessionCase> {
+    let (first, second, third) = (Who::Consumer, Who::Second, Who::Third);
+    let changes = [Join(second), Join(third), Close(first), Join(first), Close(second)];
+    let steps = Vec::from_iter(changes.into_iter().flat_map(|step| [step, Run(400)]));
+    let classic = Feature::ASSIGNORS.map(|assignor| (Work::Group, Some(assignor)));
+    let mut cases = Vec::new();
+    for (work, assignor) in classic.into_iter().chain([(Work::NewMember, None)]) {
+        let about = match work {
+            Work::Group => About::new(JoinGroupRequest::API, "KIP-429"),
+            _ => About::new(ConsumerGroupHeartbeatRequest::API, "KIP-848"),
+        };
+        let told = ("members-come-and-go", " while three members come and go");
+        let case = work.case(&about, told, work.with_traffic(&steps)).with_assignor(assignor);
+        let commits = case.plan.clone().committing_every(1_000).needing(Feature::CommitOnRevoke);
+        cases.extend([case.varied("with-auto-commit", "automatic commits", commits), case]);
+    }
+    // Only heartbeats keep the member in its group.
+    let busy = Work::Group.with_traffic(&[Run(1_000), Undergo(Change::Disconnect), Busy(7_500)]);
+    let about = About::new(JoinGroupRequest::API, "JoinGroupRequest.SessionTimeoutMs");
+    let told = ("busy-while-connections-close", ", and stays in its group if its connections close between two polls");
+    cases.push(Work::Group.case(&about, told, busy.with("rebalance_timeout_ms", 30_000)));
+    cases
+}
+
+pub fn cases() -> Vec<SessionCase> {
+    [of_clusters(), of_backlogs(), of_members()].concat()
+}

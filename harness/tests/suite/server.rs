@@ -177,11 +177,11 @@ fn sessions_and_transactions_time_out_by_the_clock_of_the_script() {
 
 #[test]
 fn an_api_that_the_model_lacks_closes_the_connection_unless_the_script_answers_it() {
-    let replies = json!([{ "api": "DescribeGroups", "times": 1, "value": { "Groups": [{ "GroupId": "g" }] } }]);
-    let [node] = cluster(json!({ "caps": { "DescribeGroups": "0" }, "replies": replies }));
-    assert_eq!(ask(node, "DescribeGroups", 0, &json!({})).unwrap()["Groups"][0]["GroupId"], "g");
-    assert_eq!(ask(node, "DescribeGroups", 0, &json!({})), None);
-    assert_eq!(ask(node, "DescribeCluster", 0, &json!({})), None);
+    let replies = json!([{ "api": "ShareGroupDescribe", "times": 1, "value": { "Groups": [{ "GroupId": "g" }] } }]);
+    let [node] = cluster(json!({ "caps": { "ShareGroupDescribe": "1" }, "replies": replies }));
+    assert_eq!(ask(node, "ShareGroupDescribe", 1, &json!({})).unwrap()["Groups"][0]["GroupId"], "g");
+    assert_eq!(ask(node, "ShareGroupDescribe", 1, &json!({})), None);
+    assert_eq!(ask(node, "DescribeQuorum", 0, &json!({})), None);
 }
 
 #[test]

@@ -93,7 +93,9 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
             }
             at_most_should(wrong)
         }
-        (Ok(()), _) if let Err(wrong) = manners::check(plan, ran).and_then(|()| rebalances::check_news(plan, ran)) => {
+        (Ok(()), _)
+            if let Err(wrong) = manners::check(plan, ran).and_then(|()| rebalances::check_manners(plan, ran)) =>
+        {
             at_most_should(wrong)
         }
         (Ok(()), _) if let Some(fault) = unmet_fault(plan, ran) => {

@@ -88,12 +88,16 @@ impl Meanwhile {
     }
 }
 
-/// Whether a correct client can get through. A request that still waits when its connection closes is applied after its
-/// retry. Only sequence numbers guard against that: an old EndTxn, for example, ends the next transaction (KIP-890).
+/// Whether a correct client can get through.
 pub fn is_fair(plan: &Plan) -> bool {
+    // A request that still waits when its connection closes is applied after its retry. Only sequence numbers guard against
+    // that: an old EndTxn, for example, ends the next transaction (KIP-890).
     let has_stale_request = plan.has_fault(|fault| fault.effect == Effect::Queued && fault.api != FetchRequest::API)
         && plan.has_fault(|fault| fault.change == Some(Change::Disconnect));
-    !has_stale_request || matches!(plan.work, Work::Producer | Work::Idempotent)
+    // A library may ignore a seek in a partition that it has not begun to read.
+    let seeks_early = plan.steps.first() == Some(&Step::Arm)
+        && plan.has_fault(|fault| fault.meanwhile.iter().any(|step| matches!(step, Step::Seek(_))));
+    !seeks_early && (!has_stale_request || matches!(plan.work, Work::Producer | Work::Idempotent))
 }
 
 /// The steps of a workload whose faults begin with this phase.
@@ -167,5 +171,6 @@ pub fn cases() -> Vec<SessionCase> {
             }
         }
     }
+    cases.retain(|case| is_fair(&case.plan));
     cases
 }

@@ -110,6 +110,8 @@ struct Player<'p> {
     is_flowing: bool,
     /// As it was last noted.
     group: GroupState,
+    last_look: Option<Instant>,
+    has_overrun: bool,
     transactions: i32,
     /// The highest offset that a poll returned, by partition.
     reached: BTreeMap<i32, i64>,
@@ -181,6 +183,8 @@ fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask
         uncommitted: BTreeSet::new(),
         is_flowing: false,
         group: GroupState::default(),
+        last_look: None,
+        has_overrun: false,
         transactions: 0,
         reached: BTreeMap::new(),
         leaderless: BTreeSet::new(),

@@ -103,7 +103,10 @@ pub fn of_each_code(request: &'static Request, work: Work) -> impl Iterator<Item
 
 /// Each retriable error that the table lets a client report. A client that retries spares its application the error.
 pub fn of_retriable(request: &'static Request, work: Work) -> impl Iterator<Item = Trouble> {
-    let rows = request.rows(work).filter(|row| row.client == Due::Either && row.code.is_retriable());
+    // No retry mends a damaged log, and a member that leaves has nobody to tell.
+    let is_futile = |row: &Row| row.code == ErrorCode::CORRUPT_MESSAGE || request.api == LeaveGroupRequest::API;
+    let rows =
+        request.rows(work).filter(move |row| row.client == Due::Either && row.code.is_retriable() && !is_futile(row));
     rows.map(move |row| {
         let trouble = of_error(request, row, Moment::Before, Lasts::Once);
         let when = format!(", and retries in silence if {} gets {} once", request.api, error_name(row.code.0));

@@ -127,7 +127,11 @@ fn refused_join(error_code: ErrorCode, member_id: &str) -> JoinGroupResponse {
 impl Model {
     /// Whether a group has members of either protocol.
     pub fn has_members(&self, group: &str) -> bool {
-        self.groups.get(group).is_some_and(|group| group.size() > 0)
+        self.group_size(group) > 0
+    }
+
+    pub fn group_size(&self, group: &str) -> usize {
+        self.groups.get(group).map_or(0, Group::size)
     }
 
     /// Lets a new member lead the generation that each classic group prepares.

@@ -34,14 +34,16 @@ fn polls(ran: &Ran) -> impl Iterator<Item = Poll<'_>> {
 /// Checks the rules whose breach makes an application process records twice.
 pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     check_owners(ran)?;
-    if plan.uses(Feature::CommitOnRevoke) && plan.is_orderly() { check_repeats(ran) } else { Ok(()) }
+    // A cooperative member reads on after the commit with which it joins, also in the Java client.
+    if plan.uses(Feature::CooperativeSticky) { Ok(()) } else { check_repeats(plan, ran) }
 }
 
-/// Checks what members tell their applications.
-pub(super) fn check_news(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
+/// Checks the rules that no source states.
+pub(super) fn check_manners(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     if plan.traffic.is_none() {
         return Ok(());
     }
+    check_repeats(plan, ran)?;
     check_revoked(ran)?;
     if plan.is_orderly() { check_lost(ran) } else { Ok(()) }
 }
@@ -66,7 +68,10 @@ fn check_owners(ran: &Ran) -> Result<(), Wrong> {
 }
 
 /// The promise ends with the first commit that the coordinator refuses.
-fn check_repeats(ran: &Ran) -> Result<(), Wrong> {
+fn check_repeats(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
+    if !plan.uses(Feature::CommitOnRevoke) || !plan.is_orderly() {
+        return Ok(());
+    }
     let mut last = BTreeMap::new();
     for Poll { at, who, polled, .. } in
         polls(ran).take_while(|poll| poll.group.dropped + poll.group.refused_commits == 0)

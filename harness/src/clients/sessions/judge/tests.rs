@@ -122,3 +122,60 @@ fn a_busy_machine_neither_hides_nor_invents_retries_without_a_pause() {
     assert!(!spins(fetch, &[20, 0]), "two threads pause");
     assert!(!spins("client/produce/v13/session-idempotent-kafka-storage-error-lasting", &[100, 0, 0, 0, 0]));
 }
+
+fn group(generation: Option<i32>, dropped: usize, refused_commits: usize, end: i64) -> Json {
+    let state = json!({ "generation": generation, "dropped": dropped, "refused_commits": refused_commits });
+    json!({ "group": { "state": state, "ends": [end] } })
+}
+
+/// A poll that returns the record at this offset, if any, and tells of these changes of partition 0.
+fn poll_of(who: &str, offset: Option<i64>, changes: &[&str]) -> Json {
+    let record = |offset| json!({ "Partition": 0, "Offset": offset, "Value": if offset == 3 { "a" } else { "b" } });
+    let rebalances = Vec::from_iter(changes.iter().map(|change| json!({ *change: [{ "Partition": 0 }] })));
+    json!({ "polled": [who, { "Records": Vec::from_iter(offset.map(record)), "Rebalances": rebalances }] })
+}
+
+const MEMBERS: &str = "join-group/v9/session-group-members-come-and-go-with";
+
+#[test]
+fn a_partition_has_one_reader_of_new_records_in_a_stable_group() {
+    let both_read = |before: Json, between: Option<Json>| {
+        let events = [before, poll_of("consumer", Some(3), &[])].into_iter().chain(between);
+        detail(&format!("{MEMBERS}-range"), &Vec::from_iter(events.chain([poll_of("second", Some(4), &[])])))
+    };
+    assert!(both_read(group(Some(1), 0, 0, 3), None).unwrap().starts_with("two members"));
+    assert_eq!(both_read(group(Some(1), 0, 0, 4), None), None, "the first record is older than the generation");
+    assert_eq!(both_read(group(Some(1), 0, 0, 3), Some(group(Some(2), 0, 0, 4))), None);
+    assert_eq!(both_read(group(Some(1), 1, 0, 3), None), None);
+    assert_eq!(both_read(group(None, 0, 0, 3), None), None);
+}
+
+#[test]
+fn only_a_library_that_promises_it_must_not_repeat_records_in_a_rebalance() {
+    let repeats = |suffix: &str, refused_commits| {
+        let events =
+            [poll_of("consumer", Some(3), &[]), group(None, 0, refused_commits, 5), poll_of("second", Some(3), &[])];
+        detail(&format!("{MEMBERS}-range{suffix}"), &events)
+    };
+    assert!(repeats("-with-auto-commit", 0).unwrap().starts_with("an orderly rebalance repeats"));
+    assert_eq!(repeats("-with-auto-commit", 1), None);
+    assert_eq!(repeats("", 0), None);
+}
+
+#[test]
+fn a_member_reads_only_what_it_has_not_given_up() {
+    let reads = |earlier, now| {
+        detail(&format!("{MEMBERS}-range"), &[poll_of("consumer", None, earlier), poll_of("consumer", Some(3), now)])
+    };
+    assert!(reads(&["revoked"], &[]).unwrap().ends_with("that it has given up"));
+    assert_eq!(reads(&["revoked"], &["assigned"]), None);
+    assert_eq!(reads(&["assigned"], &["revoked"]), None);
+}
+
+#[test]
+fn partitions_are_lost_only_with_a_cause() {
+    let loses = |id: &str, dropped| detail(id, &[group(None, dropped, 0, 3), poll_of("consumer", None, &["lost"])]);
+    assert!(loses(&format!("{MEMBERS}-range"), 0).unwrap().contains("as lost"));
+    assert_eq!(loses(&format!("{MEMBERS}-range"), 1), None);
+    assert_eq!(loses("fetch/v18/session-group-under-load-connections-close", 0), None);
+}

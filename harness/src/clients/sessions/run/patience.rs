@@ -41,8 +41,13 @@ impl Player<'_> {
         let is_reported = self.watch.seen().is_reported;
         let lasts =
             |fault: &Fault| fault.effect == Effect::Never || fault.lasts == Lasts::UntilReported && !is_reported;
-        let is_healthy = self.leaderless.is_empty() && !self.plan.has_fault(lasts);
+        let is_healthy = self.leaderless.is_empty() && !self.plan.has_fault(lasts) && !self.has_closed_member();
         self.is_patient && is_healthy && !self.may_have_ended()
+    }
+
+    /// Whether the group still has a member that the application has closed. A close in trouble only tries to leave.
+    fn has_closed_member(&self) -> bool {
+        self.plan.traffic.is_some() && self.server.with_model(|model| model.group_size(&self.name)) > self.open.len()
     }
 
     fn note_stall(&mut self, what: &str) {

@@ -17,6 +17,8 @@ const ROUND: Duration = Duration::from_millis(100);
 const MOST_RECORDS: usize = 30_000;
 /// The results of more records do not fit into one reply.
 const MOST_UNFLUSHED: usize = 10_000;
+/// The members take turns, so a call of one keeps the others from polling. After so long, they may give up their partitions.
+const OVERRUN: Duration = Duration::from_secs(4);
 
 impl Player<'_> {
     /// Works until the faults so far are over and the group is whole, and then for this time.
@@ -103,15 +105,17 @@ impl Player<'_> {
         if self.generation() == Some(generation) { Ok(()) } else { Err(self.stalled(Kind::NeedlessRebalance)) }
     }
 
-    /// Notes the state of the group if it has changed.
+    /// Notes the state of the group if it has changed. An overrun counts as a dropped member.
     pub(super) fn note_group(&mut self) {
         if self.plan.traffic.is_none() || !self.plan.is_set("group") {
             return;
         }
-        let (state, ends) = self.server.with_model(|model| {
+        let (mut state, ends) = self.server.with_model(|model| {
             let state = model.group_state(&self.name, self.open.len());
             (state, model.all_logs(&self.name).map(|log| log.end).collect())
         });
+        self.has_overrun |= self.last_look.replace(Instant::now()).is_some_and(|last| last.elapsed() > OVERRUN);
+        state.dropped += usize::from(self.has_overrun);
         if std::mem::replace(&mut self.group, state) != state {
             self.note(Event::Group { state, ends });
         }

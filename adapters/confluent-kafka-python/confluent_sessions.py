@@ -165,7 +165,7 @@ class ConsumerSession:
             if "rebalance_timeout_ms" in asked:
                 # It may not be below the session timeout, which is 45 s by default.
                 settings["max.poll.interval.ms"] = max(asked["rebalance_timeout_ms"], asked.get("session_timeout_ms", 45_000))
-        self.news = News()
+        self.news = News(asked)
         self.consumer = Consumer({**settings, "error_cb": self.note_outage})
         # As it was at the last poll that returned records.
         self.group_metadata: Any = None

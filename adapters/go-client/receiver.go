@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 )
 
 // MaxPoll is the most records that a poll may return.
@@ -48,6 +49,7 @@ type Incoming struct {
 // Inbox collects the result of the next poll, and is safe for concurrent use.
 type Inbox struct {
 	show               func(error) Result
+	revokeTime         time.Duration
 	lock               sync.Mutex
 	records            []Incoming
 	rebalances, errors []Result
@@ -60,13 +62,16 @@ func (in *Inbox) Add(record Incoming) {
 	in.records = append(in.records, record)
 }
 
-// Rebalance notes that partitions were assigned, revoked or lost.
+// Rebalance notes that partitions were assigned, revoked or lost. Call it in the library's callback.
 func (in *Inbox) Rebalance(change string, partitions map[string][]int32) {
 	shown := []Result{}
 	for _, topic := range slices.Sorted(maps.Keys(partitions)) {
 		for _, partition := range partitions[topic] {
 			shown = append(shown, Result{"Topic": topic, "Partition": partition})
 		}
+	}
+	if change == "revoked" && len(shown) > 0 {
+		defer time.Sleep(in.revokeTime)
 	}
 	in.lock.Lock()
 	defer in.lock.Unlock()
@@ -100,7 +105,7 @@ type consumerSession struct {
 }
 
 func (s Sessions) openConsumer(settings Settings) (session, error) {
-	inbox := &Inbox{show: s.show}
+	inbox := &Inbox{show: s.show, revokeTime: settings.Revoke.Duration()}
 	receiver, err := s.Consumer(settings, inbox)
 	return consumerSession{receiver, inbox}, err
 }

@@ -48,6 +48,7 @@ type Settings struct {
 	SessionTimeout   Millis `json:"session_timeout_ms"`
 	Heartbeat        Millis `json:"heartbeat_ms"`
 	RebalanceTimeout Millis `json:"rebalance_timeout_ms"`
+	Revoke           Millis `json:"revoke_ms"`
 }
 
 // Servers returns the bootstrap servers.

@@ -248,7 +248,7 @@ class ConsumerSession:
             settings["partition_assignment_strategy"] = [library.assignor(asked["assignor"])]
         self.library = library
         self.consumer = library.consumer(settings)
-        self.news = News()
+        self.news = News(asked)
         # As it was after the last poll that returned records.
         self.group_metadata: Any = None
 

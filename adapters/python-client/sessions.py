@@ -6,6 +6,7 @@ If the request names a `consumer`, it also has that session's `group_metadata`.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -67,12 +68,15 @@ class Sessions:
 class News:
     """What a library has told its application since the last poll. Any thread may add to it."""
 
-    def __init__(self) -> None:
+    def __init__(self, asked: dict) -> None:
+        self.revoke_seconds = asked.get("revoke_ms", 0) / 1000
         self.rebalances: list[dict] = []
         self.errors: list[dict] = []
 
     def rebalanced(self, change: str, partitions: Iterable[Any]) -> None:
         self.rebalances.append({change: [{"Topic": one.topic, "Partition": one.partition} for one in partitions]})
+        if change == "revoked" and self.revoke_seconds:
+            time.sleep(self.revoke_seconds)
 
     def polled(self, records: list[dict]) -> dict:
         """The value of a poll that returns these records."""

@@ -98,6 +98,11 @@ impl Request {
     pub fn rows(&self, work: Work) -> impl Iterator<Item = &Row> {
         self.errors.iter().filter(move |row| row.only.as_ref().unwrap_or(&self.works).contains(&work))
     }
+
+    /// The same for a workload, in which a member of a KIP-848 group also joins.
+    pub fn rows_under_traffic(&self, work: Work) -> impl Iterator<Item = &Row> {
+        self.rows(work).chain((work == Work::NewMember).then(|| self.rows(Work::NewGroup)).into_iter().flatten())
+    }
 }
 
 impl Row {

@@ -27,7 +27,8 @@ const MOST_RECORDS: usize = 600;
 
 /// The settings that the work decides, and those that are a time.
 const OF_WORK: [&str; 4] = ["idempotent", "transactional_id", "group", "protocol"];
-const TIMES: [&str; 8] = [
+const TIMES: [&str; 9] = [
+    "revoke_ms",
     "request_timeout_ms",
     "metadata_age_ms",
     "delivery_timeout_ms",
@@ -291,7 +292,8 @@ impl Walk<'_> {
             }
             Leaderless(partition) => self.need_partition(partition)?,
             Truncate(offset) | DeleteBefore(offset) | PendOffset(offset) => check_offset(offset)?,
-            FallBehind(node) | DropReplica(node) | Readdress(node) => {
+            Readdress(node) => ensure!(NODES.contains(&node), "the cluster has no node {node}"),
+            FallBehind(node) | DropReplica(node) => {
                 ensure!(NODES.contains(&node) && node > self.stopped, "the cluster has no node {node}");
             }
             _ => {}

@@ -8,14 +8,47 @@ use messages::owned::{
 use serde::Serialize;
 
 use super::changes::watchful;
+use super::errors::Row;
 use super::fault::{Effect, Fault, LATE_MS, Lasts};
-use super::plan::{Plan, Step, Who};
+use super::plan::{Due, Plan, Step, Who};
 use super::workloads::Phase::{self, End, Middle, Start};
 use super::works::Work;
 use super::{About, SessionCase, errors};
 use crate::peer::session::Feature;
 use crate::rows::word;
 use crate::server::model::Change;
+
+/// The ways to keep a request open.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Hold {
+    /// Its response is out of date when it arrives.
+    Response,
+    /// It meets a cluster that has changed.
+    Queue,
+    /// It gets a retriable error for a while, so the client's other requests overtake it.
+    Retries,
+}
+
+impl Hold {
+    /// `None` if the request has no error that only needs a retry.
+    pub fn fault(self, work: Work, api: &str) -> Option<Fault> {
+        let delayed = |effect| Fault { delay_ms: Some(LATE_MS), ..Fault::new(api, effect) };
+        Some(match self {
+            Hold::Response => delayed(Effect::Late),
+            Hold::Queue => delayed(Effect::Queued),
+            Hold::Retries => {
+                let is_plain =
+                    |row: &&Row| row.client == Due::Retry && row.behind().is_none() && row.transactions.is_none();
+                let row = errors::request(api).rows_under_traffic(work).find(is_plain)?;
+                Fault {
+                    lasts: Lasts::Millis(LATE_MS / 2),
+                    since: row.since,
+                    ..Fault::new(api, Effect::Error(row.code.0))
+                }
+            }
+        })
+    }
+}
 
 /// What happens while a request is held.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -56,8 +89,13 @@ impl Meanwhile {
 
     /// Adds a fault to a plan, with this event at its injection.
     pub fn add(self, mut plan: Plan, mut fault: Fault) -> Plan {
+        // The client's last retry then comes while its application still gives up partitions.
+        if fault.error().is_some() && plan.work.is_member() {
+            plan = plan.with("revoke_ms", LATE_MS);
+        }
         let mut next = None;
         match self {
+            Meanwhile::WorkGoesOn if fault.error().is_some() => {}
             Meanwhile::WorkGoesOn => (fault.lasts, fault.delay_ms) = (Lasts::Times(5), Some(LATE_MS / 2)),
             Meanwhile::MemberJoins => fault.meanwhile = vec![Step::Join(Who::Third)],
             Meanwhile::MemberLeaves => fault.meanwhile = vec![Step::Close(Who::Second)],
@@ -141,36 +179,43 @@ fn usual_requests(work: Work) -> Vec<(&'static str, Phase)> {
     }
 }
 
-fn of_request(work: Work, api: &'static str, phase: Phase, meanwhile: Meanwhile) -> SessionCase {
-    let held = |effect| {
-        let plan = Plan { steps: armed_in(work, phase), ..work.with_traffic(&[]) };
-        meanwhile.add(plan, Fault { delay_ms: Some(LATE_MS), ..Fault::new(api, effect) })
-    };
-    // A write meets the changed cluster. Any other response is out of date when it arrives.
-    let queued = held(Effect::Queued);
-    let waits = errors::request(api).writes && queued.faults[0].change.is_some() && is_fair(&queued);
-    let name = word(meanwhile);
-    let when = format!(" under traffic, if {api} is held and meanwhile: {}", name.replace('-', " "));
-    let plan = if waits { queued } else { held(Effect::Late) };
-    work.case(&About::new(api, "guide:network"), (&format!("held-while-{name}"), &when), plan)
+fn of_request(
+    work: Work,
+    (api, phase): (&'static str, Phase),
+    hold: Hold,
+    meanwhile: Meanwhile,
+) -> Option<SessionCase> {
+    let plan = Plan { steps: armed_in(work, phase), ..work.with_traffic(&[]) };
+    let plan = Some(meanwhile.add(plan, hold.fault(work, api)?)).filter(is_fair)?;
+    let (state, name) = (if hold == Hold::Retries { "retried" } else { "held" }, word(meanwhile));
+    let when = format!(" under traffic, if {api} is {state} and meanwhile: {}", name.replace('-', " "));
+    Some(work.case(&About::new(api, "guide:network"), (&format!("{state}-while-{name}"), &when), plan))
+}
+
+/// A write waits in the queue while the cluster changes. Otherwise the response is held.
+fn of_event(work: Work, request: (&'static str, Phase), meanwhile: Meanwhile) -> Vec<SessionCase> {
+    let with = |hold| of_request(work, request, hold, meanwhile);
+    let changes = |case: &SessionCase| case.plan.changes().next().is_some();
+    let queued = with(Hold::Queue).filter(|case| errors::request(request.0).writes && changes(case));
+    let retried = if meanwhile == Meanwhile::MemberJoins { with(Hold::Retries) } else { None };
+    queued.or_else(|| with(Hold::Response)).into_iter().chain(retried).collect()
 }
 
 pub fn cases() -> Vec<SessionCase> {
     let mut cases = Vec::new();
     for work in [Work::Idempotent, Work::Commit, Work::Consumer, Work::Group, Work::NewMember] {
-        for (api, phase) in usual_requests(work) {
+        for request @ (_, phase) in usual_requests(work) {
             let is_possible = |one: &Meanwhile| *one != Meanwhile::MemberLeaves || phase == Middle;
             for meanwhile in Meanwhile::in_work(work).into_iter().filter(is_possible) {
-                let case = of_request(work, api, phase, meanwhile);
-                if work == Work::Group && meanwhile.depends_on_assignor() {
-                    let both = [Feature::Roundrobin, Feature::CooperativeSticky];
-                    cases.extend(both.map(|assignor| case.clone().with_assignor(Some(assignor))));
-                } else {
-                    cases.push(case);
+                let assignors: &[_] = match work == Work::Group && meanwhile.depends_on_assignor() {
+                    true => &[Some(Feature::Roundrobin), Some(Feature::CooperativeSticky)],
+                    false => &[None],
+                };
+                for case in of_event(work, request, meanwhile) {
+                    cases.extend(assignors.iter().map(|assignor| case.clone().with_assignor(*assignor)));
                 }
             }
         }
     }
-    cases.retain(|case| is_fair(&case.plan));
     cases
 }

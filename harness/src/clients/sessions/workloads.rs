@@ -59,7 +59,8 @@ impl Work {
     pub fn with_traffic(self, between: &[Step]) -> Plan {
         let steps = [&self.phase(Phase::Start), between, &self.wind_up()].concat();
         let plan = Plan { steps, topics: 2, partitions: 3, traffic: Some(Traffic::default()), ..self.blank() };
-        plan.needing(Feature::Topics)
+        // An application saves its state before it gives up a partition.
+        if self.is_member() { plan.with("revoke_ms", 50) } else { plan }.needing(Feature::Topics)
     }
 }
 
@@ -77,6 +78,7 @@ fn of_clusters() -> Vec<SessionCase> {
         ("-coordinators-move", ", while the coordinators move three times", in_a_row(&[&[MoveCoordinators][..]; 3])),
         ("-connections-close", ", while all connections close three times", in_a_row(&[&[Disconnect][..]; 3])),
         ("-nodes-restart", ", while two nodes restart in turn", in_a_row(&[&restart(1), &restart(2)])),
+        ("-node-returns", ", while a node leaves and returns", in_a_row(&[&[StopNode], &[Readdress(1)]])),
         ("-node-stops", ", while a node stops", in_a_row(&[&[StopNode]])),
     ];
     let mut cases = Vec::new();
@@ -110,10 +112,12 @@ fn of_backlogs() -> Vec<SessionCase> {
         // A library may refuse a record for which it has no room.
         let full = Plan { due: Due::Either, ..plan.clone() }.needing(Feature::Buffer).with("buffer_bytes", 1 << 20);
         cases.push(work.case(&about, ("under-load-buffer-fills", " under load, while its buffer is full"), full));
-        // The client connects again after its request timeout, and its records expire while it still writes them.
-        let (faults, traffic) = (vec![Fault { node: Some(1), ..unread(3_800) }], Traffic { records: 8, ..HEAVY });
-        let expires = Plan { faults, traffic: Some(traffic), partitions: 16, due: Due::Either, ..plan };
-        let expires = expires.with("request_timeout_ms", 2_000).with("delivery_timeout_ms", 3_000);
+        // A backlog ages in the first pause. After the requests in flight, it is sent, and expires in the second pause.
+        let first = Fault { node: Some(1), ..unread(1_700) };
+        let faults = vec![first.clone(), Fault { after: Some(0), skip: 4, is_optional: true, ..first }];
+        let traffic = Some(Traffic { records: 3, bytes: 4_000 });
+        let expires = Plan { faults, traffic, topics: 3, partitions: 16, due: Due::Either, ..plan };
+        let expires = expires.with("request_timeout_ms", 2_000).with("delivery_timeout_ms", 2_100);
         let told = ("under-load-expiry-unread", " under load, while records expire on their way to a node");
         cases.push(work.case(&about, told, expires.needing(Feature::DeliveryTimeout)));
     }

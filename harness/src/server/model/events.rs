@@ -54,7 +54,8 @@ pub enum Change {
     PendOffset(i64),
     /// That transaction commits.
     CommitPending,
-    /// This node has restarted at another address. The server tells which, with [`Model::set_address`].
+    /// This node has restarted at another address, without any role if it had stopped.
+    /// The server tells which, with [`Model::set_address`].
     Readdress(i32),
     /// The next topic appears, with as many partitions as the first.
     AddTopic,

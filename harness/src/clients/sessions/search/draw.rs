@@ -7,8 +7,8 @@ use codec::properties::choices;
 use messages::owned::{ApiVersionsRequest, Request as _};
 
 use crate::clients::sessions::errors::{self, Row};
-use crate::clients::sessions::fault::{Effect, Fault, LATE_MS, Lasts};
-use crate::clients::sessions::orders::{self, Meanwhile};
+use crate::clients::sessions::fault::{Effect, Fault, Lasts};
+use crate::clients::sessions::orders::{self, Hold, Meanwhile};
 use crate::clients::sessions::plan::{Due, Plan, Step, Traffic};
 use crate::clients::sessions::record::{Event, Ran};
 use crate::clients::sessions::settings::Setting;
@@ -38,8 +38,8 @@ pub struct Drawer {
     started: usize,
     /// The phases of the workloads, without faults.
     roots: Vec<Parent>,
-    /// The orders that have not run: the index of a root, its request, how that is held, and what happens meanwhile.
-    orders: Vec<(usize, Turn, Effect, Meanwhile)>,
+    /// The orders that have not run: the index of a root, the fault that holds a request, and what happens meanwhile.
+    orders: Vec<(usize, Fault, Meanwhile)>,
     /// The sessions that have shown a new sequence.
     corpus: Vec<Parent>,
     sequences: BTreeSet<(Work, [&'static str; 3])>,
@@ -74,8 +74,10 @@ fn turns(events: &[Event]) -> Vec<Turn> {
     counts.into_iter().flat_map(|(api, count)| (0..MOST_TURNS.min(count)).map(move |skip| (api, skip))).collect()
 }
 
-fn held((api, skip): Turn, effect: Effect) -> Fault {
-    Fault { skip, delay_ms: Some(LATE_MS), ..Fault::new(api, effect) }
+/// Each fault that keeps this request open.
+fn holds(work: Work, (api, skip): Turn) -> Vec<Fault> {
+    let faults = [Hold::Response, Hold::Queue, Hold::Retries].into_iter().filter_map(|hold| hold.fault(work, api));
+    faults.map(|fault| Fault { skip, ..fault }).collect()
 }
 
 impl Drawer {
@@ -150,8 +152,8 @@ impl Drawer {
             if turns.is_empty() || self.roots.iter().any(is_same) {
                 continue;
             }
-            for (turn, effect) in turns.iter().flat_map(|turn| [(*turn, Effect::Late), (*turn, Effect::Queued)]) {
-                let order = |meanwhile| (self.roots.len(), turn, effect, meanwhile);
+            for fault in turns.iter().flat_map(|turn| holds(plan.work, *turn)) {
+                let order = |meanwhile| (self.roots.len(), fault.clone(), meanwhile);
                 self.orders.extend(Meanwhile::in_work(plan.work).into_iter().map(order));
             }
             self.roots.push(Parent { plan: root, turns });
@@ -171,8 +173,8 @@ impl Drawer {
         match self.below(5) {
             0 | 1 if !self.orders.is_empty() => {
                 let index = self.below(self.orders.len());
-                let (root, turn, effect, meanwhile) = self.orders.swap_remove(index);
-                Some(meanwhile.add(self.roots[root].plan.clone(), held(turn, effect)))
+                let (root, fault, meanwhile) = self.orders.swap_remove(index);
+                Some(meanwhile.add(self.roots[root].plan.clone(), fault))
             }
             2 | 3 if !self.corpus.is_empty() => {
                 let index = self.below(self.corpus.len());
@@ -221,8 +223,8 @@ impl Drawer {
             plan.faults.push(in_turn(Fault { is_applied, ..Fault::new(turn.0, Effect::Close) }));
             plan
         } else {
-            let fault = in_turn(held(turn, if is_applied { Effect::Late } else { Effect::Queued }));
-            self.one_of(&Meanwhile::in_work(plan.work)).unwrap_or(Meanwhile::WorkGoesOn).add(plan, fault)
+            let held = self.one_of(&holds(plan.work, turn)).zip(self.one_of(&Meanwhile::in_work(plan.work)));
+            held.into_iter().fold(plan, |plan, (fault, meanwhile)| meanwhile.add(plan, in_turn(fault)))
         }
     }
 }
@@ -230,7 +232,6 @@ impl Drawer {
 /// The errors of a request after which a client has to go on.
 fn mendable_errors(plan: &Plan, api: &str) -> Vec<&'static Row> {
     let version = if plan.has_new_transactions { 2 } else { 1 };
-    let works = if plan.work == Work::NewMember { vec![Work::NewMember, Work::NewGroup] } else { vec![plan.work] };
-    let rows = works.into_iter().flat_map(|work| errors::request(api).rows(work));
+    let rows = errors::request(api).rows_under_traffic(plan.work);
     rows.filter(|row| !row.client.may_end() && row.transactions.is_none_or(|only| only == version)).collect()
 }

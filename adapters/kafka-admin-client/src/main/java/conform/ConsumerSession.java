@@ -11,6 +11,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.locks.LockSupport;
 import java.util.regex.Pattern;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
@@ -35,10 +36,12 @@ final class ConsumerSession implements Sessions.Session, ConsumerRebalanceListen
     /** What the listener was told since the last poll. The consumer calls it in the application's thread. */
     private final ArrayNode rebalances = JsonNodeFactory.instance.arrayNode();
     private final boolean hasGroup;
+    private final Duration revokeTime;
     private ConsumerGroupMetadata groupMetadata;
 
     ConsumerSession(JsonNode asked, Map<String, Object> settings) {
         hasGroup = asked.hasNonNull("group");
+        revokeTime = Duration.ofMillis(asked.path("revoke_ms").asLong());
         settings.put("enable.auto.commit", asked.hasNonNull("auto_commit_ms"));
         Sessions.copy(asked, "auto_commit_ms", settings, "auto.commit.interval.ms");
         Sessions.copy(asked, "rack", settings, "client.rack");
@@ -138,6 +141,7 @@ final class ConsumerSession implements Sessions.Session, ConsumerRebalanceListen
     @Override
     public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
         note("revoked", partitions);
+        LockSupport.parkNanos(revokeTime.toNanos());
     }
 
     @Override

@@ -19,17 +19,18 @@ FOLDERS: list[Path] = []
 # The steps of the usual work, which each application does by itself.
 USUAL_STEPS = {
     "open", "arm", "pause", "send", "send-to", "flush", "transact", "append", "assign", "subscribe", "drain", "settle", "stay",
-    "stay-busy", "linger", "await-faults", "await-recovery", "change", "overtake",
+    "stay-busy", "linger", "await-faults", "await-recovery", "change", "overtake", "join", "run",
 }
 # The settings that the work decides.
 USUAL_SETTINGS = {
     "idempotent", "transactional_id", "group", "protocol", "session_timeout_ms", "rebalance_timeout_ms", "heartbeat_ms",
-    "read_committed",
+    "read_committed", "revoke_ms",
 }
 # The variables from which the applications read the other settings and steps. The rest have no script.
 VARIABLES = {
     "request_timeout_ms": "REQUEST_MS", "delivery_timeout_ms": "DELIVERY_MS", "metadata_age_ms": "METADATA_MS", "rack": "RACK",
     "work_ms": "POLL_GAP_MS", "transact-unflushed": "END_AFTER_MS", "send_gap_ms": "SEND_GAP_MS", "mechanism": "MECHANISM",
+    "pattern": "PATTERN", "assignor": "ASSIGNOR",
 }
 # These are set only to make a fault or a change show, so the control does without them.
 OF_TROUBLE = ("request_timeout_ms", "delivery_timeout_ms", "metadata_age_ms", "send_gap_ms")
@@ -55,6 +56,9 @@ class Fault:
     after_fault: int | None = None
     same_node: bool = False
     optional: bool = False
+    queued: bool = False
+    node: int | None = None
+    meanwhile: tuple[Step, ...] = ()
 
 
 def kebab(api: str) -> str:
@@ -66,8 +70,20 @@ def named(step: str | dict[str, Any]) -> Step:
     return (step, None) if isinstance(step, str) else next(iter(step.items()))
 
 
+def frozen(step: str | dict[str, Any]) -> Step:
+    """A step that can be hashed. A change with a value becomes a pair too."""
+    name, value = named(step)
+    return name, named(value) if name == "change" else value
+
+
+def fault_of(fault: dict[str, Any]) -> Fault:
+    return Fault(**fault | {"api": kebab(fault["api"]), "meanwhile": tuple(map(frozen, fault.get("meanwhile", [])))})
+
+
 def event_of(case: dict[str, Any], steps: list[Step]) -> str:
-    """Names what happens beside the faults. `trial.py` has the scripts."""
+    """Names what happens beside the faults. `trial.py` and `traffic.py` have the scripts."""
+    if "traffic" in case:
+        return "traffic"
     names = [name for name, _ in steps]
     # The script of a change also ends it.
     changes = {named(change)[0] for name, change in steps if name == "change"} - {"elect", "catch-up"}
@@ -137,14 +153,16 @@ class Case:
     awaits_abort: bool = False
     # The harm to data that the trial looks for, in place of errors and stalls.
     harm: str | None = None
+    # Only a case with traffic is followed step by step.
+    steps: tuple[Step, ...] = ()
 
     @staticmethod
     def load(case_id: str) -> "Case":
         check = explained(case_id)
         case = check["case"]
         steps = list(map(named, case["steps"]))
-        faults = tuple(Fault(**fault | {"api": kebab(fault["api"])}) for fault in case.get("faults", []))
-        starts_armed = next(name for name, _ in steps if name in ("arm", "open")) == "arm"
+        faults = tuple(map(fault_of, case.get("faults", [])))
+        starts_armed = next(name for name, _ in steps if name in ("arm", "open", "join")) == "arm"
         return Case(
             case_id, kebab(check["api"]), check["version"], case["work"], case.get("transaction_version", 1),
             options=tuple(options_of(case, steps).items()),
@@ -154,6 +172,7 @@ class Case:
             # An application's first round takes the place of the requests that a fault skips.
             is_armed_at_start=starts_armed and not any(fault.skip for fault in faults),
             event=event_of(case, steps),
+            steps=tuple(map(frozen, case["steps"])) if "traffic" in case else (),
         )
 
     def calm(self) -> "Case":
@@ -198,7 +217,7 @@ class Case:
     @property
     def has_fetch_under_way(self) -> bool:
         """Whether the coordinator closes the connection of a heartbeat while it still owes the response to a fetch."""
-        return self.api == "heartbeat" and self.only_closes and self.is_long
+        return self.api == "heartbeat" and self.only_closes and self.is_long and not self.steps
 
     @property
     def has_pause_in_login(self) -> bool:

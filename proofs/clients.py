@@ -29,6 +29,8 @@ READ_BY = {
     "RACK": ("Application.java", "go/kadm.go", "kafkajs.mjs", "platformatic.mjs", "with_aiokafka.py"),
     "MECHANISM": ("Application.java", "kafkajs.mjs", "with_kafka_python.py"),
     "SEND_GAP_MS": ("Application.java", "with_kafka_python.py"),
+    "PATTERN": ("Application.java", "with_kafka_python.py", "with_confluent_kafka.py"),
+    "ASSIGNOR": ("Application.java", "with_confluent_kafka.py"),
     "LAST_GAP_MS": ("Application.java",),
     "POLL_GAP_MS": ("Application.java", "with_kafka_python.py"),
 }

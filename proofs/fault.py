@@ -2,8 +2,9 @@
 
 import asyncio
 import time
+from collections.abc import Awaitable, Callable
 
-from case import Case, Fault
+from case import Case, Fault, Step
 from kio.schema.errors import ErrorCode
 from relay import Forward, Relay, refuse
 from symptom import Seen
@@ -27,6 +28,9 @@ class Injector:
         # For each fault, the times of its injections and the node of the first.
         self.times: list[list[float]] = [[] for _ in case.faults]
         self.nodes: dict[int, int] = {}
+        # Under traffic: how many requests each fault has let pass, and what makes its change and its steps happen.
+        self.passed = [0] * len(case.faults)
+        self.happen: Callable[[str | None, tuple[Step, ...]], Awaitable[None]] | None = None
         self.is_answered = asyncio.Event()
         self.is_closed = asyncio.Event()
         self.holds_fetch = False
@@ -56,6 +60,11 @@ class Injector:
         for index, (fault, times) in enumerate(zip(self.case.faults, self.times)):
             lacks_topic = asked.api == "metadata" and fault.error and asked.body.topics == ()
             if asked.api == fault.api and version >= fault.since_version and not lacks_topic and self.is_live(fault, times, node):
+                if fault.node not in (None, node):
+                    continue
+                self.passed[index] += 1
+                if self.case.steps and self.passed[index] <= fault.skip:
+                    continue
                 times.append(time.monotonic())
                 self.nodes.setdefault(index, node)
                 return fault
@@ -95,6 +104,26 @@ class Injector:
         elif asked.api == "api-versions":
             await self.is_ended.wait()
 
+    async def under_traffic(
+        self, fault: Fault, asked: Message, forward: Forward, happen: Callable[[str | None, tuple[Step, ...]], Awaitable[None]],
+    ) -> Message:
+        """The change comes after the broker has answered, unless the request is queued."""
+        times = self.times[self.case.faults.index(fault)]
+        end = times[0] + fault.for_ms / 1000 if fault.queued and fault.for_ms else time.monotonic() + fault.delay_ms / 1000
+        answer = None
+        if fault.error:
+            answer = await refuse(asked, forward, ErrorCode[str(fault.error).lower()], fault.applied)
+        elif fault.applied:
+            answer = await forward(asked)
+        if fault.change in ("evict", "fence"):
+            await self.make_true(fault.change, asked)
+        if len(times) == 1 or fault.times > 1:
+            await asyncio.shield(happen(fault.change, fault.meanwhile))
+        await (asyncio.Event().wait() if fault.silent else asyncio.sleep(end - time.monotonic()))
+        if fault.close:
+            raise ConnectionAbortedError
+        return answer or await forward(asked)
+
     async def __call__(self, node: int, asked: Message, forward: Forward) -> Message:
         is_before_strike = self.is_armed and not self.nodes
         if self.case.has_fetch_under_way and is_before_strike and (asked.api, node) == ("fetch", self.relay.coordinator):
@@ -105,6 +134,8 @@ class Injector:
         if fault is None:
             return await forward(asked)
         delay = fault.delay_ms / 1000
+        if self.happen:
+            return await self.under_traffic(fault, asked, forward, self.happen)
         if not (fault.error or fault.close or fault.silent):
             return await asyncio.sleep(delay, await forward(asked))
         await asyncio.sleep(QUEUE if asked.api == "produce" and not self.case.has_retry_queued_at_abort else 0)

@@ -9,7 +9,8 @@ from case import TRANSACTIONS, Case
 HARMS = {
     "loses": ("lost-record", "lost-transaction"),
     "duplicates": ("duplicate-record",),
-    "rereads": ("repeated-record",),
+    "rereads": ("repeated-record", "read-before-commit"),
+    "shares": ("two-owners",),
     "commits-aborted": ("false-abort", "commits-aborted"),
 }
 
@@ -23,6 +24,21 @@ def of_consumer(lines: list[str]) -> Iterator[tuple[str, str]]:
     for line, count in Counter(lines).items():
         if line.startswith("record ") and count > 1:
             yield "rereads", f"it prints `{line}` {count} times"
+
+
+def of_members(members: list[list[str]], given: dict[int, int], generations: dict[str, int]) -> Iterator[tuple[str, str]]:
+    """A value is its offset plus one. A group may go back to the offsets that it was `given`.
+
+    `generations` has the values that were written while the group was whole and stable.
+    """
+    counts = Counter(line for lines in members for line in lines if line.startswith("record "))
+    for line in (line for line, count in counts.items() if count > 1):
+        _, partition, value = line.split()
+        if value.isdigit() and int(value) <= given.get(int(partition), 2**31):
+            yield "rereads", f"it prints `{line}` again, although the coordinator gave no member so low an offset"
+        # After the last rebalance, nobody has to go back.
+        if generations.get(value) == max(generations.values(), default=0) and sum(line in lines for lines in members) > 1:
+            yield "shares", f"two members print `{line}`, which was written while their group was stable"
 
 
 def rounds(lines: list[str]) -> Iterator[bool]:

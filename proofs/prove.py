@@ -14,6 +14,7 @@ from pathlib import Path
 
 import clients
 import report
+import traffic
 from broker import HOST, JAVA, Broker
 from case import FOLDERS
 from harm import HARMS
@@ -35,7 +36,8 @@ async def try_all(checks: list[Check], commands: Commands, jars: Path, scratch: 
     """All checks have the same transaction version."""
     broker, replica = (Broker(jars, scratch / name, checks[0][1].transaction_version) for name in ("broker", "replica"))
     trials = {
-        (peer, case): Trial(case, commands[peer], f"proof{number}", broker, replica) for number, (peer, case) in enumerate(checks)
+        (peer, case): (traffic.TrafficTrial if case.steps else Trial)(case, commands[peer], f"proof{number}", broker, replica)
+        for number, (peer, case) in enumerate(checks)
     }
     symptoms: dict[Check, Symptom] = {}
     waiting = iter(trials.items())
@@ -73,7 +75,7 @@ def lack(claim: Claim) -> str | None:
         return "an application cannot see this finding"
     if lacks_control(claim.case):
         return "the Java client stalls too, so there is no control"
-    if not has_script(claim.case):
+    if not (traffic.has_script if claim.case.steps else has_script)(claim.case):
         return "this trouble has no script"
     return None if clients.has(claim.peer, claim.case) else "there is no application for this client and work"
 
@@ -102,14 +104,15 @@ def prove(claims: list[Claim], is_verbose: bool) -> dict[Claim, tuple[str, str]]
 
 
 def run_program(peer: str, source: Path) -> int:
-    """Runs a Java program that brings its own trouble, on a peer's library and against Apache Kafka without a relay."""
+    """Runs a program that brings its own trouble against Apache Kafka, without a relay. Java source gets the peer's library."""
     library, jars = clients.install(peer), clients.install(BROKER) / "jars"
     with tempfile.TemporaryDirectory(prefix="kafka-conform-proofs-") as scratch, launch.reserved_ports(3) as ports:
         broker = Broker(jars, Path(scratch) / "broker", 1)
         with broker.running(ports):
             asyncio.run(broker.ask("find-coordinator", 1, key="proof", key_type=0))
             settings = {"PATH": os.environ["PATH"], "SERVERS": f"{HOST}:{broker.port}"}
-            return subprocess.run([*JAVA, "-cp", f"{library}/jars/*", source], env=settings, check=False).returncode
+            command = [*JAVA, "-cp", f"{library}/jars/*", str(source)] if source.suffix == ".java" else [str(source)]
+            return subprocess.run(command, env=settings, check=False).returncode
 
 
 def claims_of(given: argparse.Namespace) -> list[Claim]:
@@ -125,7 +128,7 @@ def main() -> int:
     for kind in KINDS:
         about = "prove this symptom of a client in one case; repeatable"
         source.add_argument(f"--{kind}", dest=kind, action="append", nargs=2, metavar=("PEER@VERSION", "CASE"), help=about)
-    source.add_argument("--program", nargs=2, metavar=("PEER@VERSION", "FILE"), help="only run this Java program")
+    source.add_argument("--program", nargs=2, metavar=("PEER@VERSION", "FILE"), help="only run this program, or this Java source")
     parser.add_argument("--scripted", action="store_true", help="leave out the checks that cannot be tried, and count them")
     parser.add_argument("--peer", action="append", metavar="GLOB", help="only these clients; repeatable")
     parser.add_argument("--case", action="append", metavar="GLOB", help="only these cases; repeatable")

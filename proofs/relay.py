@@ -61,6 +61,8 @@ class Relay:
         self.is_behind = False
         # Whether it is no longer a replica, which starts a leader epoch that the broker does not know.
         self.is_dropped = False
+        # Under traffic the relay counts the leader epochs, and further topics may appear.
+        self.has_traffic, self.topics = False, [name]
         # Replaces the leader epoch of the broker.
         self.epoch: int | None = None
         self.fault: Callable[[int, Message, Forward], Awaitable[Message]] = lambda node, asked, forward: forward(asked)
@@ -91,6 +93,10 @@ class Relay:
         for at, task in self.tasks:
             if at == node:
                 task.cancel()
+
+    def disconnect(self) -> None:
+        for _, task in self.tasks:
+            task.cancel()
 
     def close(self) -> None:
         for node in self.servers:
@@ -146,18 +152,18 @@ class Relay:
                 answer = await (refuse(asked, forward, ErrorCode.not_coordinator) if is_astray else self.fault(node, asked, forward))
                 writer.write(answer.frame())
                 # Some clients retry without a pause, which would starve the other proofs.
-                await asyncio.sleep(0.05 if len(self.requests) > 400 else 0)
+                await asyncio.sleep(0.05 if len(self.requests) > (5000 if self.has_traffic else 400) else 0)
 
     def highest(self, key: int) -> int:
         return min(wire.HIGHEST[key], self.case.version) if wire.NAMES[key] == self.case.api else wire.HIGHEST[key]
 
     async def adjust_request(self, asked: Message) -> None:
         if asked.api == "metadata" and asked.body.topics is None:
-            change(asked.body, topics=[Part(name=self.name, topic_id=None)])
+            change(asked.body, topics=[Part(name=name, topic_id=None) for name in self.topics])
         elif asked.api == "fetch":
             await self.gate.wait()
-        if self.is_dropped and asked.api in OF_LEADERS:
-            for one in (one for topic in asked.body.topics for one in topic.partitions):
+        if (self.is_dropped or self.has_traffic) and asked.api in OF_LEADERS:
+            for one in (one for topic in getattr(asked.body, "topics", ()) for one in topic.partitions):
                 change(one, current_leader_epoch=-1)
 
     def adjust_response(self, node: int, api: str, body: Any) -> None:

@@ -18,7 +18,10 @@ SLOW_REBALANCES = Case(
     faults=(Fault("sync-group", delay_ms=300, times=sys.maxsize),), is_armed_at_start=True,
 )
 # The kinds of symptom that an application's output cannot show.
-UNSEEN = ("no-backoff", "early-abort", "ignores-pause", "stays-in-group", "no-final-commit")
+UNSEEN = (
+    "no-backoff", "early-abort", "ignores-pause", "stays-in-group", "no-final-commit",
+    "reads-revoked", "loses-partitions", "repeats-in-rebalance",
+)
 TYPES = ("run", "peer", "outcome")
 VERDICTS = (
     "pass", "fail", "differs", "variant", "unsupported", "not-run", "known", "unexpected-pass", "flaky", "adapter-gap",

@@ -84,7 +84,7 @@ class Trial:
         await self.broker.fence(self.name)
         values = [value for partition in range(self.partitions) for value in await self.broker.read(self.name, partition)]
         lines = self.seen.lines
-        found = harm.of_consumer(lines) if self.case.work == "consumer" else harm.of_producer(self.case, lines, values)
+        found = harm.of_consumer(lines) if self.case.work not in PRODUCERS else harm.of_producer(self.case, lines, values)
         return next((Symptom(kind, evidence) for kind, evidence in found if kind == self.case.harm), Symptom("works"))
 
     def has_met_trouble(self) -> bool:

@@ -4,6 +4,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Future;
+import java.util.regex.Pattern;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
@@ -124,10 +125,16 @@ public final class Application {
         } else if (WORK.startsWith("new-")) {
             SETTINGS.putAll(Map.of("group.id", NAME, "group.protocol", "consumer"));
         }
+        if (System.getenv("ASSIGNOR") != null) {
+            var names = Map.of("range", "Range", "roundrobin", "RoundRobin", "sticky", "Sticky", "cooperative_sticky", "CooperativeSticky");
+            SETTINGS.put("partition.assignment.strategy", "org.apache.kafka.clients.consumer." + names.get(System.getenv("ASSIGNOR")) + "Assignor");
+        }
         var consumer = new KafkaConsumer<>(SETTINGS, new StringDeserializer(), new StringDeserializer());
         if (WORK.equals("consumer")) {
             consumer.assign(List.of(new TopicPartition(NAME, 0), new TopicPartition(NAME, 1)));
             consumer.assignment().forEach(partition -> consumer.seek(partition, 0));
+        } else if (System.getenv("PATTERN") != null) {
+            consumer.subscribe(Pattern.compile(NAME + "(-.*)?"));
         } else {
             consumer.subscribe(List.of(NAME));
         }

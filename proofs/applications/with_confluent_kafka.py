@@ -58,11 +58,13 @@ def produce() -> None:
 def consume() -> None:
     classic = {"session.timeout.ms": 6000, "max.poll.interval.ms": 6000, "heartbeat.interval.ms": 300}
     settings.update({"group.protocol": "consumer"} if WORK == "new-group" else classic)
+    if "ASSIGNOR" in os.environ:
+        settings["partition.assignment.strategy"] = os.environ["ASSIGNOR"].replace("_", "-")
     consumer = Consumer(settings | {"group.id": NAME, "enable.auto.commit": False, "auto.offset.reset": "earliest"})
     if WORK == "consumer":
         consumer.assign([TopicPartition(NAME, 0, 0), TopicPartition(NAME, 1, 0)])
     else:
-        consumer.subscribe([NAME])
+        consumer.subscribe([f"^{NAME}(-.*)?$" if "PATTERN" in os.environ else NAME])
     while True:
         message = consumer.poll()
         if message.error():

@@ -82,7 +82,9 @@ def consume() -> None:
             # The library requires more than the session timeout.
             settings["request_timeout_ms"] = 6001
     consumer = KafkaConsumer(enable_auto_commit=False, auto_offset_reset="earliest", isolation_level="read_committed", **settings)
-    if WORK == "group":
+    if "PATTERN" in os.environ:
+        consumer.subscribe(pattern=f"^{NAME}(-.*)?$")
+    elif WORK == "group":
         consumer.subscribe([NAME])
     else:
         consumer.assign([TopicPartition(NAME, 0), TopicPartition(NAME, 1)])

@@ -324,7 +324,7 @@ fn adapter(args: AdapterArgs, role: Role) -> CommandResult {
     };
     let mut selected = terms.narrowed(select_cases(&cases, &[role], &args.select)?);
     if role == Role::Client && args.select.case.is_empty() && terms.claim.is_none() {
-        keep_sample(&mut selected, Sample::Covering, terms.known.iter())?;
+        keep_sample(&cases, &mut selected, Sample::Covering, terms.known.iter())?;
     }
     let plan = terms.plan(&args.select, 1);
     let launch =

@@ -297,12 +297,13 @@ fn select_peers(args: &Args, all: Vec<Candidate>) -> Result<Vec<Candidate>, Fail
 /// Removes the session cases that are not in a sample. Those of known deviations stay, so that their counts hold.
 /// Sessions with traffic depend on timing, so no entry counts them.
 pub(super) fn keep_sample<'k>(
+    cases: &Cases,
     selected: &mut BTreeSet<String>,
     sample: Sample,
     known: impl Iterator<Item = &'k Known>,
 ) -> Result<(), Failure> {
     let (known, before) = (globs(&Vec::from_iter(known.flat_map(|entry| entry.cases.clone())))?, selected.len());
-    for (case, version) in sample.left_out().into_iter().flat_map(SessionCase::checks) {
+    for (case, version) in sample.left_out(cases.sessions()).into_iter().flat_map(SessionCase::checks) {
         let id = case.head.id(version);
         if case.has_traffic() || !known.matches(&id) {
             selected.remove(&id);
@@ -334,7 +335,7 @@ pub fn run(mut args: Args) -> CommandResult {
             Candidate::Manifest(peer, Role::Client) => Some(peer),
             _ => None,
         });
-        keep_sample(&mut selected, Sample::Quick, clients.flat_map(|peer| &peer.manifest.known))?;
+        keep_sample(&cases, &mut selected, Sample::Quick, clients.flat_map(|peer| &peer.manifest.known))?;
     }
     // Peers with no selected cases are left out of the report.
     let roles: BTreeSet<Role> =

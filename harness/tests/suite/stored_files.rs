@@ -283,8 +283,8 @@ fn manifests_cases_and_scripts_load() {
 /// The same file as a later release might write it, with a key that this one does not know.
 fn newer(text: &str) -> String {
     assert!(["\"format\":3", "\"format\": 3", "format = 3"].iter().any(|key| text.contains(key)), "{text}");
-    let json = text.replace("\"format\": 3", "\"format\":3").replace("\"format\":3", "\"new\":1,\"format\":9");
-    json.replace("format = 3", "new = 1\nformat = 9")
+    let json = text.replace("\"format\": 3", "\"format\":3").replace("\"format\":3", "\"new\":1,\"format\":99");
+    json.replace("format = 3", "new = 1\nformat = 99")
 }
 
 #[test]
@@ -305,6 +305,6 @@ fn a_file_of_a_newer_release_gets_an_error_that_says_so() {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(&path, newer(&read(format!("{RELEASES}/0.2.0/{file}")))).unwrap();
         let (code, _, said) = suite(folder.path(), &command.split(' ').collect::<Vec<_>>());
-        assert!(code >= Some(2) && said.contains("format 9 of a newer release"), "{command}: {said}");
+        assert!(code >= Some(2) && said.contains("format 99 of a newer release"), "{command}: {said}");
     }
 }

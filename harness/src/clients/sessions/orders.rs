@@ -132,10 +132,15 @@ pub fn is_fair(plan: &Plan) -> bool {
     // that: an old EndTxn, for example, ends the next transaction (KIP-890).
     let has_stale_request = plan.has_fault(|fault| fault.effect == Effect::Queued && fault.api != FetchRequest::API)
         && plan.has_fault(|fault| fault.change == Some(Change::Disconnect));
+    let is_early = plan.steps.first() == Some(&Step::Arm);
+    // A partition takes any sequence from a producer that it does not know. If the first batch fails and the second gets in,
+    // no retry of the first can succeed.
+    let fails_first_batch = (is_early || plan.changes().any(|change| change == Change::AddTopic))
+        && plan.has_fault(|fault| fault.api == ProduceRequest::API && fault.error().is_some());
     // A library may ignore a seek in a partition that it has not begun to read.
-    let seeks_early = plan.steps.first() == Some(&Step::Arm)
-        && plan.has_fault(|fault| fault.meanwhile.iter().any(|step| matches!(step, Step::Seek(_))));
-    !seeks_early && (!has_stale_request || matches!(plan.work, Work::Producer | Work::Idempotent))
+    let seeks_early =
+        is_early && plan.has_fault(|fault| fault.meanwhile.iter().any(|step| matches!(step, Step::Seek(_))));
+    !fails_first_batch && !seeks_early && (!has_stale_request || matches!(plan.work, Work::Producer | Work::Idempotent))
 }
 
 /// The steps of a workload whose faults begin with this phase.

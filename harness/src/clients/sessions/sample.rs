@@ -5,7 +5,10 @@ use std::mem::discriminant;
 
 use serde_json::json;
 
-use super::SessionCase;
+use super::{FILE, SessionCase};
+
+/// The file of the sessions with which `fuzz client` has found bugs.
+const FOUND: &str = "found-sessions.json";
 
 /// The default matrix runs one in so many of the cases that strike a request.
 pub const SAMPLED_ONE_IN: u32 = 8;
@@ -40,9 +43,9 @@ impl SessionCase {
 }
 
 impl Sample {
-    /// Returns the generated cases that it leaves out.
-    pub fn left_out(self) -> Vec<&'static SessionCase> {
-        let mut cases = Vec::from_iter(super::all());
+    /// Returns those of the cases that it leaves out. It has all that a user wrote.
+    pub fn left_out<'c>(self, cases: impl Iterator<Item = &'c SessionCase>) -> Vec<&'c SessionCase> {
+        let mut cases = Vec::from_iter(cases.filter(|case| [FILE, FOUND].contains(&&*case.head.file)));
         cases.sort_by_key(|case| case.lot());
         let mut covered = BTreeSet::new();
         let mut is_in = |case: &SessionCase| {
@@ -66,7 +69,7 @@ mod tests {
 
     #[test]
     fn the_covering_sample_has_each_error_of_each_request() {
-        let left_out = Sample::Covering.left_out();
+        let left_out = Sample::Covering.left_out(all().iter());
         let is_in = |case: &&SessionCase| !left_out.iter().any(|other| std::ptr::eq(*other, *case));
         let errors = |case: &SessionCase| {
             Vec::from_iter(case.plan.faults.iter().map(|fault| (fault.api.clone(), fault.error())))
@@ -74,5 +77,14 @@ mod tests {
         let sampled = BTreeSet::from_iter(all().iter().filter(is_in).flat_map(errors));
         assert_eq!(sampled, all().iter().flat_map(errors).collect());
         assert!(!left_out.is_empty());
+    }
+
+    #[test]
+    fn the_default_matrix_has_no_traffic() {
+        let cases = crate::all_cases::Cases::shared();
+        let left_out = Sample::Quick.left_out(cases.sessions());
+        let has_traffic = |case: &&SessionCase| case.has_traffic();
+        assert_eq!(left_out.into_iter().filter(has_traffic).count(), cases.sessions().filter(has_traffic).count());
+        assert!(cases.sessions().any(|case| case.head.file == FOUND));
     }
 }

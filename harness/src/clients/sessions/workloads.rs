@@ -133,7 +133,7 @@ fn of_members() -> Vec<SessionCase> {
     let mut cases = Vec::new();
     for (work, assignor) in classic.into_iter().chain([(Work::NewMember, None)]) {
         let about = match work {
-            Work::Group => About::new(JoinGroupRequest::API, "KIP-429"),
+            Work::Group => About::new(JoinGroupRequest::API, "JoinGroupRequest.Protocols"),
             _ => About::new(ConsumerGroupHeartbeatRequest::API, "KIP-848"),
         };
         let told = ("members-come-and-go", " while three members come and go");

@@ -19,6 +19,9 @@ QUEUE = 0.12
 # How long the first struck request of a batch that will expire takes, so that the next batch is sent before the retry.
 OVERLAP = 0.75
 
+# Under traffic a request is held so much longer than in its case, because each member has to start a process.
+STRETCH = 3
+
 
 class Injector:
     def __init__(self, case: Case, relay: Relay, seen: Seen) -> None:
@@ -28,8 +31,9 @@ class Injector:
         # For each fault, the times of its injections and the node of the first.
         self.times: list[list[float]] = [[] for _ in case.faults]
         self.nodes: dict[int, int] = {}
-        # Under traffic: how many requests each fault has let pass, and what makes its change and its steps happen.
+        # Under traffic: how many requests each fault has let pass, when those so far end, and what makes its change and its steps happen.
         self.passed = [0] * len(case.faults)
+        self.ends = 0.0
         self.happen: Callable[[str | None, tuple[Step, ...]], Awaitable[None]] | None = None
         self.is_answered = asyncio.Event()
         self.is_closed = asyncio.Event()
@@ -109,7 +113,8 @@ class Injector:
     ) -> Message:
         """The change comes after the broker has answered, unless the request is queued."""
         times = self.times[self.case.faults.index(fault)]
-        end = times[0] + fault.for_ms / 1000 if fault.queued and fault.for_ms else time.monotonic() + fault.delay_ms / 1000
+        end = times[0] + fault.for_ms / 1000 if fault.queued and fault.for_ms else time.monotonic() + STRETCH * fault.delay_ms / 1000
+        self.ends = max(self.ends, end, times[0] + fault.for_ms / 1000)
         answer = None
         if fault.error:
             answer = await refuse(asked, forward, ErrorCode[str(fault.error).lower()], fault.applied)

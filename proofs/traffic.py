@@ -77,8 +77,9 @@ class TrafficTrial(Trial):
         elif name == "await-faults":
             await self.work(FAULT_WAIT, self.fault.has_injected_all)
         elif name == "run":
+            await self.work(self.fault.ends - time.monotonic())
             await self.until(self.is_at_work_now, self.feed)
-            await self.work(value / 1000 + max((fault.delay_ms + fault.for_ms for fault in self.case.faults), default=0) / 1000)
+            await self.work(value / 1000)
 
     def is_at_work_now(self) -> bool:
         """Whether each process has begun its work."""
@@ -148,6 +149,7 @@ class TrafficTrial(Trial):
 
     async def wind_up(self) -> None:
         """Each member has to read again, and the group has to get to the end of each partition."""
+        await self.work(self.fault.ends + 1 - time.monotonic())
         if self.case.work in PRODUCERS:
             for _ in range(3):
                 await self.progress()

@@ -235,6 +235,14 @@ fn files_of_format_8_have_traffic_settings_and_invariants() {
     }
 }
 
+#[test]
+fn files_of_format_9_have_a_session_with_traffic() {
+    let (folder, sample) = (tempfile::tempdir().unwrap(), format!("{RELEASES}/format-9"));
+    let command = ["rejudge", &format!("{sample}/recording"), "--vectors", &format!("{sample}/vectors")];
+    let (code, printed, said) = suite(folder.path(), &command);
+    assert!(code == Some(1) && printed.contains("before its group's committed offset"), "{printed}{said}");
+}
+
 /// Runs `certify broker` with a journal of a killed run. Returns what it said, and whether the journal is left.
 fn after_killed_run(journal: &str) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();

@@ -112,7 +112,7 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
 fn check_data(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     produced::check(plan, ran)?;
     consumed::check(plan, ran)?;
-    rebalances::check(plan, ran)
+    rebalances::check_owners(ran)
 }
 
 /// The index of the event at which a fault was first injected.

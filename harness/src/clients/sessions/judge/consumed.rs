@@ -1,6 +1,6 @@
 //! Compares what consumers returned and committed with the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use messages::owned::{OffsetCommitRequest, Request as _};
 use serde_json::Value as Json;
@@ -27,11 +27,21 @@ struct Place {
     is_read: bool,
 }
 
+/// A member under traffic, since it was opened.
+#[derive(Default)]
+struct Member {
+    /// The group's offsets whenever any member asked for them.
+    given: Vec<Offsets>,
+    /// The partitions from which it has returned a record.
+    read: BTreeSet<i32>,
+}
+
 struct Reader<'r> {
     plan: &'r Plan,
     ran: &'r Ran,
     log: usize,
     places: BTreeMap<i32, Place>,
+    members: BTreeMap<Who, Member>,
     /// Whether the client has told its application of an error since the log was replaced.
     is_warned: bool,
     /// The index of the current event.
@@ -43,8 +53,15 @@ type Checked = Result<(), Wrong>;
 pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     let start =
         |(partition, offset): (&i32, &i64)| (*partition, Place { next: *offset, floor: *offset, ..Place::default() });
-    let mut reader =
-        Reader { plan, ran, log: 0, places: plan.committed.iter().map(start).collect(), is_warned: false, at: 0 };
+    let mut reader = Reader {
+        plan,
+        ran,
+        log: 0,
+        places: plan.committed.iter().map(start).collect(),
+        members: BTreeMap::new(),
+        is_warned: false,
+        at: 0,
+    };
     // Whether the last commit succeeded, and whether the fault struck it.
     let (mut commit, mut is_struck) = (None, false);
     for (at, event) in ran.events.iter().enumerate() {
@@ -59,6 +76,9 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             Event::Changed(Change::Recreate) => reader.cut(0),
             Event::Changed(Change::Truncate(offset)) => reader.cut(*offset),
             Event::Changed(Change::DeleteBefore(_)) => reader.log += 1,
+            Event::Call { who, op, .. } if op == "open" && plan.traffic.is_some() => {
+                reader.members.insert(*who, Member::default());
+            }
             Event::Asked(offsets) => reader.give(offsets),
             Event::Polled(who, polled) => {
                 polled.records.iter().try_for_each(|record| reader.take(*who, record))?;
@@ -119,7 +139,20 @@ impl<'r> Reader<'r> {
         }
     }
 
+    /// A member may begin a partition at any offset that it may have been given, although another has committed since.
+    fn begin(&mut self, who: Who, partition: i32, offset: i64) {
+        let Some(member) = self.members.get_mut(&who) else { return };
+        let was_given = |offsets: &Offsets| offsets.get(&partition).copied().unwrap_or(0) == offset;
+        if member.read.insert(partition)
+            && member.given.iter().any(was_given)
+            && let Some(place) = self.places.get_mut(&partition).filter(|place| place.is_read)
+        {
+            place.given = Some(place.given.map_or(offset, |given| given.min(offset)));
+        }
+    }
+
     fn give(&mut self, offsets: &Offsets) {
+        self.members.values_mut().for_each(|member| member.given.push(offsets.clone()));
         for (partition, place) in self.places.iter_mut().filter(|(_, place)| place.is_read) {
             let offset = offsets.get(partition).copied().unwrap_or(0);
             place.given = Some(place.given.map_or(offset, |given| given.min(offset)));
@@ -162,6 +195,7 @@ impl<'r> Reader<'r> {
 
     fn take(&mut self, who: Who, record: &Consumed) -> Checked {
         let (&Consumed { partition, offset, .. }, is_group) = (record, self.plan.is_set("group"));
+        self.begin(who, partition, offset);
         let place = self.places.get(&partition).copied().unwrap_or_default();
         let wrong = |what| Err(self.wrong(what, self.told(partition, offset)));
         let Some(stored) = self.at_offset(partition, offset) else {

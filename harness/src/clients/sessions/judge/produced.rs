@@ -9,13 +9,15 @@ use crate::peer::session::{Feature, Receipt};
 use crate::rows::{Class, Kind, word};
 use crate::server::model::{Change, Standing, Stored};
 
+/// Each copy of a record in the cluster, with the number of its log and its partition.
+type Copies<'r> = Vec<((usize, i32), &'r Stored)>;
+
 /// A record of the application.
 struct Written<'r> {
     receipt: Option<&'r Receipt>,
     /// The index of the last event about it.
     at: usize,
-    /// Each copy in the cluster, with the number of its log and its partition.
-    copies: Vec<((usize, i32), &'r Stored)>,
+    copies: Copies<'r>,
     sent: &'r Sent,
 }
 
@@ -68,7 +70,7 @@ struct Transaction {
 /// A record's key and value.
 type Content<'r> = (&'r Option<String>, &'r Option<String>);
 
-fn copies(ran: &Ran) -> BTreeMap<Content<'_>, Vec<((usize, i32), &Stored)>> {
+fn copies(ran: &Ran) -> BTreeMap<Content<'_>, Copies<'_>> {
     let mut copies = BTreeMap::<_, Vec<_>>::new();
     for (log, partitions) in ran.logs.iter().enumerate() {
         for (partition, record) in (0..).zip(partitions).flat_map(|(at, all)| all.iter().map(move |one| (at, one))) {

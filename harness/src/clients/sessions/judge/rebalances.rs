@@ -31,14 +31,7 @@ fn polls(ran: &Ran) -> impl Iterator<Item = Poll<'_>> {
     })
 }
 
-/// Checks the rules whose breach makes an application process records twice.
-pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
-    check_owners(ran)?;
-    // A cooperative member reads on after the commit with which it joins, also in the Java client.
-    if plan.uses(Feature::CooperativeSticky) { Ok(()) } else { check_repeats(plan, ran) }
-}
-
-/// Checks the rules that no source states.
+/// Checks the rules that no source states. A group only has to deliver each record at least once.
 pub(super) fn check_manners(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     if plan.traffic.is_none() {
         return Ok(());
@@ -50,7 +43,7 @@ pub(super) fn check_manners(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
 
 /// Only records that were written in the current generation count, because a client may still hold older ones. A member
 /// that its group has dropped cannot know that at once.
-fn check_owners(ran: &Ran) -> Result<(), Wrong> {
+pub(super) fn check_owners(ran: &Ran) -> Result<(), Wrong> {
     let mut owners = BTreeMap::new();
     for Poll { at, who, polled, group, ends } in polls(ran).filter(|poll| poll.group.dropped == 0) {
         let Some(generation) = group.generation else { continue };

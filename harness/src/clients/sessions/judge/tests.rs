@@ -179,3 +179,20 @@ fn partitions_are_lost_only_with_a_cause() {
     assert_eq!(loses(&format!("{MEMBERS}-range"), 1), None);
     assert_eq!(loses("fetch/v18/session-group-under-load-connections-close", 0), None);
 }
+
+#[test]
+fn a_new_member_may_begin_at_the_offset_that_it_was_given() {
+    let begins_at_3 = |given: i64| {
+        let events = [
+            json!({ "call": { "who": "second", "op": "open" } }),
+            json!({ "asked": { "0": given } }),
+            poll_of("consumer", Some(3), &[]),
+            json!({ "call": { "who": "consumer", "op": "commit" } }),
+            json!({ "committed": { "0": 4 } }),
+            poll_of("second", Some(3), &[]),
+        ];
+        detail(&format!("{MEMBERS}-range"), &events)
+    };
+    assert_eq!(begins_at_3(3), None);
+    assert!(begins_at_3(4).unwrap().contains("before its group's committed offset"));
+}

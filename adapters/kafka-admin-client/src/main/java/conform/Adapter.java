@@ -277,10 +277,19 @@ public final class Adapter {
             case -1 -> OffsetSpec.latest();
             case -2 -> OffsetSpec.earliest();
             case -3 -> OffsetSpec.maxTimestamp();
-            case -4 -> OffsetSpec.earliestLocal();
-            case -5 -> OffsetSpec.latestTiered();
+            case -4 -> tieredSpec("earliestLocal");
+            case -5 -> tieredSpec("latestTiered");
             default -> throw new UnsupportedOperationException("no such offset");
         };
+    }
+
+    /** Releases before 3.9 lack these, and the back-test builds one. */
+    private static OffsetSpec tieredSpec(String name) {
+        try {
+            return (OffsetSpec) OffsetSpec.class.getMethod(name).invoke(null);
+        } catch (ReflectiveOperationException lacking) {
+            throw new UnsupportedOperationException("no such offset", lacking);
+        }
     }
 
     private static String text(Uuid id) {

@@ -24,7 +24,9 @@ class Growth(NamedTuple):
 def is_about_its_versions(api: str, case: dict[str, Any]) -> bool:
     """Whether the case names the versions that the broker offers, or has bytes that fit only its own."""
     broker = case.get("broker", {})
-    messages = [step.get("send") or {} for step in case.get("steps", [])] + broker.get("replies", [])
+    # A step of a session may be a single word.
+    steps = [step for step in case.get("steps", []) if isinstance(step, dict)]
+    messages = [step.get("send") or {} for step in steps] + broker.get("replies", [])
     has_bytes = any("hex" in message or "frame" in message for message in messages)
     return has_bytes or "unadvertised" in case or api in broker.get("caps", {})
 

@@ -237,7 +237,7 @@ fn files_of_format_8_have_traffic_settings_and_invariants() {
 
 #[test]
 fn files_of_format_9_have_a_session_with_traffic() {
-    let (folder, sample) = (tempfile::tempdir().unwrap(), format!("{RELEASES}/format-9"));
+    let (folder, sample) = (tempfile::tempdir().unwrap(), format!("{RELEASES}/format-9/session"));
     let command = ["rejudge", &format!("{sample}/recording"), "--vectors", &format!("{sample}/vectors")];
     let (code, printed, said) = suite(folder.path(), &command);
     assert!(code == Some(1) && printed.contains("before its group's committed offset"), "{printed}{said}");

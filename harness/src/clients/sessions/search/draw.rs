@@ -190,7 +190,7 @@ impl Drawer {
         }
     }
 
-    /// Gives a workload a setting, and sometimes more traffic.
+    /// Gives a workload a setting that the client has, and sometimes more traffic.
     fn varied(&mut self, mut plan: Plan) -> Plan {
         if self.below(4) == 0 {
             plan.traffic = Some(Traffic { records: 20, bytes: 1_000 });
@@ -199,9 +199,12 @@ impl Drawer {
         let Some(setting) = self.one_of(Setting::of(plan.work)).filter(|one| *one != Setting::Slow) else {
             return plan;
         };
-        let plan = setting.vary(plan).2;
+        let varied = setting.vary(plan.clone()).2;
+        if !varied.needs.is_subset(&self.features) {
+            return plan;
+        }
         let has_promise = setting == Setting::AutoCommit && self.features.contains(&Feature::CommitOnRevoke);
-        if has_promise { plan.needing(Feature::CommitOnRevoke) } else { plan }
+        if has_promise { varied.needing(Feature::CommitOnRevoke) } else { varied }
     }
 
     /// Adds a fault at one of these requests. It comes after the first fault, and the session also counts without it.

@@ -97,10 +97,11 @@ class Reports(unittest.TestCase):
         self.assertEqual(report.claim(row(got=events)).stand_in, SLOW_REBALANCES)
 
     def test_another_symptom_of_its_class_does_not_prove_a_finding(self):
-        for kind in *report.UNSEEN, *harm.HARMS["loses"]:
-            for finding in {"about": {"symptom": {"kind": kind}}}, {"detail": untyped.SENTENCES[kind]}:
-                claim = report.claim(row(**finding, **{"class": "error-hidden"}))
-                self.assertFalse(Symptom("error-hidden").shows(claim.kind), finding)
+        typed = [{"about": {"symptom": {"kind": kind}}} for kind in (*report.UNSEEN, *harm.HARMS["loses"])]
+        # Results before format 7 have only a sentence.
+        for finding in typed + [{"detail": sentence} for sentence in untyped.SENTENCES.values()]:
+            claim = report.claim(row(**finding, **{"class": "error-hidden"}))
+            self.assertFalse(Symptom("error-hidden").shows(claim.kind), finding)
 
     def test_the_symptom_decides_and_not_the_words(self):
         stall = {"kind": "records-stall", "stall": {"stuck": True, "repeats": [], "after": "SyncGroup"}}

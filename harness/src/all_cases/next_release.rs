@@ -54,7 +54,7 @@ fn checkout_with_next_release() -> (tempfile::TempDir, String) {
 }
 
 /// What each check sends, by id. The ledger already holds a codec case to its bytes.
-fn inputs(cases: &Cases, sessions: &[SessionCase]) -> BTreeMap<String, String> {
+fn inputs(cases: &Cases, sessions: &[&SessionCase]) -> BTreeMap<String, String> {
     let heads = cases.brokers.iter().map(|case| &case.head).chain(cases.clients.iter().map(|case| &case.head));
     let heads = heads.chain(sessions.iter().map(|case| &case.head));
     let checks = heads.flat_map(|head| head.versions.iter().map(|version| (head.id(version), head.sends.clone())));
@@ -77,8 +77,11 @@ fn a_new_version_of_every_api_only_adds_checks() {
     }
     .with_cells(&[], Extent::All);
     let loaded = Cases::load(protocol, &texts, &texts.files().unwrap(), false, Box::new(String::new));
-    let after = inputs(&loaded.unwrap_or_else(|lints| panic!("{lints:#?}")), &sessions::generate(protocol));
-    let before = inputs(&Cases::like(definitions::bundled(), &[], &[]).unwrap(), sessions::all());
+    let (generated, written) = (sessions::generate(protocol), sessions::load(&texts.client, protocol).unwrap());
+    let sessions = Vec::from_iter(generated.iter().chain(&written));
+    let after = inputs(&loaded.unwrap_or_else(|lints| panic!("{lints:#?}")), &sessions);
+    let bundled = Cases::like(definitions::bundled(), &[], &[]).unwrap();
+    let before = inputs(&bundled, &Vec::from_iter(bundled.sessions()));
 
     let changed = before.iter().filter(|(id, input)| after.get(*id) != Some(input)).map(|(id, _)| id);
     assert_eq!(Vec::from_iter(changed.take(40)), [""; 0]);

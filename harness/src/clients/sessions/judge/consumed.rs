@@ -34,6 +34,8 @@ struct Member {
     given: Vec<Offsets>,
     /// The partitions from which it has returned a record.
     read: BTreeSet<i32>,
+    /// Whether it has told its application of a rebalance.
+    tells_of_rebalances: bool,
 }
 
 struct Reader<'r> {
@@ -81,6 +83,9 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             }
             Event::Asked(offsets) => reader.give(offsets),
             Event::Polled(who, polled) => {
+                if let Some(member) = reader.members.get_mut(who) {
+                    member.tells_of_rebalances |= !polled.rebalances.is_empty();
+                }
                 polled.records.iter().try_for_each(|record| reader.take(*who, record))?;
             }
             // Under traffic, the commit may be that of another member.
@@ -140,15 +145,17 @@ impl<'r> Reader<'r> {
     }
 
     /// A member may begin a partition at any offset that it may have been given, although another has committed since.
+    /// If it does not tell of rebalances, its first records may be from before one, and it starts again where that told it to.
     fn begin(&mut self, who: Who, partition: i32, offset: i64) {
         let Some(member) = self.members.get_mut(&who) else { return };
-        let was_given = |offsets: &Offsets| offsets.get(&partition).copied().unwrap_or(0) == offset;
-        if member.read.insert(partition)
-            && member.given.iter().any(was_given)
-            && let Some(place) = self.places.get_mut(&partition).filter(|place| place.is_read)
-        {
-            place.given = Some(place.given.map_or(offset, |given| given.min(offset)));
+        if !member.read.insert(partition) {
+            return;
         }
+        let place = self.places.entry(partition).or_default();
+        let given = member.given.iter().map(|offsets| offsets.get(&partition).copied().unwrap_or(0));
+        let start = given.clone().find(|given| *given == offset && place.is_read);
+        let restarts = given.skip(1).filter(|_| !member.tells_of_rebalances);
+        place.given = restarts.chain(start).chain(place.given).min();
     }
 
     fn give(&mut self, offsets: &Offsets) {

@@ -196,3 +196,21 @@ fn a_new_member_may_begin_at_the_offset_that_it_was_given() {
     assert_eq!(begins_at_3(3), None);
     assert!(begins_at_3(4).unwrap().contains("before its group's committed offset"));
 }
+
+#[test]
+fn records_from_before_a_rebalance_may_come_again_if_the_member_cannot_tell_of_it() {
+    let goes_back = |changes: &[&str]| {
+        let events = [
+            json!({ "call": { "who": "consumer", "op": "open" } }),
+            json!({ "asked": { "0": 3 } }),
+            json!({ "asked": { "0": 3 } }),
+            poll_of("consumer", Some(3), changes),
+            json!({ "call": { "who": "consumer", "op": "commit" } }),
+            json!({ "committed": { "0": 4 } }),
+            poll_of("consumer", Some(3), &[]),
+        ];
+        detail(&format!("{MEMBERS}-range"), &events).filter(|said| said.contains("before its group's committed offset"))
+    };
+    assert_eq!(goes_back(&[]), None);
+    assert!(goes_back(&["assigned"]).is_some());
+}

@@ -6,7 +6,7 @@ use messages::owned::{consumer_group_describe_response as newer, describe_groups
 use super::classic::{ClassicGroup, ClassicMember, State};
 use super::consumers::ConsumerGroup;
 use super::member::{Member, Partition};
-use crate::server::model::{Call, Model, cluster, default, each, grouped, message, require};
+use crate::server::model::{Call, Done, Model, access, cluster, default, each, grouped, message, require};
 
 /// The server listens only there.
 const HOST: &str = "/127.0.0.1";
@@ -72,15 +72,25 @@ impl Model {
             let found = self.serves_members(call, id).and_then(|()| {
                 self.groups.get(id).and_then(|group| group.consumers.as_ref()).ok_or(ErrorCode::GROUP_ID_NOT_FOUND)
             });
-            let group = match found {
-                Ok(group) => self.described_consumers(group, request.include_authorized_operations),
-                Err(error_code) => {
-                    newer::DescribedGroup { error_code, error_message: message(error_code), ..default() }
-                }
-            };
+            let shown = found.and_then(|group| {
+                let described = self.described_consumers(group, request.include_authorized_operations);
+                self.may_see_topics(call, &described).map(|()| described)
+            });
+            let group = shown.unwrap_or_else(|error_code| newer::DescribedGroup {
+                error_code,
+                error_message: message(error_code),
+                ..default()
+            });
             newer::DescribedGroup { group_id: id.clone(), ..group }
         });
         ConsumerGroupDescribeResponse { groups, ..default() }
+    }
+
+    /// A group is hidden from a user who may not describe each topic of its assignments.
+    fn may_see_topics(&self, call: &Call, group: &newer::DescribedGroup) -> Done {
+        let assignments = group.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
+        let mut topics = assignments.flat_map(|assignment| &assignment.topic_partitions);
+        topics.try_for_each(|topic| self.may(call, access::TOPIC, &topic.topic_name))
     }
 
     fn described_consumers(&self, group: &ConsumerGroup, has_operations: bool) -> newer::DescribedGroup {

@@ -38,6 +38,7 @@ const OF_REDPANDA: &[Variant] = variants! {
     "cluster-id-is-no-uuid": "the cluster id starts with the product's name", ["redpanda-data/redpanda handlers/metadata.cc"]
         => None,
         On::<MetadataRequest>::Answer(|_, _, answer| answer.cluster_id.iter_mut().for_each(|id| id.insert_str(0, "product."))),
+        On::<DescribeClusterRequest>::Answer(|_, _, answer| answer.cluster_id.insert_str(0, "product.")),
         On::<ApiVersionsRequest>::Asked(|_, _, asked| asked.cluster_id.iter_mut().for_each(|id| *id = id.replace("product.", "")));
     "policies-in-order": "cleanup.policy always lists compact first", ["redpanda-data/redpanda model/model.cc"]
         => Some("incremental-alter-configs/append-one-element"), On::<DescribeConfigsRequest>::Answer(|_, _, answer| {

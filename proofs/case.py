@@ -77,7 +77,8 @@ def frozen(step: str | dict[str, Any]) -> Step:
 
 
 def fault_of(fault: dict[str, Any]) -> Fault:
-    return Fault(**fault | {"api": kebab(fault["api"]), "meanwhile": tuple(map(frozen, fault.get("meanwhile", [])))})
+    converted: dict[str, Any] = {"api": kebab(fault["api"]), "meanwhile": tuple(map(frozen, fault.get("meanwhile", [])))}
+    return Fault(**fault | converted)
 
 
 def event_of(case: dict[str, Any], steps: list[Step]) -> str:

@@ -14,7 +14,7 @@ const SPOKEN: &str = "AddOffsetsToTxn AddPartitionsToTxn AlterClientQuotas Alter
     OffsetCommit OffsetDelete OffsetFetch OffsetForLeaderEpoch Produce RequestHeader ResponseHeader SaslAuthenticate SaslHandshake SyncGroup \
     TxnOffsetCommit AlterUserScramCredentials DescribeUserScramCredentials ShareGroupDescribe ShareGroupHeartbeat \
     StreamsGroupDescribe StreamsGroupHeartbeat ShareFetch ShareAcknowledge AlterShareGroupOffsets \
-    DescribeShareGroupOffsets DeleteShareGroupOffsets";
+    DescribeShareGroupOffsets DeleteShareGroupOffsets ListPartitionReassignments";
 
 /// Returns the code for the spoken APIs, or for all. It ends with a macro that lists the messages.
 pub fn code(texts: &[String], all: bool) -> String {

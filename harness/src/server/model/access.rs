@@ -136,6 +136,8 @@ impl Model {
             OffsetDeleteRequest::KEY => READ,
             DeleteTopicsRequest::KEY | DeleteRecordsRequest::KEY | DeleteGroupsRequest::KEY => DELETE,
             CreatePartitionsRequest::KEY | CreateAclsRequest::KEY | DeleteAclsRequest::KEY => ALTER,
+            ElectLeadersRequest::KEY | AlterPartitionReassignmentsRequest::KEY => ALTER,
+            AlterUserScramCredentialsRequest::KEY => ALTER,
             DescribeConfigsRequest::KEY | DescribeClientQuotasRequest::KEY => DESCRIBE_CONFIGS,
             AlterConfigsRequest::KEY | IncrementalAlterConfigsRequest::KEY | AlterClientQuotasRequest::KEY => {
                 ALTER_CONFIGS

@@ -235,7 +235,7 @@ impl Model {
             error_code: ErrorCode::of(&require(!log.is_leaderless, ErrorCode::LEADER_NOT_AVAILABLE)),
             leader_id: if log.is_leaderless { -1 } else { log.leader() },
             leader_epoch: if log.has_no_epoch { -1 } else { log.epoch() },
-            replica_nodes: log.replicas.clone(),
+            replica_nodes: log.listed_replicas().to_vec(),
             isr_nodes: log.in_sync().collect(),
             ..default()
         });

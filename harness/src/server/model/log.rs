@@ -20,6 +20,8 @@ pub(super) use reading::Limits;
 pub struct Log {
     /// The leader comes first.
     pub(super) replicas: Vec<i32>,
+    /// The replicas in the order of the last reassignment.
+    assigned: Vec<i32>,
     /// The followers that have left the ISR.
     pub(super) lagging: BTreeSet<i32>,
     /// The end offset of each earlier leader epoch.
@@ -131,6 +133,21 @@ impl Log {
 
     pub(super) fn leader(&self) -> i32 {
         self.replicas[0]
+    }
+
+    /// The replicas as clients see them. The preferred leader comes first.
+    pub(super) fn listed_replicas(&self) -> &[i32] {
+        let is_current = self.replicas.iter().all(|node| self.assigned.contains(node));
+        if is_current && self.assigned.len() == self.replicas.len() { &self.assigned } else { &self.replicas }
+    }
+
+    /// The leader stays, if it is one of the new replicas.
+    pub(super) fn reassign(&mut self, replicas: Vec<i32>) {
+        let leader = self.leader();
+        self.lagging.retain(|node| replicas.contains(node));
+        self.assigned.clone_from(&replicas);
+        self.replicas = replicas;
+        if self.replicas.contains(&leader) { self.lead(leader) } else { self.elect(self.leader()) }
     }
 
     pub(super) fn is_followed_by(&self, node: i32) -> bool {

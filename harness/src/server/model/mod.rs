@@ -6,6 +6,7 @@ mod access;
 mod catalog;
 mod cluster;
 mod configs;
+mod credentials;
 mod events;
 mod fetch;
 mod fetch_sessions;
@@ -15,6 +16,7 @@ pub mod login;
 mod produce;
 mod producers;
 mod refusals;
+mod replicas;
 #[cfg(test)]
 mod tests;
 mod topics;
@@ -96,10 +98,15 @@ apis! {
     SaslAuthenticateRequest 0..=NEWEST => sasl_authenticate,
     CreatePartitionsRequest 0..=NEWEST => create_partitions,
     DeleteGroupsRequest 0..=2 => delete_groups,
+    ElectLeadersRequest 0..=NEWEST => elect_leaders,
     IncrementalAlterConfigsRequest 0..=NEWEST => alter_configs,
+    AlterPartitionReassignmentsRequest 0..=NEWEST => reassign,
+    ListPartitionReassignmentsRequest 0..=NEWEST => list_reassignments,
     OffsetDeleteRequest 0..=NEWEST => delete_offsets,
     DescribeClientQuotasRequest 0..=NEWEST => describe_quotas,
     AlterClientQuotasRequest 0..=NEWEST => alter_quotas,
+    DescribeUserScramCredentialsRequest 0..=NEWEST => describe_credentials,
+    AlterUserScramCredentialsRequest 0..=NEWEST => alter_credentials,
     DescribeClusterRequest 0..=NEWEST => describe_cluster,
     DescribeTransactionsRequest 0..=NEWEST => describe_transactions,
     ConsumerGroupHeartbeatRequest 0..=NEWEST => consumer_heartbeat,
@@ -274,6 +281,7 @@ pub struct Model {
     pub has_racks: bool,
     pub acls: Vec<create_acls_request::AclCreation>,
     pub quotas: access::Quotas,
+    credentials: credentials::Credentials,
     /// Whether the cluster accepts no more connections.
     pub has_ended: bool,
     /// Whether the server has yet to close all connections.

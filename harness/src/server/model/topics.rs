@@ -169,7 +169,7 @@ impl Model {
     }
 
     /// Whether these are nodes that are up, each named once.
-    fn can_replicate(&self, replicas: &[i32]) -> bool {
+    pub(super) fn can_replicate(&self, replicas: &[i32]) -> bool {
         !replicas.is_empty() && self.up.iter().filter(|node| replicas.contains(node)).count() == replicas.len()
     }
 

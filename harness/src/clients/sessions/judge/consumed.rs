@@ -145,7 +145,8 @@ impl<'r> Reader<'r> {
     }
 
     /// A member may begin a partition at any offset that it may have been given, although another has committed since.
-    /// If it does not tell of rebalances, its first records may be from before one, and it starts again where that told it to.
+    /// If it does not tell of rebalances, its first records may be from before one, and it restarts at the offset
+    /// that the coordinator gave it.
     fn begin(&mut self, who: Who, partition: i32, offset: i64) {
         let Some(member) = self.members.get_mut(&who) else { return };
         if !member.read.insert(partition) {

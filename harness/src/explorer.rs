@@ -16,6 +16,7 @@ use show::{Message, Parts, error_name, message_html};
 
 use crate::all_cases::Cases;
 use crate::peer::checkout;
+use crate::profile::Rule;
 use crate::report::findings::{self, Finding};
 use crate::report::html::link;
 use crate::report::matrix::{Matrix, Row};
@@ -231,6 +232,7 @@ struct ApiPage<'a> {
     about: &'a str,
     facts: Vec<(String, String)>,
     history: Vec<(i16, &'a str)>,
+    rules: Vec<&'static Rule>,
     /// The number of peers judged on this API and version, if a report was given.
     judged: Option<usize>,
     deviations: Vec<Deviation<'a>>,
@@ -355,6 +357,7 @@ fn api_page<'p>(
         about: spec.about.as_deref().unwrap_or_default(),
         facts: form.facts(spec)?,
         history: spec.history.iter().map(|(version, what)| (*version, &**what)).collect(),
+        rules: Rule::all().iter().filter(|rule| rule.apis.iter().any(|api| api == spec.api_name())).collect(),
         judged: None,
         deviations: Vec::new(),
         messages: messages.collect::<anyhow::Result<_>>()?,

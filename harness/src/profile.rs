@@ -1,5 +1,6 @@
 //! Profiles: frozen sets of checks that a peer can be conformant to. `vectors/profiles/` has them, and docs/profiles.md the rules.
 
+mod rules;
 mod standing;
 
 use std::collections::BTreeMap;
@@ -9,13 +10,16 @@ use anyhow::{Context as _, bail, ensure};
 use codec::VersionRange;
 use serde::Deserialize;
 
-pub(crate) use self::standing::{Conformance, Standing, is_by_choice, is_violation};
+pub(crate) use self::rules::Rule;
+pub(crate) use self::standing::{Conformance, Standing, detail_of, is_by_choice, is_violation};
 use crate::case::bundled;
 use crate::pattern::matches;
 use crate::rows::{Role, Run};
 
 /// The editions, oldest first.
-const EDITIONS: [&str; 1] = ["2027.1"];
+const EDITIONS: [&str; 2] = ["2027.1", "2027.2-draft"];
+/// How the name of an edition ends until it is frozen.
+const DRAFT: &str = "-draft";
 /// The profile that each role has, and that [`ALL`] always demands.
 pub(crate) const CORE: &str = "core";
 /// Stands for `core` and each profile that the peer offers.
@@ -42,8 +46,17 @@ pub(crate) struct Erratum {
     /// The profiles of brokers that have a rule about memory. Only a run with the broker's process id measures it.
     #[serde(default)]
     needs_pid: Vec<String>,
+    /// The profiles of brokers that show less than their sentence promises.
+    #[serde(default)]
+    limits: Vec<String>,
     pub date: String,
     pub why: String,
+}
+
+impl Erratum {
+    pub fn is_limit_of(&self, profile: &Profile) -> bool {
+        profile.role == Role::Broker && self.limits.contains(&profile.name)
+    }
 }
 
 impl std::fmt::Display for Erratum {
@@ -73,7 +86,7 @@ pub(crate) struct Profile {
     /// For each API, or each message of a codec: the versions at one of which a check must pass.
     #[serde(default)]
     versions: BTreeMap<String, String>,
-    /// The workload, if the checks are those of `stress`.
+    /// The workload, if it has checks of `stress`.
     pub load: Option<Load>,
     #[serde(skip)]
     checks: OnceLock<Vec<Check>>,
@@ -85,6 +98,9 @@ pub(crate) struct Profile {
 pub(crate) struct Load {
     pub seconds: u64,
     pub records: u64,
+    /// Whether the work leaves transactions out.
+    #[serde(default)]
+    pub is_plain: bool,
 }
 
 /// A case at one version.
@@ -110,8 +126,14 @@ impl Edition {
         &BUNDLED
     }
 
+    /// The newest that is frozen.
     pub fn latest() -> &'static Edition {
-        Edition::all().last().expect("there is an edition")
+        Edition::all().iter().rfind(|edition| !edition.is_draft()).expect("there is an edition")
+    }
+
+    /// A draft may change with any commit, so it gives no certificate.
+    pub fn is_draft(&self) -> bool {
+        self.name.ends_with(DRAFT)
     }
 
     fn named(name: &str) -> Option<&'static Edition> {
@@ -144,6 +166,11 @@ impl Profile {
 
     fn own_edition(&self) -> &'static Edition {
         Edition::named(self.edition).expect("a profile belongs to a bundled edition")
+    }
+
+    /// What a conformant peer may still get wrong.
+    pub fn limits(&self) -> impl Iterator<Item = &str> {
+        self.own_edition().errata.iter().filter(|erratum| erratum.is_limit_of(self)).map(|erratum| &*erratum.why)
     }
 
     fn needs_pid(&self) -> bool {
@@ -194,6 +221,7 @@ impl Claim {
         let edition = Edition::named(chosen).with_context(|| {
             format!("this release has no edition {chosen:?}, only {}: upgrade it if that is newer", EDITIONS.join(", "))
         })?;
+        ensure!(edition.of_role(role).next().is_some(), "edition {chosen} has no profile for a {}", role.name());
         let names = Vec::from_iter(words.iter().map(|word| word.split('@').next().unwrap_or_default()));
         let known = Vec::from_iter(edition.of_role(role).map(|profile| &*profile.name).chain([ALL]));
         if let Some(unknown) = names.iter().find(|name| !known.contains(name)) {
@@ -208,9 +236,12 @@ impl Claim {
         Ok(Claim { edition, profiles: edition.of_role(role).filter_map(chosen).collect(), words: words.collect() })
     }
 
-    /// The claim of a stored run. The error is that of a file from a newer release, or of an edited one.
+    /// The claim of a stored run. The error is that of a file from a newer release, or of an edited one. A run of a draft
+    /// that is gone claims nothing.
     pub fn of_run(run: &Run, role: Role) -> Option<anyhow::Result<Claim>> {
-        (!run.profiles.is_empty()).then(|| Claim::parse(role, &run.profiles))
+        let claim = (!run.profiles.is_empty()).then(|| Claim::parse(role, &run.profiles))?;
+        let is_of_draft = run.profiles.iter().all(|word| word.ends_with(DRAFT));
+        (claim.is_ok() || !is_of_draft).then_some(claim)
     }
 
     pub fn ids(&self) -> impl Iterator<Item = &'static str> {
@@ -226,6 +257,7 @@ impl Claim {
         let concerns = |erratum: &Erratum, profile: &Profile| {
             erratum.cases.iter().any(|glob| glob.starts_with(profile.role.name()))
                 || profile.role == Role::Broker && erratum.needs_pid.contains(&profile.name)
+                || erratum.is_limit_of(profile)
         };
         self.edition
             .errata
@@ -233,9 +265,9 @@ impl Claim {
             .filter(move |erratum| self.profiles.iter().any(|(profile, _)| concerns(erratum, profile)))
     }
 
-    /// The workload that one of the profiles needs.
+    /// The longest workload that one of the profiles needs.
     pub fn load(&self) -> Option<Load> {
-        self.profiles.iter().find_map(|(profile, _)| profile.load)
+        self.profiles.iter().filter_map(|(profile, _)| profile.load).max_by_key(|load| load.seconds)
     }
 }
 
@@ -263,6 +295,14 @@ mod tests {
         {
             assert!(claim(words).unwrap_err().to_string().contains(says), "{words}");
         }
+    }
+
+    #[test]
+    fn a_draft_is_used_only_by_name_and_its_runs_outlive_it() {
+        assert!(!claim("core").unwrap().edition.is_draft());
+        let of = |word: &str| Claim::of_run(&Run { profiles: vec![word.to_owned()], ..Run::default() }, Role::Broker);
+        assert!(of("core@1999.1-draft").is_none());
+        assert!(of("core@1999.1").unwrap().is_err());
     }
 
     #[test]

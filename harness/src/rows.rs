@@ -79,6 +79,9 @@ impl Row {
     }
 }
 
+/// What the rows of `stress` have in place of an API.
+pub(crate) const LOAD_API: &str = "Stress";
+
 /// The metadata of a run. It shows whether two files are comparable.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
@@ -481,6 +484,11 @@ impl Outcome {
     /// Whether its case is a whole session of a client, and not a single call.
     pub(crate) fn is_of_session(&self) -> bool {
         self.case_kind() == Some(CaseKind::Session)
+    }
+
+    /// Whether the workload of `stress` gave it, and not a case with requests of its own.
+    pub(crate) fn is_of_load(&self) -> bool {
+        self.api == LOAD_API
     }
 
     /// Fails a check that the judge left without a verdict. The judge's reason becomes the message of the symptom.

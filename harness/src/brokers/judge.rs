@@ -34,6 +34,7 @@ use crate::rows::{At, CaseKind, Class, Kind, Level, Reason, Symptom, Verdict};
 use crate::secrets::Secrets;
 use crate::wire::response::Breach;
 
+pub(crate) use choices::choice_in;
 use frames::frames;
 pub use request::packed;
 

@@ -128,6 +128,8 @@ struct FileArgs {
     /// `all` demands `core` and whatever else the peer offers. NAME@EDITION chooses an edition (see docs/profiles.md)
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     profile: Vec<String>,
+    #[command(flatten)]
+    statement: Statement,
     /// Read known deviations from this file of [[known]] entries, in the same format as in a manifest. Reports
     /// show an entry with `declared = "2026-01-31"` as declared by the owner, with its date and reason
     #[arg(long, alias = "declared", value_name = "FILE")]
@@ -139,6 +141,25 @@ struct FileArgs {
     /// but not the names of hosts and topics
     #[arg(long, value_name = "FILE")]
     bundle: Option<PathBuf>,
+}
+
+/// The certificate reads these from the command line that the results keep.
+#[derive(Default, clap::Args)]
+struct Statement {
+    /// For the certificate: the product as its users know it, if that differs from the peer's name and version
+    #[arg(long, value_name = "TEXT", requires = "profile", value_parser = one_line)]
+    product: Option<String>,
+    /// For the certificate: who ran the suite, and where readers reach them
+    #[arg(long, value_name = "TEXT", requires = "profile", value_parser = one_line)]
+    author: Option<String>,
+    /// For the certificate: the nodes, the plan, and the settings that are not the default
+    #[arg(long, value_name = "TEXT", requires = "profile", value_parser = one_line)]
+    setup: Option<String>,
+}
+
+fn one_line(text: &str) -> Result<String, &'static str> {
+    let fits = !text.trim().is_empty() && text.chars().count() <= 300 && !text.contains(char::is_control);
+    if fits { Ok(text.to_owned()) } else { Err("give one line of 1 to 300 characters") }
 }
 
 #[derive(Deserialize, Serialize)]
@@ -369,7 +390,11 @@ fn broker(args: BrokerArgs) -> CommandResult {
         let hint = "name the broker itself, not a script that started it";
         return Err(Failure::usage(format!("--pid {pid}: this process listens on no port: {hint}")));
     }
-    let cases = args.select.cases(&[Role::Broker])?;
+    // A profile may have cases that the sample lacks.
+    let cases = match terms.claim.is_some() && args.select.case.is_empty() {
+        true => cases_like(&["broker/**".to_owned()], &args.select.vectors)?,
+        false => args.select.cases(&[Role::Broker])?,
+    };
     let selected = terms.narrowed(select_cases(&cases, &[Role::Broker], &args.select)?);
     let allowed = [
         (true, Consent::Describe),
@@ -463,7 +488,12 @@ impl Terms {
             let rule = "it must not be empty, and may have `@` only at its start. Give the version separately";
             return Err(Failure::usage(format!("a certificate cannot have the name {name:?}: {rule}")));
         }
-        if self.claim.is_some() && Product::of(role, &peer).is_none() {
+        if let Some(claim) = self.claim.as_ref().filter(|claim| claim.edition.is_draft()) {
+            output::tell(format_args!(
+                "note: edition {} may still change, so it gives no certificate",
+                claim.edition.name
+            ));
+        } else if self.claim.is_some() && Product::of(role, &peer).is_none() {
             let remedy = match role {
                 Role::Broker => "add --name and --broker-version",
                 Role::Codec | Role::Client => "give `peer` and `version` in the adapter's handshake",
@@ -557,6 +587,7 @@ mod tests {
         let files = FileArgs {
             is_sample: false,
             profile: Vec::new(),
+            statement: Statement::default(),
             known: None,
             write_known: Some(file.clone()),
             bundle: None,

@@ -1,22 +1,28 @@
 //! `explain`: shows one case in full.
 
+mod rules;
+
 use super::selection::{cases_like, unknown_case};
 use super::{CommandResult, Exit, Failure};
 use crate::codecs::Vector;
 use crate::output;
+use crate::profile::Rule;
 use crate::report::{basis, words::word};
 use cases::{Part, PartLayout};
 use show::{Message, Parts};
 
-/// Show a case in full: its requirement, citations, annotated bytes and value, and who confirmed it.
+/// Show a case in full: its requirement, citations, annotated bytes and value, and who confirmed it. Or show a
+/// rule of the profiles, or what cites a KIP.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform explain codec/alter-configs-request/v2/smallest
-  kafka-conform explain client/end-txn/v4/session-commit-closed-applied")]
+  kafka-conform explain client/end-txn/v4/session-commit-closed-applied
+  kafka-conform explain B30
+  kafka-conform explain KIP-227")]
 pub struct Args {
     #[command(flatten)]
     output: super::options::Output,
-    /// The case's id; `kafka-conform list` shows them
+    /// The case's id, which `kafka-conform list` shows. Or the number of a rule or a KIP
     #[arg(value_parser = super::selection::case_id)]
     case: String,
     /// Also load cases from this folder, which is laid out like vectors/; repeatable
@@ -27,6 +33,9 @@ pub struct Args {
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
+    if let Some(result) = rules::run(&args.case, &args.vectors) {
+        return result;
+    }
     let cases = cases_like(std::slice::from_ref(&args.case), &args.vectors)?;
     let list = cases.catalogue();
     let Some(case) = list.iter().find(|case| case.id == args.case) else {
@@ -35,6 +44,8 @@ pub fn run(args: Args) -> CommandResult {
     let mut text = format!("{}\n\n{}\n\n", case.id, case.info.requires);
     text += &format!("level     {}\ncites     {}\n", word(case.level), case.info.cite.join(", "));
     text.extend(basis::of_case(case.level, &case.info).map(|basis| format!("basis     {basis}\n")));
+    let rule = Rule::of_case(&case.id);
+    text.extend(rule.map(|rule| format!("rule      {}: {}\n", rule.id, rule.says)));
     if let Some(vector) = cases.vector(&case.id) {
         text += &format!("rule      {}: {}\n", vector.rule.id, vector.rule.sentence);
         text += &format!("authority {}\n", vector.rule.authority);
@@ -53,6 +64,7 @@ pub fn run(args: Args) -> CommandResult {
     output::result(&text, || {
         let mut json = super::list::as_json(case);
         (json["api"], json["version"]) = (case.api.clone().into(), case.version.0.into());
+        json["profile_rule"] = rule.map(|rule| &*rule.id).into();
         json["case"] = match cases.vector(&case.id) {
             Some(vector) => {
                 let bytes = vector.bytes.as_deref().map(codec::hex);

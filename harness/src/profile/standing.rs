@@ -20,6 +20,9 @@ pub(crate) enum Conformance {
     NotConformant,
     /// The peer does not have the feature at all.
     NotOffered,
+    /// The adapter or the setup lacks the feature, which says nothing about the product. Stored files have no word for it.
+    #[serde(rename(serialize = "not-offered"), skip_deserializing)]
+    NotTested,
     /// No rule is broken, but some checks have no verdict.
     Incomplete,
 }
@@ -30,16 +33,22 @@ impl Conformance {
             Conformance::Conformant => "conformant",
             Conformance::NotConformant => "not conformant",
             Conformance::NotOffered => "not offered",
+            Conformance::NotTested => "not tested",
             Conformance::Incomplete => "incomplete",
         }
+    }
+
+    /// Whether the run found no trace of the feature, for whichever reason.
+    pub fn is_absent(self) -> bool {
+        matches!(self, Conformance::NotOffered | Conformance::NotTested)
     }
 }
 
 /// A peer's results in one profile.
 pub(crate) struct Standing<'o> {
     pub profile: &'static Profile,
-    /// Why the peer does not offer the profile.
-    pub absence: Option<&'o str>,
+    /// The check that shows best why the run found no trace of the profile's feature.
+    pub absence: Option<&'o Outcome>,
     /// The checks that break a `must`.
     pub violations: Vec<&'o Outcome>,
     /// What the profile needs and the peer lacks.
@@ -101,7 +110,7 @@ impl<'o> Standing<'o> {
         };
         for glob in &profile.offered_if {
             let outcomes = of_checks(&|id| matches(glob, id)).unwrap_or_default();
-            standing.absence = standing.absence.or(why_unsupported(&outcomes));
+            standing.absence = standing.absence.or(most_telling_of_unsupported(&outcomes));
         }
         for glob in &profile.essential {
             let name = glob.rsplit('/').next().unwrap_or(glob);
@@ -122,22 +131,21 @@ impl<'o> Standing<'o> {
     }
 
     fn count(&mut self, check: &'static Check, outcome: &'o Outcome) {
-        let detail = outcome.detail.as_deref().unwrap_or("no reason is given");
         match (outcome.verdict, outcome.reason()) {
             _ if passes(outcome) => self.passed.push(outcome),
             _ if is_violation(outcome) => self.violations.push(outcome),
             // A loss under load only differs if the topic's settings allow it, and those prove nothing.
-            (Verdict::Fail | Verdict::Known | Verdict::Differs, _) if self.profile.load.is_none() => {
-                self.tolerated += 1
-            }
+            (Verdict::Fail | Verdict::Known | Verdict::Differs, _) if !outcome.is_of_load() => self.tolerated += 1,
             (Verdict::Unsupported, Some(Reason::LacksVersion | Reason::OtherVersions | Reason::LacksFault)) => {
                 self.inapplicable += 1;
             }
+            // The profile also has the case without its settings, and that one counts.
+            (Verdict::Unsupported, Some(Reason::BaseFailed)) if outcome.role == Role::Broker => self.inapplicable += 1,
             (Verdict::Unsupported, _) if check.is_optional || is_by_choice(outcome) => self.inapplicable += 1,
             (Verdict::Unsupported, Some(Reason::LacksApi)) => _ = self.lacks.insert(outcome.api.clone()),
             (Verdict::Flaky, _) if outcome.level != Level::Must && outcome.rate().is_some() => self.tolerated += 1,
             (Verdict::Flaky, _) => self.add_gap("they failed once and passed on a retry", check),
-            _ => self.add_gap(detail, check),
+            _ => self.add_gap(detail_of(outcome), check),
         }
     }
 
@@ -157,7 +165,7 @@ impl<'o> Standing<'o> {
         {
             return;
         }
-        match why_unsupported(&outcomes) {
+        match most_telling_of_unsupported(&outcomes).map(detail_of) {
             Some(why) if outcomes.iter().all(is_of_versions) => _ = self.lacks.insert(lack(why)),
             // Without another obstacle, the peer would get by on checks that are excused or only tolerated.
             why if self.gaps.is_empty() => {
@@ -169,8 +177,8 @@ impl<'o> Standing<'o> {
     }
 
     pub fn conformance(&self) -> Conformance {
-        if self.absence.is_some() {
-            Conformance::NotOffered
+        if let Some(absence) = self.absence {
+            if is_answer_of_product(absence) { Conformance::NotOffered } else { Conformance::NotTested }
         } else if !self.violations.is_empty() || !self.lacks.is_empty() {
             Conformance::NotConformant
         } else if !self.gaps.is_empty() || self.doubt.is_some() {
@@ -210,11 +218,19 @@ pub(crate) fn is_violation(outcome: &Outcome) -> bool {
     matches!(outcome.verdict, Verdict::Fail | Verdict::Known) && outcome.level == Level::Must
 }
 
-/// The reason why the peer supports none of these checks. Some versions are always unsupported, so another reason says more.
-fn why_unsupported<'o>(outcomes: &[&'o Outcome]) -> Option<&'o str> {
+/// One of these checks, if the peer supports none. Some versions are always unsupported, so another reason says more.
+fn most_telling_of_unsupported<'o>(outcomes: &[&'o Outcome]) -> Option<&'o Outcome> {
     let most_telling = outcomes.iter().min_by_key(|one| one.reason() == Some(Reason::LacksVersion))?;
-    let has_none = outcomes.iter().all(|one| one.verdict == Verdict::Unsupported);
-    has_none.then(|| most_telling.detail.as_deref().unwrap_or("no reason is given"))
+    outcomes.iter().all(|one| one.verdict == Verdict::Unsupported).then_some(most_telling)
+}
+
+/// Whether a broker's versions or responses made the check unsupported. Of a library, the suite hears only its adapter.
+fn is_answer_of_product(outcome: &Outcome) -> bool {
+    outcome.role == Role::Broker && (outcome.reason().is_some() || outcome.symptom().is_some())
+}
+
+pub(crate) fn detail_of(outcome: &Outcome) -> &str {
+    outcome.detail.as_deref().unwrap_or("no reason is given")
 }
 
 /// Says why the run could not have shown a fault, although it has each check.
@@ -347,5 +363,11 @@ mod tests {
         let lacks = |glob| conformance("transactions", with(glob, Verdict::Unsupported, Some(Reason::LacksApi)));
         assert_eq!(lacks("broker/**"), Conformance::NotOffered);
         assert_eq!(lacks("broker/txn-offset-commit/**"), Conformance::NotConformant);
+    }
+
+    #[test]
+    fn a_gap_in_the_setup_is_not_tested_but_keeps_its_stored_value() {
+        let found = conformance("clusters", with("broker/**", Verdict::Unsupported, None));
+        assert_eq!((found.words(), json!(found)), ("not tested", json!("not-offered")));
     }
 }

@@ -1,6 +1,7 @@
 //! The certificate of a run with `--profile`: `certificate.json`, its printable page, and its badge.
 
 mod check;
+mod context;
 
 pub(crate) use self::check::is_same_json;
 
@@ -12,6 +13,7 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use show::text::{visible, visible_json};
 
+use self::context::Context;
 use super::NON_AFFILIATION;
 use super::cells::Offered;
 use super::matrix::{Matrix, Row};
@@ -42,6 +44,8 @@ pub(crate) struct Certificate {
     /// The dates, cases and reasons of the errata that concern its role or profiles.
     errata: Vec<String>,
     pub verdicts_sha256: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    context: Option<Context>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +58,9 @@ pub(crate) struct Product {
 pub(crate) struct Entry {
     pub name: String,
     pub result: Conformance,
+    /// Whether a result `not-offered` comes from the adapter or the setup.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    not_tested: bool,
     passed: usize,
     tolerated: usize,
     not_applicable: usize,
@@ -61,6 +68,12 @@ pub(crate) struct Entry {
     without_verdict: usize,
     /// The versions at which checks pass, by API.
     versions: BTreeMap<String, String>,
+}
+
+impl Entry {
+    fn conformance(&self) -> Conformance {
+        if self.not_tested && self.result.is_absent() { Conformance::NotTested } else { self.result }
+    }
 }
 
 impl Product {
@@ -79,10 +92,13 @@ pub(crate) struct Issued<'a> {
 }
 
 impl<'a> Issued<'a> {
-    /// `None` unless the run asked for profiles, and has one peer with a name and a version.
+    /// `None` unless the run asked for profiles of a frozen edition, and has one peer with a name and a version.
     pub fn of(matrix: &Matrix<'a>) -> Option<Issued<'a>> {
         let [row] = Vec::from_iter(matrix.rows())[..] else { return None };
         let (claimed, product) = (Claimed::of(row)?.ok()?, Product::of(row.peer.role, &row.peer.peer)?);
+        if claimed.claim.edition.is_draft() {
+            return None;
+        }
         let errata = claimed.claim.errata().map(ToString::to_string);
         let certificate = Certificate {
             format: Format,
@@ -95,6 +111,7 @@ impl<'a> Issued<'a> {
             suite: row.run.suite.clone(),
             errata: errata.collect(),
             verdicts_sha256: digest(row.outcomes()),
+            context: Some(Context::of(row, &claimed.claim)),
         };
         Some(Issued { certificate, claimed })
     }
@@ -127,8 +144,8 @@ impl Certificate {
     /// It is green only if each profile that the run demands is conformant.
     fn badge(&self, claim: &Claim) -> String {
         let all = self.profiles.iter().zip(&claim.profiles);
-        let demanded = all.filter(|(entry, (_, is_named))| *is_named || entry.result != Conformance::NotOffered);
-        let results = Vec::from_iter(demanded.map(|(entry, _)| (&*entry.name, entry.result)));
+        let demanded = all.filter(|(entry, (_, is_named))| *is_named || !entry.result.is_absent());
+        let results = Vec::from_iter(demanded.map(|(entry, _)| (&*entry.name, entry.conformance())));
         let label = format!("Kafka {} {}", word(self.role), self.edition);
         let message = format!("{} (self-certified)", profiles::summary(&results));
         let is_met = results.iter().all(|(_, result)| *result == Conformance::Conformant);
@@ -155,7 +172,15 @@ impl Certificate {
             lines: lines.collect(),
             versions: versions.into_iter().map(|(api, all)| (api, ranges(&Vec::from_iter(all)))).collect(),
         };
-        visible(&page.render().expect("the template writes plain data into memory"))
+        let rendered = match &self.context {
+            Some(context) => {
+                let Product { name, version } = &self.product;
+                let heading = context.title.clone().unwrap_or_else(|| format!("{name} {version}"));
+                PageWithContext { body: page, context, heading }.render()
+            }
+            None => page.render(),
+        };
+        visible(&rendered.expect("the template writes plain data into memory"))
     }
 }
 
@@ -172,6 +197,7 @@ fn entry(row: &Row, standing: &Standing) -> Entry {
     Entry {
         name: standing.profile.name.clone(),
         result: standing.conformance(),
+        not_tested: standing.conformance() == Conformance::NotTested,
         passed: standing.passed.len(),
         tolerated: standing.tolerated,
         not_applicable: standing.inapplicable,
@@ -184,7 +210,7 @@ fn entry(row: &Row, standing: &Standing) -> Entry {
 /// A case with trouble also runs on a client that speaks only a lower version, so the version that was sent counts.
 fn passed_versions(row: &Row, standing: &Standing) -> BTreeMap<String, String> {
     let mut by_api: BTreeMap<&str, BTreeSet<i16>> = BTreeMap::new();
-    for outcome in standing.passed.iter().filter(|_| standing.profile.load.is_none()) {
+    for outcome in standing.passed.iter().filter(|outcome| !outcome.is_of_load()) {
         let (api, version) = outcome.column();
         by_api.entry(api).or_default().insert(version);
     }
@@ -205,6 +231,15 @@ fn digest<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> String {
 
 #[derive(Template)]
 #[template(path = "certificate.html")]
+struct PageWithContext<'c> {
+    body: Page<'c>,
+    context: &'c Context,
+    heading: String,
+}
+
+/// By itself, it is the page of the formats 5 to 9.
+#[derive(Template)]
+#[template(path = "certificate-5.html")]
 struct Page<'c> {
     certificate: &'c Certificate,
     role: String,

@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 use super::evidence::{brief, bytes_in, timeline, told, value_differences};
 use super::words::{place, word};
 use super::{basis, bytes, title};
+use crate::profile::Rule;
 use crate::rows::{CaseInfo, Outcome, Role, kept};
 use show::text::{counted, visible_line};
 
@@ -29,6 +30,9 @@ pub fn text(outcome: &Outcome, case: Option<&CaseInfo>, again: &str) -> String {
         line(&format!("required of every response: {rule}"));
     } else if let Some(case) = case {
         line(&format!("required: {} [{}]", case.requires, case.cite.join("; ")));
+    }
+    if let Some(rule) = Rule::of_outcome(outcome) {
+        line(&rule.to_string());
     }
     if let Some(basis) = basis::of_outcome(outcome, case) {
         line(&format!("basis: {basis}"));

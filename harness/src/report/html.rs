@@ -28,6 +28,7 @@ use super::words::{self, deviates, id_text, plural, sign, word};
 use super::{areas, basis, shut_out};
 use crate::case::expect::Path;
 use crate::case::input::Input;
+use crate::profile::Rule;
 use crate::rows::{CaseInfo, Class, Operation, Outcome, Role, Run, Verdict};
 use grid::Grid;
 pub(crate) use places::cell_id;
@@ -219,6 +220,7 @@ struct CasePart<'a> {
     level: String,
     info: Option<&'a CaseInfo>,
     /// Why its deviations are a `must`.
+    rule: Option<&'static Rule>,
     bases: BTreeSet<String>,
     outcomes: Vec<OutcomePart<'a>>,
     declared: Option<(&'a str, &'a str)>,
@@ -538,6 +540,7 @@ fn case_part<'a>(case: &'a str, outcomes: Vec<&'a Outcome>, source: &Source<'_, 
         case,
         level: word(outcomes[0].level),
         info: cases.get(case),
+        rule: Rule::of_outcome(outcomes[0]),
         bases: outcomes.iter().filter_map(|outcome| basis::of_outcome(outcome, cases.get(case))).collect(),
         outcomes: outcomes.iter().map(part).collect(),
         declared: outcomes[0].declared.as_deref().zip(outcomes[0].known.as_deref()),

@@ -11,6 +11,7 @@ pub use super::words::ranges;
 use super::words::{deviates, place, plural, sign, word};
 use super::{NON_AFFILIATION, basis, shut_out};
 use crate::case::input::Input;
+use crate::profile::Rule;
 use crate::rows::{CaseInfo, Outcome, Role, Verdict};
 use show::text::visible_line;
 
@@ -172,6 +173,9 @@ fn deviations(page: &mut String, row: &Row, cases: &BTreeMap<String, CaseInfo>) 
         if let Some(info) = cases.get(case) {
             let cite: Vec<_> = info.cite.iter().map(|cite| text(cite)).collect();
             let _ = writeln!(page, "  - requires: {} ({})", text(&info.requires), cite.join("; "));
+        }
+        if let Some(rule) = Rule::of_outcome(outcomes[0]) {
+            let _ = writeln!(page, "  - {}", text(&rule.to_string()));
         }
         let bases = outcomes.iter().filter_map(|outcome| basis::of_outcome(outcome, cases.get(case)));
         for basis in bases.collect::<BTreeSet<_>>() {

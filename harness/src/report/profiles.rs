@@ -7,7 +7,7 @@ use show::text::{counted, visible_line};
 use super::findings;
 use super::matrix::{Matrix, Row};
 use super::words::{markdown_text, word};
-use crate::profile::{Claim, Conformance, Edition, Standing};
+use crate::profile::{Claim, Conformance, Edition, Standing, detail_of};
 use crate::rows::{Verdict, kept};
 
 /// How many obstacles of one profile are listed.
@@ -34,7 +34,7 @@ impl<'a> Claimed<'a> {
     /// The standings that decide the result: all but those of profiles that are neither named nor offered.
     fn demanded(&self) -> impl Iterator<Item = &Standing<'a>> {
         let all = self.standings.iter().zip(&self.claim.profiles);
-        let demanded = all.filter(|(one, (_, is_named))| *is_named || one.conformance() != Conformance::NotOffered);
+        let demanded = all.filter(|(one, (_, is_named))| *is_named || !one.conformance().is_absent());
         demanded.map(|(one, _)| one)
     }
 
@@ -43,7 +43,7 @@ impl<'a> Claimed<'a> {
     }
 
     pub fn is_refuted(&self) -> bool {
-        self.demanded().any(|one| matches!(one.conformance(), Conformance::NotConformant | Conformance::NotOffered))
+        self.demanded().any(|one| !matches!(one.conformance(), Conformance::Conformant | Conformance::Incomplete))
     }
 
     pub fn why_incomplete(&self) -> Option<String> {
@@ -64,6 +64,7 @@ pub(super) fn summary(results: &[(&str, Conformance)]) -> String {
         (Conformance::Conformant, "conformant to"),
         (Conformance::NotConformant, "not conformant to"),
         (Conformance::NotOffered, "does not offer"),
+        (Conformance::NotTested, "not tested in"),
         (Conformance::Incomplete, "incomplete in"),
     ] {
         let names = Vec::from_iter(results.iter().filter(|(_, result)| *result == conformance).map(|(name, _)| *name));
@@ -86,8 +87,8 @@ pub(super) fn of<'a>(row: &Row<'a>) -> Vec<Standing<'a>> {
 /// What lies between a peer and a profile, worst first. It is empty only for a conformant peer.
 pub(super) fn obstacles(standing: &Standing) -> Vec<String> {
     let shown = |text: &str| kept(visible_line(text), SHOWN);
-    if let Some(why) = standing.absence {
-        return vec![shown(why)];
+    if let Some(absence) = standing.absence {
+        return vec![shown(detail_of(absence))];
     }
     let mut lines = Vec::from_iter(standing.lacks.iter().map(|lack| format!("it lacks {}", shown(lack))));
     for finding in findings::among(standing.violations.iter().copied()) {
@@ -113,7 +114,7 @@ pub(super) fn look(conformance: Conformance) -> Verdict {
     match conformance {
         Conformance::Conformant => Verdict::Pass,
         Conformance::NotConformant => Verdict::Fail,
-        Conformance::NotOffered => Verdict::Unsupported,
+        Conformance::NotOffered | Conformance::NotTested => Verdict::Unsupported,
         Conformance::Incomplete => Verdict::Flaky,
     }
 }

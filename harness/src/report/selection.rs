@@ -15,7 +15,7 @@ use crate::rows::Run;
 type Skipped = HashMap<&'static str, String>;
 
 /// The values of an option in the run's command line.
-fn values(run: &Run, option: &str) -> Vec<String> {
+pub(super) fn values(run: &Run, option: &str) -> Vec<String> {
     let words = shell_words::split(run.command.as_deref().unwrap_or_default()).unwrap_or_default();
     let mut words = words.into_iter().take_while(|word| word != "--");
     let mut values = Vec::new();

@@ -10,6 +10,7 @@ use super::matrix::{Matrix, Row};
 use super::success::{self, State, Success};
 use super::verdict::{name, skipped};
 use super::{failure, profiles, shut_out};
+use crate::profile::{Conformance, Rule};
 use crate::rows::{CaseInfo, Outcome, Results, Role, Verdict};
 use show::text::{counted, visible_line};
 
@@ -73,6 +74,9 @@ fn of_profiles(row: &Row) -> String {
         let (conformance, title) = (standing.conformance(), standing.profile.title());
         text += &format!("{} profile {title}: {}\n", paint(profiles::look(conformance)), conformance.words());
         text.extend(profiles::obstacles(&standing).iter().map(|obstacle| format!("    - {obstacle}\n")));
+        if conformance == Conformance::Conformant {
+            text.extend(standing.profile.limits().map(|limit| format!("    {limit}\n")));
+        }
     }
     text + "\n"
 }
@@ -156,6 +160,7 @@ fn of_finding(row: &Row, finding: &Finding, cases: &BTreeMap<String, CaseInfo>) 
             Some(rule) => format!("the invariant: {rule}"),
             None => format!("its case requires: {}", case.requires),
         }),
+        case.and(Rule::of_outcome(one)).map(|rule| format!("its rule: {} explain {}", row.run.program(), rule.id)),
         finding.other_cases().filter(|_| case.is_some()).map(|cases| format!("also in: {cases}")),
         finding.advice().filter(|_| row.peer.certified),
         Some(format!("repeat: {}", row.replay(one))),

@@ -88,7 +88,9 @@ pub(crate) fn next_when_conformant(row: &Row, bundle: Option<&std::path::Path>) 
     let again = |more: &str| {
         words::certify(&program, &row.peer, &format!("{} {more}", profiles::options(row).unwrap_or_default()))
     };
+    let is_draft = matches!(Claim::of_run(row.run, row.peer.role), Some(Ok(claim)) if claim.edition.is_draft());
     let (command, why) = match bundle {
+        _ if is_draft => (words::certify(&program, &row.peer, "--profile core"), "asks for the frozen edition"),
         _ if Product::of(row.peer.role, &row.peer.peer).is_none() && row.peer.role == Role::Broker => {
             (again("--bundle report.zip") + " --name NAME --broker-version VERSION", "gives a certificate")
         }

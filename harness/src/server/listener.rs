@@ -22,7 +22,7 @@ use super::tls::{CLIENT, Certificate};
 use crate::output;
 use crate::parallel::locked;
 use crate::socket::unless_closed;
-use crate::wire::port::{close, refusing};
+use crate::wire::port::{close, listen_anew, refusing};
 
 /// The maximum number of concurrent connections in a client case.
 const CONNECTION_LIMIT: usize = 64;
@@ -77,7 +77,7 @@ impl Server {
     /// Moves a node from its first address to a new port, and closes its connections.
     pub(crate) fn readdress(&mut self, node: i32) -> io::Result<()> {
         let old = self.shared.addresses[&node];
-        let new = self.listen(node, TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?, self.shared.script.stage())?;
+        let new = self.listen(node, listen_anew()?, self.shared.script.stage())?;
         let mut state = self.shared.state();
         state.model.set_address(node, new);
         state.given_up.push(old);
@@ -106,7 +106,10 @@ impl Server {
                 addresses.insert(node, SocketAddr::try_from(net::getsockname(&socket)?)?);
                 reserved.push(socket);
             } else {
-                let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, std::mem::take(&mut port)))?;
+                let listener = match std::mem::take(&mut port) {
+                    0 => listen_anew()?,
+                    port => TcpListener::bind((Ipv4Addr::LOCALHOST, port))?,
+                };
                 addresses.insert(node, listener.local_addr()?);
                 listeners.push((node, listener));
             }
@@ -121,7 +124,7 @@ impl Server {
 
     /// Gives the first node another listener, which requires a login (`Stranger`) or a client certificate (`Tls`).
     pub(crate) fn add_listener(&mut self, stage: Stage) -> io::Result<SocketAddr> {
-        self.listen(self.shared.script.up()[0], TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?, stage)
+        self.listen(self.shared.script.up()[0], listen_anew()?, stage)
     }
 
     fn listen(&mut self, node: i32, listener: TcpListener, stage: Stage) -> io::Result<SocketAddr> {

@@ -1,11 +1,43 @@
-//! Closes and reserves ports of 127.0.0.1.
+//! Opens, closes and reserves ports of 127.0.0.1.
 
+use std::collections::VecDeque;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::fd::OwnedFd;
+use std::sync::Mutex;
 
 use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::net;
+
+use crate::parallel::locked;
+
+/// How many ports [`listen_anew`] avoids. Linux chooses among 7,000 or more.
+const REMEMBERED: usize = 3000;
+/// How often it tries. A system with fewer ports then has to repeat one.
+const ATTEMPTS: usize = 50;
+
+/// Listens on a port that no recent call has had. A client of an earlier case may still connect to its old address, and its
+/// requests would count for the client of this case.
+pub(crate) fn listen_anew() -> io::Result<TcpListener> {
+    static RECENT: Mutex<VecDeque<u16>> = Mutex::new(VecDeque::new());
+    let mut recent = locked(&RECENT);
+    // They stay open until the end, so that the system offers other ports.
+    let mut rejected = Vec::new();
+    loop {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let port = listener.local_addr()?.port();
+        if recent.contains(&port) && rejected.len() < ATTEMPTS {
+            rejected.push(listener);
+            continue;
+        }
+        rejected.into_iter().for_each(close);
+        if recent.len() == REMEMBERED {
+            recent.pop_front();
+        }
+        recent.push_back(port);
+        return Ok(listener);
+    }
+}
 
 /// Stops listening at once. A drop is not enough: a child that another thread is starting has a copy of every descriptor
 /// until its `exec`, and the copy accepts connections. macOS cannot shut a listener down, so there this is a drop.
@@ -27,6 +59,12 @@ pub fn refusing(port: u16) -> io::Result<OwnedFd> {
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_listener_gets_no_port_of_an_earlier_one() {
+        let ports = (0..1000).map(|_| listen_anew().unwrap().local_addr().unwrap().port());
+        assert_eq!(std::collections::BTreeSet::from_iter(ports).len(), 1000);
+    }
 
     #[test]
     fn a_child_does_not_keep_a_reserved_port() {

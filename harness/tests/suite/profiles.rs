@@ -137,6 +137,62 @@ fn a_conformant_broker_gets_a_certificate_that_verifies() {
     assert!(code == 0 && said.contains(": not conformant to core"), "{said}");
 }
 
+#[test]
+fn a_certificate_says_who_ran_what_and_what_stays_open() {
+    let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
+    let statement = "--product Acme<Stream> --author=qa@acme.example --setup one-node";
+    let (code, said) =
+        certify(folder.path(), &address, &format!("--profile clusters,share-groups --bundle b.zip {statement}"));
+    assert!(code == 1 && said.contains("clusters 2027.1: not tested"), "{said}");
+    let files = unpack(&folder.path().join("b.zip"));
+    let certificate: Json = serde_json::from_str(&files["certificate.json"]).unwrap();
+    let [offered, tested] = [0, 1].map(|at| &certificate["profiles"][at]);
+    assert_eq!(json!([offered["result"], offered["not_tested"]]), json!(["not-offered", null]));
+    assert_eq!(json!([tested["result"], tested["not_tested"]]), json!(["not-offered", true]));
+    let page = &files["certificate.html"];
+    for words in [
+        "<h1>Acme&#60;Stream&#62;</h1>",
+        "acme 1.0",
+        "qa@acme.example",
+        "one-node",
+        "needs a cluster",
+        "ask for core, topics",
+    ] {
+        assert!(page.contains(words), "{words}: {page}");
+    }
+    assert!(verify(&files).1.contains("b.zip is unchanged"));
+    for words in ["qa@acme.example", "one-node", "Stream", "compaction"] {
+        let mut edited = files.clone();
+        edit(&mut edited, "results.jsonl", |line| {
+            line.get_mut("cases_sha256").into_iter().for_each(|hash| *hash = json!("0"));
+            true
+        });
+        for name in ["certificate.json", "certificate.html"] {
+            edited.insert(name.to_owned(), files[name].replace(words, "other"));
+        }
+        let (code, said) = verify(&edited);
+        assert!(code == 1 && said.contains("says other things about the run"), "{words}: {said}");
+    }
+    assert_eq!(certify(folder.path(), &address, "--author nobody").0, 2);
+}
+
+#[test]
+fn a_certificate_of_the_first_edition_says_what_core_misses() {
+    assert!(SOUND["certificate.html"].contains("still lose the records of other partitions"));
+}
+
+#[test]
+fn the_draft_refuses_a_broker_that_loses_most_records_and_gives_no_certificate() {
+    let folder = tempfile::tempdir().unwrap();
+    for fault in ["only-partition-0-stores", "large-batches-dropped"] {
+        let address = broker(Some(fault), json!({}));
+        let (code, said) =
+            certify(folder.path(), &address, "--profile core@2027.2-draft --case */produce/*/*offsets-follow*");
+        assert!(code == 1 && said.contains("core 2027.2-draft: not conformant"), "{fault}: {said}");
+        assert!(said.contains("gives no certificate") && !folder.path().join("out/certificate.json").exists());
+    }
+}
+
 #[cfg(feature = "schemas")]
 #[test]
 fn certificates_obey_their_published_schema() {
@@ -246,7 +302,7 @@ fn codecs_and_clients_have_profiles_too() {
             1,
             "core 2027.1: not conformant",
         ),
-        (format!("client --profile core -- {binary} fake client"), 1, "core 2027.1: not offered"),
+        (format!("client --profile core -- {binary} fake client"), 1, "core 2027.1: not tested"),
     ] {
         let (code, said) = run(folder.path(), &format!("certify {words}"));
         assert!(code == exit && said.contains(says), "{words}: {said}");
@@ -366,6 +422,23 @@ fn merge_takes_bundles_as_submitted_and_refuses_a_forged_one() {
         code == 1 && said.contains("forged.zip: its results were edited") && !folder.join("refused").exists(),
         "{said}"
     );
+}
+
+#[test]
+fn a_finding_leads_to_its_rule_and_a_kip_to_its_rules() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_, said) = certify(folder.path(), &broker(Some("headers-dropped"), json!({})), "--case */v9/headers-are-kept");
+    let rule = said.split(" explain ").nth(1).and_then(|rest| rest.lines().next()).unwrap_or_else(|| panic!("{said}"));
+    let (code, explained) = run(folder.path(), &format!("explain {}", rule.to_lowercase()));
+    assert!(code == 0 && explained.contains("headers keep their order"), "{explained}");
+    assert!(explained.contains("broker/produce/*/headers-are-kept"), "{explained}");
+    let page = std::fs::read_to_string(folder.path().join("out/index.html")).unwrap();
+    assert!(page.contains(&format!("Rule {rule}.")));
+    let (code, said) = run(folder.path(), "explain KIP-227");
+    assert!(code == 0 && said.contains("A fetch session remembers") && said.contains("broker/fetch"), "{said}");
+    for unknown in ["B9999", "KIP-99999"] {
+        assert_eq!(run(folder.path(), &format!("explain {unknown}")).0, 2);
+    }
 }
 
 fn ids_of(profile: &str, glob: &str) -> BTreeMap<String, Json> {

@@ -13,7 +13,9 @@ use crate::brokers::{Step, StepVersion};
 use crate::case::bundled;
 use crate::case::expect::{Datum, Matcher, Path};
 use crate::pattern::matches;
-use crate::rows::{Kind, Level, Symptom};
+use crate::rows::{Kind, Level, Outcome, Symptom};
+
+const BEFORE_NAME: &str = "This is a legal choice: ";
 
 static CHOICES: LazyLock<Choices> =
     LazyLock::new(|| toml::from_str(bundled::text("choices.toml")).expect("vectors/choices.toml is valid"));
@@ -50,7 +52,7 @@ fn matcher<'de, D: Deserializer<'de>>(from: D) -> Result<Matcher, D::Error> {
 impl Choice {
     /// Names the choice in the detail of an outcome.
     pub fn sentence(&self) -> String {
-        format!("This is a legal choice: {}. {}", self.name, self.why)
+        format!("{BEFORE_NAME}{}. {}", self.name, self.why)
     }
 
     fn concerns(&self, slug: &str, request: &Request, path: &Path) -> bool {
@@ -70,6 +72,15 @@ impl Choice {
 
     fn is_at(&self, path: &Path, body: Datum<'_>) -> bool {
         self.answer.check(path, body).is_ok()
+    }
+}
+
+/// The name of the legal choice that an outcome shows. Certificates store it, so it comes from the row and not from today's list.
+pub(crate) fn choice_in(outcome: &Outcome) -> Option<&str> {
+    match outcome.symptom()?.kind {
+        Kind::SkipsOffsets => Some("a transaction takes offsets that consumers skip"),
+        kind if kind.is_choice() => outcome.detail.as_deref()?.rsplit_once(BEFORE_NAME)?.1.split(". ").next(),
+        _ => None,
     }
 }
 

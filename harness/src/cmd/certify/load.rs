@@ -1,4 +1,4 @@
-//! Runs the workload of `stress` for the profile that is about records under load.
+//! Runs the workload of `stress` for the profiles that have a load.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -19,8 +19,12 @@ use crate::{history, interop, output, progress};
 /// Records in a second: a load that a small hosted cluster takes without a quota.
 const RATE: u64 = 2000;
 const PATIENCE: Duration = Duration::from_secs(60);
+
 /// The work. The groups of Kafka 4 have their own profiles.
-const PARTS: [Part; 5] = [Part::Produce, Part::Pipeline, Part::Groups, Part::Transactions, Part::Copy];
+fn parts(load: Load) -> impl Iterator<Item = Part> {
+    let with_transactions = (!load.is_plain).then_some([Part::Transactions, Part::Copy]);
+    [Part::Produce, Part::Pipeline, Part::Groups].into_iter().chain(with_transactions.into_iter().flatten())
+}
 
 /// Adds the checks of the workload to the results of the cases, and leaves its history in `folder`.
 pub(super) fn add(results: &mut Results, load: Load, target: &Target, folder: &Path) -> anyhow::Result<()> {
@@ -33,7 +37,7 @@ pub(super) fn add(results: &mut Results, load: Load, target: &Target, folder: &P
     let tell = |line: &str| bar.suspend(|| output::tell(line));
     let lease = Lease::open(target.clone(), interop::settings(), &tell)?;
     let usual = Settings::new(&target.scratch_prefix([0; 6]), results.run.seed, RATE, PATIENCE);
-    let settings = Settings { parts: PARTS.into(), is_external: true, ..usual };
+    let settings = Settings { parts: parts(load).collect(), is_external: true, ..usual };
     let topics = settings.topics();
     let ran = Entry::of(&target).and_then(|entry| {
         let plan = Plan {
@@ -67,7 +71,7 @@ pub(super) fn add(results: &mut Results, load: Load, target: &Target, folder: &P
 fn repeat(peer: &Peer, load: Load) -> Vec<String> {
     let is_of_cases = |option: &str| ["--allow-", "--pid ", "--vectors "].iter().any(|start| option.starts_with(start));
     let reached = peer.options.iter().filter(|option| !is_of_cases(option)).cloned();
-    let work = PARTS.map(crate::rows::word).join(",");
+    let work = Vec::from_iter(parts(load).map(crate::rows::word)).join(",");
     let own = [
         "--allow-writes".to_owned(),
         format!("--seconds {}", load.seconds),

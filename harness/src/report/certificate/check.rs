@@ -14,6 +14,8 @@ impl Issued<'_> {
     pub fn check(&self, outcomes: &[Outcome], [json, page, badge]: [&str; 3]) -> anyhow::Result<Certificate> {
         let held: Certificate = crate::format::from_json(json).map_err(anyhow::Error::msg).context(JSON)?;
         ensure!(held.subject() == self.certificate.subject(), "its certificate is for other results");
+        let has_own_context = held.context.is_none() || held.context == self.certificate.context;
+        ensure!(has_own_context, "its certificate says other things about the run than its results");
         let claim = &self.claimed.claim;
         let is_supported =
             is_same_json(json, &held.json()) && held.profiles.iter().all(|entry| entry.is_supported_by(outcomes));
@@ -25,8 +27,12 @@ impl Issued<'_> {
         );
         ensure!(badge == held.badge(claim), "its {BADGE} does not follow from its results");
         // Each release has its own words for an obstacle.
-        let obstacle = regex_lite::Regex::new(r#"</small><small class="(fail|flaky|unsupported)">[^<]*</small></th>"#)?;
-        let is_same = obstacle.replace_all(page, "</small></th>") == held.page(claim, std::iter::repeat(None));
+        let (obstacle, without) = match held.context {
+            Some(_) => (r#"</p><p class="obstacle (fail|flaky|unsupported)">[^<]*</p>\n"#, "</p>\n"),
+            None => (r#"</small><small class="(fail|flaky|unsupported)">[^<]*</small></th>"#, "</small></th>"),
+        };
+        let page = regex_lite::Regex::new(obstacle)?.replace_all(page, without);
+        let is_same = page == held.page(claim, std::iter::repeat(None));
         ensure!(is_same, "its {PAGE} does not follow from its results");
         Ok(held)
     }

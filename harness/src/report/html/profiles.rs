@@ -61,7 +61,7 @@ fn cell(standing: &Standing) -> Cell {
         Conformance::NotConformant => "a part is missing".to_owned(),
         Conformance::Incomplete if !standing.was_tried() => "not run".to_owned(),
         Conformance::Incomplete => format!("{} pass", standing.passed.len()),
-        Conformance::Conformant | Conformance::NotOffered => String::new(),
+        Conformance::Conformant | Conformance::NotOffered | Conformance::NotTested => String::new(),
     };
     let look = profiles::look(conformance);
     Cell {

@@ -67,7 +67,7 @@ impl Blend {
             if self.profiles.contains(&&**name) && result != Conformance::Conformant {
                 wrongs.push(format!("{name} is {}: {:?} {:?}", result.words(), standing.lacks, standing.doubt));
             }
-            for (why, ids) in standing.gaps.iter().filter(|_| result != Conformance::NotOffered) {
+            for (why, ids) in standing.gaps.iter().filter(|_| !result.is_absent()) {
                 let gaps = ids.iter().filter(|id| ran.contains(*id));
                 wrongs.extend(gaps.map(|id| format!("{id} leaves {name} incomplete: {why}")));
             }

@@ -1,0 +1,78 @@
+"""Calls a real client through its adapter. docs/session-protocol.md and docs/client-operations.md have the calls."""
+
+import asyncio
+import contextlib
+import json
+from typing import Any
+
+from setups.kit import manifests
+
+from .definitions import ROOT
+
+# The cheapest client comes first, because the first harm that repeats ends the trial.
+CLIENTS = {"librdkafka": "librdkafka", "franz-go": "kadm", "Java": "kafka-admin-client"}
+# The seconds that an application waits for one call, or for one step of its work.
+PATIENCE = 20
+Json = dict[str, Any]
+
+
+class Harm(Exception):
+    """What an application suffers. Two harms are the same if their kinds are."""
+
+    def __init__(self, kind: str, detail: str) -> None:
+        super().__init__(f"{kind}: {detail:.200}")
+        self.kind = kind
+
+
+def peer_of(client: str) -> str:
+    return f"{CLIENTS[client]}@{manifests.newest(CLIENTS[client])}"
+
+
+class Adapter:
+    """The process starts at the first call, and again after `stop`."""
+
+    def __init__(self, client: str) -> None:
+        name, _, version = peer_of(client).partition("@")
+        folders = {"build": ROOT / "target/peers" / name / version, "dir": manifests.ADAPTERS / name}
+        self.command = [word.format(**folders) for word in manifests.load(name)["run"]]
+        self.process: asyncio.subprocess.Process | None = None
+        self.calls = 0
+
+    async def start(self) -> asyncio.subprocess.Process:
+        pipe, nowhere = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
+        self.process = await asyncio.create_subprocess_exec(*self.command, stdin=pipe, stdout=pipe, stderr=nowhere, limit=2**26)
+        assert self.process.stdin and self.process.stdout
+        self.process.stdin.write(b'{"op":"start","protocol":1}\n')
+        if not await asyncio.wait_for(self.process.stdout.readline(), 3 * PATIENCE):
+            raise OSError(f"the adapter {self.command[0]} ends before its handshake")
+        return self.process
+
+    async def stop(self) -> None:
+        if self.process:
+            with contextlib.suppress(ProcessLookupError):
+                self.process.kill()
+            await self.process.wait()
+            self.process = None
+
+    async def attempt(self, op: str, **arguments: Any) -> Json:
+        """Returns the reply, which may be an error."""
+        process = self.process or await self.start()
+        assert process.stdin and process.stdout
+        self.calls += 1
+        process.stdin.write(json.dumps({"id": self.calls, "op": op, **arguments}).encode() + b"\n")
+        try:
+            line = await asyncio.wait_for(process.stdout.readline(), PATIENCE)
+        except TimeoutError:
+            raise Harm("stall", f"{op} does not return") from None
+        if not line:
+            raise Harm("crash", f"the client ends in {op}")
+        reply = json.loads(line)
+        if "unsupported" in reply:
+            raise OSError(f"the adapter {self.command[0]} lacks {op}: {reply['unsupported']}")
+        return reply
+
+    async def call(self, op: str, **arguments: Any) -> Json:
+        reply = await self.attempt(op, **arguments)
+        if "value" not in reply:
+            raise Harm("error", f"{op} fails: {reply.get('error') or reply.get('refused')}")
+        return reply["value"]

@@ -1,0 +1,144 @@
+"""The parts of an ordinary application. It knows only what its client tells it, and raises a `Harm` if that is wrong."""
+
+import itertools
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from .adapter import PATIENCE, Adapter, Harm, Json
+
+PARTITIONS = 3
+Place = tuple[str, int]
+
+
+@dataclass
+class Consumer:
+    name: str
+    # The index in the application's log of the next record of each partition that it reads.
+    positions: dict[Place, int] = field(default_factory=dict)
+    count: int = 0
+
+
+class Application:
+    def __init__(self, adapter: Adapter, bootstrap: str, name: str) -> None:
+        self.adapter, self.bootstrap, self.name = adapter, bootstrap, name
+        self.topics = [f"{name}-orders", f"{name}-payments"]
+        self.places = list(itertools.product(self.topics, range(PARTITIONS)))
+        # The acknowledged records that consumers have to get, each with its offset.
+        self.logs: dict[Place, list[Json]] = {place: [] for place in self.places}
+        # How many records of each partition some member has got.
+        self.reached = dict.fromkeys(self.places, 0)
+        self.numbers = itertools.count()
+
+    async def admin(self, op: str, results: str, resources: list[Json]) -> list[Json]:
+        value = await self.adapter.call(op, bootstrap=self.bootstrap, resources=resources, timeout_ms=PATIENCE * 750)
+        for result in value[results]:
+            if result.get("ErrorCode") or result.get("error"):
+                raise Harm("error", f"{op} fails: {result}")
+        if len(value[results]) < len(resources):
+            raise Harm("error", f"{op} has no result for a resource")
+        return value[results]
+
+    async def create_topics(self) -> None:
+        await self.admin("create_topics", "Topics", [{"Name": one, "NumPartitions": PARTITIONS, "ReplicationFactor": 1} for one in self.topics])
+
+    async def open(self, name: str, kind: str, **settings: Any) -> str:
+        await self.adapter.call("open", client=name, kind=kind, bootstrap=self.bootstrap, **settings)
+        return name
+
+    async def close(self, *names: str) -> None:
+        for name in names:
+            await self.adapter.call("close", client=name)
+
+    def record(self, place: Place, size: int) -> Json:
+        number = next(self.numbers)
+        key = f"key{number}" if number % 3 else None
+        return {"Topic": place[0], "Partition": place[1], "Key": key, "Value": f"value{number}".ljust(size, ".")}
+
+    async def send(self, producer: str, count: int, size: int = 0) -> list[Json]:
+        """Sends so many records to each partition, and returns them with their offsets."""
+        records = [self.record(place, size) for _ in range(count) for place in self.places]
+        await self.adapter.call("send", client=producer, records=records)
+        results = (await self.adapter.call("flush", client=producer))["Sent"]
+        for record, result in zip(records, results, strict=True):
+            if "Offset" not in result:
+                raise Harm("error", f"a send fails: {result}")
+            record["Offset"] = result["Offset"]
+        return records
+
+    def expect(self, records: list[Json]) -> None:
+        for record in records:
+            log = self.logs[record["Topic"], record["Partition"]]
+            if record["Offset"] <= (log[-1]["Offset"] if log else -1):
+                raise Harm("wrong-offset", f"a record of partition {record['Partition']} is acknowledged at offset {record['Offset']}")
+            log.append(record)
+
+    async def write(self, producer: str, count: int, size: int = 0) -> None:
+        self.expect(await self.send(producer, count, size))
+
+    async def join(self, name: str, protocol: str, **settings: Any) -> Consumer:
+        await self.open(name, "consumer", group=self.name, protocol=protocol, heartbeat_ms=300, **settings)
+        await self.adapter.call("subscribe", client=name, topics=self.topics)
+        return Consumer(name)
+
+    async def poll(self, consumer: Consumer, *, may_go_back: bool = False) -> int:
+        """Returns the number of records. In a rebalance, a member may go back, or go on where another has stopped."""
+        value = await self.adapter.call("poll", client=consumer.name, timeout_ms=100)
+        if value.get("Errors"):
+            raise Harm("error", f"poll fails: {value['Errors'][0]}")
+        for record in value["Records"]:
+            place = record["Topic"], record["Partition"]
+            log = self.logs.get(place, [])
+            index = next((at for at, sent in enumerate(log) if (sent["Key"], sent["Value"]) == (record["Key"], record["Value"])), None)
+            what = f"offset {record['Offset']} of partition {place[1]}"
+            if index is None:
+                raise Harm("wrong-record", f"{what} has a record that was not written there")
+            due = self.reached[place] if may_go_back else consumer.positions.get(place, self.reached[place])
+            if index > due:
+                raise Harm("lost-record", f"a consumer skips to {what}")
+            if index < due and not may_go_back:
+                raise Harm("repeated-record", f"a consumer goes back to {what}")
+            if record["Offset"] != log[index]["Offset"]:
+                raise Harm("wrong-offset", f"{what} was acknowledged at offset {log[index]['Offset']}")
+            consumer.positions[place], consumer.count = index + 1, consumer.count + 1
+            self.reached[place] = max(self.reached[place], index + 1)
+        return len(value["Records"])
+
+    def has_read_all(self, reached: dict[Place, int]) -> bool:
+        return all(reached.get(place, 0) == len(log) for place, log in self.logs.items())
+
+    async def read_all(self, consumer: Consumer) -> None:
+        waiting = wait("a consumer does not get the last records")
+        while not self.has_read_all(consumer.positions) and waiting():
+            await self.poll(consumer)
+
+    async def share(self, producer: str, members: list[Consumer]) -> None:
+        """Writes, polls and commits until the group is stable: in one round, each member reads, and each record comes once."""
+        waiting = wait("the members do not share the partitions")
+        while waiting():
+            counts = [member.count for member in members]
+            await self.write(producer, 1)
+            has_committed = True
+            while not self.has_read_all(self.reached) and waiting():
+                for member in members:
+                    if await self.poll(member, may_go_back=True):
+                        # A commit may fail in a rebalance.
+                        has_committed &= "value" in await self.adapter.attempt("commit", client=member.name)
+            got = [member.count - count for member, count in zip(members, counts)]
+            if has_committed and all(got) and sum(got) == len(self.places):
+                return
+            for member in members:
+                await self.poll(member, may_go_back=True)
+
+
+def wait(what: str) -> Callable[[], bool]:
+    """Returns a function that is true until the application's patience ends, and then raises a stall."""
+    deadline = time.monotonic() + PATIENCE
+
+    def waiting() -> bool:
+        if time.monotonic() > deadline:
+            raise Harm("stall", what)
+        return True
+
+    return waiting

@@ -1,0 +1,117 @@
+import asyncio
+import json
+import struct
+import tempfile
+import unittest
+from pathlib import Path
+
+from calibration import certify, mutants
+from calibration.adapter import Harm
+from calibration.application import Application, Consumer
+from calibration.certify import Standing
+from calibration.definitions import ROOT, all_definitions, named
+from calibration.findings import DOUBT, HARMLESS, HOLE, REFUSED_LEGAL, UNDECIDED, Ledger, kind_of
+from calibration.mutants import Exchange
+from calibration.relay import Relay, Request
+from calibration.trials import Variant
+
+
+def mutant(name):
+    api = name.split(":")[0].split(".")[0].removesuffix("Request").removesuffix("Response")
+    return next(one for one in mutants.of_api(api) if one.name == name)
+
+
+class Definitions(unittest.TestCase):
+    def test_the_bytes_of_other_codecs_come_back_unchanged(self):
+        by_name = {one.api + ("Request" if one.is_request else "Response"): one for one in all_definitions().values()}
+        tried = 0
+        for file in (ROOT / "vectors/codec").glob("*.json"):
+            stated = json.loads(file.read_text())
+            for case in stated["cases"] if stated["message"] in by_name else []:
+                is_plain = case["rule"] == "well-formed" and case.get("part", "body") == "body"
+                for versions, text in case.get("bytes", {}).items() if is_plain else []:
+                    if isinstance(text, str):
+                        definition, version = by_name[stated["message"]], int(versions.split("-")[0].rstrip("+"))
+                        body = bytes.fromhex(text)
+                        self.assertEqual(definition.encode(version, definition.decode(version, body)), body, (file.name, case["id"]))
+                        tried += 1
+        self.assertGreater(tried, 100)
+
+
+class Mutants(unittest.TestCase):
+    def offsets(self, name, size=0):
+        """The base offsets of two partitions, after the mutant."""
+        partitions = [{"Index": 0, "BaseOffset": 7}, {"Index": 1, "BaseOffset": 7}]
+        definition = named("Produce", is_request=False)
+        body = definition.encode(9, {"Responses": [{"PartitionResponses": partitions}]})
+        changed = Relay(0, mutant(name)).changed(Request(0, 9, b"", size), bytes(5) + body, is_request=False)
+        return [one["BaseOffset"] for one in definition.decode(9, changed[5:])["Responses"][0]["PartitionResponses"]]
+
+    def test_each_condition(self):
+        name = "ProduceResponse.Responses.PartitionResponses.BaseOffset:plus-one"
+        self.assertEqual(self.offsets(name), [8, 8])
+        self.assertEqual(self.offsets(f"{name}:later-partition"), [7, 8])
+        self.assertEqual(self.offsets(f"{name}:large"), [7, 7])
+        self.assertEqual(self.offsets(f"{name}:large", size=20_000), [8, 8])
+        self.assertEqual(self.offsets("ProduceResponse.Responses.PartitionResponses:first-only"), [7])
+
+    def test_an_ignored_field_has_its_default(self):
+        request = struct.pack(">hhih", 2, 2, 1, -1) + struct.pack(">ibi", -1, 1, 0)
+        changed = Relay(0, mutant("ListOffsetsRequest.IsolationLevel:ignored")).changed(Request(2, 2, b"", 0), request, is_request=True)
+        self.assertEqual(changed[10:], struct.pack(">ibi", -1, 0, 0))
+
+    def test_a_lowered_version_concerns_one_api_and_keeps_its_range_in_order(self):
+        apis = [{"ApiKey": 0, "MinVersion": 3, "MaxVersion": 13}, {"ApiKey": 1, "MinVersion": 4, "MaxVersion": 18}]
+        exchange = Exchange(named("ApiVersions", is_request=False), 0, {"ApiKeys": apis}, 0)
+        for name, highest in ("Produce:max-7", 7), ("Produce:max-1", 3):
+            self.assertEqual(list(mutant(name).edits(exchange)), [(apis[0], "MaxVersion", highest)])
+
+    def test_no_mutant_names_another_address(self):
+        for api in "Metadata", "FindCoordinator", "Produce", "Fetch", "DescribeCluster":
+            self.assertFalse([one.name for one in mutants.of_api(api) if one.path[-1].name in ("Host", "Port")])
+
+
+class Witness(unittest.TestCase):
+    def harm_of(self, *polled):
+        """An application has written a, b and c, and polls these values and offsets."""
+
+        class Adapter:
+            async def call(self, *_, **__):
+                return {"Records": [record(value, offset) for value, offset in polled]}
+
+        def record(value, offset):
+            return {"Topic": "t-orders", "Partition": 0, "Key": None, "Value": value, "Offset": offset}
+
+        application = Application(Adapter(), "", "t")
+        application.expect([record(value, offset) for offset, value in enumerate("abc")])
+        try:
+            asyncio.run(application.poll(Consumer("c")))
+        except Harm as harm:
+            return harm.kind
+        return None
+
+    def test_each_harm_of_a_poll(self):
+        self.assertIsNone(self.harm_of(("a", 0), ("b", 1)))
+        self.assertEqual(self.harm_of(("a", 0), ("c", 2)), "lost-record")
+        self.assertEqual(self.harm_of(("a", 0), ("a", 0)), "repeated-record")
+        self.assertEqual(self.harm_of(("a", 1)), "wrong-offset")
+        self.assertEqual(self.harm_of(("x", 0)), "wrong-record")
+
+
+class Findings(unittest.TestCase):
+    def test_each_kind(self):
+        for is_legal, harm, result, kind in [
+            (False, "lost", certify.CONFORMANT, HOLE),
+            (True, "lost", certify.CONFORMANT, HOLE),
+            (False, "lost", certify.INCOMPLETE, UNDECIDED),
+            (False, "", certify.REFUSED, DOUBT),
+            (False, "", certify.PASSES_ITS_API, HARMLESS),
+            (True, "", certify.INCOMPLETE, REFUSED_LEGAL),
+        ]:
+            self.assertEqual(kind_of(Variant("v", is_legal=is_legal), harm, Standing(result)), kind)
+
+    def test_a_ledger_resumes_after_half_a_line(self):
+        with tempfile.TemporaryDirectory() as folder:
+            (file := Path(folder, "core.jsonl")).write_text('["a", ""]\n["b", "lo')
+            Ledger(file).add("c", "lost")
+            self.assertEqual(Ledger(file).results, {"a": "", "c": "lost"})

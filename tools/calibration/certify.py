@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import fnmatch
 import functools
 import json
 import os
@@ -26,18 +27,18 @@ class Standing:
     why: str = ""
 
 
-def folder_of(api: str) -> str:
-    return re.sub(r"(?<!^)(?=[A-Z])", "-", api).lower()
-
-
 @functools.cache
-def ids_in(profile: str) -> str:
+def ids_in(profile: str) -> list[str]:
     command = [SUITE, "list", "--profile", profile, "broker/**"]
-    return subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout
+    listed = subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout
+    return [line.split()[0] for line in listed.splitlines()]
 
 
-def has_checks(profiles: list[str], api: str) -> bool:
-    return any(f"broker/{folder_of(api)}/" in ids_in(profile) for profile in profiles)
+def stages_of(profiles: list[str], api: str) -> list[str]:
+    """Globs of ever more checks of one API. The third row of settings has several partitions and large batches."""
+    folder = re.sub(r"(?<!^)(?=[A-Z])", "-", api).lower()
+    globs = [f"broker/{folder}/*/setting-3-*", f"broker/{folder}/*"]
+    return [glob for glob in globs if any(fnmatch.filter(ids_in(profile), glob) for profile in profiles)]
 
 
 def first_violation(rows: Path) -> Standing | None:
@@ -60,10 +61,10 @@ def from_summary(text: str, *, is_whole: bool) -> Standing:
     return next((Standing(INCOMPLETE, obstacle) for result, obstacle in profiles if result != CONFORMANT), Standing(CONFORMANT))
 
 
-async def certify(address: str, profiles: list[str], prefix: str, api: str | None = None) -> Standing:
-    """With `api`, only the checks of that API run. The run is ended at its first violation, and then leaves its topics behind."""
+async def certify(address: str, profiles: list[str], prefix: str, glob: str | None) -> Standing:
+    """With `glob`, only those checks run. The run is ended at its first violation, and then leaves its topics behind."""
     options = ["--allow-writes", "--prefix", prefix, "--profile", ",".join(profiles)]
-    options += ["--case", f"broker/{folder_of(api)}/**"] if api else []
+    options += ["--case", glob] if glob else []
     with tempfile.TemporaryDirectory(prefix="kafka-conform-calibration-") as scratch, open(f"{scratch}/log", "w+") as log:
         process = await asyncio.create_subprocess_exec(
             SUITE, "certify", "broker", address, "--out", f"{scratch}/report", *options,
@@ -77,4 +78,4 @@ async def certify(address: str, profiles: list[str], prefix: str, api: str | Non
                 process.kill()
             await process.wait()
         log.seek(0)
-        return violation or from_summary(log.read(), is_whole=not api)
+        return violation or from_summary(log.read(), is_whole=not glob)

@@ -17,6 +17,13 @@ from .relay import Relay, delete_topics
 from .witnesses import WITNESSES
 
 NUMBERS = itertools.count()
+FAKE = "fake:"
+# These send a client to an address that may be somebody else's.
+WITH_OTHER_ADDRESSES = ("broker-without-host", "coordinator-at-another-port", "coordinator-without-port")
+
+
+class ControlFails(Exception):
+    pass
 
 
 @dataclass(frozen=True)
@@ -29,10 +36,17 @@ class Variant:
     # Whether it changes anything in the traffic of the control.
     is_reached: bool = True
 
+    def is_fake(self) -> bool:
+        return self.name.startswith(FAKE)
+
+
+CORRECT_FAKE = Variant(FAKE)
+
 
 def fake_brokers() -> list[Variant]:
     listed = subprocess.run([SUITE, "fake", "broker", "--list"], check=True, text=True, stdout=subprocess.PIPE).stdout
-    return [Variant(f"fake:{name}", is_legal=what == "legal:") for name, what, *_ in map(str.split, listed.splitlines())]
+    lines = [words for words in map(str.split, listed.splitlines()) if words[0] not in WITH_OTHER_ADDRESSES]
+    return [Variant(FAKE + name, is_legal=what == "legal:") for name, what, *_ in lines]
 
 
 def mutants_of(traffic: list[Exchange]) -> list[Variant]:
@@ -56,12 +70,12 @@ class Bench:
     async def broker(self, variant: Variant, traffic: list[Exchange] | None = None) -> AsyncIterator[tuple[str, str]]:
         """Yields the address of the variant, and a name that nobody else uses there."""
         name = f"trial{next(NUMBERS)}-"
-        if not variant.name.startswith("fake:"):
+        if not variant.is_fake():
             async with Relay(self.kafka_port, variant.mutant, traffic).listening() as address:
                 yield address, name
             await delete_topics(self.kafka_port, name)
             return
-        fault = variant.name.removeprefix("fake:")
+        fault = variant.name.removeprefix(FAKE)
         command = [SUITE, "fake", "broker", *(["--fault", fault] if fault else [])]
         process = await asyncio.create_subprocess_exec(*command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         try:
@@ -87,22 +101,28 @@ class Bench:
         return None
 
     async def harm(self, variant: Variant) -> str:
-        """Returns the first harm that one client suffers twice, or nothing."""
+        """Returns the first harm that one client suffers twice, or nothing. In between, the client must work without the variant."""
         for client in CLIENTS if variant.is_reached else []:
-            if (first := await self.witness(variant, client)) and (second := await self.witness(variant, client)):
-                if first.kind == second.kind:
+            if first := await self.witness(variant, client):
+                await self.control(variant, client)
+                if (second := await self.witness(variant, client)) and second.kind == first.kind:
                     return f"{client}: {second}"
         return ""
 
-    async def standing(self, variant: Variant, edition: str, *, is_harmful: bool) -> Standing:
-        """The checks of a mutant's API come first. If they pass, only a harmful mutant is worth the whole profile."""
+    async def control(self, variant: Variant, client: str, traffic: list[Exchange] | None = None) -> None:
+        plain = CORRECT_FAKE if variant.is_fake() else Variant()
+        if harm := await self.witness(plain, client, traffic):
+            broker = "the suite's correct broker" if variant.is_fake() else "Apache Kafka"
+            raise ControlFails(f"{client} suffers on {broker}: {harm}. If the machine is busy, resume with fewer --jobs")
+
+    async def standing(self, variant: Variant, edition: str, *, is_whole: bool) -> Standing:
+        """Most mutants fail a few checks of their own API, so those come first."""
         profiles = [f"{name}@{edition}" for name in dict.fromkeys(["core", self.profile])]
-        if variant.mutant and certify.has_checks(profiles, variant.mutant.api):
+        stages = certify.stages_of(profiles, variant.mutant.api) if variant.mutant else []
+        standing = Standing(certify.PASSES_ITS_API)
+        for glob in [*stages, None] if is_whole or not variant.mutant else stages:
             async with self.broker(variant) as (address, name):
-                standing = await certify.certify(address, profiles, name, variant.mutant.api)
-            if standing.result == certify.REFUSED or not is_harmful:
-                return standing
-        elif variant.mutant and not is_harmful:
-            return Standing(certify.PASSES_ITS_API)
-        async with self.broker(variant) as (address, name):
-            return await certify.certify(address, profiles, name)
+                standing = await certify.certify(address, profiles, name, glob)
+            if standing.result == certify.REFUSED:
+                break
+        return standing

@@ -8,7 +8,7 @@ use records::{Batches, Budget};
 use serde_json::Value as Json;
 
 use super::rules::{EXPECTATIONS, Expectation};
-use super::{Answered, Found, Item, bytes_of, error_of, items};
+use super::{Answered, Found, Item, bytes_of, error_of, is_true, items};
 use crate::brokers::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each, unlisted};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::results::answers_its_request;
@@ -25,7 +25,11 @@ pub(super) fn check(answered: Answered, found: &mut Found) {
     match answered.request.api {
         MetadataRequest::API => check_partitions(answered.body, found),
         CreateTopicsRequest::API => answered.body.elements_of("Topics").for_each(|topic| check_new_topic(topic, found)),
-        JoinGroupRequest::API | SyncGroupRequest::API => check_protocol(answered, found),
+        JoinGroupRequest::API => {
+            check_protocol(answered, found);
+            check_skip(answered, found);
+        }
+        SyncGroupRequest::API => check_protocol(answered, found),
         FetchRequest::API => {
             check_session(answered, found);
             items(answered.body).into_iter().for_each(|item| check_batches(item, found));
@@ -126,6 +130,17 @@ fn check_new_topic(topic: Datum, found: &mut Found) {
         && topic.number_of("NumPartitions").is_some_and(|count| count != -1);
     if is_described && topic.field("Configs").is_some_and(|configs| configs.is(&Json::Null)) {
         found.add("value-is-present", "Configs", "Topics[].Configs is null".to_owned());
+    }
+}
+
+/// A static leader that comes back keeps the assignment of its generation (KIP-814). Any other leader has to make one.
+fn check_skip(Answered { request, body, .. }: Answered, found: &mut Found) {
+    if is_true(body, "SkipAssignment") && request.body.text_of("GroupInstanceId").is_none() {
+        found.add(
+            "needless-skip",
+            "SkipAssignment",
+            "a member without an instance id is to skip the assignment".to_owned(),
+        );
     }
 }
 

@@ -44,6 +44,12 @@ fn create() -> Exchange {
     ("CreateTopics", 7, request, json!({ "Topics": [{ "Name": "t", "TopicId": id(1), "NumPartitions": 1 }] }))
 }
 
+fn told_to_skip(instance: Json) -> Exchange {
+    let joined =
+        json!({ "MemberId": "m", "Leader": "n", "GenerationId": 1, "ProtocolName": "p", "SkipAssignment": true });
+    ("JoinGroup", 9, json!({ "GroupId": "g", "GroupInstanceId": instance }), joined)
+}
+
 fn id(number: u8) -> String {
     format!("00000000-0000-0000-0000-0000000000{number:02}")
 }
@@ -201,6 +207,7 @@ fn examples() -> Vec<(&'static str, Vec<Exchange>, Exchange, Exchange)> {
         ("partitions-from-zero", vec![], right_listing(), partitions(json!([{ "LeaderId": 1, "PartitionIndex": 1 }]))),
         ("partitions-from-zero", vec![], right_listing(), partitions(json!([{ "LeaderId": 2 }]))),
         ("offered-protocol", vec![], join("01", 1, "01"), other_protocol),
+        ("needless-skip", vec![], told_to_skip(json!("i")), told_to_skip(Json::Null)),
         ("non-monotonic-poll", two(), both(), read(2, &[batch(0, "a"), batch(1, "b"), batch(1, "b")])),
         ("value-is-present", vec![], read(0, &[]), fetch(json!({}), 0, json!({ "Records": null }))),
         ("falling-epoch", two(), in_epochs(3), in_epochs(4)),

@@ -13,7 +13,7 @@ use super::{Fault, at_once, meet};
 use crate::brokers::live::LiveBroker;
 use crate::brokers::{Case, Consent};
 use crate::parallel::in_parts;
-use crate::profile::{Conformance, Edition, Standing, is_by_choice, is_violation};
+use crate::profile::{Conformance, Edition, Profile, Standing, is_by_choice, is_violation};
 use crate::rows::{Level, Outcome, Peer, Reason, Role, Run};
 
 /// The number of brokers that share the cases of one blend.
@@ -55,6 +55,11 @@ pub(crate) fn check_legal(cases: &[Case]) -> anyhow::Result<Vec<String>> {
     Ok(of_blends.into_iter().collect::<anyhow::Result<Vec<_>>>()?.concat())
 }
 
+/// The profiles of each edition, also of a draft.
+fn profiles() -> impl Iterator<Item = &'static Profile> {
+    Edition::all().iter().flat_map(|edition| edition.of_role(Role::Broker))
+}
+
 impl Blend {
     fn wrongs(&self, cases: &[Case]) -> anyhow::Result<Vec<String>> {
         let outcomes = self.run(cases)?;
@@ -62,9 +67,12 @@ impl Blend {
         let mut wrongs = Vec::from_iter(outcomes.iter().filter(|one| is_violation(one)).map(told));
         let ran = HashSet::<&str>::from_iter(outcomes.iter().map(|one| &*one.case));
         let (run, peer) = (Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker));
-        for standing in Standing::in_each(Edition::latest().of_role(Role::Broker), (&run, &peer), outcomes.iter()) {
-            let (name, result) = (&standing.profile.name, standing.conformance());
-            if self.profiles.contains(&&**name) && result != Conformance::Conformant {
+        for standing in Standing::in_each(profiles(), (&run, &peer), outcomes.iter()) {
+            let (name, result) = (standing.profile.title(), standing.conformance());
+            let lacks_only_load =
+                result == Conformance::Incomplete && standing.doubt.is_none() && standing.profile.load.is_some();
+            if self.profiles.contains(&&*standing.profile.name) && result != Conformance::Conformant && !lacks_only_load
+            {
                 wrongs.push(format!("{name} is {}: {:?} {:?}", result.words(), standing.lacks, standing.doubt));
             }
             for (why, ids) in standing.gaps.iter().filter(|_| !result.is_absent()) {
@@ -84,7 +92,7 @@ impl Blend {
     fn run(&self, cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
         let ways = self.variants.iter().flat_map(|variant| variant.ways).copied();
         let hooked = broker_with(&self.variants[0], ways.collect());
-        let profiles = Edition::latest().of_role(Role::Broker).filter(|one| self.profiles.contains(&&*one.name));
+        let profiles = profiles().filter(|one| self.profiles.contains(&&*one.name));
         let demanded = HashSet::<&str>::from_iter(profiles.flat_map(|one| one.checks()).map(|check| &*check.id));
         let parts = in_parts(PARTS, |part| -> anyhow::Result<Vec<Outcome>> {
             let brokers = [meet(Some(hooked), false)?, meet(Some(hooked), true)?];

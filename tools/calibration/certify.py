@@ -65,7 +65,7 @@ async def certify(address: str, profiles: list[str], prefix: str, glob: str | No
     """With `glob`, only those checks run. The run is ended at its first violation, and then leaves its topics behind."""
     options = ["--allow-writes", "--prefix", prefix, "--profile", ",".join(profiles)]
     options += ["--case", glob] if glob else []
-    with tempfile.TemporaryDirectory(prefix="kafka-conform-calibration-") as scratch, open(f"{scratch}/log", "w+") as log:
+    with tempfile.TemporaryDirectory(prefix="kafka-conform-calibration-") as scratch, tempfile.TemporaryFile("w+") as log:
         process = await asyncio.create_subprocess_exec(
             SUITE, "certify", "broker", address, "--out", f"{scratch}/report", *options,
             stdin=asyncio.subprocess.DEVNULL, stdout=log, stderr=log, env=os.environ | {"XDG_STATE_HOME": scratch},

@@ -103,7 +103,8 @@ class Relay:
                 waiting.popleft()
             request = waiting.popleft()
             if request.key in WITH_ADDRESSES:
-                content = content.replace(*(HOST.encode() + port.to_bytes(4) for port in (self.broker_port, self.port)))
+                of_broker, own = (HOST.encode() + port.to_bytes(4) for port in (self.broker_port, self.port))
+                content = content.replace(of_broker, own)
             target.write(framed(self.changed(request, content, is_request=False)))
             await target.drain()
 

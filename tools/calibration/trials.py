@@ -80,10 +80,10 @@ class Bench:
         process = await asyncio.create_subprocess_exec(*command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         try:
             assert process.stdout
-            address = re.search(r"127\.0\.0\.1:\d+", (await process.stdout.readline()).decode())
-            if not address:
+            printed = re.search(r"127\.0\.0\.1:\d+", (await process.stdout.readline()).decode())
+            if not printed:
                 raise OSError(f"{variant.name} does not start")
-            yield address[0], name
+            yield printed[0], name
         finally:
             with contextlib.suppress(ProcessLookupError):
                 process.kill()

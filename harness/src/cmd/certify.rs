@@ -159,7 +159,9 @@ struct Statement {
 
 fn one_line(text: &str) -> Result<String, &'static str> {
     let fits = !text.trim().is_empty() && text.chars().count() <= 300 && !text.contains(char::is_control);
-    if fits { Ok(text.to_owned()) } else { Err("give one line of 1 to 300 characters") }
+    // The stored command line is read again, where such a text would look like an option.
+    let is_text = fits && !text.starts_with('-');
+    if is_text { Ok(text.to_owned()) } else { Err("give one line of 1 to 300 characters that does not start with `-`") }
 }
 
 #[derive(Deserialize, Serialize)]

@@ -14,6 +14,9 @@ use crate::rows::Run;
 /// For each area that `--skip` touches, a sentence with the number of checks.
 type Skipped = HashMap<&'static str, String>;
 
+/// The options with which the author of a certificate names the product, the author and the setup.
+pub(super) const STATEMENT: [&str; 3] = ["--product", "--author", "--setup"];
+
 /// The values of an option in the run's command line.
 pub(super) fn values(run: &Run, option: &str) -> Vec<String> {
     let words = shell_words::split(run.command.as_deref().unwrap_or_default()).unwrap_or_default();

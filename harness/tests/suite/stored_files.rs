@@ -149,6 +149,13 @@ fn a_certificate_of_the_first_edition_verifies() {
 }
 
 #[test]
+fn a_certificate_of_format_10_verifies_with_its_context() {
+    let (folder, bundle) = (tempfile::tempdir().unwrap(), format!("{RELEASES}/certificate-10.zip"));
+    let (_, printed, said) = suite(folder.path(), &["verify", &bundle]);
+    assert!(printed.contains(": conformant to groups; not tested in clusters"), "{printed}{said}");
+}
+
+#[test]
 fn the_histories_and_the_client_recordings_of_releases_pass_again() {
     let folder = tempfile::tempdir().unwrap();
     for name in ["2d8ad440/history.jsonl", "2d8ad440/client-record", "1b67da34/history.jsonl", "1b67da34/client-record"]

@@ -36,9 +36,11 @@ pub fn read(rows: impl BufRead) -> anyhow::Result<Results> {
             if (*first_role, &**first) == (role, name) { Ok(()) } else { Err(anyhow!("a bundle has only one peer")) }
         };
         match row {
-            // Nothing that a bundle names is ever started, so only the selection of cases stays.
+            // Nothing that a bundle names is ever started, so only the selection of cases stays, and the author's statement.
             Row::Run(run) => {
-                let options = Some(selection::options(run)).filter(|options| !options.is_empty());
+                let statement = selection::quoted(run, &selection::STATEMENT).join(" ");
+                let options = format!("{} {statement}", selection::options(run));
+                let options = Some(options.trim()).filter(|options| !options.is_empty());
                 run.command = options.map(|options| format!("{PROGRAM} {options}"));
             }
             Row::Peer(peer) => is_only(peer.role, &peer.peer)?,

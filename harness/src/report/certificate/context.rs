@@ -24,15 +24,15 @@ pub(super) struct Context {
 
 impl Context {
     pub fn of(row: &Row, claim: &Claim) -> Context {
-        let stated = |option| selection::values(row.run, option).pop();
+        let [title, author, setup] = selection::STATEMENT.map(|option| selection::values(row.run, option).pop());
         let (name, _) = crate::pattern::name_and_version(&row.peer.peer);
         let bundled = names::product(name).filter(|title| !title.replace(' ', "-").eq_ignore_ascii_case(name));
         let is_asked = |name: &String| claim.profiles.iter().any(|(profile, _)| profile.name == *name);
         let profiles = claim.edition.of_role(row.peer.role).map(|profile| profile.name.clone());
         Context {
-            title: stated("--product").or(bundled.map(str::to_owned)),
-            author: stated("--author"),
-            setup: stated("--setup"),
+            title: title.or(bundled.map(str::to_owned)),
+            author,
+            setup,
             choices: row.outcomes().filter_map(choice_in).map(str::to_owned).collect(),
             other_profiles: profiles.filter(|name| !is_asked(name)).collect(),
         }

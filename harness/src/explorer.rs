@@ -412,7 +412,7 @@ mod tests {
             let text = fs::read_to_string(&page).unwrap();
             for link in links(&text) {
                 let (file, part) = link.split_once('#').unwrap_or((link, ""));
-                let file = page.parent().unwrap().join(file);
+                let file = if file.is_empty() { page.clone() } else { page.parent().unwrap().join(file) };
                 let target =
                     fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {link}: {error}", page.display()));
                 assert!(part.is_empty() || target.contains(&format!("id=\"{part}\"")), "{}: {link}", page.display());

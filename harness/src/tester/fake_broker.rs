@@ -173,7 +173,11 @@ fn held_against(cases: &[Case], is_cluster: bool) -> anyhow::Result<Vec<Outcome>
 
 /// Starts a new broker and connects to it. Also returns the client's PEM file, which must outlive the cases.
 fn meet(fault: Option<&'static Fault>, is_cluster: bool) -> anyhow::Result<(LiveBroker<'static>, NamedTempFile)> {
-    let (address, listeners) = play(0, fault, Script::of_nodes(if is_cluster { 3 } else { 1 }))?;
+    meet_with(fault, Script::of_nodes(if is_cluster { 3 } else { 1 }))
+}
+
+fn meet_with(fault: Option<&'static Fault>, script: Script) -> anyhow::Result<(LiveBroker<'static>, NamedTempFile)> {
+    let (address, listeners) = play(0, fault, script)?;
     let mut identity = NamedTempFile::new()?;
     write!(identity, "{CLIENT}{AUTHORITY}")?;
     let target = Target {
@@ -218,10 +222,12 @@ mod tests {
         assert_eq!(verdict, Verdict::Variant);
     }
 
-    /// Runs a case at its last version on three nodes.
+    /// Runs a case at its last version on three nodes that cannot move a leader.
     fn on_a_cluster<R: Api>(id: &str, wrong: Wrong<R>) -> Outcome {
         let fault = Fault { name: "", what: "", reports: &[], case: "", hook: Box::leak(Box::new(wrong)) };
-        let (broker, _identity) = meet(Some(Box::leak(Box::new(fault))), true).unwrap();
+        let caps = [(AlterPartitionReassignmentsRequest::API.to_owned(), "none".to_owned())].into();
+        let script = Script { caps, ..Script::of_nodes(3) };
+        let (broker, _identity) = meet_with(Some(Box::leak(Box::new(fault))), script).unwrap();
         let case = Cases::shared().brokers.iter().find(|case| case.head.slug == id).unwrap();
         broker.run_case(case, case.head.versions.iter().last().unwrap())
     }

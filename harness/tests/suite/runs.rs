@@ -265,7 +265,10 @@ fn a_connection_that_is_lost_once_is_no_fault() {
             let first = outcome.first.as_ref().expect("both judgements are kept");
             assert_eq!(first.class, Some(Class::Closed), "{outcome:?}");
         }
-        let passed = verdicts(&certified, Verdict::Pass).len() + flaky.len();
+        // A check whose precondition is not met may lose its connection too.
+        let unsupported = verdicts(&honest, Verdict::Unsupported);
+        let with_verdict = flaky.iter().filter(|one| unsupported.iter().all(|other| other.case != one.case));
+        let passed = verdicts(&certified, Verdict::Pass).len() + with_verdict.count();
         assert_eq!(passed, verdicts(&honest, Verdict::Pass).len());
     }
 }

@@ -225,8 +225,8 @@ mod tests {
     /// Runs a case at its last version on three nodes that cannot move a leader.
     fn on_a_cluster<R: Api>(id: &str, wrong: Wrong<R>) -> Outcome {
         let fault = Fault { name: "", what: "", reports: &[], case: "", hook: Box::leak(Box::new(wrong)) };
-        let caps = [(AlterPartitionReassignmentsRequest::API.to_owned(), "none".to_owned())].into();
-        let script = Script { caps, ..Script::of_nodes(3) };
+        let mut script = Script::of_nodes(3);
+        script.caps.insert(AlterPartitionReassignmentsRequest::API.to_owned(), "none".to_owned());
         let (broker, _identity) = meet_with(Some(Box::leak(Box::new(fault))), script).unwrap();
         let case = Cases::shared().brokers.iter().find(|case| case.head.slug == id).unwrap();
         broker.run_case(case, case.head.versions.iter().last().unwrap())

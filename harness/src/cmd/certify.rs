@@ -146,13 +146,13 @@ struct FileArgs {
 /// The certificate reads these from the command line that the results keep.
 #[derive(Default, clap::Args)]
 struct Statement {
-    /// For the certificate: the product as its users know it, if that differs from the peer's name and version
+    /// For the certificate: the product as its users know it
     #[arg(long, value_name = "TEXT", requires = "profile", value_parser = one_line)]
     product: Option<String>,
-    /// For the certificate: who ran the suite, and where readers reach them
+    /// For the certificate: who ran the suite
     #[arg(long, value_name = "TEXT", requires = "profile", value_parser = one_line)]
     author: Option<String>,
-    /// For the certificate: the nodes, the plan, and the settings that are not the default
+    /// For the certificate: the nodes and their settings
     #[arg(long, value_name = "TEXT", requires = "profile", value_parser = one_line)]
     setup: Option<String>,
 }

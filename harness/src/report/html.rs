@@ -219,8 +219,8 @@ struct CasePart<'a> {
     case: &'a str,
     level: String,
     info: Option<&'a CaseInfo>,
-    /// Why its deviations are a `must`.
     rule: Option<&'static Rule>,
+    /// Why its deviations are a `must`.
     bases: BTreeSet<String>,
     outcomes: Vec<OutcomePart<'a>>,
     declared: Option<(&'a str, &'a str)>,

@@ -24,6 +24,11 @@ pub(super) fn of_bundled(peer: &Peer) -> Option<&'static str> {
     }
 }
 
+/// Whether a title only spells the peer's name in another way, as `Apache Kafka` does.
+pub(super) fn is_same_name(title: &str, name: &str) -> bool {
+    title.replace(' ', "-").eq_ignore_ascii_case(name)
+}
+
 /// Returns a heading for a peer, and what tells it from others with that heading: `("franz-go", "kadm 1.20.0")`.
 pub(super) fn heading(peer: &Peer) -> (&str, String) {
     let (name, version) = crate::pattern::name_and_version(&peer.peer);
@@ -34,7 +39,7 @@ pub(super) fn heading(peer: &Peer) -> (&str, String) {
         version => version,
     };
     match of_bundled(peer) {
-        Some(title) if title.replace(' ', "-").eq_ignore_ascii_case(name) => (title, version.to_owned()),
+        Some(title) if is_same_name(title, name) => (title, version.to_owned()),
         Some(title) => (title, format!("{name} {version}").trim_end().to_owned()),
         None => (name, version.to_owned()),
     }

@@ -26,7 +26,7 @@ impl Context {
     pub fn of(row: &Row, claim: &Claim) -> Context {
         let [title, author, setup] = selection::STATEMENT.map(|option| selection::values(row.run, option).pop());
         let (name, _) = crate::pattern::name_and_version(&row.peer.peer);
-        let bundled = names::product(name).filter(|title| !title.replace(' ', "-").eq_ignore_ascii_case(name));
+        let bundled = names::product(name).filter(|title| !names::is_same_name(title, name));
         let is_asked = |name: &String| claim.profiles.iter().any(|(profile, _)| profile.name == *name);
         let profiles = claim.edition.of_role(row.peer.role).map(|profile| profile.name.clone());
         Context {

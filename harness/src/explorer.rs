@@ -232,7 +232,8 @@ struct ApiPage<'a> {
     about: &'a str,
     facts: Vec<(String, String)>,
     history: Vec<(i16, &'a str)>,
-    rules: Vec<&'static Rule>,
+    /// For each role that has some for this API.
+    rules: Vec<(&'static str, Vec<&'static Rule>)>,
     /// The number of peers judged on this API and version, if a report was given.
     judged: Option<usize>,
     deviations: Vec<Deviation<'a>>,
@@ -357,11 +358,18 @@ fn api_page<'p>(
         about: spec.about.as_deref().unwrap_or_default(),
         facts: form.facts(spec)?,
         history: spec.history.iter().map(|(version, what)| (*version, &**what)).collect(),
-        rules: Rule::all().iter().filter(|rule| rule.apis.iter().any(|api| api == spec.api_name())).collect(),
+        rules: rules_about(spec.api_name()),
         judged: None,
         deviations: Vec::new(),
         messages: messages.collect::<anyhow::Result<_>>()?,
     })
+}
+
+fn rules_about(api: &str) -> Vec<(&'static str, Vec<&'static Rule>)> {
+    let is_about = |rule: &&Rule| rule.apis.iter().any(|name| name == api);
+    let by_role =
+        Rule::ROLES.map(|(role, _)| (role.name(), Vec::from_iter(Rule::of_role(role).iter().filter(is_about))));
+    by_role.into_iter().filter(|(_, rules)| !rules.is_empty()).collect()
 }
 
 fn message<'p>(form: &Form<'p>, spec: &'p Arc<MessageSpec>) -> anyhow::Result<MessagePart<'p>> {

@@ -35,6 +35,17 @@ pub(crate) struct Edition {
     profiles: Vec<Profile>,
     #[serde(default, rename = "erratum")]
     pub errata: Vec<Erratum>,
+    #[serde(default)]
+    outside: Vec<Outside>,
+}
+
+/// Says why `must` cases are in no profile.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Outside {
+    /// Globs of ids. They may also match cases that a profile has.
+    cases: Vec<String>,
+    why: String,
 }
 
 /// Corrects an edition. Most withdraw cases that turned out to be wrong.
@@ -83,6 +94,18 @@ pub(crate) struct Profile {
     /// Globs of ids. A check of each must pass.
     #[serde(default)]
     essential: Vec<String>,
+    /// For each part of `about`, the globs that show it. They are essential too.
+    #[serde(default)]
+    promises: BTreeMap<String, Vec<String>>,
+    /// Whether it needs a login, a right or a setting that a run may lack. A run without that has not tested it.
+    #[serde(default)]
+    needs_setup: bool,
+    /// Whether a check is not applicable if a policy of the broker forbids it.
+    #[serde(default)]
+    yields_to_policies: bool,
+    /// Whether it has a rule about memory. An erratum can say so too.
+    #[serde(default)]
+    needs_pid: bool,
     /// For each API, or each message of a codec: the versions at one of which a check must pass.
     #[serde(default)]
     versions: BTreeMap<String, String>,
@@ -149,6 +172,17 @@ impl Edition {
         self.of_role(role).flat_map(Profile::checks).map(|check| &*check.id)
     }
 
+    /// The profiles that have a check.
+    pub fn with_check(&self, role: Role, id: &str) -> impl Iterator<Item = &Profile> {
+        self.of_role(role).filter(move |profile| profile.checks().iter().any(|check| check.id == id))
+    }
+
+    /// Why a `must` is in none of its profiles. It may not say.
+    pub fn why_outside(&self, role: Role, id: &str) -> Option<&str> {
+        let outside = self.outside.iter().find(|outside| outside.cases.iter().any(|glob| matches(glob, id)))?;
+        self.with_check(role, id).next().is_none().then_some(&outside.why)
+    }
+
     fn withdraws(&self, id: &str) -> bool {
         self.errata.iter().flat_map(|erratum| &erratum.cases).any(|glob| matches(glob, id))
     }
@@ -174,7 +208,13 @@ impl Profile {
     }
 
     fn needs_pid(&self) -> bool {
-        self.role == Role::Broker && self.own_edition().errata.iter().any(|one| one.needs_pid.contains(&self.name))
+        let by_erratum = self.own_edition().errata.iter().any(|one| one.needs_pid.contains(&self.name));
+        self.needs_pid || self.role == Role::Broker && by_erratum
+    }
+
+    /// Globs of ids. A check of each must pass.
+    fn essential(&self) -> impl Iterator<Item = &String> {
+        self.essential.iter().chain(self.promises.values().flatten())
     }
 
     /// `core 2027.1`.
@@ -320,7 +360,7 @@ mod tests {
     fn each_glob_and_version_of_a_profile_has_a_check() {
         for profile in BUNDLED.iter().flat_map(|edition| &edition.profiles) {
             let ids = || profile.checks().iter().map(|check| &*check.id);
-            for glob in profile.essential.iter().chain(&profile.offered_if) {
+            for glob in profile.essential().chain(&profile.offered_if) {
                 assert!(ids().any(|id| matches(glob, id)), "{} {}: {glob}", profile.role.name(), profile.name);
             }
             for (name, range) in &profile.versions {
@@ -330,7 +370,28 @@ mod tests {
                     assert!(ids().any(|id| id.starts_with(&start)), "{} has no check {start}", profile.name);
                 }
             }
-            assert!(!profile.essential.is_empty() || !profile.versions.is_empty(), "{} demands nothing", profile.name);
+            assert!(profile.essential().count() + profile.versions.len() > 0, "{} demands nothing", profile.name);
         }
+    }
+
+    #[test]
+    fn each_part_of_a_profiles_sentence_has_its_checks() {
+        // The first edition was frozen without promises.
+        for profile in BUNDLED[1..].iter().flat_map(|edition| &edition.profiles) {
+            let mut rest = profile.about.clone();
+            for (words, globs) in &profile.promises {
+                assert!(rest.contains(words) && !globs.is_empty(), "{}: {words}", profile.name);
+                rest = rest.replacen(words, "", 1);
+            }
+            let mut left = rest.split(|sign: char| !sign.is_alphanumeric());
+            assert!(left.all(|word| ["", "and"].contains(&word)), "{} does not show {rest:?}", profile.name);
+        }
+    }
+
+    #[test]
+    fn a_must_outside_the_profiles_has_its_reason() {
+        let draft = BUNDLED.last().unwrap();
+        assert!(draft.why_outside(Role::Broker, "broker/produce/v9/nodes-too-few-replicas").unwrap().contains("kill"));
+        assert_eq!(draft.why_outside(Role::Broker, "broker/produce/v9/harmless-request"), None);
     }
 }

@@ -37,14 +37,18 @@ class Adapter:
         self.command = [word.format(**folders) for word in manifests.load(name)["run"]]
         self.process: asyncio.subprocess.Process | None = None
         self.calls = 0
+        # The operations and the features of sessions that its handshake has declared.
+        self.features: set[str] = set()
 
     async def start(self) -> asyncio.subprocess.Process:
         pipe, nowhere = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
         self.process = await asyncio.create_subprocess_exec(*self.command, stdin=pipe, stdout=pipe, stderr=nowhere, limit=2**26)
         assert self.process.stdin and self.process.stdout
         self.process.stdin.write(b'{"op":"start","protocol":1}\n')
-        if not await asyncio.wait_for(self.process.stdout.readline(), 3 * PATIENCE):
+        if not (line := await asyncio.wait_for(self.process.stdout.readline(), 3 * PATIENCE)):
             raise OSError(f"the adapter {self.command[0]} ends before its handshake")
+        handshake = json.loads(line)
+        self.features = {*handshake["operations"], *handshake["sessions"]}
         return self.process
 
     async def stop(self) -> None:

@@ -21,8 +21,8 @@ class Consumer:
 
 
 class Application:
-    def __init__(self, adapter: Adapter, bootstrap: str, name: str) -> None:
-        self.adapter, self.bootstrap, self.name = adapter, bootstrap, name
+    def __init__(self, adapter: Adapter, bootstrap: str, name: str, replicas: int = 1) -> None:
+        self.adapter, self.bootstrap, self.name, self.replicas = adapter, bootstrap, name, replicas
         self.topics = [f"{name}-orders", f"{name}-payments"]
         self.places = list(itertools.product(self.topics, range(PARTITIONS)))
         # The acknowledged records that consumers have to get, each with its offset.
@@ -31,8 +31,8 @@ class Application:
         self.reached = dict.fromkeys(self.places, 0)
         self.numbers = itertools.count()
 
-    async def admin(self, op: str, results: str, resources: list[Json]) -> list[Json]:
-        value = await self.adapter.call(op, bootstrap=self.bootstrap, resources=resources, timeout_ms=PATIENCE * 750)
+    async def admin(self, op: str, results: str, resources: list[Json], **options: Any) -> list[Json]:
+        value = await self.adapter.call(op, bootstrap=self.bootstrap, resources=resources, timeout_ms=PATIENCE * 750, **options)
         for result in value[results]:
             if result.get("ErrorCode") or result.get("error"):
                 raise Harm("error", f"{op} fails: {result}")
@@ -40,8 +40,13 @@ class Application:
             raise Harm("error", f"{op} has no result for a resource")
         return value[results]
 
-    async def create_topics(self) -> None:
-        await self.admin("create_topics", "Topics", [{"Name": one, "NumPartitions": PARTITIONS, "ReplicationFactor": 1} for one in self.topics])
+    async def create_topics(self, *names: str) -> None:
+        topics = [{"Name": name, "NumPartitions": PARTITIONS, "ReplicationFactor": self.replicas} for name in names or self.topics]
+        await self.admin("create_topics", "Topics", topics)
+
+    async def listed_topics(self) -> dict[str, Json]:
+        """Tools hide the internal ones."""
+        return {topic["Name"]: topic for topic in await self.admin("list_topics", "Topics", []) if not topic.get("IsInternal")}
 
     async def open(self, name: str, kind: str, **settings: Any) -> str:
         await self.adapter.call("open", client=name, kind=kind, bootstrap=self.bootstrap, **settings)
@@ -77,8 +82,8 @@ class Application:
     async def write(self, producer: str, count: int, size: int = 0) -> None:
         self.expect(await self.send(producer, count, size))
 
-    async def join(self, name: str, protocol: str, **settings: Any) -> Consumer:
-        await self.open(name, "consumer", group=self.name, protocol=protocol, heartbeat_ms=300, **settings)
+    async def join(self, name: str, protocol: str, group: str = "", **settings: Any) -> Consumer:
+        await self.open(name, "consumer", group=self.name + group, protocol=protocol, heartbeat_ms=300, **settings)
         await self.adapter.call("subscribe", client=name, topics=self.topics)
         return Consumer(name)
 
@@ -112,6 +117,16 @@ class Application:
         waiting = wait("a consumer does not get the last records")
         while not self.has_read_all(consumer.positions) and waiting():
             await self.poll(consumer)
+
+    async def read_from(self, index: int) -> None:
+        """A consumer without a group reads each log from this record on."""
+        reader = Consumer(await self.open("reader", "consumer"), dict.fromkeys(self.places, index))
+        await self.adapter.call("assign", client=reader.name, partitions=self.offsets_at(index))
+        await self.read_all(reader)
+        await self.close(reader.name)
+
+    def offsets_at(self, index: int) -> list[Json]:
+        return [{name: log[index][name] for name in ("Topic", "Partition", "Offset")} for log in self.logs.values()]
 
     async def share(self, producer: str, members: list[Consumer]) -> None:
         """Writes, polls and commits until the group is stable: in one round, each member reads, and each record comes once."""

@@ -1,4 +1,4 @@
-"""A loopback relay before one node of Apache Kafka. It applies a mutant, or records what passes."""
+"""A loopback relay before a node of Apache Kafka. It applies a mutant, or records what passes."""
 
 import asyncio
 import contextlib
@@ -49,16 +49,19 @@ class Relay:
     broker_port: int
     mutant: Mutant | None = None
     recorded: list[Exchange] | None = None
-    port: int = 0
+    # The port of each node's relay, by the node's own. The relays of a cluster share it.
+    ports: dict[int, int] = field(default_factory=dict)
+    # The API of each request whose connection the node has closed.
+    cut_off: list[str] = field(default_factory=list)
     tasks: set[asyncio.Task[None]] = field(default_factory=set)
 
     @contextlib.asynccontextmanager
     async def listening(self) -> AsyncIterator[str]:
         """Yields its address."""
         server = await asyncio.start_server(self.accept, HOST, 0)
-        self.port = server.sockets[0].getsockname()[1]
+        self.ports[self.broker_port] = server.sockets[0].getsockname()[1]
         try:
-            yield f"{HOST}:{self.port}"
+            yield f"{HOST}:{self.ports[self.broker_port]}"
         finally:
             server.close()
             for task in self.tasks:
@@ -72,7 +75,7 @@ class Relay:
         self.tasks.add(asyncio.create_task(self.serve((reader, writer))))
 
     async def serve(self, client: Connection) -> None:
-        with contextlib.closing(client[1]):
+        with contextlib.closing(client[1]), contextlib.suppress(ConnectionError):
             broker = await asyncio.open_connection(HOST, self.broker_port)
             waiting: deque[Request] = deque()
             with contextlib.closing(broker[1]):
@@ -81,7 +84,8 @@ class Relay:
                         directions.create_task(self.pass_requests(client[0], broker[1], waiting))
                         directions.create_task(self.pass_responses(broker[0], client[1], waiting))
                 except* (ConnectionError, EOFError):
-                    pass
+                    is_closed_by_node = broker[0].at_eof() or broker[0].exception()
+                    self.cut_off += [all_definitions()[one.key, True].api for one in waiting if is_closed_by_node]
 
     async def pass_requests(self, source: asyncio.StreamReader, target: asyncio.StreamWriter, waiting: deque[Request]) -> None:
         clock = asyncio.get_running_loop().time
@@ -102,9 +106,9 @@ class Relay:
             while waiting[0].key == PRODUCE and waiting[0].correlation_id != content[:4]:
                 waiting.popleft()
             request = waiting.popleft()
-            if request.key in WITH_ADDRESSES:
-                of_broker, own = (HOST.encode() + port.to_bytes(4) for port in (self.broker_port, self.port))
-                content = content.replace(of_broker, own)
+            for pair in self.ports.items() if request.key in WITH_ADDRESSES or len(self.ports) > 1 else []:
+                of_broker, of_relay = (HOST.encode() + port.to_bytes(4) for port in pair)
+                content = content.replace(of_broker, of_relay)
             target.write(framed(self.changed(request, content, is_request=False)))
             await target.drain()
 

@@ -14,6 +14,7 @@ from calibration.findings import DOUBT, HARMLESS, HOLE, REFUSED_LEGAL, UNDECIDED
 from calibration.mutants import Exchange
 from calibration.relay import Relay, Request
 from calibration.trials import Variant
+from calibration.troubles import troubles_in
 
 
 def mutant(name):
@@ -115,3 +116,13 @@ class Findings(unittest.TestCase):
             (file := Path(folder, "core.jsonl")).write_text('["a", ""]\n["b", "lo')
             Ledger(file).add("c", "lost")
             self.assertEqual(Ledger(file).results, {"a": "", "c": "lost"})
+
+
+class Troubles(unittest.TestCase):
+    def test_errors_count_once_in_a_response_and_moves_need_two_nodes(self):
+        def metadata(leader, code=0):
+            partitions = [{"PartitionIndex": index, "LeaderId": leader, "ErrorCode": code} for index in (0, 1)]
+            return Exchange(named("Metadata", is_request=False), 12, {"Topics": [{"Name": b"t", "Partitions": partitions}]}, 0)
+
+        traffic = [metadata(1), metadata(-1, 5), metadata(1), metadata(2), metadata(2)]
+        self.assertEqual(list(troubles_in(traffic)), ["LEADER_NOT_AVAILABLE: Metadata", "leaders-move"])

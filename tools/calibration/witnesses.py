@@ -2,8 +2,9 @@
 
 from collections.abc import Awaitable, Callable
 
+from . import admin
 from .adapter import Harm
-from .application import Application, Consumer
+from .application import Application
 
 LATEST, EARLIEST = -1, -2
 
@@ -33,8 +34,7 @@ async def work_in_a_group(application: Application, protocol: str) -> None:
 
 async def look_up(application: Application) -> None:
     """A tool finds the topics and the ends of their logs, and a consumer starts within a batch."""
-    listed = {topic["Name"] for topic in await application.admin("list_topics", "Topics", [])}
-    if not listed >= set(application.topics):
+    if not (await application.listed_topics()).keys() >= set(application.topics):
         raise Harm("wrong-answer", "list_topics leaves a topic out")
     for timestamp, index, distance in (LATEST, -1, 1), (EARLIEST, 0, 0), (1, 0, 0):
         asked = [{"Topic": topic, "Partition": partition, "Timestamp": timestamp} for topic, partition in application.places]
@@ -42,11 +42,7 @@ async def look_up(application: Application) -> None:
             log = application.logs.get((result["Topic"], result["Partition"]))
             if not log or result.get("Offset") != log[index]["Offset"] + distance:
                 raise Harm("wrong-offset", f"list_offsets for the time {timestamp} gives {result}")
-    reader = Consumer(await application.open("reader", "consumer"), dict.fromkeys(application.places, 5))
-    starts = [{name: log[5][name] for name in ("Topic", "Partition", "Offset")} for log in application.logs.values()]
-    await application.adapter.call("assign", client=reader.name, partitions=starts)
-    await application.read_all(reader)
-    await application.close(reader.name)
+    await application.read_from(5)
 
 
 async def core(application: Application) -> None:
@@ -81,7 +77,28 @@ async def transactions(application: Application) -> None:
     await call("commit_transaction", client=successor)
     application.expect(records)
     await application.read_all(member)
+    if "send_offsets" in application.adapter.features:
+        await commit_offsets(application, successor)
     await application.close(member.name, producer, successor)
 
 
-WITNESSES: dict[str, Callable[[Application], Awaitable[None]]] = {"core": core, "transactions": transactions, "kip-848": kip_848}
+async def commit_offsets(application: Application, producer: str) -> None:
+    """A group starts at the offsets of the last transaction that has committed."""
+    call = application.adapter.call
+    for index, end in (5, "commit_transaction"), (10, "abort_transaction"):
+        await call("begin", client=producer)
+        await call("send_offsets", client=producer, group=f"{application.name}-copy", offsets=application.offsets_at(index))
+        await call(end, client=producer)
+    member = await application.join("copy", "classic", "-copy", read_committed=True)
+    member.positions = dict.fromkeys(application.places, 5)
+    await application.read_all(member)
+    await application.close(member.name)
+
+
+WITNESSES: dict[str, Callable[[Application], Awaitable[None]]] = {
+    "core": core,
+    "transactions": transactions,
+    "kip-848": kip_848,
+    "topics": admin.topics,
+    "configs": admin.configs,
+}

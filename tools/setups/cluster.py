@@ -81,6 +81,13 @@ def properties(
 @contextmanager
 def running(setup: Setup, folder: Path, release: str = VERSION) -> Iterator[list[str]]:
     """Yields the address of each node."""
+    with running_nodes(setup, folder, release) as nodes:
+        yield [address for _, address in nodes]
+
+
+@contextmanager
+def running_nodes(setup: Setup, folder: Path, release: str) -> Iterator[list[tuple[launch.Node, str]]]:
+    """Yields each node with its address."""
     setup = for_release(setup, release)
     with ExitStack() as stack:
         is_relayed = setup.round_trip_ms > 0 or setup.produce_delay_ms > 0
@@ -107,7 +114,7 @@ def running(setup: Setup, folder: Path, release: str = VERSION) -> Iterator[list
         if setup.granted:
             grants = [str(Path(__file__).with_name("Grants.java")), f"127.0.0.1:{inner[0]}", logins.USER]
             subprocess.run(java(VERSION) + grants + logins.listed_grants(setup.granted), check=True, stdout=subprocess.DEVNULL)
-        yield [f"127.0.0.1:{port}" for port in advertised]
+        yield [(node, f"127.0.0.1:{port}") for node, port in zip(nodes, advertised)]
 
 
 class TopicCount:

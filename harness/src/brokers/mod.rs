@@ -20,6 +20,7 @@ pub(crate) mod oracle;
 mod partition_fields;
 pub(crate) mod reach;
 pub mod releases;
+mod requisites;
 mod results;
 pub(crate) mod search;
 pub mod settings;

@@ -4,10 +4,12 @@ mod rules;
 
 use super::selection::{cases_like, unknown_case};
 use super::{CommandResult, Exit, Failure};
+use crate::all_cases::Listed;
 use crate::codecs::Vector;
 use crate::output;
-use crate::profile::Rule;
+use crate::profile::{Edition, Profile, Rule};
 use crate::report::{basis, words::word};
+use crate::rows::Level;
 use cases::{Part, PartLayout};
 use show::{Message, Parts};
 
@@ -46,6 +48,7 @@ pub fn run(args: Args) -> CommandResult {
     text.extend(basis::of_case(case.level, &case.info).map(|basis| format!("basis     {basis}\n")));
     let rule = Rule::of_case(&case.id);
     text.extend(rule.map(|rule| format!("rule      {}: {}\n", rule.id, rule.says)));
+    text += &place_in_profiles(case);
     if let Some(vector) = cases.vector(&case.id) {
         text += &format!("rule      {}: {}\n", vector.rule.id, vector.rule.sentence);
         text += &format!("authority {}\n", vector.rule.authority);
@@ -75,6 +78,18 @@ pub fn run(args: Args) -> CommandResult {
         json
     })?;
     Ok(Exit::Expected)
+}
+
+/// The lines that say which profiles have a check, or why an edition has it in none.
+fn place_in_profiles(case: &Listed) -> String {
+    let mut lines = String::new();
+    for edition in Edition::all() {
+        let titles = edition.with_check(case.role, &case.id).map(Profile::title);
+        lines.extend(titles.map(|title| format!("profile   {title}\n")));
+        let why = edition.why_outside(case.role, &case.id).filter(|_| case.level == Level::Must);
+        lines.extend(why.map(|why| format!("profile   none in {}. {why}\n", edition.name)));
+    }
+    lines
 }
 
 /// Formats the bytes, the object tree, and any anomalies and errors.

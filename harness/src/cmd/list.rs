@@ -7,7 +7,7 @@ use crate::pattern::is_glob;
 use crate::profile::Claim;
 use crate::rows::{Aspect, Role};
 use show::text::visible_line;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 
 /// List cases with their id, level and requirement.
@@ -56,6 +56,10 @@ pub fn run(args: Args) -> CommandResult {
     let list = cases.catalogue();
     let of_profile = args.profile.as_ref().map(ids_of_profile).transpose()?;
     let inputs = cases.inputs();
+    let of_brokers = cases.brokers.iter().filter(|_| output::is_json());
+    let of_brokers: HashMap<String, _> = of_brokers
+        .flat_map(|case| case.head.versions.iter().map(move |version| (case.head.id(version), case)))
+        .collect();
     let mut shown = 0;
     output::print_with(|out| {
         for case in list.iter().filter(|case| globs.is_empty() || globs.matches(&case.id)) {
@@ -70,6 +74,7 @@ pub fn run(args: Args) -> CommandResult {
                 let mut json = as_json(case);
                 json["aspect"] = crate::rows::word(Aspect::of(input)).into();
                 json["input"] = input.into();
+                json["requisites"] = serde_json::json!(of_brokers.get(&case.id).map(|case| case.requisites()));
                 writeln!(out, "{}", show::text::visible_json(&json.to_string()))?;
             } else {
                 writeln!(out, "{}  {level:8}  {requires}", case.id)?;

@@ -1,4 +1,4 @@
-//! The numbered rules that the checks of profiles test. `vectors/profiles/rules.toml` has them, and explains the keys.
+//! The numbered rules that the checks of profiles test. `vectors/profiles/rules/` has them, and explains the keys.
 
 use std::sync::LazyLock;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::case::bundled;
 use crate::pattern::matches;
-use crate::rows::{Kind, Outcome};
+use crate::rows::{Kind, Outcome, Role};
 
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -21,6 +21,8 @@ pub(crate) struct Rule {
     pub cases: Vec<String>,
     #[serde(default)]
     pub invariants: Vec<String>,
+    #[serde(default)]
+    pub symptoms: Vec<Kind>,
 }
 
 #[derive(Deserialize)]
@@ -28,36 +30,45 @@ struct File {
     rule: Vec<Rule>,
 }
 
-static BUNDLED: LazyLock<File> = LazyLock::new(|| {
-    toml::from_str(bundled::text("profiles/rules.toml")).unwrap_or_else(|error| unreachable!("it is tested: {error}"))
+static BUNDLED: LazyLock<[File; 2]> = LazyLock::new(|| {
+    Rule::ROLES.map(|(role, _)| {
+        let text = bundled::text(&format!("profiles/rules/{}.toml", role.name()));
+        toml::from_str(text).unwrap_or_else(|error| unreachable!("it is tested: {error}"))
+    })
 });
 
 impl Rule {
-    pub fn all() -> &'static [Rule] {
-        &BUNDLED.rule
+    /// The roles that have numbered rules, each with the letter before its numbers.
+    pub const ROLES: [(Role, &str); 2] = [(Role::Broker, "B"), (Role::Client, "C")];
+
+    pub fn of_role(role: Role) -> &'static [Rule] {
+        Rule::ROLES.iter().position(|(known, _)| *known == role).map_or(&[], |at| &BUNDLED[at].rule)
     }
 
-    pub fn named(id: &str) -> Option<&'static Rule> {
-        Rule::all().iter().find(|rule| rule.id.eq_ignore_ascii_case(id))
+    pub fn all() -> impl Iterator<Item = &'static Rule> {
+        BUNDLED.iter().flat_map(|file| &file.rule)
     }
 
     /// A case in other settings has the rule of the plain one.
     pub fn of_case(id: &str) -> Option<&'static Rule> {
-        let ["broker", folder, _, slug] = Vec::from_iter(id.split('/'))[..] else { return None };
+        let [role, folder, _, slug] = Vec::from_iter(id.split('/'))[..] else { return None };
+        let (role, _) = Rule::ROLES.into_iter().find(|(known, _)| known.name() == role)?;
         let plain = slug.strip_prefix("setting-").and_then(|rest| Some(rest.split_once('-')?.1)).unwrap_or(slug);
         let case = format!("{folder}/{plain}");
-        Rule::all().iter().find(|rule| rule.cases.iter().any(|glob| matches(glob, &case)))
+        Rule::of_role(role).iter().find(|rule| rule.cases.iter().any(|glob| matches(glob, &case)))
     }
 
-    /// The rule that a deviation breaks. An invariant has its own, whichever case has met it.
+    /// The rule that a deviation breaks. An invariant or a symptom may have its own, whichever case has met it.
     pub fn of_outcome(outcome: &Outcome) -> Option<&'static Rule> {
-        match outcome.symptom().filter(|symptom| symptom.kind == Kind::BrokenInvariant) {
-            Some(symptom) => {
+        let mut rules = Rule::of_role(outcome.role).iter();
+        match outcome.symptom() {
+            Some(symptom) if symptom.kind == Kind::BrokenInvariant => {
                 let name = symptom.call.as_ref()?;
-                Rule::all().iter().find(|rule| rule.invariants.contains(name))
+                rules.find(|rule| rule.invariants.contains(name))
             }
-            None if outcome.blames_helper() || outcome.always_must => None,
-            None => Rule::of_case(&outcome.case),
+            Some(symptom) if let Some(rule) = rules.find(|rule| rule.symptoms.contains(&symptom.kind)) => Some(rule),
+            _ if outcome.blames_helper() || outcome.always_must => None,
+            _ => Rule::of_case(&outcome.case),
         }
     }
 }
@@ -74,19 +85,19 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::profile::{CORE, Edition};
-    use crate::rows::Role;
+    use crate::profile::Edition;
 
     #[test]
-    fn each_check_of_a_brokers_core_has_a_rule_and_each_rule_a_check() {
-        let cores =
-            Edition::all().iter().flat_map(|edition| edition.of_role(Role::Broker)).filter(|one| one.name == CORE);
-        let rule_of = |id: &str| &Rule::of_case(id).unwrap_or_else(|| panic!("{id} has no rule")).id;
-        let used = BTreeSet::from_iter(cores.flat_map(|core| core.checks()).map(|check| rule_of(&check.id)));
-        for (number, rule) in (1..).zip(Rule::all()) {
-            assert!(used.contains(&rule.id) || rule.cases.is_empty() && !rule.invariants.is_empty(), "{}", rule.id);
-            assert_eq!(rule.id, format!("B{number}"), "a new rule goes to the end");
-            assert!(!rule.cite.is_empty() && rule.says.matches(". ").count() < 2, "{}", rule.id);
+    fn each_check_of_a_profile_has_a_rule_and_each_rule_a_check() {
+        for (role, letter) in Rule::ROLES {
+            let rule_of = |id: &str| &Rule::of_case(id).unwrap_or_else(|| panic!("{id} has no rule")).id;
+            let used = BTreeSet::from_iter(Edition::all().iter().flat_map(|edition| edition.ids(role)).map(rule_of));
+            for (number, rule) in (1..).zip(Rule::of_role(role)) {
+                let holds_everywhere = !rule.invariants.is_empty() || !rule.symptoms.is_empty();
+                assert!(used.contains(&rule.id) || rule.cases.is_empty() && holds_everywhere, "{}", rule.id);
+                assert_eq!(rule.id, format!("{letter}{number}"), "a new rule goes to the end");
+                assert!(!rule.cite.is_empty() && rule.says.matches(". ").count() < 2, "{}", rule.id);
+            }
         }
     }
 

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use codec::{ApiVersion, VersionRange};
+use codec::{ApiVersion, ErrorCode, VersionRange};
 use serde::{Deserialize, Serialize};
 
 use super::{Check, Load, Profile};
@@ -49,6 +49,8 @@ pub(crate) struct Standing<'o> {
     pub profile: &'static Profile,
     /// The check that shows best why the run found no trace of the profile's feature.
     pub absence: Option<&'o Outcome>,
+    /// Whether the process id belongs to the setup that the profile needs, and the run lacks it.
+    is_unmeasured: bool,
     /// The checks that break a `must`.
     pub violations: Vec<&'o Outcome>,
     /// What the profile needs and the peer lacks.
@@ -89,6 +91,7 @@ impl<'o> Standing<'o> {
         let mut standing = Standing {
             profile,
             absence: None,
+            is_unmeasured: profile.needs_setup && profile.needs_pid() && !peer.has_pid(),
             violations: Vec::new(),
             lacks: BTreeSet::new(),
             gaps: BTreeMap::new(),
@@ -110,9 +113,10 @@ impl<'o> Standing<'o> {
         };
         for glob in &profile.offered_if {
             let outcomes = of_checks(&|id| matches(glob, id)).unwrap_or_default();
-            standing.absence = standing.absence.or(most_telling_of_unsupported(&outcomes));
+            let withheld = || first_of_withheld(&outcomes).filter(|_| profile.needs_setup);
+            standing.absence = standing.absence.or(most_telling_of_unsupported(&outcomes)).or_else(withheld);
         }
-        for glob in &profile.essential {
+        for glob in profile.essential() {
             let name = glob.rsplit('/').next().unwrap_or(glob);
             standing.require(of_checks(&|id| matches(glob, id)), |why| format!("the essential case {name} ({why})"));
         }
@@ -143,6 +147,7 @@ impl<'o> Standing<'o> {
             (Verdict::Unsupported, Some(Reason::BaseFailed)) if outcome.role == Role::Broker => self.inapplicable += 1,
             (Verdict::Unsupported, _) if check.is_optional || is_by_choice(outcome) => self.inapplicable += 1,
             (Verdict::Unsupported, Some(Reason::LacksApi)) => _ = self.lacks.insert(outcome.api.clone()),
+            (Verdict::NotRun, _) if may_be_left_out(self.profile, check, outcome) => self.inapplicable += 1,
             (Verdict::Flaky, _) if outcome.level != Level::Must && outcome.rate().is_some() => self.tolerated += 1,
             (Verdict::Flaky, _) => self.add_gap("they failed once and passed on a retry", check),
             _ => self.add_gap(detail_of(outcome), check),
@@ -179,6 +184,8 @@ impl<'o> Standing<'o> {
     pub fn conformance(&self) -> Conformance {
         if let Some(absence) = self.absence {
             if is_answer_of_product(absence) { Conformance::NotOffered } else { Conformance::NotTested }
+        } else if self.is_unmeasured {
+            Conformance::NotTested
         } else if !self.violations.is_empty() || !self.lacks.is_empty() {
             Conformance::NotConformant
         } else if !self.gaps.is_empty() || self.doubt.is_some() {
@@ -208,6 +215,13 @@ pub(crate) fn is_by_choice(outcome: &Outcome) -> bool {
     outcome.symptom().is_some_and(|symptom| symptom.kind.is_choice())
 }
 
+/// Whether a check that did not run is no gap: a policy forbids it, or it is optional and the setup lacks what it needs.
+fn may_be_left_out(profile: &Profile, check: &Check, outcome: &Outcome) -> bool {
+    let is_by_policy = outcome.blocked_by == Some(ErrorCode::POLICY_VIOLATION.0);
+    let is_by_setup = outcome.blocked_by.is_none() && outcome.got.is_none();
+    profile.yields_to_policies && is_by_policy || profile.needs_setup && check.is_optional && is_by_setup
+}
+
 /// Whether the broker did all that the case expects, and broke only a `should` of the invariants.
 fn meets_its_case(outcome: &Outcome) -> bool {
     outcome.level == Level::Should && outcome.broken_invariant().is_some()
@@ -224,9 +238,16 @@ fn most_telling_of_unsupported<'o>(outcomes: &[&'o Outcome]) -> Option<&'o Outco
     outcomes.iter().all(|one| one.verdict == Verdict::Unsupported).then_some(most_telling)
 }
 
+/// One of these checks, if a consent, a right or a setting has kept the suite from running any.
+fn first_of_withheld<'o>(outcomes: &[&'o Outcome]) -> Option<&'o Outcome> {
+    let first = outcomes.iter().find(|one| one.verdict == Verdict::NotRun)?;
+    outcomes.iter().all(|one| matches!(one.verdict, Verdict::NotRun | Verdict::Unsupported)).then_some(first)
+}
+
 /// Whether a broker's versions or responses made the check unsupported. Of a library, the suite hears only its adapter.
 fn is_answer_of_product(outcome: &Outcome) -> bool {
-    outcome.role == Role::Broker && (outcome.reason().is_some() || outcome.symptom().is_some())
+    let has_answer = outcome.reason().is_some() || outcome.symptom().is_some();
+    outcome.role == Role::Broker && outcome.verdict == Verdict::Unsupported && has_answer
 }
 
 pub(crate) fn detail_of(outcome: &Outcome) -> &str {
@@ -254,7 +275,7 @@ fn too_light(load: Load, peer: &Peer) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::profile::Edition;
+    use crate::profile::Claim;
     use crate::rows::{About, Kind};
     use serde_json::json;
 
@@ -264,7 +285,7 @@ mod tests {
     }
 
     fn conformance_of(peer: &Peer, name: &str, change: impl Fn(&mut Outcome) -> bool) -> Conformance {
-        let profile = Edition::latest().of_role(Role::Broker).find(|profile| profile.name == name).unwrap();
+        let (profile, _) = Claim::parse(Role::Broker, &[name.to_owned()]).unwrap().profiles[0];
         let outcome = |check: &Check| {
             let version: i16 = check.id.split('/').nth(2).unwrap()[1..].parse().unwrap();
             let row = json!({ "peer": "p@1", "role": "broker", "message": "", "api": check.id.split('/').nth(1),
@@ -333,6 +354,39 @@ mod tests {
         assert_eq!(conformance_of(&certified(&["--pid 7"]), "robustness", |_| true), Conformance::Conformant);
         assert_eq!(conformance_of(&certified(&["--name '--pid 7'"]), "robustness", |_| true), Conformance::Incomplete);
         assert_eq!(conformance_of(&certified(&[]), "core", |_| true), Conformance::Conformant);
+    }
+
+    #[test]
+    fn a_setup_that_the_run_lacks_leaves_a_profile_not_tested() {
+        let withheld = |name| conformance(name, with("broker/**", Verdict::NotRun, None));
+        assert_eq!(withheld("node-configs@2027.2-draft"), Conformance::NotTested);
+        assert_eq!(withheld("configs@2027.2-draft"), Conformance::Incomplete);
+        let without = |glob| conformance("node-configs@2027.2-draft", with(glob, Verdict::NotRun, None));
+        assert_eq!(without("broker/*/*/broker-precedence"), Conformance::Incomplete);
+        assert_eq!(without("broker/*/*/keys-*"), Conformance::Conformant);
+
+        let without_pid = Peer { certified: true, ..Peer::that_ran("p@1".to_owned(), Role::Broker) };
+        assert_eq!(conformance_of(&without_pid, "memory@2027.2-draft", |_| true), Conformance::NotTested);
+        assert_eq!(conformance_of(&without_pid, "robustness@2027.2-draft", |_| true), Conformance::Conformant);
+    }
+
+    #[test]
+    fn a_policy_may_forbid_some_configs_but_no_promise() {
+        let forbidden = |name, glob| {
+            conformance(name, move |outcome| {
+                outcome.blocked_by = Some(ErrorCode::POLICY_VIOLATION.0);
+                with(glob, Verdict::NotRun, None)(outcome)
+            })
+        };
+        assert_eq!(forbidden("configs@2027.2-draft", "broker/*/*/keys-*"), Conformance::Conformant);
+        assert_eq!(forbidden("configs@2027.2-draft", "broker/*/*/set-then-describe"), Conformance::Incomplete);
+        assert_eq!(forbidden("configs@2027.1", "broker/*/*/keys-*"), Conformance::Incomplete);
+    }
+
+    #[test]
+    fn a_promise_needs_a_check_that_passes() {
+        let tolerated = with("broker/produce/*/wrong-crc", Verdict::Differs, None);
+        assert_eq!(conformance("robustness@2027.2-draft", tolerated), Conformance::Incomplete);
     }
 
     #[test]

@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 use show::text::{counted, visible_line};
 
-use super::findings;
 use super::matrix::{Matrix, Row};
 use super::words::{markdown_text, word};
+use super::{findings, selection};
 use crate::profile::{Claim, Conformance, Edition, Standing, detail_of};
 use crate::rows::{Verdict, kept};
 
@@ -119,10 +119,11 @@ pub(super) fn look(conformance: Conformance) -> Verdict {
     }
 }
 
-/// The options of `certify` that ask for the same profiles again.
+/// The options of `certify` that ask for the same profiles again, with the same statement.
 pub(super) fn options(row: &Row) -> Option<String> {
     let claim = Claim::of_run(row.run, row.peer.role)?.ok()?;
-    Some(Vec::from_iter(claim.words.iter().map(|word| format!("--profile {word}"))).join(" "))
+    let profiles = claim.words.iter().map(|word| format!("--profile {word}"));
+    Some(Vec::from_iter(profiles.chain(selection::quoted(row.run, &selection::STATEMENT))).join(" "))
 }
 
 /// The peers of one role beside its profiles.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::{Session, one_line, others_go_on};
 use crate::interrupt::pause;
-use crate::parallel::{cores, has_idle_core, in_parts, locked};
+use crate::parallel::{cores, has_idle_core, in_parts, locked, runnable_threads};
 use crate::peer::process::MEMORY_LIMIT;
 use crate::peer::{Adapter, is_holding_back};
 use crate::procfs;
@@ -18,6 +18,8 @@ const LOOK: Duration = Duration::from_millis(15);
 
 /// A case that takes longer waits for a timeout. If its client spins meanwhile, no core becomes idle.
 const STUCK: Duration = Duration::from_secs(3);
+/// With more threads than this for each core, it is the load that makes cases look stuck. Another process would starve them all.
+const CROWDED: usize = 6;
 
 pub(super) struct Crew<'c, T> {
     pub cases: &'c [T],
@@ -47,9 +49,9 @@ impl Doing {
     }
 }
 
-/// Whether so many processes are stuck that a spare one has to work whatever the load.
-fn needs_a_hand(processes: &[Doing], steady: usize, now: Instant) -> bool {
-    processes.iter().filter(|doing| doing.gets_on(now)).count() < steady / 2
+/// Whether so many processes are stuck that a spare one has to work although no core is idle.
+fn needs_a_hand(processes: &[Doing], steady: usize, now: Instant, threads_per_core: usize) -> bool {
+    threads_per_core <= CROWDED && processes.iter().filter(|doing| doing.gets_on(now)).count() < steady / 2
 }
 
 /// Whether a started process is waiting for a case. A start can take as much CPU time as a hundred cases.
@@ -77,7 +79,8 @@ impl<T> Queue<'_, T> {
 
     /// Whether a core is idle or the others are stuck.
     fn has_room(&self) -> bool {
-        let is_needed = needs_a_hand(&locked(&self.processes), self.steady, Instant::now());
+        let threads_per_core = runnable_threads().unwrap_or_default() / cores();
+        let is_needed = needs_a_hand(&locked(&self.processes), self.steady, Instant::now(), threads_per_core);
         (is_needed || has_idle_core()) && !is_holding_back()
     }
 
@@ -176,9 +179,15 @@ mod tests {
     fn a_spare_process_steps_in_when_most_steady_ones_are_stuck() {
         let (start, later) = (Instant::now(), Instant::now() + STUCK);
         let [stuck, working] = [start, later].map(Doing::CaseSince);
-        assert!(!needs_a_hand(&[stuck, stuck, working, working, Doing::Nothing], 4, later));
-        assert!(needs_a_hand(&[stuck, stuck, stuck, working, Doing::Nothing], 4, later));
+        assert!(!needs_a_hand(&[stuck, stuck, working, working, Doing::Nothing], 4, later, 2));
+        assert!(needs_a_hand(&[stuck, stuck, stuck, working, Doing::Nothing], 4, later, 2));
         // One is enough, however long it takes to start.
-        assert!(!needs_a_hand(&[stuck, stuck, stuck, working, Doing::Starting], 4, later));
+        assert!(!needs_a_hand(&[stuck, stuck, stuck, working, Doing::Starting], 4, later, 2));
+    }
+
+    #[test]
+    fn no_spare_process_joins_those_that_an_overload_has_slowed_down() {
+        let start = Instant::now();
+        assert!(!needs_a_hand(&[Doing::CaseSince(start); 4], 4, start + STUCK, 80));
     }
 }

@@ -144,6 +144,7 @@ fn a_certificate_says_who_ran_what_and_what_stays_open() {
     let (code, said) =
         certify(folder.path(), &address, &format!("--profile clusters,share-groups --bundle b.zip {statement}"));
     assert!(code == 1 && said.contains("clusters 2027.1: not tested"), "{said}");
+    assert!(said.lines().any(|line| line.starts_with("next: ") && line.contains("--setup one-node")), "{said}");
     let files = unpack(&folder.path().join("b.zip"));
     let certificate: Json = serde_json::from_str(&files["certificate.json"]).unwrap();
     let [offered, tested] = [0, 1].map(|at| &certificate["profiles"][at]);
@@ -436,9 +437,20 @@ fn a_finding_leads_to_its_rule_and_a_kip_to_its_rules() {
     assert!(page.contains(&format!("Rule {rule}.")));
     let (code, said) = run(folder.path(), "explain KIP-227");
     assert!(code == 0 && said.contains("A fetch session remembers") && said.contains("broker/fetch"), "{said}");
-    for unknown in ["B9999", "KIP-99999"] {
+    for unknown in ["B9999", "C0", "KIP-99999"] {
         assert_eq!(run(folder.path(), &format!("explain {unknown}")).0, 2);
     }
+}
+
+#[test]
+fn explain_says_which_profiles_have_a_case_or_why_none_has() {
+    let folder = tempfile::tempdir().unwrap();
+    let explained = |word: &str| run(folder.path(), &format!("explain {word}")).1;
+    assert!(explained("broker/produce/v9/wrong-crc").contains("profile   robustness 2027.2-draft\n"));
+    assert!(explained("broker/produce/v9/nodes-too-few-replicas").contains("profile   none in 2027.2-draft. "));
+    assert!(explained("client/produce/v13/session-idempotent").contains("rule      C4: An idempotent producer"));
+    let rule = explained("C4");
+    assert!(rule.contains("idempotence 2027.1") && rule.contains("writes a record twice"), "{rule}");
 }
 
 fn ids_of(profile: &str, glob: &str) -> BTreeMap<String, Json> {

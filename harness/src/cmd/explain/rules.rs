@@ -1,6 +1,6 @@
 //! `explain` for a rule of the profiles, and for a KIP.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::PathBuf;
 
 use serde_json::json;
@@ -10,33 +10,49 @@ use crate::all_cases::Listed;
 use crate::cmd::selection::cases_like;
 use crate::cmd::{CommandResult, Exit, Failure};
 use crate::output;
-use crate::profile::Rule;
+use crate::profile::{Edition, Profile, Rule};
 use crate::report::html::link;
-use crate::rows::Basis;
+use crate::rows::{Basis, Role};
+
+/// Goes on under the value of a line.
+const NEXT_LINE: &str = "\n          ";
 
 /// Explains a word that names a rule or a KIP. Returns `None` for any other.
 pub(super) fn run(word: &str, vectors: &[PathBuf]) -> Option<CommandResult> {
     let word = word.to_uppercase();
     let is_numbered = |prefix| word.strip_prefix(prefix).is_some_and(|number| number.parse::<u32>().is_ok());
-    if is_numbered("KIP-") { Some(kip(&word, vectors)) } else { is_numbered("B").then(|| rule(&word)) }
+    if is_numbered("KIP-") {
+        return Some(kip(&word, vectors));
+    }
+    let (role, _) = Rule::ROLES.into_iter().find(|(_, letter)| is_numbered(letter))?;
+    Some(rule(role, &word))
 }
 
-fn rule(id: &str) -> CommandResult {
-    let unknown =
-        || Failure::usage(format!("there is no rule {id}: the rules of brokers are B1 to B{}", Rule::all().len()));
-    let rule = Rule::named(id).ok_or_else(unknown)?;
-    let listed = cases_like(&["broker/**".to_owned()], &[])?.catalogue();
+fn rule(role: Role, id: &str) -> CommandResult {
+    let rules = Rule::of_role(role);
+    let Some(rule) = rules.iter().find(|rule| rule.id == id) else {
+        let range = format!("{} to {}", rules[0].id, rules[rules.len() - 1].id);
+        return Err(Failure::usage(format!("there is no rule {id}: the rules of {}s are {range}", role.name())));
+    };
+    let listed = cases_like(&[format!("{}/**", role.name())], &[])?.catalogue();
     let cases = Vec::from_iter(listed.iter().filter(|case| Rule::of_case(&case.id).is_some_and(|of| of.id == rule.id)));
+    let ids = HashSet::<&str>::from_iter(cases.iter().map(|case| &*case.id));
+    let profiles = Edition::all().iter().flat_map(|edition| edition.of_role(role));
+    let profiles = profiles.filter(|profile| profile.checks().iter().any(|check| ids.contains(&*check.id)));
+    let profiles = Vec::from_iter(profiles.map(Profile::title));
+    let symptoms = Vec::from_iter(rule.symptoms.iter().map(|kind| kind.sentence()));
     let is_stated = cases.iter().any(|case| matches!(case.info.basis, Some(Basis::Stated)));
     let plain = globs_of(cases.into_iter().filter(|case| !case.id.contains("/setting-")));
     let lines = [
         ("free", rule.free.clone()),
         ("APIs", Some(rule.apis.join(", "))),
+        ("profiles", (!profiles.is_empty()).then(|| profiles.join(", "))),
         ("cites", Some(rule.cite.join(", "))),
         ("basis", is_stated.then(|| "A source states what one of its cases demands.".to_owned())),
         ("harm", rule.shown.as_ref().map(|variant| format!("A real client suffers on the variant {variant}"))),
         ("always", (!rule.invariants.is_empty()).then(|| format!("invariant {}", rule.invariants.join(", ")))),
-        ("cases", (!plain.is_empty()).then(|| Vec::from_iter(plain.iter().cloned()).join("\n          "))),
+        ("findings", (!symptoms.is_empty()).then(|| symptoms.join(NEXT_LINE))),
+        ("cases", (!plain.is_empty()).then(|| Vec::from_iter(plain.iter().cloned()).join(NEXT_LINE))),
     ];
     let mut text = format!("{}\n\n{}\n\n", rule.id, rule.says);
     text.extend(lines.iter().filter_map(|(name, value)| Some(format!("{name:10}{}\n", value.as_ref()?))));
@@ -47,7 +63,7 @@ fn rule(id: &str) -> CommandResult {
 fn kip(name: &str, vectors: &[PathBuf]) -> CommandResult {
     let listed = cases_like(&["{broker,client}/**".to_owned()], vectors)?.catalogue();
     let cases = globs_of(listed.iter().filter(|case| case.info.cite.iter().any(|cite| cite == name)));
-    let rules = Vec::from_iter(Rule::all().iter().filter(|rule| rule.cite.iter().any(|cite| cite == name)));
+    let rules = Vec::from_iter(Rule::all().filter(|rule| rule.cite.iter().any(|cite| cite == name)));
     if cases.is_empty() && rules.is_empty() {
         return Err(Failure::usage(format!("no rule, and no case of brokers or clients, cites {name}")));
     }

@@ -104,6 +104,8 @@ pub(super) const NODES: &[Fault] = faults! {
             => "metadata/each-broker-once", Answer(|answer| answer.brokers.extend_from_within(..1));
         "all-topics-internal": "every topic is flagged as internal", []
             => "metadata/topic-is-not-internal", Answer(|answer| each!(answer.topics, |one| one.is_internal = true));
+        "topics-without-ids": "topics have no ids, although Produce names them by id", []
+            => "metadata/produce-by-id-needs-topic-ids", Answer(|answer| each!(answer.topics, |one| one.topic_id = [0; 16]));
         "operations-always": "authorized operations are returned although not requested", []
             => "metadata/operations-that-nobody-asked-for", Asked(|asked| asked.include_topic_authorized_operations = true);
         "operations-never": "authorized operations are never returned", []

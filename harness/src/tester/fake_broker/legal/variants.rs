@@ -204,6 +204,7 @@ const FEW_CONFIGS: [&str; 5] =
     ["listeners", "log.dirs", "log.retention.ms", "num.partitions", "auto.create.topics.enable"];
 
 const WITHOUT_TOPIC_IDS: &[(ApiKey, i16)] = &[
+    (ProduceRequest::KEY, 12),
     (FetchRequest::KEY, 12),
     (MetadataRequest::KEY, 11),
     (OffsetCommitRequest::KEY, 9),

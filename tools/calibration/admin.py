@@ -1,0 +1,78 @@
+"""The witnesses that are tools of an administrator. A change may take a moment to show, so they wait for it."""
+
+import asyncio
+
+from .adapter import Harm, Json
+from .application import PARTITIONS, Application, wait
+
+TOPIC = 2
+SET, DELETE = 0, 1
+LIMIT = "max.message.bytes"
+PAUSE = 0.1
+
+
+async def topics(application: Application) -> None:
+    """It grows one topic, and deletes another and creates it again. Only the records of the deleted one are gone."""
+    deleted, grown = application.topics
+    await application.create_topics()
+    await application.write(await application.open("p1", "producer"), 3)
+    await application.close("p1")
+    if "create_partitions" in application.adapter.features:
+        await application.admin("create_partitions", "Results", [{"Name": grown, "Count": PARTITIONS + 1, "Assignments": None}])
+        waiting = wait("a topic does not grow")
+        while len((await application.listed_topics()).get(grown, {}).get("Partitions", [])) != PARTITIONS + 1 and waiting():
+            await asyncio.sleep(PAUSE)
+    await application.admin("delete_topics", "Responses", [{"Name": deleted}])
+    waiting = wait("a deleted topic stays")
+    while deleted in await application.listed_topics() and waiting():
+        await asyncio.sleep(PAUSE)
+    await application.create_topics(deleted)
+    application.logs |= {(deleted, partition): [] for partition in range(PARTITIONS)}
+    await application.write(await application.open("p2", "producer"), 2)
+    member = await application.join("first", "classic")
+    await application.read_all(member)
+    await application.close(member.name, "p2")
+
+
+async def described(application: Application, topic: str) -> dict[str, Json]:
+    resource = {"ResourceType": TOPIC, "ResourceName": topic, "ConfigurationKeys": None}
+    results = await application.admin("describe_configs", "Results", [resource])
+    return {config["Name"]: config for config in results[0].get("Configs", [])}
+
+
+async def alter(application: Application, topic: str, changes: list[tuple[int, str, str | None]], **options: bool) -> None:
+    configs = [{"Name": name, "ConfigOperation": operation, "Value": value} for operation, name, value in changes]
+    resource = {"ResourceType": TOPIC, "ResourceName": topic, "Configs": configs}
+    await application.admin("incremental_alter_configs", "Responses", [resource], **options)
+
+
+async def until_described(application: Application, topic: str, due: dict[str, str]) -> None:
+    waiting = wait(f"a topic is not described with {due}")
+    while waiting():
+        configs = await described(application, topic)
+        if all(configs.get(name, {}).get("Value") == value for name, value in due.items()):
+            return
+        await asyncio.sleep(PAUSE)
+
+
+async def configs(application: Application) -> None:
+    """It sets, tries and deletes configs of one topic. A producer meets the limit that it has set, and the other topic stays."""
+    changed, other = application.topics
+    await application.create_topics()
+    await application.write(await application.open("p1", "producer"), 1)
+    usual = (await described(application, other)).get(LIMIT, {}).get("Value")
+    if not usual:
+        raise Harm("wrong-answer", f"a topic is described without {LIMIT}")
+    await alter(application, changed, [(SET, "retention.ms", "86400000"), (SET, LIMIT, "2000")])
+    await alter(application, changed, [(SET, "retention.ms", "3600000")], validate_only=True)
+    await alter(application, changed, [(SET, "segment.ms", "7200000")])
+    await until_described(application, changed, {"retention.ms": "86400000", LIMIT: "2000", "segment.ms": "7200000"})
+    await until_described(application, other, {LIMIT: usual})
+    waiting = wait(f"{LIMIT} is not in force")
+    while waiting():
+        await application.adapter.call("send", client="p1", records=[application.record((changed, 0), 10_000)])
+        if "error" in (await application.adapter.call("flush", client="p1"))["Sent"][0]:
+            break
+    await alter(application, changed, [(DELETE, LIMIT, None)])
+    await until_described(application, changed, {"retention.ms": "86400000", LIMIT: usual})
+    await application.close("p1")

@@ -1,6 +1,7 @@
 """The witnesses that are tools of an administrator. A change may take a moment to show, so they wait for it."""
 
 import asyncio
+import secrets
 
 from .adapter import Harm, Json
 from .application import PARTITIONS, Application, wait
@@ -18,11 +19,10 @@ async def topics(application: Application) -> None:
     await application.write(await application.open("p1", "producer"), 3)
     await application.close("p1")
     if "create_partitions" in application.adapter.features:
-        await application.admin("create_partitions", "Results", [{"Name": grown, "Count": PARTITIONS + 1, "Assignments": None}])
-        waiting = wait("a topic does not grow")
-        while len((await application.listed_topics()).get(grown, {}).get("Partitions", [])) != PARTITIONS + 1 and waiting():
-            await asyncio.sleep(PAUSE)
-    await application.admin("delete_topics", "Responses", [{"Name": deleted}])
+        await application.admin("create_partitions", [{"Name": grown, "Count": PARTITIONS + 1, "Assignments": None}])
+        application.places.append((grown, PARTITIONS))
+        application.logs[grown, PARTITIONS], application.reached[grown, PARTITIONS] = [], 0
+    await application.admin("delete_topics", [{"Name": deleted}])
     waiting = wait("a deleted topic stays")
     while deleted in await application.listed_topics() and waiting():
         await asyncio.sleep(PAUSE)
@@ -36,14 +36,14 @@ async def topics(application: Application) -> None:
 
 async def described(application: Application, topic: str) -> dict[str, Json]:
     resource = {"ResourceType": TOPIC, "ResourceName": topic, "ConfigurationKeys": None}
-    results = await application.admin("describe_configs", "Results", [resource])
+    results = await application.admin("describe_configs", [resource])
     return {config["Name"]: config for config in results[0].get("Configs", [])}
 
 
 async def alter(application: Application, topic: str, changes: list[tuple[int, str, str | None]], **options: bool) -> None:
     configs = [{"Name": name, "ConfigOperation": operation, "Value": value} for operation, name, value in changes]
     resource = {"ResourceType": TOPIC, "ResourceName": topic, "Configs": configs}
-    await application.admin("incremental_alter_configs", "Responses", [resource], **options)
+    await application.admin("incremental_alter_configs", [resource], **options)
 
 
 async def until_described(application: Application, topic: str, due: dict[str, str]) -> None:
@@ -70,7 +70,9 @@ async def configs(application: Application) -> None:
     await until_described(application, other, {LIMIT: usual})
     waiting = wait(f"{LIMIT} is not in force")
     while waiting():
-        await application.adapter.call("send", client="p1", records=[application.record((changed, 0), 10_000)])
+        # Some producers compress by default.
+        record = application.record((changed, 0), 0) | {"Value": secrets.token_hex(5000)}
+        await application.adapter.call("send", client="p1", records=[record])
         if "error" in (await application.adapter.call("flush", client="p1"))["Sent"][0]:
             break
     await alter(application, changed, [(DELETE, LIMIT, None)])

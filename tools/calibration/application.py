@@ -31,22 +31,23 @@ class Application:
         self.reached = dict.fromkeys(self.places, 0)
         self.numbers = itertools.count()
 
-    async def admin(self, op: str, results: str, resources: list[Json], **options: Any) -> list[Json]:
+    async def admin(self, op: str, resources: list[Json], **options: Any) -> list[Json]:
         value = await self.adapter.call(op, bootstrap=self.bootstrap, resources=resources, timeout_ms=PATIENCE * 750, **options)
-        for result in value[results]:
+        results: list[Json] = next(listed for listed in value.values() if isinstance(listed, list))
+        for result in results:
             if result.get("ErrorCode") or result.get("error"):
                 raise Harm("error", f"{op} fails: {result}")
-        if len(value[results]) < len(resources):
+        if len(results) < len(resources):
             raise Harm("error", f"{op} has no result for a resource")
-        return value[results]
+        return results
 
     async def create_topics(self, *names: str) -> None:
         topics = [{"Name": name, "NumPartitions": PARTITIONS, "ReplicationFactor": self.replicas} for name in names or self.topics]
-        await self.admin("create_topics", "Topics", topics)
+        await self.admin("create_topics", topics)
 
     async def listed_topics(self) -> dict[str, Json]:
         """Tools hide the internal ones."""
-        return {topic["Name"]: topic for topic in await self.admin("list_topics", "Topics", []) if not topic.get("IsInternal")}
+        return {topic["Name"]: topic for topic in await self.admin("list_topics", []) if not topic.get("IsInternal")}
 
     async def open(self, name: str, kind: str, **settings: Any) -> str:
         await self.adapter.call("open", client=name, kind=kind, bootstrap=self.bootstrap, **settings)

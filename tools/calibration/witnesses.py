@@ -38,7 +38,7 @@ async def look_up(application: Application) -> None:
         raise Harm("wrong-answer", "list_topics leaves a topic out")
     for timestamp, index, distance in (LATEST, -1, 1), (EARLIEST, 0, 0), (1, 0, 0):
         asked = [{"Topic": topic, "Partition": partition, "Timestamp": timestamp} for topic, partition in application.places]
-        for result in await application.admin("list_offsets", "Responses", asked):
+        for result in await application.admin("list_offsets", asked):
             log = application.logs.get((result["Topic"], result["Partition"]))
             if not log or result.get("Offset") != log[index]["Offset"] + distance:
                 raise Harm("wrong-offset", f"list_offsets for the time {timestamp} gives {result}")

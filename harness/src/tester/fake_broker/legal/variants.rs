@@ -87,8 +87,8 @@ const OF_REDPANDA: &[Variant] = variants! {
 };
 
 const OF_SERVICES: &[Variant] = variants! {
-    "produce-ends-at-7": "Produce ends at version 7", ["redpanda-data/redpanda handlers/produce.h"]
-        => None, Always::EndsAt(&[(ProduceRequest::KEY, 7)]);
+    "produce-ends-at-7": "Produce ends at version 7, and transaction.version is 1", ["redpanda-data/redpanda handlers/produce.h"]
+        => None, Always::EndsAt(&[(ProduceRequest::KEY, 7)]), Always::Sets(|model| model.transaction_version = 1);
     "null-offset-metadata": "empty offset metadata comes back as null", []
         => Some("offset-commit/offset-and-metadata-are-kept"), On::<OffsetFetchRequest>::Answer(|_, _, answer| {
             each!(answer.topics.partitions, |one| drop(one.metadata.take_if(|text| text.is_empty())));

@@ -144,7 +144,6 @@ fn a_certificate_says_who_ran_what_and_what_stays_open() {
     let (code, said) =
         certify(folder.path(), &address, &format!("--profile clusters,share-groups --bundle b.zip {statement}"));
     assert!(code == 1 && said.contains("clusters 2027.1: not tested"), "{said}");
-    assert!(said.lines().any(|line| line.starts_with("next: ") && line.contains("--setup one-node")), "{said}");
     let files = unpack(&folder.path().join("b.zip"));
     let certificate: Json = serde_json::from_str(&files["certificate.json"]).unwrap();
     let [offered, tested] = [0, 1].map(|at| &certificate["profiles"][at]);
@@ -175,6 +174,8 @@ fn a_certificate_says_who_ran_what_and_what_stays_open() {
         assert!(code == 1 && said.contains("says other things about the run"), "{words}: {said}");
     }
     assert_eq!(certify(folder.path(), &address, "--author nobody").0, 2);
+    let (_, said) = certify(folder.path(), &address, "--profile core --case */v9/headers-are-kept --setup one-node");
+    assert!(said.lines().any(|line| line.starts_with("next: ") && line.contains("--setup one-node")), "{said}");
 }
 
 #[test]

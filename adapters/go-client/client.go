@@ -297,6 +297,7 @@ func (l Library[C]) perform(objects kept[C], a Asked) (any, error) {
 	}
 	field := map[string]string{
 		"describe_configs": "Results", "create_topics": "Topics", "list_topics": "Topics", "list_groups": "Groups",
+		"create_partitions": "Results",
 	}[a.Op]
 	if field == "" {
 		field = "Responses"

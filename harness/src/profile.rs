@@ -177,7 +177,7 @@ impl Edition {
         self.of_role(role).filter(move |profile| profile.checks().iter().any(|check| check.id == id))
     }
 
-    /// Why a `must` is in none of its profiles. It may not say.
+    /// Why a `must` is in none of its profiles. Edition 2027.1 gives no reasons.
     pub fn why_outside(&self, role: Role, id: &str) -> Option<&str> {
         let outside = self.outside.iter().find(|outside| outside.cases.iter().any(|glob| matches(glob, id)))?;
         self.with_check(role, id).next().is_none().then_some(&outside.why)

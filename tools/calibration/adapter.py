@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import json
+import subprocess
+from pathlib import Path
 from typing import Any
 
 from setups.kit import manifests
@@ -11,6 +13,8 @@ from .definitions import ROOT
 
 # The cheapest client comes first, because the first harm that repeats ends the trial.
 CLIENTS = {"librdkafka": "librdkafka", "franz-go": "kadm", "Java": "kafka-admin-client"}
+# The applications in the folder `java`, for the calls that no adapter has.
+PROGRAM = "Java program"
 # The seconds that an application waits for one call, or for one step of its work.
 PATIENCE = 20
 Json = dict[str, Any]
@@ -28,13 +32,28 @@ def peer_of(client: str) -> str:
     return f"{CLIENTS[client]}@{manifests.newest(CLIENTS[client])}"
 
 
+def command_of(client: str) -> list[str]:
+    name, _, version = peer_of(client).partition("@")
+    folders = {"build": ROOT / "target/peers" / name / version, "dir": manifests.ADAPTERS / name}
+    return [word.format(**folders) for word in manifests.load(name)["run"]]
+
+
+def built_program(scratch: Path) -> list[str]:
+    """Returns its command. Its build and its files go to the folder `scratch`."""
+    script, sources = manifests.ADAPTERS / "java-application/build.sh", Path(__file__).with_name("java")
+    subprocess.run(["sh", script, sources, scratch, manifests.newest(CLIENTS["Java"])], check=True)
+    options = ["-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", f"-Djava.io.tmpdir={scratch}"]
+    return ["java", *options, "-cp", f"{scratch}/jars/*:{scratch}/classes", "Witness"]
+
+
 class Adapter:
     """The process starts at the first call, and again after `stop`."""
 
-    def __init__(self, client: str) -> None:
-        name, _, version = peer_of(client).partition("@")
-        folders = {"build": ROOT / "target/peers" / name / version, "dir": manifests.ADAPTERS / name}
-        self.command = [word.format(**folders) for word in manifests.load(name)["run"]]
+    # The seconds for one call.
+    patience = PATIENCE
+
+    def __init__(self, command: list[str]) -> None:
+        self.command = command
         self.process: asyncio.subprocess.Process | None = None
         self.calls = 0
         # The operations and the features of sessions that its handshake has declared.
@@ -58,6 +77,10 @@ class Adapter:
             await self.process.wait()
             self.process = None
 
+    async def end_clients(self) -> None:
+        """After a harm, the clients of the application are still open."""
+        await self.stop()
+
     async def attempt(self, op: str, **arguments: Any) -> Json:
         """Returns the reply, which may be an error."""
         process = self.process or await self.start()
@@ -65,10 +88,12 @@ class Adapter:
         self.calls += 1
         process.stdin.write(json.dumps({"id": self.calls, "op": op, **arguments}).encode() + b"\n")
         try:
-            line = await asyncio.wait_for(process.stdout.readline(), PATIENCE)
+            line = await asyncio.wait_for(process.stdout.readline(), self.patience)
         except TimeoutError:
+            await self.stop()
             raise Harm("stall", f"{op} does not return") from None
         if not line:
+            await self.stop()
             raise Harm("crash", f"the client ends in {op}")
         reply = json.loads(line)
         if "unsupported" in reply:
@@ -78,5 +103,14 @@ class Adapter:
     async def call(self, op: str, **arguments: Any) -> Json:
         reply = await self.attempt(op, **arguments)
         if "value" not in reply:
-            raise Harm("error", f"{op} fails: {reply.get('error') or reply.get('refused')}")
+            raise Harm(reply.get("harm", "error"), f"{op} fails: {reply.get('error') or reply.get('refused')}")
         return reply["value"]
+
+
+class Program(Adapter):
+    """One call runs a whole application of the folder `java`."""
+
+    patience = 4 * PATIENCE
+
+    async def end_clients(self) -> None:
+        """It has closed them before its reply."""

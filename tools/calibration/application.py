@@ -9,6 +9,8 @@ from typing import Any
 from .adapter import PATIENCE, Adapter, Harm, Json
 
 PARTITIONS = 3
+# Where a reply has its results.
+RESULTS = {"create_topics": "Topics", "list_topics": "Topics", "describe_configs": "Results", "create_partitions": "Results"}
 Place = tuple[str, int]
 
 
@@ -21,8 +23,10 @@ class Consumer:
 
 
 class Application:
-    def __init__(self, adapter: Adapter, bootstrap: str, name: str, replicas: int = 1) -> None:
-        self.adapter, self.bootstrap, self.name, self.replicas = adapter, bootstrap, name, replicas
+    def __init__(self, adapter: Adapter, bootstrap: str, name: str, replicas: int = 1, login: Json | None = None) -> None:
+        self.adapter, self.name, self.replicas = adapter, name, replicas
+        # What each call needs to reach the broker.
+        self.access: Json = {"bootstrap": bootstrap} | ({"sasl": login} if login else {})
         self.topics = [f"{name}-orders", f"{name}-payments"]
         self.places = list(itertools.product(self.topics, range(PARTITIONS)))
         # The acknowledged records that consumers have to get, each with its offset.
@@ -31,9 +35,14 @@ class Application:
         self.reached = dict.fromkeys(self.places, 0)
         self.numbers = itertools.count()
 
+    def keep_places(self, places: list[Place]) -> None:
+        """From now on, it works only with these partitions."""
+        self.places, self.logs = places, {place: self.logs[place] for place in places}
+        self.topics = sorted({topic for topic, _ in places})
+
     async def admin(self, op: str, resources: list[Json], **options: Any) -> list[Json]:
-        value = await self.adapter.call(op, bootstrap=self.bootstrap, resources=resources, timeout_ms=PATIENCE * 750, **options)
-        results: list[Json] = next(listed for listed in value.values() if isinstance(listed, list))
+        value = await self.adapter.call(op, resources=resources, timeout_ms=PATIENCE * 750, **self.access | options)
+        results: list[Json] = value[RESULTS.get(op, "Responses")]
         for result in results:
             if result.get("ErrorCode") or result.get("error"):
                 raise Harm("error", f"{op} fails: {result}")
@@ -41,16 +50,18 @@ class Application:
             raise Harm("error", f"{op} has no result for a resource")
         return results
 
-    async def create_topics(self, *names: str) -> None:
-        topics = [{"Name": name, "NumPartitions": PARTITIONS, "ReplicationFactor": self.replicas} for name in names or self.topics]
-        await self.admin("create_topics", topics)
+    async def create_topics(self, *names: str, configs: dict[str, str] | None = None) -> None:
+        shape: Json = {"NumPartitions": PARTITIONS, "ReplicationFactor": self.replicas}
+        if configs:
+            shape["Configs"] = [{"Name": name, "Value": value} for name, value in configs.items()]
+        await self.admin("create_topics", [{"Name": name} | shape for name in names or self.topics])
 
     async def listed_topics(self) -> dict[str, Json]:
         """Tools hide the internal ones."""
         return {topic["Name"]: topic for topic in await self.admin("list_topics", []) if not topic.get("IsInternal")}
 
     async def open(self, name: str, kind: str, **settings: Any) -> str:
-        await self.adapter.call("open", client=name, kind=kind, bootstrap=self.bootstrap, **settings)
+        await self.adapter.call("open", client=name, kind=kind, **self.access | settings)
         return name
 
     async def close(self, *names: str) -> None:
@@ -66,6 +77,10 @@ class Application:
         """Sends so many records to each partition, and returns them with their offsets."""
         records = [self.record(place, size) for _ in range(count) for place in self.places]
         await self.adapter.call("send", client=producer, records=records)
+        return await self.flush(producer, records)
+
+    async def flush(self, producer: str, records: list[Json]) -> list[Json]:
+        """Returns the records that the producer was given, with their offsets."""
         results = (await self.adapter.call("flush", client=producer))["Sent"]
         for record, result in zip(records, results, strict=True):
             if "Offset" not in result:

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import fnmatch
 import functools
 import json
 import os
@@ -12,12 +11,17 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
+from .adapter import Json
 from .definitions import ROOT
+from .mutants import ALWAYS, Mutant
 
 SUITE = os.environ.get("KAFKA_CONFORM", str(ROOT / "target/release/kafka-conform"))
 CONFORMANT, REFUSED, INCOMPLETE = "conformant", "refused", "incomplete"
 # The checks of one API pass, and no others ran.
 PASSES_ITS_API = "passes-its-api"
+# This row of settings has several partitions and large batches.
+WIDE_SETTING = "setting-3-"
+GUEST = "guest"
 
 
 @dataclass(frozen=True)
@@ -34,11 +38,27 @@ def ids_in(profile: str) -> list[str]:
     return [line.split()[0] for line in listed.splitlines()]
 
 
-def stages_of(profiles: list[str], api: str) -> list[str]:
-    """Globs of ever more checks of one API. The third row of settings has several partitions and large batches."""
-    folder = re.sub(r"(?<!^)(?=[A-Z])", "-", api).lower()
-    globs = [f"broker/{folder}/*/setting-3-*", f"broker/{folder}/*"]
-    return [glob for glob in globs if any(fnmatch.filter(ids_in(profile), glob) for profile in profiles)]
+def worst(standings: list[Standing]) -> Standing:
+    order = [REFUSED, INCOMPLETE, CONFORMANT, PASSES_ITS_API]
+    return min(standings, key=lambda one: order.index(one.result), default=Standing(PASSES_ITS_API))
+
+
+def sample_of(checks: list[str], mutant: Mutant) -> list[str]:
+    """One check of each case, at the highest version that the mutant concerns."""
+    newest: dict[str, str] = {}
+    for check in sorted(checks, key=lambda check: int(check.split("/")[2][1:])):
+        _, _, version, slug = check.split("/")
+        is_meant = not slug.startswith("setting-") or mutant.condition != ALWAYS and slug.startswith(WIDE_SETTING)
+        if is_meant and mutant.concerns(int(version[1:])):
+            newest[slug] = check
+    return list(newest.values())
+
+
+def stages_of(profiles: list[str], mutant: Mutant) -> list[list[str]]:
+    """A sample of the checks of a mutant's API, and then all of them."""
+    folder = re.sub(r"(?<!^)(?=[A-Z])", "-", mutant.api).lower()
+    checks = [check for profile in profiles for check in ids_in(profile) if check.split("/")[1] == folder]
+    return [stage for stage in (sample_of(checks, mutant), checks) if stage]
 
 
 def first_violation(rows: Path) -> Standing | None:
@@ -61,21 +81,24 @@ def from_summary(text: str, *, is_whole: bool) -> Standing:
     return next((Standing(INCOMPLETE, obstacle) for result, obstacle in profiles if result != CONFORMANT), Standing(CONFORMANT))
 
 
-async def certify(address: str, profiles: list[str], prefix: str, glob: str | None) -> Standing:
-    """With `glob`, only those checks run. The run is ended at its first violation, and then leaves its topics behind."""
-    options = ["--allow-writes", "--prefix", prefix, "--profile", ",".join(profiles)]
-    options += ["--case", glob] if glob else []
+async def certify(address: str, profiles: list[str], options: list[str], login: Json | None, checks: list[str]) -> Standing:
+    """With `checks`, only those run. The run is ended at its first violation, and then leaves its topics behind."""
+    options = [*options, "--allow-writes", "--profile", ",".join(profiles), *(f"--case={check}" for check in checks)]
+    secrets = {}
+    if login:
+        options += ["--sasl", login["mechanism"], "--user", login["user"], *["--guest", GUEST] * (login["mechanism"] == "PLAIN")]
+        secrets = dict.fromkeys(["KAFKA_CONFORM_PASSWORD", "KAFKA_CONFORM_GUEST_PASSWORD"], login["password"])
     with tempfile.TemporaryDirectory(prefix="kafka-conform-calibration-") as scratch, tempfile.TemporaryFile("w+") as log:
         process = await asyncio.create_subprocess_exec(
             SUITE, "certify", "broker", address, "--out", f"{scratch}/report", *options,
-            stdin=asyncio.subprocess.DEVNULL, stdout=log, stderr=log, env=os.environ | {"XDG_STATE_HOME": scratch},
+            stdin=asyncio.subprocess.DEVNULL, stdout=log, stderr=log, env=os.environ | secrets | {"XDG_STATE_HOME": scratch},
         )
         try:
             while not (violation := first_violation(Path(scratch, "report/results.jsonl"))) and process.returncode is None:
-                await asyncio.sleep(0.5)
+                await asyncio.sleep(0.2)
         finally:
             with contextlib.suppress(ProcessLookupError):
                 process.kill()
             await process.wait()
         log.seek(0)
-        return violation or from_summary(log.read(), is_whole=not glob)
+        return violation or from_summary(log.read(), is_whole=not checks)

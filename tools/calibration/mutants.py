@@ -62,6 +62,10 @@ class Mutant:
         """A fifth of the mutants tests an edition that was not made with their help."""
         return zlib.crc32(self.name.encode()) % 5 == 0
 
+    def concerns(self, version: int) -> bool:
+        """Whether a request of its API can meet it in this version."""
+        return version <= self.limit[1] if self.change == LOWERED else all(version in field.versions for field in self.path)
+
     def edits(self, exchange: Exchange) -> Iterator[tuple[Struct, str, Any]]:
         """Yields each struct that it changes, with the name of the field and the new value."""
         if exchange.definition is not self.definition or self.condition == LARGE and exchange.size <= LARGE_BYTES:

@@ -138,9 +138,3 @@ async def ask(port: int, api: str, version: int, body: Struct) -> Struct:
     with contextlib.closing(writer):
         writer.write(framed(struct.pack(">hhih", request.key, version, 0, -1) + request.encode(version, body)))
         return named(api, is_request=False).decode(version, (await receive(reader))[4:])
-
-
-async def delete_topics(port: int, prefix: str) -> None:
-    listed = await ask(port, "Metadata", 1, {"Topics": None})
-    names = [topic["Name"] for topic in listed["Topics"] if topic["Name"].startswith(prefix.encode())]
-    await ask(port, "DeleteTopics", 3, {"TopicNames": names, "TimeoutMs": 60_000})

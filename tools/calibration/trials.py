@@ -3,21 +3,25 @@
 import asyncio
 import contextlib
 import itertools
+import json
 import re
 import subprocess
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
+from setups.kit import launch
+
 from . import certify, mutants
-from .adapter import CLIENTS, Adapter, Harm
+from .adapter import PROGRAM, Adapter, Harm, Program
 from .application import Application
 from .certify import SUITE, Standing
+from .definitions import ROOT
+from .kafka import Kafka, login_of
 from .mutants import Exchange, Mutant
-from .relay import Relay, delete_topics
 from .witnesses import WITNESSES
 
 NUMBERS = itertools.count()
-FAKE = "fake:"
+FAKE, PEER = "fake:", "peer:"
 # These send a client to an address that may be somebody else's.
 WITH_OTHER_ADDRESSES = ("broker-without-host", "coordinator-at-another-port", "coordinator-without-port")
 
@@ -28,7 +32,7 @@ class ControlFails(Exception):
 
 @dataclass(frozen=True)
 class Variant:
-    """A mutant before Apache Kafka, or one of the suite's faulty and legal brokers. Without a name, it is Apache Kafka itself."""
+    """A mutant before Apache Kafka, one of the suite's faulty and legal brokers, or a bundled broker. Without a name, it is Apache Kafka."""
 
     name: str = ""
     mutant: Mutant | None = None
@@ -49,6 +53,36 @@ def fake_brokers() -> list[Variant]:
     return [Variant(FAKE + name, is_legal=what == "legal:") for name, what, *_ in lines]
 
 
+def bundled_brokers() -> list[Variant]:
+    listed = subprocess.run([SUITE, "peers", "list", "--format", "json"], check=True, text=True, stdout=subprocess.PIPE).stdout
+    peers = [row["peer"] for row in map(json.loads, listed.splitlines()) if row["role"] == "broker"]
+    return [Variant(PEER + peer) for peer in peers if "-cluster@" not in peer]
+
+
+@contextlib.asynccontextmanager
+async def running_fake(fault: str) -> AsyncIterator[str]:
+    command = [SUITE, "fake", "broker", *(["--fault", fault] if fault else [])]
+    process = await asyncio.create_subprocess_exec(*command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    try:
+        assert process.stdout
+        printed = re.search(r"127\.0\.0\.1:\d+", (await process.stdout.readline()).decode())
+        if not printed:
+            raise OSError(f"{FAKE}{fault} does not start")
+        yield printed[0]
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            process.kill()
+        await process.wait()
+
+
+@contextlib.asynccontextmanager
+async def running_peer(peer: str) -> AsyncIterator[str]:
+    await asyncio.to_thread(subprocess.run, [SUITE, "peers", "build", peer], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
+    with contextlib.ExitStack() as stack:
+        node = await asyncio.to_thread(stack.enter_context, launch.running(ROOT / "target/peers" / peer.replace("@", "/")))
+        yield f"{launch.HOST}:{node.ports['port']}"
+
+
 def mutants_of(traffic: list[Exchange]) -> list[Variant]:
     """Returns the mutants of the APIs that the witnesses use."""
     found = [mutant for api in sorted({exchange.definition.api for exchange in traffic}) for mutant in mutants.of_api(api)]
@@ -58,9 +92,9 @@ def mutants_of(traffic: list[Exchange]) -> list[Variant]:
 class Bench:
     """Tries one variant at a time, with adapters of its own. All benches share one Apache Kafka."""
 
-    def __init__(self, kafka_port: int, profile: str) -> None:
-        self.kafka_port, self.profile = kafka_port, profile
-        self.adapters = {client: Adapter(client) for client in CLIENTS}
+    def __init__(self, kafka: Kafka, profile: str, commands: dict[str, list[str]]) -> None:
+        self.kafka, self.profile, self.witness = kafka, profile, WITNESSES[profile]
+        self.adapters = {client: (Program if client == PROGRAM else Adapter)(commands[client]) for client in self.witness.clients}
 
     async def stop(self) -> None:
         for adapter in self.adapters.values():
@@ -70,59 +104,55 @@ class Bench:
     async def broker(self, variant: Variant, traffic: list[Exchange] | None = None) -> AsyncIterator[tuple[str, str]]:
         """Yields the address of the variant, and a name that nobody else uses there."""
         name = f"trial{next(NUMBERS)}-"
-        if not variant.is_fake():
-            async with Relay(self.kafka_port, variant.mutant, traffic).listening() as address:
+        if variant.name.startswith((FAKE, PEER)):
+            async with (running_fake if variant.is_fake() else running_peer)(variant.name.partition(":")[2]) as address:
                 yield address, name
-            await delete_topics(self.kafka_port, name)
             return
-        fault = variant.name.removeprefix(FAKE)
-        command = [SUITE, "fake", "broker", *(["--fault", fault] if fault else [])]
-        process = await asyncio.create_subprocess_exec(*command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
-        try:
-            assert process.stdout
-            printed = re.search(r"127\.0\.0\.1:\d+", (await process.stdout.readline()).decode())
-            if not printed:
-                raise OSError(f"{variant.name} does not start")
-            yield printed[0], name
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                process.kill()
-            await process.wait()
+        async with self.kafka.relayed(variant.mutant, traffic) as address:
+            yield address, name
+        await self.kafka.delete_topics(name)
+        if self.witness.works_alone:
+            await self.kafka.reset()
 
-    async def witness(self, variant: Variant, client: str, traffic: list[Exchange] | None = None) -> Harm | None:
+    async def suffering(self, variant: Variant, client: str, traffic: list[Exchange] | None = None) -> Harm | None:
         adapter = self.adapters[client]
         async with self.broker(variant, traffic) as (address, name):
             try:
-                await WITNESSES[self.profile](Application(adapter, address, f"{name}shop"))
+                await self.witness.work(Application(adapter, address, f"{name}shop", self.witness.nodes, login_of(self.witness)))
             except Harm as harm:
-                # Its clients are still open, and must be gone before their port is free.
-                await adapter.stop()
+                # They must be gone before their port is free.
+                await adapter.end_clients()
                 return harm
         return None
 
     async def harm(self, variant: Variant) -> str:
         """Returns the first harm that one client suffers twice, or nothing. In between, the client must work without the variant."""
-        for client in CLIENTS if variant.is_reached else []:
-            if first := await self.witness(variant, client):
+        for client in self.adapters if variant.is_reached else []:
+            if first := await self.suffering(variant, client):
                 await self.control(variant, client)
-                if (second := await self.witness(variant, client)) and second.kind == first.kind:
+                if (second := await self.suffering(variant, client)) and second.kind == first.kind:
                     return f"{client}: {second}"
         return ""
 
     async def control(self, variant: Variant, client: str, traffic: list[Exchange] | None = None) -> None:
         plain = CORRECT_FAKE if variant.is_fake() else Variant()
-        if harm := await self.witness(plain, client, traffic):
+        if harm := await self.suffering(plain, client, traffic):
             broker = "the suite's correct broker" if variant.is_fake() else "Apache Kafka"
             raise ControlFails(f"{client} suffers on {broker}: {harm}. If the machine is busy, resume with fewer --jobs")
 
+    async def certify(self, variant: Variant, profiles: list[str], checks: list[str]) -> Standing:
+        async with self.broker(variant) as (address, name):
+            options = ["--prefix", name, *self.witness.options]
+            return await certify.certify(address, profiles, options, login_of(self.witness), checks)
+
     async def standing(self, variant: Variant, edition: str, *, is_whole: bool) -> Standing:
-        """Most mutants fail a few checks of their own API, so those come first."""
-        profiles = [f"{name}@{edition}" for name in dict.fromkeys(["core", self.profile])]
-        stages = certify.stages_of(profiles, variant.mutant.api) if variant.mutant else []
-        standing = Standing(certify.PASSES_ITS_API)
-        for glob in [*stages, None] if is_whole or not variant.mutant else stages:
-            async with self.broker(variant) as (address, name):
-                standing = await certify.certify(address, profiles, name, glob)
-            if standing.result == certify.REFUSED:
+        """Most mutants fail a few checks of their own API, so those come first. An extension counts only together with `core`."""
+        profiles = [f"{name}@{edition}" for name in dict.fromkeys([self.profile, "core"])]
+        stages = [(profiles, checks) for checks in certify.stages_of(profiles, variant.mutant)] if variant.mutant else []
+        stages = stages + [([profile], []) for profile in profiles] if is_whole or not variant.mutant else stages[:1]
+        standings = []
+        for stage in stages:
+            standings.append(await self.certify(variant, *stage))
+            if standings[-1].result == certify.REFUSED:
                 break
-        return standing
+        return certify.worst(standings)

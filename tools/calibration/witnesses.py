@@ -1,12 +1,38 @@
 """For each profile, an application that relies on its promise."""
 
+import asyncio
+import time
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 
 from . import admin
-from .adapter import Harm
-from .application import Application
+from .adapter import CLIENTS, PATIENCE, PROGRAM, Harm, Json
+from .admin import EARLIEST
+from .application import Application, wait
 
-LATEST, EARLIEST = -1, -2
+LATEST = -1
+# A login of the peer apache-kafka lasts three seconds.
+LOGIN_SECONDS = 3
+Work = Callable[[Application], Awaitable[None]]
+
+
+@dataclass(frozen=True)
+class Witness:
+    work: Work
+    # Globs of the mutants that concern its promise. The others are those of `core`.
+    mutants: tuple[str, ...]
+    clients: tuple[str, ...] = tuple(CLIENTS)
+    # The SASL mechanism of its login.
+    mechanism: str = ""
+    nodes: int = 1
+    # The options of `certify broker`, beside --allow-writes and the login.
+    options: tuple[str, ...] = ()
+    # Whether a trial could change what other trials rely on, such as the ACLs.
+    works_alone: bool = False
+
+    def needs_no_setup(self) -> bool:
+        """Other brokers than Apache Kafka are started as one node without a login."""
+        return not self.mechanism and self.nodes == 1
 
 
 async def work_in_a_group(application: Application, protocol: str) -> None:
@@ -45,9 +71,36 @@ async def look_up(application: Application) -> None:
     await application.read_from(5)
 
 
+async def keep_events(application: Application) -> None:
+    """An event log relies on each part of a record, and finds its place by a time. A new group has no offset in it."""
+    topic, start = f"{application.name}-events", int(time.time() * 1000)
+    place = {"Topic": topic, "Partition": 0}
+    await application.create_topics(topic, configs={"retention.ms": "86400000"})
+    events: list[Json] = []
+    for codec in "gzip", "lz4":
+        headers = [{"Key": "trace", "Value": codec}, {"Key": "trace", "Value": ""}]
+        parts: list[Json] = [{"Key": "k", "Value": "", "Headers": headers}, {"Key": "", "Value": None, "Headers": []}]
+        batch = [part | {"Timestamp": start + 10 * number} for number, part in enumerate(parts, len(events))]
+        await application.admin("produce", [place | {"Records": batch}], codec=codec)
+        events += batch
+    (read,) = await application.admin("consume", [place | {"Offset": 0}], count=len(events))
+    if [{name: record.get(name) for name in events[0]} for record in read["Records"]] != events:
+        raise Harm("wrong-record", f"the events come back as {read['Records']}")
+    for timestamp, index in (start + 5, 1), (start + 30, 3):
+        (found,) = await application.admin("list_offsets", [place | {"Timestamp": timestamp}])
+        if (found.get("Offset"), found.get("Timestamp")) != (read["Records"][index]["Offset"], events[index]["Timestamp"]):
+            raise Harm("wrong-offset", f"list_offsets for the time of event {index} gives {found}")
+    if "committed" in application.adapter.features:
+        reader = (await application.join("new", "classic", "-new")).name
+        if (await application.adapter.call("committed", client=reader, **place))["Offset"] is not None:
+            raise Harm("wrong-offset", "a new group has an offset")
+        await application.close(reader)
+
+
 async def core(application: Application) -> None:
     await work_in_a_group(application, "classic")
     await look_up(application)
+    await keep_events(application)
 
 
 async def kip_848(application: Application) -> None:
@@ -95,10 +148,83 @@ async def commit_offsets(application: Application, producer: str) -> None:
     await application.close(member.name)
 
 
-WITNESSES: dict[str, Callable[[Application], Awaitable[None]]] = {
-    "core": core,
-    "transactions": transactions,
-    "kip-848": kip_848,
-    "topics": admin.topics,
-    "configs": admin.configs,
+async def logins(application: Application) -> None:
+    """A wrong password fails. With the right one, a producer and a consumer work for longer than a login lasts."""
+    wrong = application.access | {"sasl": application.access["sasl"] | {"password": "a-wrong-password"}}
+    if "value" in await application.adapter.attempt("list_topics", resources=[], timeout_ms=2000, **wrong):
+        raise Harm("wrong-answer", "a wrong password is accepted")
+    await application.create_topics()
+    producer = await application.open("p1", "producer")
+    member = await application.join("first", "classic")
+    for _ in range(2 * LOGIN_SECONDS + 1):
+        await application.write(producer, 1)
+        await application.read_all(member)
+        await asyncio.sleep(0.5)
+    await application.close(member.name, producer)
+
+
+async def load(application: Application) -> None:
+    """Four producers write to all partitions at once, beside a consumer."""
+    await application.create_topics()
+    producers = [await application.open(f"p{number}", "producer", idempotent=True) for number in range(4)]
+    member = await application.join("first", "classic")
+    for _ in range(10):
+        given = {name: [application.record(place, 100) for place in application.places * 5] for name in producers}
+        for name, records in given.items():
+            await application.adapter.call("send", client=name, records=records)
+        written = [record for name, records in given.items() for record in await application.flush(name, records)]
+        application.expect(sorted(written, key=lambda record: record["Offset"]))
+        await application.read_all(member)
+    await application.close(member.name, *producers)
+
+
+async def compaction(application: Application) -> None:
+    """New consumers restore a table from a compacted topic, until one meets its gaps. Each must get the last value of each key."""
+    call, place = application.adapter.call, application.places[0]
+    await application.create_topics(place[0], configs={"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
+    producer, written = await application.open("p1", "producer"), []
+    waiting = wait("a topic is not compacted")
+    while waiting():
+        records = [application.record(place, 0) | {"Key": key} for key in ("a", f"once{len(written)}", "b", "a")]
+        await call("send", client=producer, records=records)
+        written += await application.flush(producer, records)
+        reader = await application.open("reader", "consumer")
+        await call("assign", client=reader, partitions=[{"Topic": place[0], "Partition": 0, "Offset": 0}])
+        read: list[Json] = []
+        while not (read and read[-1]["Offset"] >= written[-1]["Offset"]) and waiting():
+            read += (await call("poll", client=reader, timeout_ms=100))["Records"]
+        await application.close(reader)
+        found, due = ({record["Key"]: (record["Offset"], record["Value"]) for record in log} for log in (read, written))
+        if found != due:
+            raise Harm("wrong-record", "a restored table lacks the last value of a key")
+        if len(read) < len(written):
+            return await application.close(producer)
+        await asyncio.sleep(0.5)
+
+
+def in_java(profile: str) -> Work:
+    async def work(application: Application) -> None:
+        await application.adapter.call(profile, name=application.name, patience=PATIENCE, **application.access)
+
+    return work
+
+
+OF_OPERATORS = ("--allow-broker-writes", "--allow-any-writes")
+WITNESSES = {
+    "core": Witness(core, ("*",)),
+    "transactions": Witness(transactions, ("*Txn*", "*Transaction*", "*IsolationLevel*", "*LastStable*", "*RequireStable*", "InitProducerId*", "*KeyType*")),
+    "kip-848": Witness(kip_848, ("ConsumerGroup*", "*MemberEpoch*", "OffsetCommit:*", "OffsetFetch:*")),
+    "topics": Witness(admin.topics, ("DeleteTopics*", "CreatePartitions*")),
+    "configs": Witness(admin.configs, ("*Configs:*", "*ConfigsRe*")),
+    "node-configs": Witness(admin.node_configs, ("IncrementalAlterConfigs*",), options=OF_OPERATORS, works_alone=True),
+    "retention": Witness(admin.retention, ("IncrementalAlterConfigsRequest*", "CreateTopicsRequest*Configs*"), options=OF_OPERATORS, works_alone=True),
+    "compaction": Witness(compaction, ("CreateTopicsRequest*Configs*", "FetchResponse*Offset:*", "FetchResponse*Watermark:*")),
+    "load": Witness(load, ("InitProducerId*", "ProduceResponse*BaseOffset*")),
+    "clusters": Witness(core, ("MetadataResponse.Brokers*", "MetadataResponse.Topics.Partitions.*", "FindCoordinator*"), nodes=3),
+    "logins": Witness(logins, ("Sasl*",), mechanism="SCRAM-SHA-256", options=("--allow-hostile",)),
+    "groups": Witness(in_java("groups"), ("*Groups:*", "*GroupsRe*", "OffsetDelete*", "LeaveGroup*", "*InstanceId*", "*SkipAssignment*"), (PROGRAM,)),
+    "share-groups": Witness(in_java("share-groups"), ("Share*",), (PROGRAM,)),
+    "streams-groups": Witness(in_java("streams-groups"), ("Streams*",), (PROGRAM,)),
+    "acls": Witness(in_java("acls"), ("*Acls*",), (PROGRAM,), mechanism="PLAIN", works_alone=True),
+    "quotas": Witness(in_java("quotas"), ("*Quotas*", "ProduceResponse.ThrottleTimeMs*"), (PROGRAM,), works_alone=True),
 }

@@ -104,6 +104,11 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
         // One widely supported version is enough, because the broker checks the login before anything version-specific.
         let candidates = once_newest.iter().copied().chain(request.flexible_versions.lowest());
         let common = candidates.min_by_key(|version| version.0).unwrap_or(last);
+        let (expect, note) = match name.as_str() {
+            "Metadata" => (json!({ "Brokers": [] }), "answered with an empty broker list"),
+            "SaslAuthenticate" => (json!({ "ErrorCode": { "not": 0 } }), "rejected with an error"),
+            _ => (ErrorCode::ILLEGAL_SASL_STATE.0.into(), "rejected with ILLEGAL_SASL_STATE"),
+        };
         let stranger = json!({
             "id": "refused-before-login",
             "versions": common.to_string(),
@@ -114,7 +119,7 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
             "requires": format!("On a SASL listener, a broker rejects {name} before the login."),
             "given": { "listener": "sasl" },
             "steps": [{ "send": body, "expect": "closed" }],
-            "variants": [{ "expect": ErrorCode::ILLEGAL_SASL_STATE.0, "note": "rejected with ILLEGAL_SASL_STATE" }],
+            "variants": [{ "expect": expect, "note": note }],
         });
         let wants_login = versions.contains(common) && !facts.before_login;
         [answered, cut].into_iter().chain(has_tags.then_some(claim)).chain(wants_login.then_some(stranger))

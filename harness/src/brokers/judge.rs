@@ -148,7 +148,7 @@ impl Judge<'_> {
     fn conversation(&self, transcript: &Transcript) -> Judgement {
         let mut taken = Taken::default();
         let mut sent = Vec::new();
-        for (index, step) in self.case.steps.iter().enumerate() {
+        for (index, step) in self.case.steps_without(self.case.growth_at_creation(self.protocol, self.facts)) {
             let request = match self.request(index, step) {
                 Ok(request) => request,
                 Err(what) => return self.judgement(Verdict::HarnessError, &what),

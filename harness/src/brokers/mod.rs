@@ -8,6 +8,7 @@ pub(crate) mod consent;
 mod environment;
 mod evidence;
 pub mod generated_cases;
+mod growth;
 pub(crate) mod invariants;
 pub mod judge;
 pub(crate) mod lease;

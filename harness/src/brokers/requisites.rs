@@ -10,7 +10,7 @@ use super::{ANY_WRITES, Case, Listener};
 pub(crate) struct Requisites<'c> {
     /// Options of `certify broker`.
     options: BTreeSet<&'static str>,
-    /// The APIs of its steps.
+    /// The APIs without which its steps cannot run.
     apis: BTreeSet<&'c str>,
     transactions: bool,
     /// The configs that its scratch topic has.
@@ -32,7 +32,7 @@ impl Case {
         let others = [self.may_harm_others().then_some(ANY_WRITES), self.guest.map(|_| "--guest"), of_listener];
         Requisites {
             options: consents.chain(others.into_iter().flatten()).collect(),
-            apis: self.steps.iter().map(|step| &*step.api).collect(),
+            apis: self.steps_without(self.growth()).map(|(_, step)| &*step.api).collect(),
             transactions: self.coordinated.transaction,
             topic_configs: self.topic.iter().flat_map(|configs| configs.keys()).map(String::as_str).collect(),
             node_configs: self.configs.keys().map(String::as_str).collect(),

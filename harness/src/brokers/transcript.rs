@@ -216,6 +216,12 @@ pub struct RoundTrip {
     pub shows_secret: bool,
 }
 
+impl RoundTrip {
+    /// Stands for a step without a request of its own.
+    pub(crate) const UNSENT: RoundTrip =
+        RoundTrip { sent: Vec::new(), received: Received::Silent, shows_secret: false };
+}
+
 /// One of the suite's own requests that got no usable response.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct FailedRequest {

@@ -12,6 +12,7 @@ use super::LiveBroker;
 use super::journal::Change;
 use super::own_request::{CREATE_TOPICS, DELETE_TOPICS, LEAVE_GROUP};
 use super::owner_configs::altered;
+use crate::brokers::growth::Growth;
 use crate::brokers::judge::{Judge, packed};
 use crate::brokers::message::Request;
 use crate::brokers::stage::{Setting, Stage};
@@ -145,6 +146,11 @@ impl<'r, 'p> CaseRun<'r, 'p> {
 
     pub(super) fn negotiated(&self, step: &Step, named: ApiVersion) -> ApiVersion {
         negotiation::version(self.broker.protocol, &self.broker.facts, self.case, step, named)
+    }
+
+    /// The growth that the creation of the scratch topic replaces.
+    pub(in crate::brokers) fn growth(&self) -> Option<Growth> {
+        self.case.growth_at_creation(self.broker.protocol, &self.broker.facts)
     }
 
     /// Judges the transcript so far.

@@ -212,7 +212,7 @@ impl CaseRun<'_, '_> {
     }
 
     fn request_own_topic(&mut self, own: &BTreeMap<String, String>, is_assigned: bool) -> Result<(), FailedRequest> {
-        let partitions = self.stage.get_mut().index_of(1);
+        let partitions = self.stage.borrow().index_of(self.growth().map_or(1, |growth| growth.partitions));
         let id =
             self.request_topic(&self.transcript.variables.topic(), partitions, own, is_assigned || partitions > 1)?;
         self.transcript.variables.topic_id = (id != [0; 16]).then(|| codec::uuid_text(&id));

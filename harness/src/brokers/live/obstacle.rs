@@ -49,7 +49,12 @@ impl CaseRun<'_, '_> {
         let may_stay = |name: &String| name.starts_with(&self.transcript.variables.prefix);
         let is_handled = |names: Vec<String>| broker.highest(DELETE_TOPICS).is_some() || names.iter().all(may_stay);
         let cleanup = self.final_steps().filter(|step| !self.topics_deleted_by(step).is_some_and(is_handled));
-        let steps = case.steps.iter().chain(cleanup).find(|step| !has(step)).map(|step| &*step.api);
+        let steps = case
+            .steps_without(self.growth())
+            .map(|(_, step)| step)
+            .chain(cleanup)
+            .find(|step| !has(step))
+            .map(|step| &*step.api);
         let wants_node = self.case.uses("$node") || self.case.uses("$other_node");
         let own = [
             (METADATA, wants_node),

@@ -1,6 +1,8 @@
-//! Completes a partial Fetch response. A broker may return only some of the batches, and a consumer then fetches the
-//! rest.
+//! Completes a partial Fetch response. A broker may return only some of the batches or partitions, and a consumer then
+//! fetches the rest.
 
+use codec::ErrorCode;
+use messages::owned::fetch_request::FetchPartition;
 use messages::owned::fetch_response::PartitionData;
 use messages::owned::{FetchRequest, FetchResponse, Message as _, Request as _};
 
@@ -19,8 +21,59 @@ const ALL: i32 = 1 << 20;
 /// The maximum number of follow-up requests.
 const TIMES: usize = 32;
 
-fn only_partition(response: &mut FetchResponse) -> Option<&mut PartitionData> {
-    response.responses.first_mut()?.partitions.first_mut()
+/// Each requested partition with its result. `None` if one has none.
+fn results<'a>(
+    asked: &'a mut FetchRequest,
+    response: &'a mut FetchResponse,
+) -> Option<Vec<(&'a mut FetchPartition, &'a mut PartitionData)>> {
+    let mut found = Vec::new();
+    for topic in &mut response.responses {
+        let (name, id) = (&topic.topic, topic.topic_id);
+        found.extend(topic.partitions.iter_mut().map(|result| ((name, id, result.partition_index), result)));
+    }
+    let mut pairs = Vec::new();
+    for topic in &mut asked.topics {
+        for position in &mut topic.partitions {
+            let at = found.iter().position(|(key, _)| *key == (&topic.topic, topic.topic_id, position.partition))?;
+            pairs.push((position, found.swap_remove(at).1));
+        }
+    }
+    Some(pairs)
+}
+
+/// Moves each position behind its records. Returns whether one has moved, and a log has more.
+fn moves_on(asked: &mut FetchRequest, whole: &mut FetchResponse) -> Option<bool> {
+    let reads_committed = asked.isolation_level != 0;
+    let (mut has_moved, mut has_more) = (false, false);
+    for (position, result) in results(asked, whole)? {
+        if let Some(next) = result.records.as_deref().and_then(behind).filter(|next| *next > position.fetch_offset) {
+            (position.fetch_offset, has_moved) = (next, true);
+        }
+        let end = if reads_committed { result.last_stable_offset } else { result.high_watermark };
+        has_more |= result.error_code == ErrorCode::NONE && position.fetch_offset < end;
+    }
+    Some(has_moved && has_more)
+}
+
+/// Adds the records of a follow-up request. `None` if it gets no further.
+fn append(asked: &mut FetchRequest, whole: &mut FetchResponse, mut more: FetchResponse) -> Option<()> {
+    let mut positions = asked.clone();
+    let mut has_grown = false;
+    for ((position, all), (_, more)) in results(asked, whole)?.into_iter().zip(results(&mut positions, &mut more)?) {
+        // Records that get no further would show as duplicates, which the broker does not have.
+        if more.records.as_deref().and_then(behind) <= Some(position.fetch_offset) {
+            continue;
+        }
+        has_grown = true;
+        all.records.as_mut()?.append(more.records.as_mut()?);
+        for aborted in more.aborted_transactions.take().into_iter().flatten() {
+            let listed = all.aborted_transactions.get_or_insert_default();
+            if !listed.contains(&aborted) {
+                listed.push(aborted);
+            }
+        }
+    }
+    has_grown.then_some(())
 }
 
 /// The offset after the last of these batches.
@@ -35,13 +88,12 @@ fn behind(mut records: &[u8]) -> Option<i64> {
 }
 
 impl CaseRun<'_, '_> {
-    /// If a single-partition Fetch returned only some of the records, fetches the rest and returns a combined response.
+    /// If a Fetch returned only some of the records, fetches the rest and returns a combined response.
     pub(super) fn read_on(&self, index: usize, request: &Request, frame: &[u8]) -> Option<Vec<u8>> {
         let version = request.body.as_ref().filter(|_| request.api == FETCH).map(|_| request.version)?;
         let mut asked = FetchRequest::decode(version, request.parts().1).ok()?;
-        let [topic] = &asked.topics[..] else { return None };
-        let [partition] = &topic.partitions[..] else { return None };
-        if asked.max_bytes.min(partition.partition_max_bytes) < ALL || asked.session_id != 0 {
+        let limits = asked.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.partition_max_bytes);
+        if limits.min()?.min(asked.max_bytes) < ALL || asked.session_id != 0 {
             return None;
         }
         // Re-encoding would hide anomalies in the first response.
@@ -52,15 +104,13 @@ impl CaseRun<'_, '_> {
         let header = Header { key: FetchRequest::KEY, version, correlation_id: request.correlation_id };
         let read = |frame: &[u8]| FetchResponse::decode(version, header.response_body(frame).ok()?.1).ok();
         let mut whole = read(frame)?;
-        let all = only_partition(&mut whole)?;
-        let end = if asked.isolation_level == 0 { all.high_watermark } else { all.last_stable_offset };
-        let next = |all: &PartitionData| behind(all.records.as_deref()?);
-        next(all).filter(|next| *next < end)?;
+        if !moves_on(&mut asked, &mut whole)? {
+            return None;
+        }
         // Use a new connection, so that a late response is not mistaken for the next step's.
         let mut connection = self.broker.open(Urgency::Case).ok()?;
         (asked.session_id, asked.session_epoch) = (0, -1);
         for _ in 0..TIMES {
-            asked.topics[0].partitions[0].fetch_offset = next(all)?;
             let mut follow_up = request.clone();
             follow_up.frame = sized(&[request.parts().0, &asked.encode(version).ok()?]);
             let posted = self.post(Purpose::After(index), None, &follow_up);
@@ -68,20 +118,12 @@ impl CaseRun<'_, '_> {
             let Received::Frame(frame) = self.collect(&mut connection, (&follow_up, posted), ANSWER, true) else {
                 return None;
             };
-            let mut more = read(&frame)?;
+            let more = read(&frame)?;
             if more.throttle_time_ms > 0 {
                 self.broker.quirks.throttles.note();
             }
-            // A response that gets no further would show as duplicates, which the broker does not have.
-            let more = only_partition(&mut more).filter(|more| next(more) > next(all))?;
-            all.records.as_mut()?.append(more.records.as_mut()?);
-            for aborted in more.aborted_transactions.take().into_iter().flatten() {
-                let listed = all.aborted_transactions.get_or_insert_default();
-                if !listed.contains(&aborted) {
-                    listed.push(aborted);
-                }
-            }
-            if next(all) >= Some(end) {
+            append(&mut asked, &mut whole, more)?;
+            if !moves_on(&mut asked, &mut whole)? {
                 break;
             }
         }

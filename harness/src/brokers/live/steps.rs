@@ -54,6 +54,11 @@ impl CaseRun<'_, '_> {
         let steps = &self.case.steps;
         let mut first = 0;
         while first < steps.len() {
+            if self.growth().is_some_and(|growth| growth.step == first) {
+                self.transcript.steps.push(RoundTrip::UNSENT);
+                first += 1;
+                continue;
+            }
             // A group consists of any pipelined steps and the step after them.
             let length = (first..steps.len()).take_while(|index| self.is_pipelined(*index, index - first)).count() + 1;
             let end = (first + length).min(steps.len());
@@ -84,7 +89,7 @@ impl CaseRun<'_, '_> {
         if matches!(steps[0].send, Send::Malformed) {
             let id = self.case.head.id(self.version);
             self.presence = self.broker.send_malformed_requests(&id, &steps[0].api, self.real_version())?;
-            self.transcript.steps.push(RoundTrip { sent: Vec::new(), received: Received::Silent, shows_secret: false });
+            self.transcript.steps.push(RoundTrip::UNSENT);
             return Ok(true);
         }
         if self.alters_external_broker() {

@@ -43,12 +43,13 @@ fn histories() -> Vec<History> {
     let compressed = ["gzip", "snappy", "lz4", "zstd"]
         .map(|codec| write().with("TopicData/0/PartitionData/0/Records/0/Codec", codec));
     let repeated = || produce(0, own.batch(0, &["a", "b"])).shows(BASE_OFFSET, 0);
+    let again = repeated().or(ErrorCode::DUPLICATE_SEQUENCE_NUMBER.0.into(), "reported as a duplicate (46)");
     let too_large = produce(0, batch_with_value_of(2000)).gets(ErrorCode::MESSAGE_TOO_LARGE);
     vec![
         history("a partly deleted batch", 4, 6, vec![write(), write(), delete_records(4)]),
         history("only deleted records", 3, 3, vec![write(), delete_records(3)]),
         history("each codec", 0, 12, compressed.into()),
-        history("a repeated batch", 0, 2, vec![start().with("TransactionalId", ()), repeated(), repeated()]),
+        history("a repeated batch", 0, 2, vec![start().with("TransactionalId", ()), repeated(), again]),
         history("added partitions", 0, 3, [vec![write()], grow_to(2), vec![produce(1, batch(&["d"]))]].concat()),
         History { configs: json!({ "segment.ms": "1" }), ..history("several segments", 0, 3, vec![write()]) },
         History {

@@ -87,10 +87,12 @@ impl Row {
             let requires = format!(
                 "If the {word} of three items differs ({fault}), each has its own result, and the state agrees with it."
             );
+            // A consumer acts on each of these codes: after OFFSET_OUT_OF_RANGE, it gives up its position.
+            let is_of_consumers = ["Fetch", "ListOffsets"].contains(&request.api);
             ITEMS
                 .cell(&request, &format!("{fault} {word}"), requires)
                 .after(setup)
-                .then([request.should()])
+                .then([if is_of_consumers { request } else { request.should() }])
                 .then(afterwards)
                 .finally(cleanup)
         })
@@ -170,7 +172,7 @@ fn of_writes() -> Vec<Row> {
         )
         .after(grow_to(2))
         .after([start()])
-        .then([is_in_state("Empty")])
+        .then([has_no_partition()])
         .finally([Producer::own().abort()]),
     ]
 }

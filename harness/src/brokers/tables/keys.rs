@@ -96,9 +96,10 @@ fn of_scratch_resource(api: Api, kind: &str, resource: Resource, name: &str, key
         .after((resource != TOPIC).then(|| resource.offers(name)))
         .after([set(first)])
         .then([resource.has(name, first), api.unset(resource, name), resource.has_none_from(resource, name)]);
-    for value in others.iter().chain(&key.at_bounds()).chain([first]) {
-        cell = cell.then([set(value).should(), resource.has(name, value)]);
-    }
+    let takes = |value: &String| [set(value).should(), resource.has(name, value)];
+    // A broker may store all negative limits as one.
+    let at_bounds = key.at_bounds().iter().flat_map(takes).map(Step::should).collect::<Vec<_>>();
+    cell = cell.then(others.iter().flat_map(takes)).then(at_bounds).then(takes(first));
     // Apache Kafka appends only to the lists of topics and nodes.
     if let (Api::Incremental, TOPIC, Type::List, Some(second)) = (api, resource, key.r#type, others.first()) {
         cell = cell.then([

@@ -97,7 +97,7 @@ impl Probe {
                         .set("message.timestamp.type", if is_stamped { "LogAppendTime" } else { "CreateTime" })
                         .needed(),
                     write.shows(STAMP, stamp(is_stamped)).keeps(&offset, BASE_OFFSET).soon().needed(),
-                    fetch(offset).shows("Responses[0].Partitions[0].Records[0].Codec", value),
+                    fetch(offset).shows("Responses[0].Partitions[0].Records[0].Codec", value).should(),
                 ];
             }
         };
@@ -107,7 +107,8 @@ impl Probe {
     fn cell(&self, name: &str, changes: &str) -> Cell {
         let key = self.of_topic;
         let requires = format!("After {changes}, the {key} that a broker describes for a topic is the one in force.");
-        LEVELS.cell(&TOPIC.delete(key), &format!("{key} {name}"), requires)
+        // No client suffers if a compacted topic keeps a record without a key.
+        LEVELS.cell(&TOPIC.delete(key), &format!("{key} {name}"), requires).when(key == "cleanup.policy", Cell::should)
     }
 }
 

@@ -127,7 +127,9 @@ impl Row {
             Cluster => request.gets(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
             Transaction => request.gets(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
         };
-        let request = self.secret.into_iter().fold(request, Step::lacks).or_another_error().by_guest();
+        let request = self.secret.into_iter().fold(request, Step::lacks).by_guest();
+        // The request for a directory fails with the right too, so only the code shows a refusal.
+        let request = if request.api == "AlterReplicaLogDirs" { request } else { request.or_another_error() };
         let request = if kind == Topic && self.only_names_topic { request.should() } else { request };
         let requires =
             format!("A broker refuses {} without {}, and the request has no effect.", request.api, in_words(&right));
@@ -329,8 +331,8 @@ fn of_transactions() -> Vec<Row> {
     let writes = (Transaction, Write);
     let rows = [
         row(init(), &[writes]).after([start()]).or_else(own.add_partition()),
-        row(own.add_partition(), &[writes, (Topic, Write)]).after([start()]).or_else(is_in_state("Empty")),
-        row(own.add_group(), &[writes, (Group, Read)]).after([start()]).or_else(is_in_state("Empty")),
+        row(own.add_partition(), &[writes, (Topic, Write)]).after([start()]).or_else(has_no_partition()),
+        row(own.add_group(), &[writes, (Group, Read)]).after([start()]).or_else(has_no_partition()),
         row(own.write(0, "a"), &[writes, (Topic, Write)]).form("in a transaction").after(open()).or_else(ends_at(0, 0)),
         row(own.commit_offset(7), &[writes, (Group, Read), (Topic, Read)])
             .after([start(), own.add_group()])

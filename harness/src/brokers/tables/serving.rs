@@ -140,7 +140,7 @@ fn in_session(count: i32) -> Cell {
         let moved =
             next(epoch).with("Topics/0/Partitions/0/Partition", last).with("Topics/0/Partitions/0/FetchOffset", epoch);
         last = variable("served", served.len());
-        cell = cell.then([moved.shows(SERVED, json!({ "not": { "one_of": served } })).keeps(&last, SERVED)]);
+        cell = cell.then([moved.shows(SERVED, json!({ "all": { "not": { "one_of": served } } })).keeps(&last, SERVED)]);
         served.push(json!(last));
     }
     cell.then([next(-1).whatever()])

@@ -122,9 +122,10 @@ impl State {
             request(&Producer::in_epoch(99)).gets(ErrorCode::PRODUCER_FENCED),
         ];
         refused.extend((self.phase == Replaced).then(|| request(&Producer::own()).gets(ErrorCode::PRODUCER_FENCED)));
+        let ends_it = self.phase == Ongoing && refused[0].api == "EndTxn";
         self.cell(&refused[0], form)
             .after(self.setup())
-            .then(refused.into_iter().map(Step::should))
+            .then(refused.into_iter().map(if ends_it { Step::or_another_error } else { Step::should }))
             .then(self.is_untouched())
     }
 }

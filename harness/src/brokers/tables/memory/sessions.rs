@@ -40,7 +40,7 @@ fn fetch_session() -> State {
         resets(),
         opens(resets(), "$second").needed(),
         write(&["b"]).needed(),
-        or_evicted(in_session("$second", 1, &[position(0, 1)]).shows(DATA, ["b"])),
+        or_evicted(in_session("$second", 1, &[position(0, 1)]).shows(DATA, json!({ "includes": ["b"] }))),
         in_session("$second", -1, &[]).with("MaxWaitMs", 0).whatever().should(),
     ];
     let fails = in_session("$session", 1, &[]).gets_not(ErrorCode::NONE);

@@ -23,6 +23,11 @@ pub fn is_in_state(state: &str) -> Step {
     describe_transaction().shows("TransactionStates[0].TransactionState", state).soon()
 }
 
+/// No partition has joined the transaction.
+pub fn has_no_partition() -> Step {
+    describe_transaction().lacks("TransactionStates[].Topics[].Partitions[]").soon()
+}
+
 #[derive(Clone)]
 pub struct Producer {
     pub id: Json,

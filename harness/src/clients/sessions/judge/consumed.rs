@@ -36,6 +36,8 @@ struct Member {
     read: BTreeSet<i32>,
     /// Whether it has told its application of a rebalance.
     tells_of_rebalances: bool,
+    /// For each of those partitions: where it restarts if its first records were from before a rebalance.
+    restarts: Offsets,
 }
 
 struct Reader<'r> {
@@ -83,8 +85,8 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             }
             Event::Asked(offsets) => reader.give(offsets),
             Event::Polled(who, polled) => {
-                if let Some(member) = reader.members.get_mut(who) {
-                    member.tells_of_rebalances |= !polled.rebalances.is_empty();
+                if !polled.rebalances.is_empty() {
+                    reader.hear_of_rebalance(*who);
                 }
                 polled.records.iter().try_for_each(|record| reader.take(*who, record))?;
             }
@@ -145,8 +147,8 @@ impl<'r> Reader<'r> {
     }
 
     /// A member may begin a partition at any offset that it may have been given, although another has committed since.
-    /// If it does not tell of rebalances, its first records may be from before one, and it restarts at the offset
-    /// that the coordinator gave it.
+    /// Its first records may also be from before a rebalance of which it tells later, or never. It then restarts at the
+    /// offset that the coordinator gave it.
     fn begin(&mut self, who: Who, partition: i32, offset: i64) {
         let Some(member) = self.members.get_mut(&who) else { return };
         if !member.read.insert(partition) {
@@ -155,8 +157,19 @@ impl<'r> Reader<'r> {
         let place = self.places.entry(partition).or_default();
         let given = member.given.iter().map(|offsets| offsets.get(&partition).copied().unwrap_or(0));
         let start = given.clone().find(|given| *given == offset && place.is_read);
-        let restarts = given.skip(1).filter(|_| !member.tells_of_rebalances);
-        place.given = restarts.chain(start).chain(place.given).min();
+        let restart = given.skip(1).min();
+        member.restarts.extend(restart.map(|offset| (partition, offset)));
+        let untold = restart.filter(|_| !member.tells_of_rebalances);
+        place.given = [untold, start, place.given].into_iter().flatten().min();
+    }
+
+    fn hear_of_rebalance(&mut self, who: Who) {
+        let Some(member) = self.members.get_mut(&who) else { return };
+        member.tells_of_rebalances = true;
+        for (partition, offset) in std::mem::take(&mut member.restarts) {
+            let place = self.places.entry(partition).or_default();
+            place.given = Some(place.given.map_or(offset, |given| given.min(offset)));
+        }
     }
 
     fn give(&mut self, offsets: &Offsets) {

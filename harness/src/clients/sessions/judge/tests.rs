@@ -198,8 +198,8 @@ fn a_new_member_may_begin_at_the_offset_that_it_was_given() {
 }
 
 #[test]
-fn records_from_before_a_rebalance_may_come_again_if_the_member_cannot_tell_of_it() {
-    let goes_back = |changes: &[&str]| {
+fn records_from_before_a_rebalance_may_come_again_if_the_member_tells_of_it_later_or_never() {
+    let goes_back = |changes: &[&str], later: &[&str]| {
         let events = [
             json!({ "call": { "who": "consumer", "op": "open" } }),
             json!({ "asked": { "0": 3 } }),
@@ -207,10 +207,11 @@ fn records_from_before_a_rebalance_may_come_again_if_the_member_cannot_tell_of_i
             poll_of("consumer", Some(3), changes),
             json!({ "call": { "who": "consumer", "op": "commit" } }),
             json!({ "committed": { "0": 4 } }),
-            poll_of("consumer", Some(3), &[]),
+            poll_of("consumer", Some(3), later),
         ];
         detail(&format!("{MEMBERS}-range"), &events).filter(|said| said.contains("before its group's committed offset"))
     };
-    assert_eq!(goes_back(&[]), None);
-    assert!(goes_back(&["assigned"]).is_some());
+    assert_eq!(goes_back(&[], &[]), None);
+    assert_eq!(goes_back(&["assigned"], &["revoked", "assigned"]), None);
+    assert!(goes_back(&["assigned"], &[]).is_some());
 }

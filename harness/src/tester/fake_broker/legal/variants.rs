@@ -135,7 +135,7 @@ const OF_SERVICES: &[Variant] = variants! {
     "unknown-tags": "responses have a tagged field that no definition has", [] => None, Always::AddsTag;
     "one-batch-in-each-fetch": "Fetch returns one batch of each partition", []
         => None, On::<FetchRequest>::Asked(|_, _, asked| {
-            if asked.min_bytes <= 1 && asked.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>() == 1 {
+            if asked.min_bytes <= 1 && asked.session_id == 0 {
                 each!(asked.topics.partitions, |one| one.partition_max_bytes = one.partition_max_bytes.min(1));
             }
         });
@@ -159,6 +159,8 @@ const OF_SERVICES: &[Variant] = variants! {
 };
 
 const OF_OTHER_STORES: &[Variant] = variants! {
+    "topics-never-grow": "the broker lacks CreatePartitions", []
+        => None, Always::Sets(|model| _ = model.caps.remove(&CreatePartitionsRequest::KEY.0));
     "first-sequence-is-0": "a producer's first sequence must be 0", []
         => Some("produce/sequence-begins-again"), Always::Sets(|model| {
             model.topics.values_mut().flat_map(|topic| &mut topic.logs).for_each(|log| log.is_forgetful = true);

@@ -1,0 +1,1 @@
+../../../adapters/kafka-streams/pom.xml

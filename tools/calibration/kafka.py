@@ -1,0 +1,77 @@
+"""The Apache Kafka behind the relays: it starts as a witness needs it, and is tidied after each trial."""
+
+import contextlib
+import tempfile
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from setups import cluster
+from setups.kit import launch, manifests
+from setups.settings import NAMED, parsed
+
+from .adapter import Json
+from .mutants import Exchange, Mutant
+from .relay import Relay, ask
+from .witnesses import Witness
+
+SETTINGS = parsed(
+    # The newer kinds of groups rebalance as quickly as the classic ones of the witnesses.
+    " ".join(f"group.{kind}.{key}=300" for kind in ("consumer", "share", "streams") for key in ("min.heartbeat.interval.ms", "heartbeat.interval.ms"))
+    # Thousands of topics come and go.
+    + " log.index.size.max.bytes=4096 log.segment.delete.delay.ms=100 group.initial.rebalance.delay.ms=0"
+)
+# In a filter of ACLs, this value of each enum matches all.
+ANY = 1
+BROKER = 4
+
+
+@dataclass
+class Kafka:
+    # The listener of each node that a witness uses, and one that needs no login.
+    ports: list[int]
+    open_port: int
+
+    @contextlib.asynccontextmanager
+    async def relayed(self, mutant: Mutant | None, traffic: list[Exchange] | None) -> AsyncIterator[str]:
+        """Yields the address of the first node's relay."""
+        relay_ports: dict[int, int] = {}
+        async with contextlib.AsyncExitStack() as stack:
+            addresses = [await stack.enter_async_context(Relay(port, mutant, traffic, relay_ports).listening()) for port in self.ports]
+            yield addresses[0]
+
+    async def delete_topics(self, prefix: str) -> None:
+        listed = await ask(self.open_port, "Metadata", 1, {"Topics": None})
+        names = [topic["Name"] for topic in listed["Topics"] if topic["Name"].startswith(prefix.encode())]
+        await ask(self.open_port, "DeleteTopics", 3, {"TopicNames": names, "TimeoutMs": 60_000})
+
+    async def reset(self) -> None:
+        """Removes all ACLs and quotas, and the configs of the node and the cluster."""
+        texts = dict.fromkeys(["ResourceNameFilter", "PrincipalFilter", "HostFilter"])
+        enums = dict.fromkeys(["ResourceTypeFilter", "PatternTypeFilter", "Operation", "PermissionType"], ANY)
+        await ask(self.open_port, "DeleteAcls", 1, {"Filters": [texts | enums]})
+        quotas = (await ask(self.open_port, "DescribeClientQuotas", 0, {}))["Entries"]
+        removals = [{"Entity": one["Entity"], "Ops": [{"Key": value["Key"], "Remove": True} for value in one["Values"]]} for one in quotas]
+        await ask(self.open_port, "AlterClientQuotas", 0, {"Entries": removals})
+        await ask(self.open_port, "AlterConfigs", 1, {"Resources": [{"ResourceType": BROKER, "ResourceName": name} for name in (b"", b"1")]})
+
+
+def login_of(witness: Witness) -> Json | None:
+    logins = manifests.load(manifests.KAFKA)["logins"]
+    found = next((login for login in logins if login["mechanism"] == witness.mechanism), None)
+    return found and {"mechanism": found["mechanism"], "user": found["user"], "password": found["secret"]}
+
+
+@contextlib.contextmanager
+def running(witness: Witness) -> Iterator[Kafka]:
+    if witness.nodes > 1:
+        setup = replace(NAMED["three-nodes"], settings=NAMED["three-nodes"].settings | SETTINGS)
+        with tempfile.TemporaryDirectory(prefix="kafka-conform-cluster-") as folder, cluster.running_nodes(setup, Path(folder), cluster.VERSION) as nodes:
+            ports = [node.ports["port"] for node, _ in nodes]
+            yield Kafka(ports, ports[0])
+        return
+    with launch.prepared(cluster.build(cluster.VERSION)) as node:
+        node.command += [word for key, value in SETTINGS.items() for word in ("--override", f"{key}={value}")]
+        with node.started():
+            node.wait_until_serving()
+            yield Kafka([node.ports["sasl_port" if witness.mechanism else "port"]], node.ports["port"])

@@ -33,11 +33,11 @@ class Kafka:
     open_port: int
 
     @contextlib.asynccontextmanager
-    async def relayed(self, mutant: Mutant | None, traffic: list[Exchange] | None) -> AsyncIterator[str]:
+    async def relayed(self, mutants: tuple[Mutant, ...], traffic: list[Exchange] | None) -> AsyncIterator[str]:
         """Yields the address of the first node's relay."""
         relay_ports: dict[int, int] = {}
         async with contextlib.AsyncExitStack() as stack:
-            addresses = [await stack.enter_async_context(Relay(port, mutant, traffic, relay_ports).listening()) for port in self.ports]
+            addresses = [await stack.enter_async_context(Relay(port, mutants, traffic, relay_ports).listening()) for port in self.ports]
             yield addresses[0]
 
     async def delete_topics(self, prefix: str) -> None:

@@ -1,4 +1,4 @@
-"""A loopback relay before a node of Apache Kafka. It applies a mutant, or records what passes."""
+"""A loopback relay before a node of Apache Kafka. It applies mutants, or records what passes."""
 
 import asyncio
 import contextlib
@@ -47,7 +47,7 @@ def header_size(definition: Definition, version: int, content: bytes) -> int:
 @dataclass
 class Relay:
     broker_port: int
-    mutant: Mutant | None = None
+    mutants: tuple[Mutant, ...] = ()
     recorded: list[Exchange] | None = None
     # The port of each node's relay, by the node's own. The relays of a cluster share it.
     ports: dict[int, int] = field(default_factory=dict)
@@ -114,7 +114,7 @@ class Relay:
 
     def changed(self, request: Request, content: bytes, *, is_request: bool) -> bytes:
         definition = all_definitions().get((request.key, is_request))
-        is_wanted = self.recorded is not None or self.mutant and self.mutant.definition is definition
+        is_wanted = self.recorded is not None or any(mutant.definition is definition for mutant in self.mutants)
         if not (definition and is_wanted and request.version in definition.versions):
             return content
         try:
@@ -125,7 +125,7 @@ class Relay:
         exchange = Exchange(definition, request.version, body, max(request.size, len(content)))
         if self.recorded is not None:
             self.recorded.append(exchange)
-        edits = list(self.mutant.edits(exchange)) if self.mutant else []
+        edits = [edit for mutant in self.mutants for edit in mutant.edits(exchange)]
         for owner, name, value in edits:
             owner[name] = value
         return content[:start] + definition.encode(request.version, body) if edits else content

@@ -1,4 +1,5 @@
 import asyncio
+import fnmatch
 import json
 import struct
 import tempfile
@@ -9,8 +10,8 @@ from calibration import certify, mutants
 from calibration.adapter import Harm
 from calibration.application import Application, Consumer
 from calibration.certify import Standing
-from calibration.definitions import ROOT, all_definitions, named
-from calibration.findings import DOUBT, HARMLESS, HOLE, REFUSED_LEGAL, UNDECIDED, Ledger, kind_of
+from calibration.definitions import ROOT, SCHEMAS, all_definitions, named
+from calibration.findings import DOUBT, HARMLESS, HOLE, REFUSED_LEGAL, STATED, UNDECIDED, Ledger, kind_of, settled_doubts
 from calibration.mutants import Exchange
 from calibration.relay import Relay, Request
 from calibration.trials import Variant
@@ -45,7 +46,7 @@ class Mutants(unittest.TestCase):
         partitions = [{"Index": 0, "BaseOffset": 7}, {"Index": 1, "BaseOffset": 7}]
         definition = named("Produce", is_request=False)
         body = definition.encode(9, {"Responses": [{"PartitionResponses": partitions}]})
-        changed = Relay(0, mutant(name)).changed(Request(0, 9, b"", size), bytes(5) + body, is_request=False)
+        changed = Relay(0, (mutant(name),)).changed(Request(0, 9, b"", size), bytes(5) + body, is_request=False)
         return [one["BaseOffset"] for one in definition.decode(9, changed[5:])["Responses"][0]["PartitionResponses"]]
 
     def test_each_condition(self):
@@ -58,7 +59,8 @@ class Mutants(unittest.TestCase):
 
     def test_an_ignored_field_has_its_default(self):
         request = struct.pack(">hhih", 2, 2, 1, -1) + struct.pack(">ibi", -1, 1, 0)
-        changed = Relay(0, mutant("ListOffsetsRequest.IsolationLevel:ignored")).changed(Request(2, 2, b"", 0), request, is_request=True)
+        relay = Relay(0, (mutant("ListOffsetsRequest.IsolationLevel:ignored"),))
+        changed = relay.changed(Request(2, 2, b"", 0), request, is_request=True)
         self.assertEqual(changed[10:], struct.pack(">ibi", -1, 0, 0))
 
     def test_a_lowered_version_concerns_one_api_and_keeps_its_range_in_order(self):
@@ -110,6 +112,26 @@ class Findings(unittest.TestCase):
             (True, "", certify.INCOMPLETE, REFUSED_LEGAL),
         ]:
             self.assertEqual(kind_of(Variant("v", is_legal=is_legal), harm, Standing(result)), kind)
+
+    def test_a_source_settles_only_a_doubt(self):
+        name = "FetchResponse.Responses.Partitions.LogStartOffset:plus-one"
+        self.assertEqual(kind_of(Variant(name), "", Standing(certify.REFUSED)), STATED)
+        self.assertEqual(kind_of(Variant(name), "lost", Standing(certify.CONFORMANT)), HOLE)
+
+    def test_each_settled_doubt_names_mutants_and_quotes_its_definition(self):
+        names = [one.name for (_, is_request), api in all_definitions().items() if is_request for one in mutants.of_api(api.api)]
+        definitions = "".join(file.read_text() for file in SCHEMAS.glob("**/*.json"))
+        for doubt in settled_doubts():
+            for glob in doubt["variants"]:
+                self.assertTrue(fnmatch.filter(names, glob), glob)
+            self.assertTrue("source" in doubt or doubt["words"] in definitions, doubt["words"])
+
+    def test_a_sample_has_the_newest_check_that_the_mutant_concerns(self):
+        checks = [f"broker/fetch/v{version}/{slug}" for version in (9, 12, 13) for slug in ("a", "setting-1-a", "setting-3-a")]
+        self.assertEqual(certify.sample_of(checks, mutant("FetchResponse.Responses.Topic:empty")), ["broker/fetch/v12/a"])
+        self.assertEqual(certify.sample_of(checks, mutant("Fetch:max-11")), ["broker/fetch/v9/a"])
+        large = certify.sample_of(checks, mutant("FetchResponse.Responses:empty:large"))
+        self.assertEqual(large, ["broker/fetch/v13/a", "broker/fetch/v13/setting-3-a"])
 
     def test_a_ledger_resumes_after_half_a_line(self):
         with tempfile.TemporaryDirectory() as folder:

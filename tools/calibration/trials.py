@@ -7,7 +7,7 @@ import json
 import re
 import subprocess
 from collections.abc import AsyncIterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from setups.kit import launch
 
@@ -39,6 +39,8 @@ class Variant:
     is_legal: bool = False
     # Whether it changes anything in the traffic of the control.
     is_reached: bool = True
+    # A further mutant that lowers the version of its API. The control has it too.
+    limit: Mutant | None = None
 
     def is_fake(self) -> bool:
         return self.name.startswith(FAKE)
@@ -108,7 +110,7 @@ class Bench:
             async with (running_fake if variant.is_fake() else running_peer)(variant.name.partition(":")[2]) as address:
                 yield address, name
             return
-        async with self.kafka.relayed(variant.mutant, traffic) as address:
+        async with self.kafka.relayed(tuple(filter(None, [variant.mutant, variant.limit])), traffic) as address:
             yield address, name
         await self.kafka.delete_topics(name)
         if self.witness.works_alone:
@@ -129,10 +131,23 @@ class Bench:
         """Returns the first harm that one client suffers twice, or nothing. In between, the client must work without the variant."""
         for client in self.adapters if variant.is_reached else []:
             if first := await self.suffering(variant, client):
+                if variant.limit and await self.suffering(Variant(limit=variant.limit), client):
+                    # This client does not work with that version at all.
+                    continue
                 await self.control(variant, client)
                 if (second := await self.suffering(variant, client)) and second.kind == first.kind:
                     return f"{client}: {second}"
         return ""
+
+    async def harm_at_version_of(self, variant: Variant, standing: Standing) -> str:
+        """Clients speak their newest versions. Here they get at most that of the check which has refused a mutant."""
+        check = re.match(r"broker/[^/]+/v(\d+)/", standing.why)
+        if not (variant.mutant and check):
+            return ""
+        name = f"{variant.mutant.api}:{mutants.LOWERED}-{check[1]}"
+        limit = next((one for one in mutants.of_api(variant.mutant.api) if one.name == name), None)
+        harm = await self.harm(replace(variant, is_reached=True, limit=limit))
+        return f"{harm} (with {name})" if harm and limit else harm
 
     async def control(self, variant: Variant, client: str, traffic: list[Exchange] | None = None) -> None:
         plain = CORRECT_FAKE if variant.is_fake() else Variant()

@@ -167,6 +167,12 @@ impl Case {
         self.steps.iter().any(|step| step.before.and_then(Upset::victim).is_some())
     }
 
+    /// Whether the case needs that no user has a quota, which other cases give to their scratch users.
+    pub(crate) fn minds_other_quotas(&self) -> bool {
+        let asks_for_all_users = |step: &Step| matches!(&step.send, Send::Value(body) if body["Components"][0]["EntityType"] == "user" && body["Components"][0]["MatchType"] == 2);
+        self.steps.first().is_some_and(asks_for_all_users)
+    }
+
     /// How many nodes the case needs. A majority must outlive the one that it kills.
     fn nodes(&self) -> usize {
         let has_third =

@@ -267,7 +267,7 @@ impl<'s> Schedule<'s> {
 
     fn can_run_in_parallel(&self, case: &Case) -> bool {
         let is_allowed = |consent| PARALLEL.contains(consent) && self.consents.contains(consent);
-        case.needs().iter().all(is_allowed) && !case.kills()
+        case.needs().iter().all(is_allowed) && !case.kills() && !case.minds_other_quotas()
     }
 
     fn settings(&self, seed: u64) -> Settings {

@@ -74,6 +74,7 @@ impl Row {
             let Row { fault, setup, request, list, code, mut items, afterwards, cleanup } = self.clone();
             items[position..].rotate_right(1);
             let mut request = request.with(list, Vec::from_iter(items.iter().map(|item| item.0.clone()))).whatever();
+            let mut of_good_ones = json!({});
             for (index, Item(_, key, due)) in items.iter().enumerate() {
                 // A broker may answer once or twice for a name that is listed twice.
                 let is_repeated = !key.is_empty() && items.iter().filter(|item| item.1 == *key).count() > 1;
@@ -82,17 +83,24 @@ impl Row {
                     false if code.ends_with("[].ErrorCode") => items.iter().map(|item| item.2.0).collect(),
                     false => json!(due.0),
                 };
-                request = request.shows(&code.replace("KEY", key).replace("INDEX", &index.to_string()), due);
+                let path = code.replace("KEY", key).replace("INDEX", &index.to_string());
+                if index != position {
+                    of_good_ones[&path] = due.clone();
+                }
+                request = request.shows(&path, due);
             }
             let requires = format!(
                 "If the {word} of three items differs ({fault}), each has its own result, and the state agrees with it."
             );
-            // A consumer acts on each of these codes: after OFFSET_OUT_OF_RANGE, it gives up its position.
-            let is_of_consumers = ["Fetch", "ListOffsets"].contains(&request.api);
+            // One bad partition must not stop a consumer's others. Other cases judge its own error.
+            let request = match request.api {
+                "Fetch" | "ListOffsets" => request.or(of_good_ones, "the bad partition has another result"),
+                _ => request.should(),
+            };
             ITEMS
                 .cell(&request, &format!("{fault} {word}"), requires)
                 .after(setup)
-                .then([if is_of_consumers { request } else { request.should() }])
+                .then([request])
                 .then(afterwards)
                 .finally(cleanup)
         })

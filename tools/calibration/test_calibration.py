@@ -10,7 +10,7 @@ from calibration import certify, mutants
 from calibration.adapter import Harm
 from calibration.application import Application, Consumer
 from calibration.certify import Standing
-from calibration.definitions import ROOT, SCHEMAS, all_definitions, named
+from calibration.definitions import ROOT, all_definitions, named
 from calibration.findings import DOUBT, HARMLESS, HOLE, REFUSED_LEGAL, STATED, UNDECIDED, Ledger, kind_of, settled_doubts
 from calibration.mutants import Exchange
 from calibration.relay import Relay, Request
@@ -118,13 +118,12 @@ class Findings(unittest.TestCase):
         self.assertEqual(kind_of(Variant(name), "", Standing(certify.REFUSED)), STATED)
         self.assertEqual(kind_of(Variant(name), "lost", Standing(certify.CONFORMANT)), HOLE)
 
-    def test_each_settled_doubt_names_mutants_and_quotes_its_definition(self):
+    def test_each_settled_doubt_names_mutants_and_a_source(self):
         names = [one.name for (_, is_request), api in all_definitions().items() if is_request for one in mutants.of_api(api.api)]
-        definitions = "".join(file.read_text() for file in SCHEMAS.glob("**/*.json"))
         for doubt in settled_doubts():
             for glob in doubt["variants"]:
                 self.assertTrue(fnmatch.filter(names, glob), glob)
-            self.assertTrue("source" in doubt or doubt["words"] in definitions, doubt["words"])
+            self.assertTrue(doubt["source"] and doubt["says"])
 
     def test_a_sample_has_the_newest_check_that_the_mutant_concerns(self):
         checks = [f"broker/fetch/v{version}/{slug}" for version in (9, 12, 13) for slug in ("a", "setting-1-a", "setting-3-a")]

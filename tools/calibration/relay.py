@@ -85,7 +85,9 @@ class Relay:
                         directions.create_task(self.pass_responses(broker[0], client[1], waiting))
                 except* (ConnectionError, EOFError):
                     is_closed_by_node = broker[0].at_eof() or broker[0].exception()
-                    self.cut_off += [all_definitions()[one.key, True].api for one in waiting if is_closed_by_node]
+                    # A bare token of a login has no API.
+                    definitions = [all_definitions().get((one.key, True)) for one in waiting if is_closed_by_node]
+                    self.cut_off += [one.api for one in definitions if one]
 
     async def pass_requests(self, source: asyncio.StreamReader, target: asyncio.StreamWriter, waiting: deque[Request]) -> None:
         clock = asyncio.get_running_loop().time

@@ -49,7 +49,7 @@ pub(super) const TOPICS: &[Fault] = faults! {
         "validate-only-creates": "the topic is created although validateOnly is set", []
             => "create-topics/validate-only-adds-no-topic", Asked(|asked| asked.validate_only = false);
         "validate-only-checks-nothing": "validateOnly accepts any config", []
-            => "create-topics/validate-only-finds-a-bad-config", Asked(|asked| if asked.validate_only { each!(asked.topics, |topic| topic.configs.clear()) });
+            => "create-topics/validate-only-predicts-a-refusal", Asked(|asked| if asked.validate_only { each!(asked.topics, |topic| topic.configs.clear()) });
         "assignment-dropped": "replicas that the request assigns are ignored", []
             => "create-topics/assignment-is-used", Asked(|asked| each!(asked.topics, |topic| topic.assignments.clear()));
         "gap-taken": "an assignment with a gap in its partition indexes is accepted", ["KAFKA-14129"]

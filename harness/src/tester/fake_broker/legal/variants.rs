@@ -171,7 +171,7 @@ const OF_OTHER_STORES: &[Variant] = variants! {
         On::<ListOffsetsRequest>::Answer(|_, _, answer| each!(answer.topics.partitions, |one| one.leader_epoch = -1)),
         On::<FetchRequest>::Answer(forget_epochs);
     "no-fetch-sessions": "the broker opens no fetch session", ["klaudworks/klite handler/fetch.go"]
-        => Some("fetch/session-waits-for-data"), Always::Sets(|model| model.session_slots = 0);
+        => Some("fetch/session-answers-with-the-data"), Always::Sets(|model| model.session_slots = 0);
     "transaction-version-1": "the feature transaction.version is 1", []
         => Some("end-txn/next-transaction-has-a-new-epoch"), Always::Sets(|model| model.transaction_version = 1);
     "no-log-start": "Fetch does not tell the start of the log", ["streamnative/kop PartitionLog.java"]

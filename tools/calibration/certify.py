@@ -84,7 +84,7 @@ def from_summary(text: str, *, is_whole: bool) -> Standing:
 async def certify(address: str, profiles: list[str], options: list[str], login: Json | None, checks: list[str]) -> Standing:
     """With `checks`, only those run. The run is ended at its first violation, and then leaves its topics behind."""
     options = [*options, "--allow-writes", "--profile", ",".join(profiles), *(f"--case={check}" for check in checks)]
-    secrets = {}
+    secrets: dict[str, str] = {}
     if login:
         options += ["--sasl", login["mechanism"], "--user", login["user"], *["--guest", GUEST] * (login["mechanism"] == "PLAIN")]
         secrets = dict.fromkeys(["KAFKA_CONFORM_PASSWORD", "KAFKA_CONFORM_GUEST_PASSWORD"], login["password"])

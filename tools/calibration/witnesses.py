@@ -182,7 +182,8 @@ async def compaction(application: Application) -> None:
     """New consumers restore a table from a compacted topic, until one meets its gaps. Each must get the last value of each key."""
     call, place = application.adapter.call, application.places[0]
     await application.create_topics(place[0], configs={"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
-    producer, written = await application.open("p1", "producer"), []
+    producer = await application.open("p1", "producer")
+    written: list[Json] = []
     waiting = wait("a topic is not compacted")
     while waiting():
         records = [application.record(place, 0) | {"Key": key} for key in ("a", f"once{len(written)}", "b", "a")]

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use cases::kebab;
 use codec::{AbsentFields, ApiVersion, ErrorCode, MessageKind, Protocol, Value, VersionRange};
+use messages::owned::{MetadataRequest, Request as _, SaslAuthenticateRequest};
 use serde_json::{Value as Json, json};
 
 use super::Consent;
@@ -105,8 +106,8 @@ fn cases(protocol: &Protocol, facts: &ApiFacts) -> Vec<Json> {
         let candidates = once_newest.iter().copied().chain(request.flexible_versions.lowest());
         let common = candidates.min_by_key(|version| version.0).unwrap_or(last);
         let (expect, note) = match name.as_str() {
-            "Metadata" => (json!({ "Brokers": [] }), "answered with an empty broker list"),
-            "SaslAuthenticate" => (json!({ "ErrorCode": { "not": 0 } }), "rejected with an error"),
+            MetadataRequest::API => (json!({ "Brokers": [] }), "answered with an empty broker list"),
+            SaslAuthenticateRequest::API => (json!({ "ErrorCode": { "not": 0 } }), "rejected with an error"),
             _ => (ErrorCode::ILLEGAL_SASL_STATE.0.into(), "rejected with ILLEGAL_SASL_STATE"),
         };
         let stranger = json!({

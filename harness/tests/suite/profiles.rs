@@ -437,7 +437,7 @@ fn a_finding_leads_to_its_rule_and_a_kip_to_its_rules() {
     let page = std::fs::read_to_string(folder.path().join("out/index.html")).unwrap();
     assert!(page.contains(&format!("Rule {rule}.")));
     let (code, said) = run(folder.path(), "explain KIP-227");
-    assert!(code == 0 && said.contains("A fetch session remembers") && said.contains("broker/fetch"), "{said}");
+    assert!(code == 0 && said.contains("opens a session, which remembers") && said.contains("broker/fetch"), "{said}");
     for unknown in ["B9999", "C0", "KIP-99999"] {
         assert_eq!(run(folder.path(), &format!("explain {unknown}")).0, 2);
     }

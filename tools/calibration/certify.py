@@ -87,7 +87,7 @@ async def certify(address: str, profiles: list[str], options: list[str], login: 
     secrets: dict[str, str] = {}
     if login:
         options += ["--sasl", login["mechanism"], "--user", login["user"], *["--guest", GUEST] * (login["mechanism"] == "PLAIN")]
-        secrets = dict.fromkeys(["KAFKA_CONFORM_PASSWORD", "KAFKA_CONFORM_GUEST_PASSWORD"], login["password"])
+        secrets = {name: login["password"] for name in ("KAFKA_CONFORM_PASSWORD", "KAFKA_CONFORM_GUEST_PASSWORD")}
     with tempfile.TemporaryDirectory(prefix="kafka-conform-calibration-") as scratch, tempfile.TemporaryFile("w+") as log:
         process = await asyncio.create_subprocess_exec(
             SUITE, "certify", "broker", address, "--out", f"{scratch}/report", *options,

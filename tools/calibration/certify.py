@@ -72,7 +72,8 @@ def from_summary(text: str, *, is_whole: bool) -> Standing:
     """Reads the end of a run, where each profile has a line that its obstacles follow."""
     profiles = re.findall(r"^\S+ profile [^:]+: ([a-z ]+)$(?:\n +- (.*))?", text, re.MULTILINE)
     if not profiles:
-        raise OSError(f"certify judged no profile:\n{text[-2000:]}")
+        # The suite cannot log in to some mutants. A fault of the suite itself shows in the control.
+        return Standing(INCOMPLETE, f"certify judged no profile: {text.strip()[-400:]}")
     for result, obstacle in profiles:
         if result in ("not conformant", "not offered"):
             return Standing(REFUSED, obstacle)

@@ -169,8 +169,10 @@ impl Case {
 
     /// Whether the case needs that no user has a quota, which other cases give to their scratch users.
     pub(crate) fn minds_other_quotas(&self) -> bool {
-        let asks_for_all_users = |step: &Step| matches!(&step.send, Send::Value(body) if body["Components"][0]["EntityType"] == "user" && body["Components"][0]["MatchType"] == 2);
-        self.steps.first().is_some_and(asks_for_all_users)
+        const ANY_NAME: i64 = 2;
+        let Some(Step { send: Send::Value(body), .. }) = self.steps.first() else { return false };
+        let filter = &body["Components"][0];
+        filter["EntityType"] == "user" && filter["MatchType"] == ANY_NAME
     }
 
     /// How many nodes the case needs. A majority must outlive the one that it kills.

@@ -113,4 +113,4 @@ class Program(Adapter):
     patience = 4 * PATIENCE
 
     async def end_clients(self) -> None:
-        """It has closed them before its reply."""
+        """The program closes its clients before it replies."""

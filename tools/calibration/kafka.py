@@ -11,6 +11,7 @@ from setups.kit import launch, manifests
 from setups.settings import NAMED, parsed
 
 from .adapter import Json
+from .admin import BROKER
 from .mutants import Exchange, Mutant
 from .relay import Relay, ask
 from .witnesses import Witness
@@ -23,7 +24,6 @@ SETTINGS = parsed(
 )
 # In a filter of ACLs, this value of each enum matches all.
 ANY = 1
-BROKER = 4
 
 
 @dataclass
@@ -72,6 +72,8 @@ def running(witness: Witness) -> Iterator[Kafka]:
         return
     with launch.prepared(cluster.build(cluster.VERSION)) as node:
         node.command += [word for key, value in SETTINGS.items() for word in ("--override", f"{key}={value}")]
+        # A run is long enough for the optimizing compiler.
+        node.command.remove("-XX:TieredStopAtLevel=1")
         with node.started():
             node.wait_until_serving()
             yield Kafka([node.ports["sasl_port" if witness.mechanism else "port"]], node.ports["port"])

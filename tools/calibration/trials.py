@@ -122,7 +122,7 @@ class Bench:
             try:
                 await self.witness.work(Application(adapter, address, f"{name}shop", self.witness.nodes, login_of(self.witness)))
             except Harm as harm:
-                # They must be gone before their port is free.
+                # The clients must be gone before another relay can get their port.
                 await adapter.end_clients()
                 return harm
         return None

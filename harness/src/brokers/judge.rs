@@ -154,6 +154,10 @@ impl Judge<'_> {
                 Err(what) => return self.judgement(Verdict::HarnessError, &what),
             };
             let Some(round_trip) = transcript.steps.get(index) else {
+                // Earlier releases ended a case at another refusal.
+                if let Some(deviation) = taken.differing.filter(|one| one.symptom.kind != Kind::LegalChoice) {
+                    return self.deviation(*deviation);
+                }
                 let what = format!("the transcript ends before step {}: the rules changed after the run", index + 1);
                 return self.judgement(Verdict::NotRun, &what);
             };
@@ -184,7 +188,7 @@ impl Judge<'_> {
             return self.deviation(deviation);
         }
         match taken {
-            Taken { unlisted: Some(deviation), .. } | Taken { chosen: Some(deviation), .. } => {
+            Taken { unlisted: Some(deviation), .. } | Taken { differing: Some(deviation), .. } => {
                 self.deviation(*deviation)
             }
             Taken { notes, .. } if notes.is_empty() => Judgement::pass(),
@@ -307,7 +311,7 @@ impl Judge<'_> {
                 let deviation = self.explain(index, step, request, expect, received, readable, plain);
                 Box::new(Deviation { path: Some(path), level: Some(level), ..deviation })
             });
-            Taken { notes: note.into_iter().collect(), unlisted, chosen: None }
+            Taken { notes: note.into_iter().collect(), unlisted, differing: None }
         };
         let mismatch = match judged {
             Ok(()) => {
@@ -330,8 +334,8 @@ impl Judge<'_> {
         if let Some(excuse) = excuse {
             let explain = |mismatch| self.explain(index, step, request, expect, received, readable, mismatch);
             let chosen = excuse.applied_to(mismatch).map(explain);
-            let chosen = chosen.map(|deviation| Box::new(Deviation { level: Some(Level::Should), ..deviation }));
-            return Ok(Taken { chosen, ..taken(None) });
+            let differing = chosen.map(|deviation| Box::new(Deviation { level: Some(Level::Should), ..deviation }));
+            return Ok(Taken { differing, ..taken(None) });
         }
         let mismatch = match self.unknown_limit(index, step) {
             Some(config) if mismatch.class == Class::ErrorHidden => {
@@ -340,7 +344,13 @@ impl Judge<'_> {
             }
             _ => mismatch,
         };
-        Err(Box::new(self.explain(index, step, request, expect, received, readable, mismatch)))
+        let is_refused_alike = step.within_ms == 0 && mismatch.is_another_refusal(&request.api) && is_sound();
+        let deviation = Box::new(self.explain(index, step, request, expect, received, readable, mismatch));
+        // The request has no effect with either error, so the later steps can still judge the state.
+        if is_refused_alike && deviation.level == Some(Level::Should) && deviation.instead.is_none() {
+            return Ok(Taken { differing: Some(deviation), ..taken(None) });
+        }
+        Err(deviation)
     }
 
     /// The config of an optional limit that a step has to exceed, if the broker does not describe it.
@@ -553,15 +563,15 @@ pub struct Taken {
     notes: Vec<String>,
     /// The first error code that the protocol guide does not list and that the case does not rule out.
     unlisted: Option<Box<Deviation>>,
-    /// The first answer that is not Apache Kafka's, but a legal choice.
-    chosen: Option<Box<Deviation>>,
+    /// The first unexpected answer after which the case goes on: a legal choice, or another refusal in a `should`.
+    differing: Option<Box<Deviation>>,
 }
 
 impl Taken {
     fn extend(&mut self, more: Taken) {
         self.notes.extend(more.notes);
         self.unlisted = self.unlisted.take().or(more.unlisted);
-        self.chosen = self.chosen.take().or(more.chosen);
+        self.differing = self.differing.take().or(more.differing);
     }
 }
 

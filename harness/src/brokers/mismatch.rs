@@ -59,6 +59,21 @@ impl Mismatch {
     pub fn always_must(class: Class, what: Symptom) -> Mismatch {
         Mismatch { well_formed: true, must: true, ..Mismatch::at_case_level(class, what) }
     }
+
+    /// Whether the broker has refused the request as expected, only with other codes. A timeout or an unknown error is no refusal.
+    pub fn is_another_refusal(&self, api: &str) -> bool {
+        let refuses = |code: &Json| {
+            let facts = api::named(api).zip(code.as_i64());
+            facts.is_some_and(|(facts, code)| code > 0 && !facts.is_retriable(code))
+        };
+        let is_other_code = |wrong: &WrongValue| match (&wrong.matcher, &wrong.found) {
+            (Matcher::Is(due), Found::One(found)) => {
+                wrong.path.last_field().ends_with(ERROR_CODE) && *due != 0 && refuses(found)
+            }
+            _ => false,
+        };
+        !self.values.is_empty() && self.values.iter().all(is_other_code)
+    }
 }
 
 pub(super) struct WrongValue {

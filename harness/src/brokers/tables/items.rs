@@ -180,7 +180,7 @@ fn of_writes() -> Vec<Row> {
         )
         .after(grow_to(2))
         .after([start()])
-        .then([has_no_partition()])
+        .then([has_no_partition().gets_one_of(&[ErrorCode::NONE, ErrorCode::TRANSACTIONAL_ID_NOT_FOUND])])
         .finally([Producer::own().abort()]),
     ]
 }
@@ -362,7 +362,7 @@ fn of_access() -> Vec<Row> {
     vec![
         Row::new("invalid name", create_acls(&[]), "Creations", "Results[INDEX].ErrorCode", acls)
             .after([one.is_missing().within_ms(0)])
-            .then([one.exists(), two.exists(), wrong.is_missing()])
+            .then([one.exists(), two.exists(), wrong.is_missing().or_another_error()])
             .finally([delete_acls(&[one, two, wrong])]),
     ]
 }

@@ -99,7 +99,8 @@ fn of_quotas() -> Vec<Cell> {
             )
             .after([alter_quotas(
                 entities.iter().enumerate().map(|(number, entity)| quota(entity, Some(rate(number)))),
-            )])
+            )
+            .shows("Entries[].ErrorCode", json!({ "all": 0 }))])
             .after([has_quota(user.0, user.1, Some(rate(0)))])
             .then(lists)
             .finally([alter_quotas(entities.map(|entity| quota(entity, None)))])

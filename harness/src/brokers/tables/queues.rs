@@ -193,7 +193,9 @@ fn ends_of_locks() -> Vec<Cell> {
         );
         let expires = start("lock expires", &[FROM_START, ("share.record.lock.duration.ms", &lock)]);
         // The wait ends before a lock of the default 30 seconds would.
-        cells.push(expires.then([acquires_nothing(SECOND), next.clone().after_ms(LOCK_MS).within_ms(10_000)]));
+        let later = next.clone().after_ms(LOCK_MS).within_ms(10_000);
+        let is_removed = json!({ "ErrorCode": ErrorCode::UNKNOWN_MEMBER_ID.0 });
+        cells.push(expires.then([acquires_nothing(SECOND), later.or(is_removed, "the silent member was removed")]));
     }
     let release = || acknowledges(1, &[acknowledgement(0, 2, &[RELEASE])]);
     for (name, start, delivery) in [("into", 1, 2), ("past", 3, 1)] {

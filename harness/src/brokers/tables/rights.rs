@@ -220,7 +220,16 @@ fn of_records() -> Vec<Row> {
             .after([write()])
             .hides(VALUES),
         row(ends_at(0, 0), &[(Topic, Describe)]),
-        row(end_of_epoch(), &[(Topic, Describe)]).after([write()]),
+        // The partition may never have had the epoch 0.
+        row(
+            end_of_epoch().gets_one_of(&[
+                ErrorCode::NONE,
+                ErrorCode::FENCED_LEADER_EPOCH,
+                ErrorCode::UNKNOWN_LEADER_EPOCH,
+            ]),
+            &[(Topic, Describe)],
+        )
+        .after([write()]),
         row(describe_producers(), &[(Topic, Read)]).after([write()]),
         row(delete_records(1), &[(Topic, Delete)]).after([write()]).or_else(starts_at(0, 0)),
     ]
@@ -299,22 +308,27 @@ fn of_newer_groups() -> Vec<Row> {
         |request, operation| row(request, &[(Group, operation)]).form("for a group").after([GROUP.offers(key)]);
     let alters =
         |request| of_config(request, AlterConfigs).or_else(GROUP.has_none_from(GROUP, key)).finally(GROUP.delete(key));
+    let accepts = acknowledge(FIRST, 1, &[acknowledgement(0, 0, &[1])])
+        .or(json!({ "ErrorCode": ErrorCode::SHARE_SESSION_NOT_FOUND.0 }), "a session belongs to its connection");
     rows.extend([
         row(share_fetch(FIRST, 0), &[(Group, Read), (Topic, Read)])
             .after(with_record())
             .topic_code(OF_SHARE_PARTITION)
             .hides(VALUES)
             .finally(share.leave(FIRST)),
-        row(acknowledge(FIRST, 1, &[acknowledgement(0, 0, &[1])]), &[(Group, Read), (Topic, Read)])
+        row(accepts, &[(Group, Read), (Topic, Read)])
             .after([with_record(), vec![acquire]].concat())
             .topic_code(OF_SHARE_PARTITION)
             .finally(share.leave(FIRST)),
         row(describe_share_offsets(), &[(Group, Describe), (Topic, Describe)])
             .after(with_offsets())
             .topic_code("Groups[0].Topics[0].Partitions[0].ErrorCode"),
-        row(alter_share_offsets(), &[(Group, Read), (Topic, Read)])
-            .after([share.is_on()])
-            .topic_code(OF_SHARE_PARTITION),
+        row(
+            alter_share_offsets().or(json!({ "ErrorCode": ErrorCode::GROUP_ID_NOT_FOUND.0 }), "the group must exist"),
+            &[(Group, Read), (Topic, Read)],
+        )
+        .after([share.is_on()])
+        .topic_code(OF_SHARE_PARTITION),
         row(delete_share_offsets(), &[(Group, Delete), (Topic, Read)])
             .after(with_offsets())
             .topic_code("Responses[0].ErrorCode"),

@@ -63,6 +63,8 @@ pub(super) const LOGINS: &[Fault] = faults! {
             => "sasl-authenticate/plain-by-unknown-user", Recodes(ErrorCode::SASL_AUTHENTICATION_FAILED, ErrorCode::RESOURCE_NOT_FOUND);
         "scram-sha-256-rejected": "a correct SCRAM-SHA-256 login is rejected", []
             => "sasl-authenticate/scram-sha-256", Answer(|answer| answer.error_code = ErrorCode::SASL_AUTHENTICATION_FAILED);
+        "login-ends-at-once": "each response of a login gives it a lifetime of a millisecond", []
+            => "sasl-authenticate/scram-sha-256", Answer(|answer| answer.session_lifetime_ms = 1);
         "scram-sha-256-failure-as-server-error": "a wrong SCRAM-SHA-256 password gets error -1", []
             => "sasl-authenticate/scram-sha-256-with-wrong-proof", Recodes(ErrorCode::SASL_AUTHENTICATION_FAILED, ErrorCode::UNKNOWN_SERVER_ERROR);
         "scram-failure-not-reported": "a wrong SCRAM password gets error 0 and an empty token", []

@@ -91,6 +91,25 @@ pub(super) const GROUPS: &[Fault] = faults! {
             => "offset-commit/member-of-the-new-protocol", Hides(&[ErrorCode::STALE_MEMBER_EPOCH]);
         "old-generation-commits": "a member of an old generation can commit", []
             => "offset-commit/old-generation", Hides(&[ErrorCode::ILLEGAL_GENERATION]);
+        "last-generation-commits": "a member can commit in the generation before the current one", []
+            => "offset-commit/generation-before-the-last", Instead(|model, call, asked| {
+                let generation_id_or_member_epoch = asked.generation_id_or_member_epoch + 1;
+                let answer = asked.answer(model, call);
+                match has_code(&answer, ErrorCode::ILLEGAL_GENERATION) {
+                    true => OffsetCommitRequest { generation_id_or_member_epoch, ..asked.clone() }.answer(model, call),
+                    false => answer,
+                }
+            });
+        "refused-commit-is-stored": "the commit of a stranger gets another error than usual, and is stored", []
+            => "offset-commit/states-empty-classic-group", Instead(|model, call, asked| {
+                let mut answer = asked.answer(model, call);
+                if has_code(&answer, ErrorCode::UNKNOWN_MEMBER_ID) {
+                    let (member_id, generation_id_or_member_epoch) = (String::new(), -1);
+                    OffsetCommitRequest { member_id, generation_id_or_member_epoch, ..asked.clone() }.answer(model, call);
+                    answer.each_error_code(&mut |code| *code = ErrorCode::INVALID_REQUEST);
+                }
+                answer
+            });
         "metadata-forgotten": "the metadata of an offset is not kept", []
             => "offset-commit/offset-and-metadata-are-kept", Asked(|asked| each!(asked.topics.partitions, |one| one.committed_metadata = Some(String::new())));
         "unknown-member-commits": "a commit from an unknown member gets no error", []
@@ -122,3 +141,7 @@ pub(super) const GROUPS: &[Fault] = faults! {
             }));
     }
 };
+
+fn has_code(answer: &OffsetCommitResponse, code: ErrorCode) -> bool {
+    answer.topics.iter().flat_map(|topic| &topic.partitions).any(|partition| partition.error_code == code)
+}

@@ -48,7 +48,19 @@ fn fetch_session() -> State {
         .harm("A consumer in a fetch session misses records, or gets them from another offset than it asked for.")
         .cite(&["KIP-227"])
         .prepare(|cell| cell.needs("max.incremental.fetch.session.cache.slots", json!({ "at_least": 1000 })))
-        .survives(&[Growth, Reconfiguration, RecordDeletion], [write(&["b"]).needed(), gets(1, &[], &["b"])])
+        .survives(
+            &[Growth, Reconfiguration, RecordDeletion],
+            [
+                write(&["b"]).needed(),
+                gets(1, &[], &["b"]).or(
+                    json!({
+                        "Responses[0].Partitions[0].ErrorCode": 0,
+                        "Responses[0].Partitions[0].Records[0].Records[].Value": { "in_order": ["a", "b"] },
+                    }),
+                    "the broker has joined the two batches",
+                ),
+            ],
+        )
         .after(TopicDeletion, "A fetch session reports an error for a deleted topic.", [or_evicted(fails).should()])
         .returns(
             "with an earlier offset",

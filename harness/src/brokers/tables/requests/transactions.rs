@@ -23,9 +23,12 @@ pub fn is_in_state(state: &str) -> Step {
     describe_transaction().shows("TransactionStates[0].TransactionState", state).soon()
 }
 
-/// No partition has joined the transaction.
+/// No transaction is open, and no partition has joined one.
 pub fn has_no_partition() -> Step {
-    describe_transaction().lacks("TransactionStates[].Topics[].Partitions[]").soon()
+    describe_transaction()
+        .lacks("TransactionStates[TransactionState=Ongoing]")
+        .lacks("TransactionStates[].Topics[].Partitions[]")
+        .soon()
 }
 
 #[derive(Clone)]

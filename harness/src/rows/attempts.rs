@@ -221,7 +221,7 @@ fn settle_without_pass(all: &[Attempt], last: &Attempt) -> Outcome {
     }
     let fault = match all.iter().rfind(|attempt| attempt.outcome.blames()) {
         Some(fault) if !last.outcome.blames() => fault,
-        _ => return last.outcome.clone(),
+        _ => return least_starved_like(last, all).outcome.clone(),
     };
     // The retry got no verdict.
     let is_parallel = fault.ran == Ran::InParallel;
@@ -231,6 +231,16 @@ fn settle_without_pass(all: &[Attempt], last: &Attempt) -> Outcome {
     }
     let outcome = as_reported(fault).with_rate(Rate::UNCONFIRMED);
     if is_parallel && !last.is_lost { outcome.into_flaky() } else { outcome }
+}
+
+/// A timeout on a starving machine may hide the peer's own fault, so the attempt that starved least stands for it.
+fn least_starved_like<'a>(last: &'a Attempt, all: &'a [Attempt]) -> &'a Attempt {
+    if !(last.outcome.timed_out() && last.is_starved()) {
+        return last;
+    }
+    let kind = |attempt: &Attempt| (attempt.outcome.verdict, attempt.outcome.class, attempt.ran);
+    let alike = all.iter().rev().filter(|other| kind(other) == kind(last));
+    alike.min_by_key(|other| other.circumstances.starved_ms).unwrap_or(last)
 }
 
 /// All checks that were open at a broker's death show it in the same words, so that it is one finding.

@@ -19,8 +19,8 @@ pub(crate) struct OffsetMap {
     skipped: BTreeSet<i64>,
     /// The next offset that [`OffsetMap::survey`] has not seen, if it has seen any.
     surveyed: Option<i64>,
-    /// The transactions whose end has taken an offset, and whether the broker has shown any of those markers.
-    markers: usize,
+    /// The offsets that may be markers, because the broker has shown none so far.
+    hidden_markers: Vec<i64>,
     has_shown_marker: bool,
     has_transaction: bool,
 }
@@ -58,8 +58,8 @@ impl OffsetMap {
             }
             for hidden in (next..batch.base_offset).filter(|_| batch.base_offset - next <= LONGEST_GAP) {
                 // A broker need not show its markers.
-                if self.has_transaction && !self.has_shown_marker && self.markers < ends {
-                    self.markers += 1;
+                if self.has_transaction && !self.has_shown_marker && self.hidden_markers.len() < ends {
+                    self.hidden_markers.push(hidden);
                 } else {
                     self.skipped.insert(hidden);
                 }
@@ -68,7 +68,10 @@ impl OffsetMap {
             if batch.is_control && !is_marker {
                 self.skipped.insert(batch.base_offset);
             }
-            self.has_shown_marker |= is_marker;
+            if is_marker {
+                self.has_shown_marker = true;
+                self.skipped.extend(self.hidden_markers.drain(..));
+            }
             self.has_transaction |= batch.is_transactional && !batch.is_control;
             self.surveyed = Some(batch.next_offset());
         }

@@ -107,6 +107,8 @@ fn the_start_of_a_transaction_does_not_count_but_its_end_does() {
         (vec![batch(1, None), batch(2, commit), batch(4, None)], 1, [0, 0, 1, 2, 2, 3]),
         (vec![batch(1, None), batch(4, None)], 1, [0, 0, 1, 2, 2, 3]),
         (vec![batch(0, None), batch(2, None), batch(4, None)], 2, [0, 1, 2, 3, 4, 5]),
+        // An offset between a record and its marker.
+        (vec![batch(0, None), batch(2, commit), batch(3, None)], 1, [0, 1, 1, 2, 3, 4]),
     ] {
         let mut map = OffsetMap::default();
         map.survey(&log, ends);

@@ -180,7 +180,7 @@ fn of_writes() -> Vec<Row> {
         )
         .after(grow_to(2))
         .after([start()])
-        .then([has_no_partition().gets_one_of(&[ErrorCode::NONE, ErrorCode::TRANSACTIONAL_ID_NOT_FOUND])])
+        .then([has_no_partition()])
         .finally([Producer::own().abort()]),
     ]
 }

@@ -204,6 +204,18 @@ fn a_race_has_a_rate_and_its_usual_level_if_it_recurs() {
 }
 
 #[test]
+fn a_starved_timeout_does_not_replace_the_fault_of_a_calmer_attempt() {
+    for (starved_ms, stands) in [([400, 2000], "0"), ([2000, 400], "1"), ([0, 100], "1")] {
+        let attempts = [0, 1].map(|number| {
+            let mut attempt = of_letter('t', Ran::Alone);
+            (attempt.outcome.detail, attempt.circumstances.starved_ms) = (Some(number.to_string()), starved_ms[number]);
+            attempt
+        });
+        assert_eq!(settle(&attempts).detail.unwrap(), stands, "{starved_ms:?}");
+    }
+}
+
+#[test]
 fn repeats_end_with_the_time_of_the_check_or_of_the_peer() {
     for (jobs, elapsed_ms, attempts) in [(1, 10_000, 4), (0, 0, 2)] {
         let mut all = vec![of_letter('c', Ran::Alone)];

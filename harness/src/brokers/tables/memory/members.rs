@@ -222,9 +222,10 @@ fn topics(protocol: Protocol) -> State {
     const REQUIRES: &str = "A member gets the partitions of a topic that it adds to its subscription.";
     let adds = || protocol.join_for(FIRST, &[0]).with("SubscribedTopicNames", [MISSING, "$topic"]);
     // A step cannot follow the member's epoch while it repeats its request.
+    let fenced = [ErrorCode::FENCED_MEMBER_EPOCH.0, ErrorCode::UNKNOWN_MEMBER_ID.0];
     let in_heartbeat = adds()
         .with("MemberEpoch", "$turn")
-        .or(json!({ "ErrorCode": ErrorCode::FENCED_MEMBER_EPOCH.0 }), "the member's epoch has changed meanwhile");
+        .or(json!({ "ErrorCode": { "one_of": fenced } }), "the member's epoch has changed meanwhile");
     let joins = protocol.join(FIRST).with("SubscribedTopicNames", [MISSING]);
     let is_kept = protocol.describe().shows("Groups[0].Members[].SubscribedTopicNames[]", [MISSING]);
     let state = of_a_member(of_newer(protocol, "subscription", &[Group], joins))

@@ -1,5 +1,6 @@
 //! Requests of a transactional producer.
 
+use codec::ErrorCode;
 use serde_json::{Value as Json, json};
 
 use super::groups::offset_of;
@@ -26,6 +27,7 @@ pub fn is_in_state(state: &str) -> Step {
 /// No transaction is open, and no partition has joined one.
 pub fn has_no_partition() -> Step {
     describe_transaction()
+        .gets_one_of(&[ErrorCode::NONE, ErrorCode::TRANSACTIONAL_ID_NOT_FOUND])
         .lacks("TransactionStates[TransactionState=Ongoing]")
         .lacks("TransactionStates[].Topics[].Partitions[]")
         .soon()

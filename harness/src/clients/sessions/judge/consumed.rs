@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use messages::owned::{OffsetCommitRequest, Request as _};
+use messages::owned::{FetchRequest, OffsetCommitRequest, Request as _};
 use serde_json::Value as Json;
 
 use super::Wrong;
@@ -264,8 +264,13 @@ impl<'r> Reader<'r> {
 
     /// Whether the group never rebalanced. After a rebalance, a member asks for its offsets again.
     fn is_steady(&self) -> bool {
-        let has_records = |event: &Event| matches!(event, Event::Polled(_, polled) if !polled.records.is_empty());
-        let mut at_work = self.ran.events.iter().skip_while(|event| !has_records(event));
+        let has_begun = |event: &Event| match event {
+            Event::Polled(_, polled) => !polled.records.is_empty(),
+            // Other members may join before a poll returns what was fetched.
+            Event::Request { api, .. } => api == FetchRequest::API && self.plan.traffic.is_some(),
+            _ => false,
+        };
+        let mut at_work = self.ran.events.iter().skip_while(|event| !has_begun(event));
         !at_work.any(|event| matches!(event, Event::Asked(_))) && !self.ran.events.iter().any(Event::is_trouble)
     }
 }

@@ -215,3 +215,19 @@ fn records_from_before_a_rebalance_may_come_again_if_the_member_tells_of_it_late
     assert_eq!(goes_back(&["assigned"], &["revoked", "assigned"]), None);
     assert!(goes_back(&["assigned"], &[]).is_some());
 }
+
+#[test]
+fn another_member_may_commit_less_if_the_group_rebalanced_after_the_first_fetch() {
+    let (asked, fetch) =
+        (json!({ "asked": { "0": 3 } }), json!({ "request": { "api": "Fetch", "version": 10, "node": 1 } }));
+    let commits_less = |before: [&Json; 2]| {
+        let later = [
+            poll_of("consumer", Some(3), &[]),
+            json!({ "call": { "who": "second", "op": "commit" } }),
+            json!({ "committed": { "0": 3 } }),
+        ];
+        detail(&format!("{MEMBERS}-range"), &Vec::from_iter(before.into_iter().cloned().chain(later)))
+    };
+    assert_eq!(commits_less([&fetch, &asked]), None);
+    assert!(commits_less([&asked, &fetch]).unwrap().contains("a commit that the coordinator does not have"));
+}

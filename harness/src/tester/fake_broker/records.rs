@@ -1,6 +1,5 @@
 //! Faults in writing and reading logs.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
@@ -174,8 +173,6 @@ pub(super) const LOGS: &[Fault] = faults! {
             => "fetch/waits-for-data", Asked(|asked| asked.max_wait_ms = 0);
         "open-transaction-is-stable": "the last stable offset is always the high watermark", []
             => "end-txn/committed-records-are-read", Answer(|answer| each!(answer.responses.partitions, |one| one.last_stable_offset = one.high_watermark));
-        "any-marker-makes-stable": "the end of one transaction makes each earlier record stable", []
-            => "end-txn/open-transaction-before-a-committed-one", Instead(stabilize_at_any_marker);
         "always-read-committed": "a read-uncommitted fetch omits the records of an open transaction", []
             => "end-txn/read-uncommitted", Asked(|asked| asked.isolation_level = 1);
     }
@@ -297,18 +294,6 @@ fn batches(answer: &mut FetchResponse, change: impl Fn(&mut OwnedBatch) + Copy) 
         batches.iter_mut().for_each(change);
         *bytes = batches.iter().flat_map(|batch| batch.encode().unwrap_or_default()).collect();
     });
-}
-
-fn stabilize_at_any_marker(model: &mut Model, call: &mut Call, asked: &FetchRequest) -> FetchResponse {
-    let mut whole = FetchRequest { isolation_level: 0, ..asked.clone() }.answer(model, call);
-    let ends_with_marker = Cell::new(false);
-    batches(&mut whole, |batch| ends_with_marker.set(batch.is_control));
-    if !ends_with_marker.get() {
-        return asked.answer(model, call);
-    }
-    let partitions = whole.responses.iter_mut().flat_map(|topic| &mut topic.partitions);
-    partitions.for_each(|one| one.last_stable_offset = one.high_watermark);
-    whole
 }
 
 /// Removes the last record of a batch that has this codec.

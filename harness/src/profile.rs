@@ -100,9 +100,9 @@ pub(crate) struct Profile {
     /// Whether it needs a login, a right or a setting that a run may lack. A run without that has not tested it.
     #[serde(default)]
     needs_setup: bool,
-    /// Whether a check is not applicable if a policy of the broker forbids it.
+    /// Globs of the checks that are not applicable if a policy of the broker forbids them.
     #[serde(default)]
-    yields_to_policies: bool,
+    yields_to_policies: Vec<String>,
     /// Whether it has a rule about memory. An erratum can say so too.
     #[serde(default)]
     needs_pid: bool,

@@ -22,7 +22,8 @@ const ABOUT_AGE: [&str; 4] = ["retention.ms", "timestamp.before", "timestamp.dif
 impl Case {
     /// The shift that brings its newest record close to `now_ms`. `None` if its records have to be old.
     pub(super) fn shift_to(&self, now_ms: i64) -> Option<i64> {
-        if ABOUT_AGE.iter().any(|config| self.mentions(config)) {
+        let mut written = self.records.iter().chain(self.bodies().map(|body| &body["TopicData"]));
+        if ABOUT_AGE.iter().any(|config| self.mentions(config)) || written.any(has_ancient_record) {
             return None;
         }
         let newest = self.records.iter().chain(self.bodies()).filter_map(newest).max().unwrap_or(DEFAULT);
@@ -38,6 +39,16 @@ impl Case {
 
     fn bodies(&self) -> impl Iterator<Item = &Json> {
         self.steps.iter().filter_map(|step| if let Send::Value(body) = &step.send { Some(body) } else { None })
+    }
+}
+
+/// Whether a record has a timestamp that is too small to be moved.
+fn has_ancient_record(json: &Json) -> bool {
+    let is_ancient = json["Timestamp"].as_i64().is_some_and(|time| (0..STATED.start).contains(&time));
+    match json {
+        Json::Array(elements) => elements.iter().any(has_ancient_record),
+        Json::Object(fields) => is_ancient || fields.values().any(has_ancient_record),
+        _ => false,
     }
 }
 
@@ -123,6 +134,13 @@ mod tests {
             assert_eq!(timestamps(&body["TopicData"][0]["PartitionData"][0]["Records"][0]), moved);
             assert_eq!(body["TimeoutMs"], 5000);
         }
+    }
+
+    #[test]
+    fn only_a_small_timestamp_of_a_record_cannot_be_moved() {
+        let batch = |time: i64| json!([{ "Records": [{ "Value": "a" }, { "Timestamp": time }] }]);
+        assert!(has_ancient_record(&batch(0)) && has_ancient_record(&batch(2)));
+        assert!(!has_ancient_record(&batch(-1)) && !has_ancient_record(&batch(DEFAULT)));
     }
 
     #[test]

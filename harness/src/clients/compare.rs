@@ -229,7 +229,7 @@ fn compare(path: &str, want: &Json, got: &Json, must_show: &dyn Fn(&str) -> bool
         _ if is_unknown_kind(path, want) && [json!(0), Json::Null].contains(got) => Ok(()),
         // No source defines a negative kind, so a client may keep it in an unsigned type.
         _ if is_unknown_kind(path, want) && want.as_i64() < Some(0) && is_unknown_kind(path, got) => Ok(()),
-        _ if path.ends_with(".ErrorCode") && *want != json!(0) => match got.as_i64().unwrap_or(0) {
+        _ if path.ends_with("ErrorCode") && *want != json!(0) => match got.as_i64().unwrap_or(0) {
             0 => Err(differs(Class::ErrorHidden, path, want, got, Kind::ErrorAsSuccess)),
             _ if want.as_i64().and_then(error_name).is_none() => Ok(()),
             _ => Err(differs(Class::WrongValue, path, want, got, Kind::WrongErrorCode)),

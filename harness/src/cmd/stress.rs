@@ -357,6 +357,7 @@ pub fn run(args: Args) -> CommandResult {
         entry: &entry,
         settings: Settings { client, is_external: args.is_external(), ..args.settings(&side.target) },
         time: Duration::from_secs(args.seconds),
+        overtime: Duration::ZERO,
         faults,
         folder: &folder,
         own: own.as_ref(),

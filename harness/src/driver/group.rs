@@ -12,6 +12,9 @@ use super::call::{Caller, Error, Partition, Route};
 
 const PROTOCOL_TYPE: &str = "consumer";
 const ASSIGNOR: &str = "range";
+/// How often a new member asks for an id. Apache Kafka 3 drops each group without members when any topic is deleted, and
+/// with it the new id. Parallel cases delete topics all the time.
+const NEW_IDS: usize = 5;
 
 /// The member epochs with which a member joins and leaves (KIP-848, KIP-932).
 pub const JOINS: i32 = 0;
@@ -96,8 +99,10 @@ impl Member {
         };
         let is_new = self.id.is_empty();
         let mut joined = self.ask_to_join(caller, &mut request)?;
-        if is_new && joined.error_code == ErrorCode::UNKNOWN_MEMBER_ID {
-            // Apache Kafka 3 drops each group without members when any topic is deleted, and with it the new id.
+        for _ in 1..NEW_IDS {
+            if !is_new || joined.error_code != ErrorCode::UNKNOWN_MEMBER_ID {
+                break;
+            }
             (self.id, request.member_id) = Default::default();
             joined = self.ask_to_join(caller, &mut request)?;
         }

@@ -197,7 +197,7 @@ fn a_leader_assigns_ranges_in_the_consumer_protocol() {
 }
 
 #[test]
-fn a_new_member_asks_for_another_id_once() {
+fn a_new_member_asks_for_another_id_a_few_times() {
     let (required, unknown) = (ErrorCode::MEMBER_ID_REQUIRED, ErrorCode::UNKNOWN_MEMBER_ID);
     let join = |refusals: &[ErrorCode]| {
         let mut coordinator = Coordinator { refusals: refusals.to_vec(), ..Coordinator::default() };
@@ -205,7 +205,8 @@ fn a_new_member_asks_for_another_id_once() {
         (joined.err().and_then(|error| error.code()), coordinator.ids.join(","))
     };
     assert_eq!(join(&[required, unknown, required]), (None, ",1,".to_owned()));
-    assert_eq!(join(&[required, unknown, required, unknown]), (Some(unknown), ",1,,3".to_owned()));
+    assert_eq!(join(&[required, unknown, required, unknown, required]), (None, ",1,,3,".to_owned()));
+    assert_eq!(join(&[required, unknown].repeat(5)).0, Some(unknown));
 }
 
 #[test]

@@ -21,6 +21,7 @@ struct State {
     last: Time,
     flushed: Time,
     values: Value,
+    has_read_commit: bool,
     trouble: Option<io::Error>,
 }
 
@@ -31,7 +32,7 @@ impl Log {
         file.write_all(b"\n").and_then(|()| file.flush())?;
         Ok(Log {
             began: Instant::now(),
-            state: Mutex::new(State { file, last: 0, flushed: 0, values: 0, trouble: None }),
+            state: Mutex::new(State { file, last: 0, flushed: 0, values: 0, has_read_commit: false, trouble: None }),
         })
     }
 
@@ -57,6 +58,7 @@ impl Log {
 
     fn append(&self, state: &mut State, process: Process, node: Option<i32>, op: Op) -> Time {
         state.last = (self.began.elapsed().as_micros() as Time).max(state.last + 1);
+        state.has_read_commit |= matches!(op, Op::GotOffset { offset: 0.., .. });
         let State { file, last, flushed, trouble, .. } = state;
         // After an error nothing is written, so that the file has no gap.
         if trouble.is_none() {
@@ -78,6 +80,11 @@ impl Log {
     /// How many records were sent so far.
     pub fn values(&self) -> Value {
         locked(&self.state).values
+    }
+
+    /// Whether a group has got one of its committed offsets back.
+    pub fn has_read_commit(&self) -> bool {
+        locked(&self.state).has_read_commit
     }
 
     pub fn has_failed(&self) -> bool {

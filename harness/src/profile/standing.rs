@@ -219,7 +219,8 @@ pub(crate) fn is_by_choice(outcome: &Outcome) -> bool {
 fn may_be_left_out(profile: &Profile, check: &Check, outcome: &Outcome) -> bool {
     let is_by_policy = outcome.blocked_by == Some(ErrorCode::POLICY_VIOLATION.0);
     let is_by_setup = outcome.blocked_by.is_none() && outcome.got.is_none();
-    profile.yields_to_policies && is_by_policy || profile.needs_setup && check.is_optional && is_by_setup
+    let may_be_forbidden = profile.yields_to_policies.iter().any(|glob| matches(glob, &check.id));
+    may_be_forbidden && is_by_policy || profile.needs_setup && check.is_optional && is_by_setup
 }
 
 /// Whether the broker did all that the case expects, and broke only a `should` of the invariants.
@@ -381,6 +382,8 @@ mod tests {
         assert_eq!(forbidden("configs@2027.2-draft", "broker/*/*/keys-*"), Conformance::Conformant);
         assert_eq!(forbidden("configs@2027.2-draft", "broker/*/*/set-then-describe"), Conformance::Incomplete);
         assert_eq!(forbidden("configs@2027.1", "broker/*/*/keys-*"), Conformance::Incomplete);
+        assert_eq!(forbidden("core@2027.2-draft", "broker/fetch/*/turns-of-*"), Conformance::Conformant);
+        assert_eq!(forbidden("core@2027.2-draft", "broker/fetch/*/at-the-end"), Conformance::Incomplete);
     }
 
     #[test]

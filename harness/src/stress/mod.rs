@@ -138,6 +138,8 @@ pub struct Plan<'p> {
     pub entry: &'p Entry,
     pub settings: Settings,
     pub time: Duration,
+    /// How much longer it may work until a group has read a commit back.
+    pub overtime: Duration,
     pub faults: BTreeSet<Fault>,
     /// The folder of the report.
     pub folder: &'p Path,
@@ -150,7 +152,7 @@ pub struct Plan<'p> {
 impl Plan<'_> {
     /// Creates the topics, runs the workload and the faults, and heals the broker. The rest is the first line of the history.
     pub fn run(self, run: Run, peer: Peer, repeat: Vec<String>, bar: &ProgressBar) -> anyhow::Result<()> {
-        let Plan { target, entry, settings, time, faults, folder, own, has_exited } = self;
+        let Plan { target, entry, settings, time, overtime, faults, folder, own, has_exited } = self;
         entry.check()?;
         let settings = Settings { has_replays: faults.contains(&Fault::Replay), ..settings };
         let is_broker = peer.role == Role::Broker;
@@ -192,7 +194,7 @@ impl Plan<'_> {
                     Some(server) if faults.contains(&Fault::Move) => own::keep_moving(server, stage),
                     _ => nodes.strike(stage, &faults),
                 });
-                watch(stage, time, bar, has_exited, &entry.security);
+                watch(stage, (time, overtime), bar, has_exited, &entry.security);
                 bar.set_message("healing the faults");
             });
             is_healed = !stage.has_stopped() || faults.iter().all(|fault| fault.outage().is_none());
@@ -230,17 +232,24 @@ fn loss_event(node: Option<i32>, how: Loss, mut unanswered: Unanswered) -> Op {
 }
 
 /// Shows the progress until the time is up.
-fn watch(stage: &Stage, time: Duration, bar: &ProgressBar, has_exited: &dyn Fn() -> bool, security: &Security) {
+fn watch(
+    stage: &Stage,
+    (time, overtime): (Duration, Duration),
+    bar: &ProgressBar,
+    has_exited: &dyn Fn() -> bool,
+    security: &Security,
+) {
     let began = Instant::now();
     let mut logged_in = began;
-    while began.elapsed() < time && !stage.has_stopped() {
+    let end = || if stage.log.has_read_commit() { time } else { time.saturating_add(overtime) };
+    while began.elapsed() < end() && !stage.has_stopped() {
         bar.set_message(format!(
             "{} of {} s, {} records sent",
             began.elapsed().as_secs(),
             time.as_secs(),
             stage.log.values()
         ));
-        pause(time.saturating_sub(began.elapsed()).min(Duration::from_millis(500)));
+        pause(end().saturating_sub(began.elapsed()).min(Duration::from_millis(500)));
         if has_exited() {
             stage.stop(EXITED.to_owned());
         }

@@ -11,7 +11,7 @@ use super::LiveBroker;
 use super::conversation::CaseRun;
 use crate::brokers::cluster::NODES;
 use crate::brokers::transcript::Stopped;
-use crate::brokers::{Recipient, Send, Upset, route_of};
+use crate::brokers::{Recipient, Send, Step, Upset, route_of};
 use crate::driver::cluster::{self, Health};
 use crate::driver::{Caller, Driver, Error, Node};
 use crate::interrupt::{Urgency, interrupted, pause};
@@ -130,10 +130,21 @@ impl CaseRun<'_, '_> {
                 control.cause(Outage::Kill, node)?;
             }
         }
-        if let (Some(Recipient::Successor), Send::Value(body)) = (step.to, &step.send) {
-            connections[step.connection] = broker.open_to(&self.successor(&step.api, body)?)?;
+        if step.to == Some(Recipient::Successor) {
+            connections[step.connection] = self.open_for(step)?;
         }
         Ok(())
+    }
+
+    /// Opens a new connection to the node that gets a step.
+    pub(super) fn open_for(&self, step: &Step) -> anyhow::Result<Connection> {
+        match (step.to, &step.send) {
+            (Some(Recipient::Successor), Send::Value(body)) => self.broker.open_to(&self.successor(&step.api, body)?),
+            (Some(to @ (Recipient::Follower | Recipient::Bystander)), _) => {
+                self.broker.open_to(&self.broker.near()[to as usize])
+            }
+            _ => Ok(self.broker.open(Urgency::Case)?),
+        }
     }
 
     /// Waits until a node other than the one under test serves a request.

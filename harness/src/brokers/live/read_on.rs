@@ -11,7 +11,6 @@ use super::own_request::FETCH;
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::traffic::Purpose;
 use crate::brokers::transcript::Received;
-use crate::interrupt::Urgency;
 use crate::timeouts::ANSWER;
 use crate::wire::frame::sized;
 use crate::wire::header::Header;
@@ -108,7 +107,7 @@ impl CaseRun<'_, '_> {
             return None;
         }
         // Use a new connection, so that a late response is not mistaken for the next step's.
-        let mut connection = self.broker.open(Urgency::Case).ok()?;
+        let mut connection = self.open_for(&self.case.steps[index]).ok()?;
         (asked.session_id, asked.session_epoch) = (0, -1);
         for _ in 0..TIMES {
             let mut follow_up = request.clone();

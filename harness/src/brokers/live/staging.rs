@@ -1,6 +1,7 @@
 //! Carries the steps of a case over the wire through its stage, and writes the traffic down.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use codec::{ApiKey, ErrorCode};
@@ -291,7 +292,12 @@ impl CaseRun<'_, '_> {
             return self.stage.borrow_mut().offsets.clear();
         }
         let ends = so_far.iter().filter(|step| [EndTxnRequest::API, InitProducerIdRequest::API].contains(&&*step.api));
-        let ends = ends.count().saturating_sub(1);
+        // The first InitProducerId of each transactional id ends nothing.
+        let ids = so_far.iter().filter_map(|step| match &step.send {
+            Send::Value(body) if step.api == InitProducerIdRequest::API => body["TransactionalId"].as_str(),
+            _ => None,
+        });
+        let ends = ends.count().saturating_sub(BTreeSet::from_iter(ids).len().max(1));
         let counts = so_far.iter().filter_map(|step| match &step.send {
             Send::Value(body) if step.api == CreatePartitionsRequest::API => body["Topics"][0]["Count"].as_i64(),
             _ => None,

@@ -111,6 +111,10 @@ impl OffsetMap {
     pub(super) fn batches_to_case(&self, batches: &mut Vec<OwnedBatch>) {
         batches.retain(|batch| !(batch.is_control && self.skipped.contains(&batch.base_offset)));
         for batch in batches {
+            // A broker may join the case's first batch to the deleted records before it, which a consumer skips.
+            if self.start > 0 && batch.next_offset() > self.start {
+                batch.records.retain(|record| record.offset >= self.start);
+            }
             let shift = batch.base_offset.saturating_sub(self.in_case(batch.base_offset));
             batch.base_offset -= shift;
             batch.records.iter_mut().for_each(|record| record.offset = record.offset.saturating_sub(shift));

@@ -45,6 +45,8 @@ pub(super) fn add(results: &mut Results, load: Load, target: &Target, folder: &P
             entry: &entry,
             settings,
             time: Duration::from_secs(load.seconds),
+            // By default, a new group of Apache Kafka waits three seconds for further members.
+            overtime: PATIENCE,
             faults: BTreeSet::new(),
             folder,
             own: None,

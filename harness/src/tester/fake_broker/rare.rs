@@ -208,6 +208,7 @@ fn caught_by_stress(fault: Option<&'static Fault>, seed: u64, time: Duration) ->
         folder: folder.path(),
         own: None,
         has_exited: &|| false,
+        overtime: Duration::ZERO,
     };
     plan.run(Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker), Vec::new(), &ProgressBar::hidden())?;
     let judged = history::judge(&folder.path().join(FILE))?;

@@ -26,6 +26,8 @@ runs:
     - shell: bash
       run: '"$GITHUB_ACTION_PATH/tools/action"'
       env:
+        RELEASES: ${{ github.server_url }}/${{ github.action_repository }}/releases/download
+        TAG: ${{ github.action_ref }}
         ROLE: ${{ inputs.role }}
         TARGET: ${{ inputs.target }}
         PROFILE: ${{ inputs.profile }}

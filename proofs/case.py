@@ -1,4 +1,4 @@
-"""Reads a session case from the JSON that `kafka-conform explain` prints. docs/session-cases.md describes it."""
+"""Reads a session case from the JSON that `kafka-conform explain` prints. docs/maintainers/session-cases.md describes it."""
 
 import functools
 import json

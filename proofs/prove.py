@@ -1,4 +1,4 @@
-"""Repeats the session checks that differ in a report, with plain applications on Apache Kafka. See docs/session-proofs.md."""
+"""Repeats the session checks that differ in a report, with plain applications on Apache Kafka. See docs/maintainers/session-proofs.md."""
 
 import argparse
 import asyncio

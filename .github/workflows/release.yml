@@ -13,7 +13,7 @@ jobs:
           - { on: macos-latest, target: aarch64-apple-darwin }
     runs-on: ${{ matrix.on }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install --yes musl-tools
       - run: rustup target add "$TARGET" && tools/release "$TARGET"

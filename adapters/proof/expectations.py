@@ -1,4 +1,4 @@
-"""Compares a response with the `expect` of a step (docs/broker-cases.md).
+"""Compares a response with the `expect` of a step (docs/maintainers/broker-cases.md).
 
 A response is a decoded body, or a sentence that says why there is none.
 """

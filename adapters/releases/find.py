@@ -1,14 +1,18 @@
 """Asks a package manager for a published release, and prints its version.
 
-Usage: find.py maven|pypi|npm|go PACKAGE VERSION|latest [PREFIX]
+Usage: find.py maven|pypi|npm|go|librdkafka PACKAGE VERSION|latest [PREFIX]
 With a prefix, such as `2.`, `latest` is the newest release on PyPI that starts with it.
+With the registry `librdkafka`, `latest` is the version of the library inside the newest Python package.
+Each line before the last names a newer release that it has passed over.
 """
 
+import contextlib
 import os
 import re
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 
 
 def output(*command: str) -> str:
@@ -27,13 +31,43 @@ def maven(package: str, wanted: str) -> str:
         return os.listdir(folder)[0][len(package.split(":")[1]) + 1 : -len(".pom")]
 
 
-def pypi(package: str, wanted: str, prefix: str = "") -> str:
-    # The system's Python may have no pip.
+@contextlib.contextmanager
+def own_python() -> Iterator[str]:
+    """The system's Python may have no pip."""
     with tempfile.TemporaryDirectory() as folder:
         output(sys.executable, "-m", "venv", folder)
-        printed = output(f"{folder}/bin/python", "-m", "pip", "index", "versions", "--disable-pip-version-check", package)
-    newest_first = printed.partition("Available versions:")[2].split("\n")[0].replace(",", " ").split()
-    return next((one for one in newest_first if one == wanted or wanted == "latest" and one.startswith(prefix)), "")
+        yield f"{folder}/bin/python"
+
+
+def pip(python: str, *words: str) -> str:
+    return output(python, "-m", "pip", "--disable-pip-version-check", *words)
+
+
+def pypi(package: str, wanted: str, prefix: str = "") -> str:
+    def newest(*options: str) -> str:
+        printed = pip(python, "index", "versions", *options, package)
+        newest_first = printed.partition("Available versions:")[2].split("\n")[0].replace(",", " ").split()
+        return next((one for one in newest_first if one.startswith(prefix)), "")
+
+    with own_python() as python:
+        if wanted != "latest":
+            # The list of versions lacks release candidates and yanked releases.
+            pip(python, "download", "--no-deps", "--dest", os.path.dirname(python), f"{package}=={wanted}")
+            return wanted
+        usable, published = newest(), newest("--ignore-requires-python")
+    if usable != published:
+        print(f"{package} {published} needs a newer Python")
+    return usable
+
+
+def librdkafka(package: str, wanted: str) -> str:
+    """The package has releases of its own between those of the library."""
+    version = pypi(package, wanted)
+    if wanted != "latest":
+        return version
+    with own_python() as python:
+        pip(python, "install", "--no-deps", "--only-binary", ":all:", f"{package}=={version}")
+        return output(python, "-c", "import confluent_kafka; print(confluent_kafka.libversion()[0])")
 
 
 def npm(package: str, wanted: str) -> str:
@@ -43,12 +77,21 @@ def npm(package: str, wanted: str) -> str:
 
 def go(package: str, wanted: str) -> str:
     query = wanted if wanted == "latest" else f"v{wanted}"
-    return output("go", "list", "-m", "-f", "{{.Version}}", f"{package}@{query}")[1:]
+    listing = ["go", "list", "-m", "-f", "{{.Version}}"]
+    if wanted == "latest":
+        # From version 2 on, each major version is another module.
+        major = re.search(r"/v(\d+)$", package)
+        successor = f"{package[: major.start()]}/v{int(major[1]) + 1}" if major else f"{package}/v2"
+        found = subprocess.run([*listing, f"{successor}@latest"], check=False, capture_output=True, text=True)
+        if found.returncode == 0:
+            print(f"{successor} {found.stdout.strip()} is a new major version, which needs another adapter")
+    return output(*listing, f"{package}@{query}")[1:]
 
 
 if __name__ == "__main__":
     registry, name, version, *more = sys.argv[1:]
-    release = pypi(name, version, *more) if registry == "pypi" else {"maven": maven, "npm": npm, "go": go}[registry](name, version)
+    others = {"maven": maven, "npm": npm, "go": go, "librdkafka": librdkafka}
+    release = pypi(name, version, *more) if registry == "pypi" else others[registry](name, version)
     if not release:
         sys.exit(f"{name} has no release {version}")
     print(release)

@@ -14,4 +14,7 @@ kadm=${2%+*}
 [ "$1" = find ] || exec sh "$here/go.sh" "$3" "$module/pkg/kadm@v$kadm" ${client:+"$module@v$client"}
 kadm=$(python3 "$here/find.py" go "$module/pkg/kadm" "$kadm")
 client=$(python3 "$here/find.py" go "$module" "${client:-$pinned}")
+# The lines before the last are notes.
+for said in "$kadm" "$client"; do echo "$said" | sed '$d'; done
+kadm=$(echo "$kadm" | tail -n 1) client=$(echo "$client" | tail -n 1)
 if [ "$client" = "$pinned" ]; then echo "$kadm"; else echo "$kadm+$client"; fi

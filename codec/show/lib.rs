@@ -34,7 +34,7 @@ pub use secrets::{is_raw_token, names_secret, redact_undecodable};
 
 use codec::{
     ApiVersion, DecodeError, DecodeErrorKind, Layout, MessageKind, MessageSpec, NodeRef, Protocol, SpecError, Tree,
-    View, WireType, decode_into, decode_prefix_into, header_version, response_version,
+    View, WireType, decode_cut_into, decode_into, decode_prefix_into, header_version, response_version,
 };
 use lines::Remarked;
 use secrets::Secrecy;
@@ -43,6 +43,8 @@ use std::sync::Arc;
 
 /// The number of values that is safe to decode. Each needs 16 bytes of memory, and may take only one byte of input.
 pub const MAX_VALUES: usize = 1 << 24;
+/// Up to this size, the start of a message shows the elements that it has. [`count_values`] does not count those.
+const CUT_LIMIT: usize = 1 << 20;
 
 /// The parts that precede the body in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,7 +148,11 @@ impl<'a> Message<'a> {
         }
         let version = response_version(spec, version, framed.get(start..).unwrap_or_default());
         let (layout, mut tree) = (protocol.layout(&spec.name, version)?, Tree::new());
-        let end = decode_into(&layout, framed, start, &mut tree).unwrap_or_else(|error| {
+        let mut decoded = decode_into(&layout, framed, start, &mut tree);
+        if decoded.is_err() && message.lacks_end() && bytes.len() <= CUT_LIMIT {
+            decoded = decode_cut_into(&layout, framed, start, &mut tree);
+        }
+        let end = decoded.unwrap_or_else(|error| {
             let end = error.offset;
             message.errors.push(Fault { in_header: false, error });
             end
@@ -270,6 +276,25 @@ impl<'a> Message<'a> {
         };
         self.header = Some(Part { layout, tree, end });
         read.map_err(|error| self.errors.push(Fault { in_header: true, error })).ok()
+    }
+
+    /// Whether the frame's size announces more bytes than there are.
+    pub fn lacks_end(&self) -> bool {
+        let is_short = |kind| matches!(kind, DecodeErrorKind::FrameLength { size, left } if size > left);
+        self.errors.iter().any(|fault| is_short(fault.error.kind))
+    }
+
+    /// Returns the error codes in the body other than 0, each once.
+    pub fn error_codes(&self) -> Vec<i64> {
+        fn find(node: NodeRef, found: &mut Vec<i64>) {
+            if node.layout_field().is_some_and(|field| field.name.ends_with("ErrorCode")) {
+                found.extend(node.integer().filter(|code| *code != 0 && !found.contains(code)));
+            }
+            node.children().for_each(|child| find(child, found));
+        }
+        let mut found = Vec::new();
+        self.body().into_iter().for_each(|body| find(body.root(), &mut found));
+        found
     }
 
     /// Returns the input.

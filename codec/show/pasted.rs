@@ -1,9 +1,12 @@
 //! Parses bytes that users paste: common hex formats, dumps with offsets and text, escaped strings, lists, and base64.
 
+mod escaped;
 mod literal;
 mod stream;
+mod surrounded;
 
 pub use stream::{Part, stream};
+pub use surrounded::dumps;
 
 use base64::Engine as _;
 use codec::parse_hex;
@@ -57,31 +60,41 @@ pub fn parse(text: &str) -> Result<Vec<u8>, String> {
         Some(_) => return Err("the text has both directions of a connection: give one message".to_owned()),
         None => {}
     }
-    if let Some(rows) = rows_of_netty(text) {
-        return dump(&rows);
-    }
-    // `tcpdump -x` prints a line about the packet before its rows.
-    let rows = text.find("\n\t0x0000:").filter(|_| !text.trim_start().starts_with("0x0000:"));
-    let text = rows.map_or(text, |at| &text[at..]);
     if is_dump(text) {
-        return dump(text);
+        return dump(text).or_else(|error| only_dump(text).unwrap_or(Err(error)));
     }
-    let text = literal::unwrapped(text);
-    if text.starts_with("[B@") {
+    let bare = literal::unwrapped(text);
+    if bare.starts_with("[B@") {
         Err("this is the address of a Java array: print it with Arrays.toString".to_owned())
-    } else if text.contains("\\x") {
-        escaped(text)
-    } else if text.contains("... ") && text.contains(" more ") {
+    } else if bare.contains("... ") && bare.contains(" more ") && !escaped::has_escapes(bare) {
         Err("the print is shortened: print the whole buffer with toString('hex')".to_owned())
-    } else if text.ends_with("...>>") {
+    } else if bare.ends_with("...>>") {
         Err("the print is shortened: print the whole binary with binary:encode_hex or Base.encode16".to_owned())
-    } else if is_base64(text) {
-        let text: String = text.split_whitespace().collect();
-        base64::engine::general_purpose::STANDARD.decode(text).map_err(|error| format!("invalid base64: {error}"))
+    } else if let Some(bytes) = digits(bare).ok().or_else(|| digits(&escaped::joined(bare)?).ok()) {
+        Ok(bytes)
+    } else if escaped::has_escapes(bare) {
+        escaped::parse(bare).or_else(|error| only_dump(text).unwrap_or(Err(error)))
+    } else if let Some(bytes) = only_dump(text) {
+        bytes
     } else {
-        let text = literal::without_comments(text);
-        literal::list_in(&text).map_or_else(|| hex(&text), literal::list)
+        literal::list_in(&literal::without_comments(bare)).map_or_else(|| digits(bare), literal::list)
     }
+}
+
+/// The bytes of the one dump among other text, if there is any.
+fn only_dump(text: &str) -> Option<Result<Vec<u8>, String>> {
+    let mut dumps = dumps(text);
+    let last = dumps.pop()?;
+    Some(if dumps.is_empty() { Ok(last) } else { Err(format!("there are {} dumps: give one dump", dumps.len() + 1)) })
+}
+
+/// Parses base64, or hex with comments.
+fn digits(text: &str) -> Result<Vec<u8>, String> {
+    if !is_base64(text) {
+        return hex(&literal::without_comments(text));
+    }
+    let text: String = text.split_whitespace().collect();
+    base64::engine::general_purpose::STANDARD.decode(text).map_err(|error| format!("invalid base64: {error}"))
 }
 
 /// Parses hex digits with arbitrary white space, or whole bytes that are separated by colons or hyphens, or prefixed with `0x`.
@@ -114,66 +127,6 @@ fn is_base64(text: &str) -> bool {
         }
     }
     others.len() == 3 || text.ends_with('=')
-}
-
-/// Parses escaped strings from Python, Rust, C and Wireshark. Without quotes, a space could be a byte or a separator,
-/// so it is accepted only as a separator between single escapes.
-fn escaped(text: &str) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::new();
-    let text = text.trim();
-    if !text.trim_start_matches('b').starts_with(['"', '\'']) {
-        if text.contains("(b'") || text.contains("(b\"") || text.contains("(\"") {
-            return Err("there is code outside the quotes: give only the string".to_owned());
-        }
-        if text.contains(' ') && text.split_whitespace().any(|word| word.len() != 4) {
-            return Err("a space may be a byte: keep the quotes around the string".to_owned());
-        }
-        for word in text.split_whitespace() {
-            unescape(&mut word.chars(), None, &mut bytes)?;
-        }
-        return Ok(bytes);
-    }
-    let mut characters = text.chars();
-    while let Some(character) = characters.next() {
-        match character {
-            '"' | '\'' => unescape(&mut characters, Some(character), &mut bytes)?,
-            // A `b` prefix, or a line continuation in a long string.
-            'b' | '\\' => {}
-            _ if character.is_whitespace() => {}
-            _ => return Err(format!("{character:?} is outside the quotes")),
-        }
-    }
-    Ok(bytes)
-}
-
-/// Reads up to the closing quote, or to the end if `quote` is `None`.
-fn unescape(characters: &mut std::str::Chars, quote: Option<char>, bytes: &mut Vec<u8>) -> Result<(), String> {
-    while let Some(character) = characters.next() {
-        let byte = match character {
-            _ if Some(character) == quote => return Ok(()),
-            '\\' => match characters.next() {
-                Some('x') => {
-                    let digits: String = characters.take(2).collect();
-                    let byte = parse_hex(&digits).ok().and_then(|bytes| bytes.first().copied());
-                    byte.ok_or_else(|| format!("invalid escape \\x{digits}: expected two hex digits"))?
-                }
-                Some('n') => b'\n',
-                Some('r') => b'\r',
-                Some('t') => b'\t',
-                Some('0') => 0,
-                Some('a') => 7,
-                Some('b') => 8,
-                Some('v') => 11,
-                Some('f') => 12,
-                Some(same @ ('\\' | '\'' | '"')) => same as u8,
-                other => return Err(format!("unknown escape \\{}", other.map(String::from).unwrap_or_default())),
-            },
-            ' '..='~' => character as u8,
-            _ => return Err(format!("{character:?} is not ASCII")),
-        };
-        bytes.push(byte);
-    }
-    if quote.is_some() { Err("the closing quote is missing".to_owned()) } else { Ok(()) }
 }
 
 /// Splits a dump row into the digits of its offset, whether a colon follows them, and the rest.
@@ -209,18 +162,6 @@ fn is_dump(text: &str) -> bool {
         || !bytes.is_empty() && rows.next().and_then(offset).is_some_and(|(next, ..)| follows(first, next, bytes.len()))
 }
 
-/// Turns the table of Netty's logger into a plain dump. The lines around its rows are dropped.
-fn rows_of_netty(text: &str) -> Option<String> {
-    const RULE: &str = "+--------+-------------------------------------------------+";
-    let row = |line: &str| {
-        let mut cells = line.split('|').skip(1);
-        let (offset, bytes) = (cells.next()?, cells.next()?);
-        (offset.len() == 8 && offset.bytes().all(|digit| digit.is_ascii_hexdigit()))
-            .then(|| format!("{offset}:{bytes}\n"))
-    };
-    text.contains(RULE).then(|| text.lines().filter_map(row).collect::<String>()).filter(|rows| !rows.is_empty())
-}
-
 /// Parses the output of `xxd`, `hexdump -C`, `od -tx1`, `tcpdump -x` and Wireshark, with or without a text column.
 fn dump(text: &str) -> Result<Vec<u8>, String> {
     let (mut bytes, mut first, mut width, mut repeated) = (Vec::new(), None, 0, false);
@@ -230,8 +171,7 @@ fn dump(text: &str) -> Result<Vec<u8>, String> {
             repeated = true;
             continue;
         }
-        let (digits, colon, rest) =
-            offset(line).ok_or_else(|| place("the offset is missing; give the dump of one packet"))?;
+        let (digits, colon, rest) = offset(line).ok_or_else(|| place("the offset is missing"))?;
         let first = *first.get_or_insert(digits);
         if std::mem::take(&mut repeated) {
             // An eight-digit offset is hexadecimal. The offsets of `od` may be octal or decimal.
@@ -366,6 +306,41 @@ mod tests {
 |00000020| 00                                              |.               |
 +--------+-------------------------------------------------+----------------+
 
+== a log with a prefix in each line
+12:00:01 DEBUG [conn-4] 0000 | 00 00 00 1d 00 21 00 02 00 00 00 07 00 07 61 64 | .....!........ad
+12:00:01 DEBUG [conn-4] 0010 | 6d 69 6e 2d 31 00 02 02 00 03 74 31 7c 01 01 20 | min-1.....t1|.. 
+12:00:01 INFO  [main] 1000 records wait
+12:00:01 DEBUG [conn-4] 0020 | 00                                              | .
+
+== a quote in a bug report
+The broker gets this:
+```
+> 00000000  00 00 00 1d 00 21 00 02  00 00 00 07 00 07 61 64  |.....!........ad|
+> 00000010  6d 69 6e 2d 31 00 02 02  00 03 74 31 7c 01 01 20  |min-1.....t1|.. |
+> 00000020  00                                                |.|
+```
+
+== a log of JSON lines, from a container
+app-1  | {"time":"2026-01-31 12:00:01","msg":"0000: 0000 001d 0021 0002 0000 0007 0007 6164  .....!........ad"}
+app-1  | {"time":"2026-01-31 12:00:01","msg":"0010: 6d69 6e2d 3100 0202 0003 7431 7c01 0120  min-1.....t1|.. "}
+app-1  | {"time":"2026-01-31 12:00:01","msg":"0020: 00                                       ."}
+
+== hexyl
+┌────────┬─────────────────────────┬─────────────────────────┬────────┬────────┐
+│00000000│ 00 00 00 1d 00 21 00 02 ┊ 00 00 00 07 00 07 61 64 │000•0!0•┊000•0•ad│
+│00000010│ 6d 69 6e 2d 31 00 02 02 ┊ 00 03 74 31 7c 01 01 20 │min-10••┊0•t1|•• │
+│00000020│ 00                      ┊                         │0       ┊        │
+└────────┴─────────────────────────┴─────────────────────────┴────────┴────────┘
+
+== OpenSSL
+write to 0x55d0 [0x55d1] (33 bytes => 33 (0x21))
+0000 - 00 00 00 1d 00 21 00 02-00 00 00 07 00 07 61 64   .....!........ad
+0010 - 6d 69 6e 2d 31 00 02 02-00 03 74 31 7c 01 01 20   min-1.....t1|.. 
+0020 - 00                                                .
+
+== a frame in a line of a log
+[2026-01-31 12:00:01] TRACE [7] sent=0000001d0021000200000007000761646d696e2d31000202000374317c01012000 in 12 ms
+
 == tshark, fields
 00:00:00:1d:00:21:00:02:00:00:00:07:00:07:61:64:6d:69:6e:2d:31:00:02:02:00:03:74:31:7c:01:01:20:00
 
@@ -458,7 +433,7 @@ unsigned int f_bin_len = 33;
             ("00000000: 0001  ..\n00000000: 0203  ..", "give one dump"),
             ("00000000  00  |.|\n*\nffffffff", "od -v"),
             ("00000000: 00zz", "line 1 of the dump"),
-            ("\t0x0000:  0001\n12:06:01 IP\n\t0x0000:  0001", "one packet"),
+            ("\t0x0000:  0001\n12:06:01 IP\n\t0x0000:  0001", "one dump"),
             (r"\x00\x00 \x00", "keep the quotes"),
             (r"'\x00", "closing quote"),
             (r"\x0", "two hex digits"),

@@ -54,9 +54,20 @@ pub fn decode_into(layout: &Layout, bytes: &[u8], start: usize, tree: &mut Tree)
 
 /// Like [`decode_into`], but more data may follow the message. Use this for headers.
 pub fn decode_prefix_into(layout: &Layout, bytes: &[u8], start: usize, tree: &mut Tree) -> Result<usize, DecodeError> {
+    fill(layout, bytes, start, tree, false)
+}
+
+/// Like [`decode_prefix_into`], for bytes that lack their end. It reads the first elements of an array that does not fit.
+#[doc(hidden)]
+pub fn decode_cut_into(layout: &Layout, bytes: &[u8], start: usize, tree: &mut Tree) -> Result<usize, DecodeError> {
+    fill(layout, bytes, start, tree, true)
+}
+
+#[inline]
+fn fill(layout: &Layout, bytes: &[u8], start: usize, tree: &mut Tree, is_cut: bool) -> Result<usize, DecodeError> {
     let Tree { nodes, mut anomalies } = std::mem::take(tree);
     anomalies.clear();
-    let mut decoder = Decoder::new(layout, bytes, Kept { nodes, count: 0 }, anomalies);
+    let mut decoder = Decoder { is_cut, ..Decoder::new(layout, bytes, Kept { nodes, count: 0 }, anomalies) };
     let decoded = decoder.message(start);
     (tree.nodes, tree.anomalies) = (decoder.nodes.into_nodes(), decoder.anomalies);
     decoded.map_err(|Fault { offset, field, kind }| DecodeError { path: tree.open_path(layout, field), offset, kind })
@@ -525,13 +536,15 @@ struct Decoder<'a, N> {
     anomalies: Anomalies,
     /// All bytes between the last scanned string and this offset are ASCII. The offset is within the input.
     ascii_until: usize,
+    /// Whether the input is known to lack its end.
+    is_cut: bool,
     stop: Fault,
 }
 
 impl<'a, N: Nodes> Decoder<'a, N> {
     fn new(layout: &'a Layout, input: &'a [u8], nodes: N, anomalies: Anomalies) -> Decoder<'a, N> {
         let stop = Fault { offset: 0, field: Node::NO_FIELD, kind: DecodeErrorKind::InputTooLarge };
-        Decoder { layout, input, nodes, anomalies, ascii_until: 0, stop }
+        Decoder { layout, input, nodes, anomalies, ascii_until: 0, is_cut: false, stop }
     }
 
     /// Decodes the message at `start` and returns its end offset.
@@ -859,7 +872,9 @@ impl<'a, N: Nodes> Decoder<'a, N> {
         let layout = self.layout;
         // The count is untrusted. Check it against the remaining bytes before using it.
         let left = self.left(at);
-        if u64::from(count) * layout.smallest_element(compact, element) as u64 > left as u64 {
+        if u64::from(count) * layout.smallest_element(compact, element) as u64 > left as u64
+            && (!self.is_cut || matches!(element, Element::Fixed(_)))
+        {
             let kind = DecodeErrorKind::CountExceedsInput { claimed: count.into(), left };
             return Err(self.fail(start, field, kind));
         }

@@ -26,7 +26,7 @@ mod value;
 mod version;
 pub mod wire;
 
-pub use decode::{Decoded, count_nodes, decode, decode_into, decode_prefix_into, validate};
+pub use decode::{Decoded, count_nodes, decode, decode_cut_into, decode_into, decode_prefix_into, validate};
 pub use encode::{encode, encode_into, encode_view};
 pub use error::{
     Anomaly, AnomalyKind, DecodeError, DecodeErrorKind, EncodeError, EncodeErrorKind, SpecError, SpecErrorKind,

@@ -233,6 +233,11 @@ pub fn windows(
     Ok(reader.window.capture)
 }
 
+/// Puts packets into a capture, if each is TCP from any of its headers on.
+pub(crate) fn of_packets(packets: &[Vec<u8>]) -> Option<Vec<u8>> {
+    packets.iter().all(|packet| payload(packet).is_some()).then(|| packets::pcapng_of(packets))
+}
+
 /// Reads a connection that is known only by the bytes of its two ends. The addresses of the messages are made up.
 pub fn of_parts(parts: &[show::pasted::Part], protocol: &Protocol) -> Capture {
     let mut connection = Connection::between([2, 1].map(|port| (Ipv4Addr::LOCALHOST, port).into()));

@@ -391,8 +391,11 @@ fn message<'p>(form: &Form<'p>, spec: &'p Arc<MessageSpec>) -> anyhow::Result<Me
 /// Returns the findings of a peer that affect one API at one version.
 fn deviations<'r>(row: &'r Row, findings: &[Finding], column: (&str, i16)) -> Vec<Deviation<'r>> {
     let shows = |finding: &&Finding| finding.outcomes.iter().any(|outcome| (&*outcome.api, outcome.version) == column);
-    let deviation =
-        |finding: &Finding| Deviation { peer: &row.peer.peer, role: word(row.peer.role), sentence: finding.sentence() };
+    let deviation = |finding: &Finding| Deviation {
+        peer: &row.peer.peer,
+        role: word(row.peer.role),
+        sentence: finding.public_sentence(),
+    };
     findings.iter().filter(shows).map(deviation).collect()
 }
 

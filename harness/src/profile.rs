@@ -17,7 +17,7 @@ use crate::pattern::matches;
 use crate::rows::{Role, Run};
 
 /// The editions, oldest first.
-const EDITIONS: [&str; 2] = ["2027.1", "2027.2-draft"];
+const EDITIONS: [&str; 2] = ["2027.1", "2027.2"];
 /// How the name of an edition ends until it is frozen.
 const DRAFT: &str = "-draft";
 /// The profile that each role has, and that [`ALL`] always demands.
@@ -57,7 +57,7 @@ pub(crate) struct Erratum {
     /// The profiles of brokers that have a rule about memory. Only a run with the broker's process id measures it.
     #[serde(default)]
     needs_pid: Vec<String>,
-    /// The profiles of brokers that show less than their sentence promises.
+    /// The profiles of brokers that show less than their sentence promises. [`ALL`] stands for those of each role.
     #[serde(default)]
     limits: Vec<String>,
     pub date: String,
@@ -66,7 +66,7 @@ pub(crate) struct Erratum {
 
 impl Erratum {
     pub fn is_limit_of(&self, profile: &Profile) -> bool {
-        profile.role == Role::Broker && self.limits.contains(&profile.name)
+        self.limits.iter().any(|name| name == ALL || profile.role == Role::Broker && *name == profile.name)
     }
 }
 
@@ -113,6 +113,8 @@ pub(crate) struct Profile {
     pub load: Option<Load>,
     #[serde(skip)]
     checks: OnceLock<Vec<Check>>,
+    #[serde(skip)]
+    rules: OnceLock<Vec<Option<&'static Rule>>>,
 }
 
 /// The least work that makes a run of `stress` count.
@@ -167,6 +169,10 @@ impl Edition {
         self.profiles.iter().filter(move |profile| profile.role == role)
     }
 
+    pub fn core(&self, role: Role) -> &Profile {
+        self.of_role(role).find(|profile| profile.name == CORE).expect("each role has it")
+    }
+
     /// The ids of the checks in all profiles of a role.
     pub fn ids(&self, role: Role) -> impl Iterator<Item = &str> {
         self.of_role(role).flat_map(Profile::checks).map(|check| &*check.id)
@@ -198,13 +204,14 @@ impl Profile {
         })
     }
 
-    fn own_edition(&self) -> &'static Edition {
-        Edition::named(self.edition).expect("a profile belongs to a bundled edition")
+    /// Each check with its rule. The checks of codecs have none.
+    pub fn checks_with_rules(&self) -> impl Iterator<Item = (&Check, Option<&'static Rule>)> {
+        let rules = self.rules.get_or_init(|| self.checks().iter().map(|check| Rule::of_case(&check.id)).collect());
+        self.checks().iter().zip(rules.iter().copied())
     }
 
-    /// What a conformant peer may still get wrong.
-    pub fn limits(&self) -> impl Iterator<Item = &str> {
-        self.own_edition().errata.iter().filter(|erratum| erratum.is_limit_of(self)).map(|erratum| &*erratum.why)
+    fn own_edition(&self) -> &'static Edition {
+        Edition::named(self.edition).expect("a profile belongs to a bundled edition")
     }
 
     fn needs_pid(&self) -> bool {
@@ -258,7 +265,9 @@ impl Claim {
         let mut editions = words.iter().filter_map(|word| Some(word.split_once('@')?.1));
         let chosen = editions.next().unwrap_or(Edition::latest().name);
         ensure!(editions.all(|other| other == chosen), "one run has only one edition");
-        let edition = Edition::named(chosen).with_context(|| {
+        // The name of a draft that is gone stands for the edition that it has become.
+        let edition = Edition::named(chosen).or_else(|| Edition::named(chosen.strip_suffix(DRAFT)?));
+        let edition = edition.with_context(|| {
             format!("this release has no edition {chosen:?}, only {}: upgrade it if that is newer", EDITIONS.join(", "))
         })?;
         ensure!(edition.of_role(role).next().is_some(), "edition {chosen} has no profile for a {}", role.name());
@@ -279,9 +288,10 @@ impl Claim {
     /// The claim of a stored run. The error is that of a file from a newer release, or of an edited one. A run of a draft
     /// that is gone claims nothing.
     pub fn of_run(run: &Run, role: Role) -> Option<anyhow::Result<Claim>> {
-        let claim = (!run.profiles.is_empty()).then(|| Claim::parse(role, &run.profiles))?;
-        let is_of_draft = run.profiles.iter().all(|word| word.ends_with(DRAFT));
-        (claim.is_ok() || !is_of_draft).then_some(claim)
+        let is_gone = |edition: &str| edition.ends_with(DRAFT) && Edition::named(edition).is_none();
+        let claims_nothing =
+            run.profiles.iter().all(|word| word.split_once('@').is_some_and(|(_, name)| is_gone(name)));
+        (!claims_nothing).then(|| Claim::parse(role, &run.profiles))
     }
 
     pub fn ids(&self) -> impl Iterator<Item = &'static str> {
@@ -303,6 +313,12 @@ impl Claim {
             .errata
             .iter()
             .filter(move |erratum| self.profiles.iter().any(|(profile, _)| concerns(erratum, profile)))
+    }
+
+    /// What a conformant peer may still get wrong.
+    pub fn limits(&self) -> impl Iterator<Item = &str> {
+        let is_limit = |erratum: &&Erratum| self.profiles.iter().any(|(profile, _)| erratum.is_limit_of(profile));
+        self.edition.errata.iter().filter(is_limit).map(|erratum| &*erratum.why)
     }
 
     /// The longest workload that one of the profiles needs.
@@ -341,7 +357,8 @@ mod tests {
     fn a_draft_is_used_only_by_name_and_its_runs_outlive_it() {
         assert!(!claim("core").unwrap().edition.is_draft());
         let of = |word: &str| Claim::of_run(&Run { profiles: vec![word.to_owned()], ..Run::default() }, Role::Broker);
-        assert!(of("core@1999.1-draft").is_none());
+        assert!(of("core@1999.1-draft").is_none() && of("core@2027.2-draft").is_none());
+        assert_eq!(claim("core@2027.2-draft").unwrap().words, ["core@2027.2"]);
         assert!(of("core@1999.1").unwrap().is_err());
     }
 
@@ -390,8 +407,8 @@ mod tests {
 
     #[test]
     fn a_must_outside_the_profiles_has_its_reason() {
-        let draft = BUNDLED.last().unwrap();
-        assert!(draft.why_outside(Role::Broker, "broker/produce/v9/nodes-too-few-replicas").unwrap().contains("kill"));
-        assert_eq!(draft.why_outside(Role::Broker, "broker/produce/v9/harmless-request"), None);
+        let newest = BUNDLED.last().unwrap();
+        assert!(newest.why_outside(Role::Broker, "broker/produce/v9/nodes-too-few-replicas").unwrap().contains("kill"));
+        assert_eq!(newest.why_outside(Role::Broker, "broker/produce/v9/harmless-request"), None);
     }
 }

@@ -10,38 +10,40 @@ function unpack(part) {
   }
   return unpacked.get(part);
 }
-// An id starts with that of its peer, or with "cases".
+// An id starts with that of its peer, or with "cases" or "rules".
 async function element(hash) {
-  const id = decodeURIComponent(hash.slice(1));
-  await unpack(document.getElementById(id.startsWith("cases/") ? "catalogue" : id.split("/", 2).join("/")));
+  const id = decodeURIComponent(hash.slice(1)), [first, second] = id.split("/");
+  await unpack(document.getElementById({ cases: "catalogue", rules: "rulebook" }[first] ?? `${first}/${second}`));
   return document.getElementById(id);
+}
+// A report of several peers shows only the page that has the target. Each peer has its own.
+function turnTo(target) {
+  if (!("paged" in document.body.dataset)) return;
+  const page = target?.closest("[data-page]")?.dataset.page ?? (location.search ? "peers" : "overview"), peer = target?.closest(".peer");
+  for (const part of all("[data-page]")) part.classList.toggle("away", part.dataset.page !== page);
+  for (const link of all("nav a")) link.ariaCurrent = !peer && link.hash === `#${page}` ? "page" : null;
+  for (const earlier of all(".peer.shown")) {
+    earlier.classList.remove("shown");
+    earlier.open = false;
+  }
+  peer?.classList.add("shown");
+  document.body.classList.toggle("one-peer", !!peer);
 }
 // Open the <details> around a link's target, because not all browsers do.
 async function reveal() {
-  const target = location.hash && await element(location.hash);
+  const target = location.hash ? await element(location.hash) : null;
+  turnTo(target);
+  all(".target").forEach(earlier => earlier.classList.remove("target"));
   if (!target) return;
   for (let up = target; up; up = up.parentElement) if (up.localName === "details") up.open = true;
   const isBody = target.parentElement.localName === "details";
+  const isPage = "paged" in document.body.dataset && (target.matches(".peer > *") || all("nav a").some(link => link.hash === location.hash));
   if (isBody) target.previousElementSibling.focus({ preventScroll: true });
+  if (isPage) return scrollTo(0, 0);
+  if (!isBody && !target.matches("h2, [data-page]")) target.classList.add("target");
+  // Show the versions of an API that deviate.
+  for (const version of all(":scope > details[data-api]", target)) version.open ||= !!version.querySelector(".case");
   (isBody ? target.parentElement : target).scrollIntoView();
-}
-function closeCell() {
-  all(".opened").forEach(row => row.remove());
-  all("[aria-expanded=true]").forEach(link => link.setAttribute("aria-expanded", false));
-}
-// A cell of the matrix opens to a copy of its versions, below its row.
-async function openCell(link) {
-  const wasOpen = link.getAttribute("aria-expanded") === "true", copy = (await element(link.hash)).cloneNode(true);
-  closeCell();
-  if (wasOpen) return;
-  for (const part of [copy, ...all("[id], [hidden]", copy)]) ["id", "hidden"].forEach(name => part.removeAttribute(name));
-  copy.className = "body";
-  copy.prepend(Object.assign(document.createElement("b"), { textContent: link.title }));
-  const above = link.closest("tr"), row = above.parentElement.insertRow(above.sectionRowIndex + 1);
-  row.className = "opened";
-  Object.assign(row.insertCell(), { colSpan: above.cells.length }).append(copy);
-  link.setAttribute("aria-expanded", true);
-  link.scrollIntoView({ block: "nearest", inline: "nearest" });
 }
 // Search and filters hide the items that do not match. Their state is kept in the URL.
 const form = document.getElementById("find");
@@ -51,12 +53,10 @@ const texts = new Map();
 const text = part => texts.get(part) ?? texts.set(part, part.textContent.toLowerCase()).get(part);
 const bad = ".fail, .known, .unexpected-pass, .harness-error, .adapter-gap, .differs, .flaky";
 async function find() {
-  closeCell();
   await Promise.all(all("[data-packed]").map(unpack));
   const asked = Object.fromEntries(new FormData(form)), query = (asked.q = asked.q.trim()).toLowerCase();
   const { role, api, level } = asked, deviating = asked.deviations || asked.class || level;
   const matches = part => !query || text(part).includes(query);
-  for (const name of all("[data-by=API] tbody .api")) name.parentElement.hidden = !!api && name.textContent !== api;
   for (const section of all("section[data-role]")) section.hidden = !!role && section.dataset.role !== role;
   let found = 0;
   for (const cell of all("details[data-api]")) {
@@ -77,10 +77,6 @@ async function find() {
     // The overview stays whole: it is above the form, which would jump while the reader types.
     if (part) part.hidden = !!role && row.dataset.role !== role || !!narrowed && !matches(row) && !part?.querySelector("details[data-api]:not([hidden])") || !!deviating && !part?.querySelector("details[data-api]:not([hidden])");
   }
-  for (const item of all("#catalogue dt")) {
-    const about = item.nextElementSibling?.localName === "dd" ? item.nextElementSibling : item;
-    item.hidden = about.hidden = !matches(item) && !matches(about);
-  }
   form.querySelector("output").textContent = query || role || api || deviating ? `${found} deviating cases` : "";
   const kept = new URLSearchParams(Object.entries(asked).filter(([, value]) => value));
   history.replaceState(null, "", (kept.size ? "?" + kept : location.pathname) + location.hash);
@@ -97,13 +93,10 @@ if (location.search) find();
 const meanings = new Map(all("#verdicts ~ ul li, #faults ~ div tbody th").map(item => [item.querySelector(".v")?.className ?? item.firstChild.data.trim(), item.querySelector(".soft").textContent]));
 addEventListener("mouseover", ({ target }) => { target.title ||= target.matches(".v, .outcome b") && meanings.get(target.className || target.textContent) || ""; });
 addEventListener("hashchange", reveal);
-addEventListener("toggle", ({ target }) => target.open && unpack(target.lastElementChild), true);
+addEventListener("toggle", ({ target }) => target.open && target.offsetParent && unpack(target.lastElementChild), true);
 addEventListener("click", event => {
   const link = event.target.closest("a[href^='#']");
-  if (link?.matches(".cell a") && !event.ctrlKey && !event.metaKey) {
-    event.preventDefault();
-    openCell(link);
-  } else if (link && link.hash === location.hash) reveal();
+  if (link && link.hash === location.hash) reveal();
 });
-all("details[open] > [data-packed]").forEach(unpack);
+all("body:not([data-paged]) details[open] > [data-packed]").forEach(unpack);
 reveal();

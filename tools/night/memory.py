@@ -66,9 +66,13 @@ def with_tonight(nights: list[dict[str, Any]], tonight: Tonight) -> list[dict[st
         raise Unreadable(f"the site already has the later night {nights[-1]['date']}")
     earlier = [night for night in nights if night["date"] != tonight.date]
     state = State(**json.loads(json.dumps(earlier[-1]["state"]))) if earlier else State()
-    news = update_releases(state, tonight) + update_peers(state, tonight) + update_shards(state, tonight)
-    flaky = {(run.peer, case) for run in tonight.runs.values() for case in flaky_cases(run)}
-    results = [ending.result for ending in tonight.endings]
+    # A regression of a pinned peer comes first.
+    news = sorted(update_peers(state, tonight), key=lambda one: (one.kind != "new", "lesser deviation" in one.text))
+    news += update_releases(state, tonight) + update_shards(state, tonight)
+    # A shard of an earlier release of the suite has no date.
+    ran = {ending.name: ending.result for ending in tonight.endings if ending.date in ("", tonight.date)}
+    flaky = {(run.peer, case) for shard, run in tonight.runs.items() if shard in ran for case in flaky_cases(run)}
+    results = list(ran.values())
     summary = {
         "date": tonight.date,
         "commit": tonight.commit,
@@ -118,8 +122,9 @@ def changes(before: list[Finding], baseline: str | None, run: Run) -> list[News]
     else:
         # Format 1 has no baseline.
         added = [one for one in run.findings if one.verdict in DEVIATES and not is_among(one, before)]
-    news = [News("new", run.peer, described(one), f"matrix/index.html#{one.anchor}" if one.anchor else "") for one in added]
-    return news + [News("fixed", run.peer, described(one)) for one in before if is_fixed(one, run)]
+    page = f"{run.role}/{run.peer}"
+    news = [News("new", run.peer, described(one), f"index.html#{one.anchor or page}") for one in added]
+    return news + [News("fixed", run.peer, described(one), f"index.html#{page}") for one in before if is_fixed(one, run)]
 
 
 def update_shards(state: State, tonight: Tonight) -> list[News]:

@@ -1,4 +1,4 @@
-"""Writes the first page of the nightly site. Peers write some of its text, so all of it is escaped."""
+"""Writes the news of the nightly site. Peers write some of its text, so all of it is escaped."""
 
 from collections.abc import Iterable
 from html import escape
@@ -13,6 +13,7 @@ LOOKS = {
     "new": "fail",
     "no build": "flaky",
     "no run": "flaky",
+    "skipped": "flaky",
     "API versions": "flaky",
     "fixed": "pass",
     "release": "variant",
@@ -28,6 +29,26 @@ TRADEMARK = (
     "Apache Kafka is a trademark of the Apache Software Foundation; this is an independent conformance report, "
     "not a certificate of the ASF."
 )
+NEWS = "news.html"
+# Earlier news links to the matrix in this folder.
+MOVED = """<!doctype html>
+<html lang="en"><meta charset="utf-8"><title>Kafka protocol conformance</title>
+<script>location.replace("../index.html" + location.search + location.hash)</script><a href="../index.html">The matrix</a></html>
+"""
+
+
+def front(matrix: str, tonight: dict[str, Any], links: dict[str, str]) -> str:
+    """The page of the matrix, with links to the other parts of the site."""
+    links = {NEWS: f"News of {tonight['date']}: {changes(tonight)}"} | links
+    return matrix.replace("</nav>", f"<br>{anchors(links)}</nav>", 1)
+
+
+def anchors(links: dict[str, str]) -> str:
+    return "".join(f'<a href="{escape(path)}">{escape(title)}</a>' for path, title in links.items())
+
+
+def changes(night: dict[str, Any]) -> str:
+    return f"{len(night['news'])} change{'' if len(night['news']) == 1 else 's'}"
 
 
 def render(nights: list[dict[str, Any]], endings: list[Ending], links: dict[str, str]) -> str:
@@ -37,17 +58,16 @@ def render(nights: list[dict[str, Any]], endings: list[Ending], links: dict[str,
     since = f"What changed since {earlier[0]['date']}" if earlier else "What the first night found"
     releases = [one for facts in tonight["state"]["releases"].values() for one in facts]
     flaky = [[str(len(dates)), escape(peer), escape(case)] for peer, case, dates in often_flaky(nights)]
-    navigation = "".join(f'<a href="{escape(path)}">{escape(title)}</a>' for path, title in links.items())
     return f"""<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Kafka protocol conformance: {escape(tonight["date"])}</title><style>{style}</style>
 <h1>Kafka protocol conformance: the night of {escape(tonight["date"])}</h1>
 <p class="soft">Commit {escape(tonight["commit"])}. {tally(tonight)}.</p>
-<nav>{navigation}</nav>
+<nav>{anchors(links)}</nav>
 <h2>{escape(since)}</h2>
 {news_table(tonight["news"]) or "<p>Nothing.</p>"}
 <h2>Releases that are not pinned yet</h2>
-<p class="soft">Each latest release is compared with the pinned one in the same night.
+<p class="soft">Each latest release is compared with the last run of the pinned one.
 A finding that needs a race can look new or fixed by chance.</p>
 {news_table(releases) or "<p>None is known.</p>"}
 <h2>Flaky on several of the last {WINDOW} nights</h2>
@@ -82,7 +102,7 @@ def news_text(one: dict[str, str]) -> str:
 
 def tally(night: dict[str, Any]) -> str:
     words = {"missing": "without a result"}
-    return escape("Shards: " + ", ".join(f"{count} {words.get(result, result)}" for result, count in night["shards"].items()))
+    return escape("Shards of the night: " + (", ".join(f"{count} {words.get(result, result)}" for result, count in night["shards"].items()) or "none"))
 
 
 def shard_tables(endings: list[Ending]) -> str:
@@ -99,12 +119,11 @@ def shard_tables(endings: list[Ending]) -> str:
 def remark(ending: Ending) -> str:
     if ending.result == "missing":
         return ""
-    time = f"{ending.seconds // 60} min {ending.seconds % 60} s"
+    time = f"{ending.seconds // 60} min {ending.seconds % 60} s" + (f" on {escape(ending.date)}" if ending.date else "")
     time += ", which is over its budget" if ending.seconds > BUDGET_SECONDS else ""
     return time + (f", at <code>{escape(ending.step)}</code>" if ending.step else "")
 
 
 def earlier_night(night: dict[str, Any]) -> str:
-    changes = f"{len(night['news'])} change{'' if len(night['news']) == 1 else 's'}"
-    summary = f"{escape(night['date'])}: {changes}. {tally(night)}"
+    summary = f"{escape(night['date'])}: {changes(night)}. {tally(night)}"
     return f"<details><summary>{summary}</summary>{news_table(night['news'])}</details>\n"

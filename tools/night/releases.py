@@ -5,7 +5,7 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from .runs import DEVIATES, Finding, Run
+from .runs import DEVIATES, Finding, Run, version_order
 from .suite import ROOT
 
 # How much of a build's error is shown, in characters.
@@ -14,7 +14,7 @@ SHOWN = 600
 
 @dataclass(frozen=True)
 class News:
-    # release, new, fixed, no build, no run, API versions, shard
+    # release, new, fixed, no build, no run, skipped, API versions, shard
     kind: str
     subject: str
     text: str
@@ -29,7 +29,7 @@ class News:
 
 
 def compare(pinned: Run | None, latest: Run) -> list[News]:
-    if pinned and pinned.peer == latest.peer:
+    if pinned and version_order(latest.peer) <= version_order(pinned.peer):
         return []
     if not latest.has_started:
         return [News("no build", latest.peer, f"Our adapter does not build or start with it: {shortened(latest.trouble)}")]

@@ -49,6 +49,7 @@ class Run:
     # The cases that pass, and with `*` for the version those that pass in each version that the peer has.
     passed: set[str]
     report: Path
+    role: str
 
     @property
     def name(self) -> str:
@@ -136,7 +137,7 @@ def read(report: Path) -> Run | None:
     trouble = peers[0]["why"] or ("the run was interrupted" if is_partial else None)
     passed = {case for case, seen in verdicts.items() if seen <= PASSES}
     findings = list(map(finding, printed[0]["findings"]))
-    return Run(peers[0]["peer"], trouble, peers[0]["status"] == "ran", findings, passed, report)
+    return Run(peers[0]["peer"], trouble, peers[0]["status"] == "ran", findings, passed, report, peers[0]["role"])
 
 
 def finding(printed: dict[str, Any]) -> Finding:

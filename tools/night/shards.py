@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 import tomllib
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from datetime import date
 from pathlib import Path
 from string import Template
@@ -30,6 +30,12 @@ class Shard:
     name: str
     steps: list[str]
     variables: dict[str, str]
+    is_nightly: bool = False
+    is_latest: bool = False
+    # What the search for the latest release has passed over.
+    notes: list[str] = field(default_factory=list)
+    # A digest of the files and the release that decide its result.
+    inputs: str = ""
 
 
 @dataclass(frozen=True)
@@ -40,6 +46,9 @@ class Ending:
     seconds: int = 0
     # The first step that did not pass.
     step: str = ""
+    # The night in which it ran, and the digest of its inputs then.
+    date: str = ""
+    inputs: str = ""
 
 
 def listed() -> dict[str, Shard]:
@@ -61,7 +70,8 @@ def expanded(tables: list[dict[str, Any]], peers: list[dict[str, Any]]) -> dict[
             copies = [{"EACH": word.replace("$KAFKA", newest)} for word in table.get("each", [""])]
         for variables in copies:
             name = Template(table["name"]).substitute(variables)
-            shards[name] = Shard(name, table["run"].strip().splitlines(), variables | {"KAFKA": newest})
+            steps, is_nightly = table["run"].strip().splitlines(), table.get("nightly", False)
+            shards[name] = Shard(name, steps, variables | {"KAFKA": newest}, is_nightly, table.get("latest", False))
     return shards
 
 
@@ -69,6 +79,8 @@ def run(shard: Shard, night: date, folder: Path = FOLDER, limit: float = 2 * BUD
     out, began = folder / shard.name, time.monotonic()
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir(parents=True)
+    if shard.notes:
+        (out / "notes.txt").write_text("\n".join(shard.notes))
     # The steps do not quote $OUT, and the checkout's path may have a space.
     variables = {**os.environ, **shard.variables, "OUT": os.path.relpath(out, ROOT), "SEED": night.strftime("%y%m%d")}
     result, failed = "passed", ""
@@ -80,7 +92,8 @@ def run(shard: Shard, night: date, folder: Path = FOLDER, limit: float = 2 * BUD
         except subprocess.TimeoutExpired:
             result, failed = "stopped", step
             break
-    ending = Ending(shard.name, result, round(time.monotonic() - began), Template(failed).safe_substitute(shard.variables))
+    seconds, step = round(time.monotonic() - began), Template(failed).safe_substitute(shard.variables)
+    ending = Ending(shard.name, result, seconds, step, night.isoformat(), shard.inputs)
     (out / "shard.json").write_text(json.dumps(asdict(ending)) + "\n")
     return ending
 
@@ -105,6 +118,7 @@ def passes(step: str, variables: dict[str, str], seconds: float) -> bool:
 def ending_of(name: str, folder: Path = FOLDER) -> Ending:
     try:
         held = json.loads((folder / name / "shard.json").read_text())
-        return Ending(name, str(held["result"]), int(held["seconds"]), str(held["step"]))
+        when, inputs = str(held.get("date", "")), str(held.get("inputs", ""))
+        return Ending(name, str(held["result"]), int(held["seconds"]), str(held["step"]), when, inputs)
     except (OSError, ValueError, KeyError, TypeError):
         return Ending(name, "missing")

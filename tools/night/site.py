@@ -1,76 +1,122 @@
-"""Puts the results of the shards together in target/site."""
+"""Puts the results of the shards together in target/site. All of that folder may be published."""
 
+import json
 import shutil
 import subprocess
 import sys
+import tempfile
 from dataclasses import replace
 from datetime import date
 from pathlib import Path
 
 from . import memory, page, releases, runs
 from .memory import Unreadable
-from .shards import FOLDER, ending_of
+from .shards import FOLDER, Shard, ending_of
 from .suite import ROOT, succeeds
 
 __all__ = ["Unreadable", "make"]
 
 SITE = ROOT / "target/site"
-NIGHTS = SITE / "nights.json"
+NIGHTS = "nights.json"
+# The files of a report that name no case of a severe fault, apart from its page and its evidence.
+PUBLIC = ("matrix.json", "matrix.md", "badge.json")
 
 
-def make(names: list[str], night: date) -> bool:
+def make(shards: dict[str, Shard], night: date, folder: Path = FOLDER, site: Path = SITE) -> bool:
     """Returns whether each part that has results could be made."""
-    nights = memory.load(NIGHTS)
-    endings = list(map(ending_of, names))
+    # The results keep a copy of the history, in case the site is lost.
+    nights = max(memory.load(site / NIGHTS), memory.load(folder / NIGHTS), key=len)
+    nightly = [shard for shard in shards.values() if shard.is_nightly]
+    endings = [ending_of(shard.name, folder) for shard in nightly]
     # A shard that was interrupted may have left half a report.
-    ended = [ending.name for ending in endings if ending.result != "missing"]
-    pinned = {name: run for name in ended if (run := runs.read(FOLDER / name / "report"))}
+    ended = [shard for shard, ending in zip(nightly, endings) if ending.result != "missing"]
+    pinned = {shard.name: run for shard in ended if not shard.is_latest and (run := own_run(shard, folder))}
     judged = [run for name, run in pinned.items() if name.startswith("judge-")]
-    latest = {name: run for name in ended if (run := runs.read(FOLDER / name / "latest"))}
-    news = {name: about_release(run, judged, FOLDER / name) for name, run in latest.items()}
+    news = {shard.name: about_release(shard, judged, folder) for shard in ended if shard.is_latest}
     nights = memory.with_tonight(nights, memory.Tonight(night.isoformat(), commit(), endings, pinned, news))
 
-    for part in ("matrix", "interop", "protocol"):
-        shutil.rmtree(SITE / part, ignore_errors=True)
-    SITE.mkdir(parents=True, exist_ok=True)
-    results = [FOLDER / name / "report/results.jsonl" for name in pinned] + accepted_bundles()
-    rows = [file for name in ended if (file := FOLDER / name / "interop/interop.jsonl").is_file()]
-    made = {}
+    for part in ("matrix", "evidence", "interop", "protocol"):
+        shutil.rmtree(site / part, ignore_errors=True)
+    site.mkdir(parents=True, exist_ok=True)
+    bundled = {shard.variables["NAME"] for shard in nightly}
+    results = [run.report for run in pinned.values()] + accepted_bundles(ROOT / "submitted", bundled)
+    interop = [folder / shard.name / "interop/interop.jsonl" for shard in ended if shard.name.startswith("interop-")]
+    made, matrix = {}, None
     if results:
-        made["matrix", "The matrix"] = merges(results, SITE / "matrix")
-        explorer = ["layout", "--all", "--out", str(SITE / "protocol"), "--report", str(SITE / "matrix")]
-        made["protocol", "The protocol explorer"] = succeeds(*explorer)
-    if rows:
-        made["interop", "Clients against brokers"] = merges(rows, SITE / "interop")
+        matrix = publish_matrix(results, site)
+        made["protocol", "The protocol explorer"] = (site / "protocol/index.html").is_file()
+    if rows := [file for file in interop if file.is_file()]:
+        made["interop", "Clients against brokers"] = merges(rows, site / "interop")
     links = {f"{part}/index.html": title for (part, title), is_made in made.items() if is_made}
-    memory.save(NIGHTS, nights)
-    (SITE / "index.html").write_text(page.render(nights, endings, links))
-    print(f"site: {SITE / 'index.html'}")
+    folder.mkdir(parents=True, exist_ok=True)
+    for place in site, folder:
+        memory.save(place / NIGHTS, nights)
+    news_page = page.render(nights, endings, ({"index.html": "The matrix"} if matrix else {}) | links)
+    (site / page.NEWS).write_text(news_page)
+    (site / "index.html").write_text(page.front(matrix, nights[-1], links) if matrix else news_page)
+    print(f"site: {site / 'index.html'}")
     return all(made.values())
 
 
-def about_release(latest: runs.Run, judged: list[runs.Run], shard: Path) -> list[releases.News]:
+def own_run(shard: Shard, folder: Path) -> runs.Run | None:
+    """A shard counts only for its own peer. A release that is not pinned may write any file."""
+    run = runs.read(folder / shard.name / ("latest" if shard.is_latest else "report"))
+    is_own = run and (run.name == shard.variables["NAME"] if shard.is_latest else run.peer == shard.variables["PEER"])
+    return run if is_own else None
+
+
+def about_release(shard: Shard, judged: list[runs.Run], folder: Path) -> list[releases.News]:
+    notes, log = folder / shard.name / "notes.txt", folder / shard.name / "build.txt"
+    lines = notes.read_text(errors="replace").splitlines() if notes.is_file() else []
+    skipped = [releases.News("skipped", shard.variables["NAME"], releases.shortened(line)) for line in lines]
+    if not (latest := own_run(shard, folder)):
+        return skipped
     own = [run for run in judged if run.name == latest.name]
     newest = max(own, key=lambda run: runs.version_order(run.peer), default=None)
     # The report says only that the build failed.
-    log = shard / "build.txt"
     if not latest.has_started and log.is_file() and "error: building" in (said := log.read_text(errors="replace")):
         latest = replace(latest, trouble=said.rpartition("error: building")[0].rpartition("it wrote:")[2])
-    return releases.compare(newest, latest) + releases.unknown_versions(latest.peer, shard / "offered")
+    return releases.compare(newest, latest) + releases.unknown_versions(latest.peer, folder / shard.name / "offered") + skipped
+
+
+def publish_matrix(results: list[Path], site: Path) -> str | None:
+    """Returns the page of the matrix, and puts the files beside it into the site."""
+    with tempfile.TemporaryDirectory() as private:
+        report = Path(private, "matrix")
+        if not merges(results, report):
+            return None
+        succeeds("layout", "--all", "--out", site / "protocol", "--report", report)
+        (site / "matrix").mkdir()
+        (site / "matrix/index.html").write_text(page.MOVED)
+        for name in PUBLIC:
+            shutil.copy(report / name, site / "matrix")
+        if (report / "evidence").is_dir():
+            shutil.copytree(report / "evidence", site / "evidence")
+        return (report / "index.html").read_text()
 
 
 def merges(files: list[Path], out: Path) -> bool:
     """The exit code is also about the results, so the page decides."""
-    succeeds("report", "merge", "--out", out, *files)
+    succeeds("report", "merge", "--any-cases", "--out", out, *files)
     if not (out / "index.html").is_file():
         print(f"error: {out.name} is missing from the site", file=sys.stderr)
     return (out / "index.html").is_file()
 
 
-def accepted_bundles() -> list[Path]:
-    """A bundle that is refused stays off the page, and stops no other."""
-    bundles = sorted((ROOT / "submitted").glob("*.zip"))
-    return [bundle for bundle in bundles if succeeds("report", "merge", "--out", ROOT / "target/submitted", bundle)]
+def accepted_bundles(folder: Path, bundled: set[str]) -> list[Path]:
+    """A bundle that is refused stays off the page, and stops no other. `bundled` has the names that none may take."""
+    accepted: dict[tuple[str, str], Path] = {}
+    for bundle in sorted(folder.glob("*.zip")):
+        with tempfile.TemporaryDirectory() as alone:
+            is_valid = succeeds("report", "merge", "--out", alone, bundle)
+            peers = json.loads(Path(alone, "matrix.json").read_text())["peers"] if is_valid else []
+        if len(peers) != 1:
+            print(f"warning: {bundle.name} is left out, because it is no valid bundle of one peer", file=sys.stderr)
+        elif (key := (peers[0]["role"], peers[0]["peer"])) in accepted or key[1].partition("@")[0] in bundled:
+            print(f"warning: {bundle.name} is left out, because the matrix already has its peer", file=sys.stderr)
+        else:
+            accepted[key] = bundle
+    return list(accepted.values())
 
 
 def commit() -> str:

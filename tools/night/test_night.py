@@ -132,7 +132,7 @@ class Memory(unittest.TestCase):
         self.assertEqual(nights[-1]["news"], [])
         (news,) = night(nights, 3, [run("c@1", other)])[-1]["news"]
         self.assertIn(other.title, news["text"])
-        self.assertIn('href="matrix/index.html#client/c@1/Fetch/1"', page.news_table([news]))
+        self.assertIn('href="index.html#client/c@1/Fetch/1"', page.news_table([news]))
 
     def test_a_check_that_is_no_longer_judged_is_news(self):
         dropped = run("c@1", Finding("unsupported", "It lacks Fetch", STALLS.cases), fault=None)

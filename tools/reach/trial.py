@@ -16,7 +16,7 @@ EXAMPLES = 3
 
 @dataclass(frozen=True)
 class Outcome:
-    # docs/reach.md lists the results.
+    # docs/maintainers/reach.md lists the results.
     result: str
     # Some of the cases that gave the result.
     cases: list[str]

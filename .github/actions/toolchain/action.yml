@@ -6,5 +6,5 @@ runs:
   steps:
     - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
       shell: bash
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v6
       with: { go-version-file: adapters/kadm/go.mod, cache: false }

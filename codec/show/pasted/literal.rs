@@ -157,6 +157,16 @@ mod tests {
         "val frame = byteArrayOf(0, 7, -56, 97, 35, 16)",
         "Array[Byte](0, 7, -56, 97, 35, 16)",
         "ByteString(0, 7, -56, 97, 35, 16)",
+        r#""\000\007\310" "a#\020""#,
+        r#"sendto(3, "\0\7\310a#\20", 6, MSG_NOSIGNAL, NULL, 0) = 6"#,
+        r"printf '\000\007\310\141\043\020' | nc localhost 9092",
+        "frame := \"\\x00\\x07\" + // the key\n\t\"\\xc8a#\\x10\"",
+        "frame = (b'\\x00\\x07\\xc8'\n    b'a#\\x10')",
+        r#""\u0000\u0007\u00c8a#\u0010""#,
+        r#""\0\u{7}\u{c8}a#\u{10}""#,
+        r#""\\x00\\x07\\xc8a#\\x10""#,
+        r"\000\007\310a#\020",
+        "String hex = \"0007c8\"\n    + \"612310\";",
         "0007 # the key\nc8 // a flag\n612310",
     ];
 
@@ -185,7 +195,9 @@ mod tests {
             ("[0a, 200]", "in hex"),
             ("{0, 010}", "not a byte"),
             ("[1, 2] [3]", "not a byte"),
-            (r"print(b'\x00')", "outside the quotes"),
+            (r"{'\x00', 1}", "outside the quotes"),
+            (r#"write(3, "\0\0\0\32"..., 30) = 30"#, "shortened"),
+            (r#""\u0100""#, "not a byte"),
         ] {
             let error = parse(text).unwrap_err();
             assert!(error.contains(why), "{text}: {error}");

@@ -1,4 +1,4 @@
-//! The sequences in `vectors/oracle/`, which expect what Apache Kafka answered. See docs/oracle.md.
+//! The sequences in `vectors/oracle/`, which expect what Apache Kafka answered. See docs/maintainers/oracle.md.
 
 use super::Case;
 use crate::case::bundled;

@@ -5,6 +5,7 @@
 mod batches;
 mod neighbours;
 mod offsets;
+mod places;
 mod session;
 mod setting;
 #[cfg(test)]
@@ -19,9 +20,40 @@ use serde_json::Value as Json;
 use self::batches::Sequences;
 use self::neighbours::Neighbours;
 pub(crate) use self::offsets::OffsetMap;
+pub(crate) use self::places::Places;
 use self::session::Session;
 pub(crate) use self::setting::Setting;
 use super::partition_fields::{PARTITION_INDEXES, PARTITION_LISTS, TOPIC_LISTS, TOPIC_NAMES};
+
+/// The APIs that name partitions in a way that the stage can renumber, or name none.
+pub(crate) const RENUMBERED: [&str; 24] = [
+    "Produce",
+    "Fetch",
+    "ListOffsets",
+    "OffsetForLeaderEpoch",
+    "DeleteRecords",
+    "DescribeProducers",
+    "Metadata",
+    "OffsetCommit",
+    "OffsetFetch",
+    "OffsetDelete",
+    "DeleteGroups",
+    "FindCoordinator",
+    "JoinGroup",
+    "SyncGroup",
+    "Heartbeat",
+    "LeaveGroup",
+    "InitProducerId",
+    "AddPartitionsToTxn",
+    "AddOffsetsToTxn",
+    "TxnOffsetCommit",
+    "EndTxn",
+    "DescribeTransactions",
+    "ListTransactions",
+    "DescribeGroups",
+];
+/// A higher index stands for a partition that does not exist, and stays as it is.
+const MOST_PARTITIONS: i64 = 1000;
 
 /// A topic as requests name it.
 #[derive(Clone, Debug, Default)]
@@ -50,6 +82,8 @@ pub(crate) struct Stage {
     pub topic: TopicName,
     /// For each partition of the case, by the case's number.
     pub offsets: BTreeMap<i64, OffsetMap>,
+    /// A case has either these or neighbours.
+    pub places: Option<Places>,
     neighbours: Option<Neighbours>,
     sequences: Option<Sequences>,
     session: Session,
@@ -68,7 +102,10 @@ impl Stage {
 
     /// The number on the broker of a partition of the case.
     pub fn index_of(&self, partition: i32) -> i32 {
-        partition + i32::from(self.has(Setting::Busy))
+        match &self.places {
+            Some(places) => places.on_broker(partition.into()) as i32,
+            None => partition + i32::from(self.has(Setting::Busy)),
+        }
     }
 
     /// From now on, requests also name partition 0 of the scratch topic and of this one.
@@ -88,7 +125,7 @@ impl Stage {
 
     /// Whether it changes nothing.
     pub fn is_idle(&self) -> bool {
-        self.settings.is_empty() && self.offsets.values().all(OffsetMap::is_plain)
+        self.settings.is_empty() && self.places.is_none() && self.offsets.values().all(OffsetMap::is_plain)
     }
 
     /// Returns the body that goes on the wire, unless that is the case's own.
@@ -106,6 +143,9 @@ impl Stage {
             }
             if let Some(neighbours) = &self.neighbours {
                 neighbours.add_to(request.api, body)?;
+            }
+            if let Some(places) = &self.places {
+                places.to_broker(&self.topic, body)?;
             }
             if request.api == FetchRequest::API && self.has(Setting::Session) {
                 self.session.request(request.version, body);
@@ -128,6 +168,9 @@ impl Stage {
             }
             if let Some(neighbours) = &mut self.neighbours {
                 is_preliminary = neighbours.remove_from(body)?;
+            }
+            if let Some(places) = &self.places {
+                places.to_case(&self.topic, body);
             }
             self.each_own_partition(body, |stage, index, partition| {
                 let offsets = stage.offsets.get(&index).cloned().unwrap_or_default();

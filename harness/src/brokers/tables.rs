@@ -1,7 +1,7 @@
 //! Broker cases that are derived from complete lists: every config key, every right, every state of a coordinator.
 //!
 //! A table is a function that returns its cells. Each cell becomes an ordinary case, in the format of `vectors/broker/`.
-//! docs/broker-tables.md lists the tables, and what they leave out.
+//! docs/maintainers/broker-tables.md lists the tables, and what they leave out.
 
 mod acl_sets;
 mod cell;

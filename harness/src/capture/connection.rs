@@ -150,16 +150,16 @@ struct Asked {
     correlation: i32,
 }
 
-/// Parses the start of a request frame. Returns `None` unless it is plausible: the key and version must be small, and
-/// the client id must fit in the frame.
+/// Parses the start of a request frame. Returns `None` unless it is plausible: the version must be small, and the client
+/// id must fit in the frame. Only vendors have large keys, so those also need a plausible size.
 fn asked(frame: &[u8]) -> Option<Asked> {
     let number = |at: usize| Some(i16::from_be_bytes(*frame.get(at..)?.first_chunk()?));
     let (key, version) = (number(4)?, number(6)?);
     let correlation = i32::from_be_bytes(*frame.get(8..)?.first_chunk()?);
     let length = i32::from_be_bytes(*frame.first_chunk()?);
     let client = number(12).unwrap_or(-1);
-    let plausible =
-        (0..1000).contains(&key) && (0..100).contains(&version) && (-1..length - 9).contains(&client.into());
+    let is_key = (0..1000).contains(&key) || key > 0 && split_frame(frame, FRAME_SIZE_LIMIT).is_ok();
+    let plausible = is_key && (0..100).contains(&version) && (-1..length - 9).contains(&client.into());
     plausible.then_some(Asked { key: ApiKey(key), version: ApiVersion(version), correlation })
 }
 

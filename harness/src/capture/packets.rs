@@ -53,6 +53,28 @@ pub(super) fn each(file: &mut dyn Read, visit: Visit) -> anyhow::Result<bool> {
     if input.bytes.starts_with(&SECTION) { pcapng(input, visit) } else { pcap(input, visit) }
 }
 
+/// A pcapng file with these packets, which have no time and any link layer.
+pub(super) fn pcapng_of(packets: &[Vec<u8>]) -> Vec<u8> {
+    const BYTE_ORDER: u32 = 0x1a2b_3c4d;
+    const INTERFACE: u32 = 1;
+    const SIMPLE_PACKET: u32 = 3;
+    /// The first link type for private use.
+    const ANY_LINK: u32 = 147;
+    let block = |kind: u32, head: &[u32], data: &[u8]| {
+        let length = (12 + 4 * head.len() + data.len().next_multiple_of(4)) as u32;
+        let mut bytes = Vec::from_iter([kind, length].iter().chain(head).flat_map(|number| number.to_le_bytes()));
+        bytes.extend(data);
+        bytes.resize(length as usize - 4, 0);
+        bytes.extend(length.to_le_bytes());
+        bytes
+    };
+    // The section has version 1.0 and an unknown length.
+    let mut file = block(u32::from_le_bytes(SECTION), &[BYTE_ORDER, 1, u32::MAX, u32::MAX], &[]);
+    file.extend(block(INTERFACE, &[ANY_LINK, 0], &[]));
+    file.extend(packets.iter().flat_map(|packet| block(SIMPLE_PACKET, &[packet.len() as u32], packet)));
+    file
+}
+
 /// A file, and the bytes of its current header, packet or block.
 struct Input<'f> {
     file: &'f mut dyn Read,

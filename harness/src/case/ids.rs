@@ -11,7 +11,7 @@ const RETIRED: &str = "retired";
 
 const HEAD: &str = "# Each case with its content hash or the word retired and its successor. Codec cases are keyed by message and id,\n\
     # others by role, API and id, rules by rule/ and id.\n\
-    # See docs/write-cases.md. `kafka-conform vectors lint --record` adds new ids.\n";
+    # See docs/maintainers/write-cases.md. `kafka-conform vectors lint --record` adds new ids.\n";
 
 /// Ids, each with the hash that it was recorded with.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,5 @@
 //! `certify`: judges the user's own codec, client or broker.
 
-mod load;
-
 use super::access::{AccessArgs, resolved};
 use super::baseline::{check_peers, compare_with, has_one_peer};
 use super::matrix::{Select, finish, judged, keep_sample, select_cases};
@@ -431,7 +429,7 @@ fn broker(args: BrokerArgs) -> CommandResult {
     })?;
     let mut lacking = lacking(&results, &cases, &consents, terms.claim.is_some() && !args.allow_any_writes);
     match terms.claim.as_ref().and_then(Claim::load) {
-        Some(load) if args.allow_writes => load::add(&mut results, load, &target, &folder)?,
+        Some(load) if args.allow_writes => super::load::add(&mut results, load, &target, &folder)?,
         Some(_) if lacking.is_empty() => lacking.extend(Consent::Writes.option()),
         _ => {}
     }

@@ -4,6 +4,7 @@ mod alone;
 mod input;
 mod other_files;
 mod print;
+mod readings;
 mod segment;
 mod traffic;
 
@@ -14,6 +15,7 @@ use anyhow::anyhow;
 use codec::{ApiKey, ApiVersion, MessageKind, MessageSpec, Protocol, hex};
 use input::{Content, Expected};
 use print::{Output, Screen};
+use readings::Reading;
 use show::{Message, Parts};
 use std::io;
 use std::path::Path;
@@ -27,11 +29,12 @@ use std::sync::Arc;
 #[derive(clap::Args)]
 #[command(
     group = clap::ArgGroup::new("kind").args(["request", "response"]),
-    after_help = "A request frame contains its own API key and version. An ApiVersions response with error 35 is \
+    after_help = "A request frame contains its own API key and version. If the options do not name the message, decode \
+shows the only valid reading, or lists those that fit. An ApiVersions response with error 35 is \
 decoded as v0, regardless of the requested version (KIP-511).
 
 Bytes can be hex (with spaces, colons or 0x), an escaped string (\\x00), base64, a list as Go, Rust, Java, Python, Node or Erlang prints it, \
-or the output of xxd, hexdump -C, od -tx1, Netty or Wireshark. They may be several frames in a row. A file can also hold raw bytes, and may be gzipped.
+or a dump such as that of xxd, hexdump -C, tcpdump -x or Wireshark, also inside a log. They may be several frames in a row. A file can also hold raw bytes, and may be gzipped.
 
 These need no options: a capture (.pcap, .pcapng), a stream that Wireshark followed, and a broker's log segment (.log). \
 The request determines the version of its response. The last lines show how much data was skipped, and why.
@@ -112,7 +115,7 @@ enum Format {
     Text,
     /// One line of JSON for each message
     Json,
-    /// A one-line summary of each message
+    /// A one-line summary of each message, with the errors that it reports
     List,
 }
 
@@ -157,11 +160,17 @@ pub fn run(args: Args) -> CommandResult {
     if !args.filter.is_empty() {
         return Err(Failure::usage("--filter works only on captures; give a .pcap or .pcapng file as @FILE"));
     }
-    let wanted = wanted?;
     if let Some(payload) = capture::payload(&bytes).filter(|_| parts.size) {
         output::tell("The bytes are a whole network packet. Decoding only its TCP payload.");
         bytes = payload.to_vec();
     }
+    let (wanted, parts) = match wanted {
+        Ok(wanted) => (wanted, parts),
+        Err(unclear) => {
+            let Reading { spec, version, parts } = readings::only(&args, protocol, parts, &bytes, unclear)?;
+            (Target { kind: spec.kind, spec: Some(spec), version: Some(version) }, parts)
+        }
+    };
     let secrets = !args.show_secrets && show::redact_undecodable(protocol, parts, &mut bytes);
     let mut hidden = Hidden { secrets, lines: false };
     let (spec, message, unknown) = match wanted.or_frame(&bytes, parts, protocol) {
@@ -181,10 +190,15 @@ pub fn run(args: Args) -> CommandResult {
     if !output.message.errors().is_empty() && bytes.get(16) == Some(&2) && segment::starts(&bytes) {
         output::tell("The bytes start like record batches. To read them as a log segment, give no other option.");
     }
-    if let Some((spec, version)) = output.spec.as_ref().filter(|_| !output.message.errors().is_empty())
-        && let Some(how) = show::otherwise(protocol, spec, *version, parts, &bytes)
-    {
-        output::tell(format_args!("the bytes are valid {how}"));
+    if !output.message.errors().is_empty() {
+        let otherwise = |(spec, version): &(Arc<_>, _)| show::otherwise(protocol, spec, *version, parts, &bytes);
+        match readings::other_framing(protocol, &wanted, parts, &bytes)
+            .or_else(|| output.spec.as_ref().and_then(otherwise))
+        {
+            Some(how) => output::tell(format_args!("the bytes are valid {how}")),
+            None if output.message.lacks_end() => output::tell("The input is cut: it is only the start of a message."),
+            None => {}
+        }
     }
     match (output.message.errors().is_empty(), output.unknown) {
         (false, _) => Ok(Exit::Failed),
@@ -303,12 +317,12 @@ fn target(args: &Args, protocol: &Protocol) -> Result<Target, Failure> {
 
 impl Target {
     /// Reads the API and version from the request frame, unless the command line specifies them.
-    fn or_frame(self, bytes: &[u8], parts: Parts, protocol: &Protocol) -> Named {
+    fn or_frame(&self, bytes: &[u8], parts: Parts, protocol: &Protocol) -> Named {
         let start = if parts.size { 4 } else { 0 };
         let number = |at: usize| bytes.get(at..at + 2).and_then(|two| two.try_into().ok()).map(i16::from_be_bytes);
         let key = number(start).map(ApiKey);
         let version = self.version.or_else(|| number(start + 2).map(ApiVersion));
-        let spec = self.spec.or_else(|| protocol.api_by_key(key?, self.kind).cloned());
+        let spec = self.spec.clone().or_else(|| protocol.api_by_key(key?, self.kind).cloned());
         match (spec, version) {
             (Some(spec), Some(version)) if self.version.is_some() || spec.valid_versions.contains(version) => {
                 Named::Message(spec, version)

@@ -76,7 +76,7 @@ pub struct Args {
     /// The folder for the cases that --sequences finds
     #[arg(long, value_name = "DIR", default_value = "conform-cases", requires = "sequences")]
     out: PathBuf,
-    /// Save the sequences that raise a counter in this file from zero, and report no differences (docs/oracle.md)
+    /// Save the sequences that raise a counter in this file from zero, and report no differences (docs/maintainers/oracle.md)
     #[arg(long, value_name = "FILE", requires = "sequences")]
     counters: Option<PathBuf>,
     /// Allow the suite to create, use and delete scratch topics and groups on brokers that it did not start

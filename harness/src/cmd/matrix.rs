@@ -26,7 +26,7 @@ use std::time::Duration;
 /// Without options, this judges the peers that `peers list` marks "by default". Apache Kafka's brokers and Java codec
 /// need Java and Maven. Codecs get the cases of the most used messages; `--case 'codec/**'` selects all.
 /// Brokers get a sample of the cases in other settings; `--case 'broker/**'` selects all.
-/// Without --peer, --all or --case, clients get a sample of the session cases.
+/// Without --peer, --all or --case, clients get a sample of the session cases, and brokers the short load of `core`.
 /// `--peer NAME@latest`, or another version, builds a release that is not pinned, with the known deviations of the nearest
 /// pinned one. That runs code which nobody has checked.
 /// Peers are built on demand. A peer that cannot run is reported as `not-run`, with the reason.
@@ -330,7 +330,8 @@ pub fn run(mut args: Args) -> CommandResult {
     let all = args.adapters.candidates_with(args.peer.iter_mut().chain(&mut args.require))?;
     let peers = select_peers(&args, all)?;
     let mut selected = select_cases(&cases, &args.role, &args.select)?;
-    if !args.all && args.peer.is_empty() && args.select.case.is_empty() {
+    let is_default_run = !args.all && args.peer.is_empty() && args.select.case.is_empty();
+    if is_default_run {
         let clients = peers.iter().filter_map(|candidate| match candidate {
             Candidate::Manifest(peer, Role::Client) => Some(peer),
             _ => None,
@@ -359,6 +360,10 @@ pub fn run(mut args: Args) -> CommandResult {
         output::tell(session.about());
         session.run(&peers)
     })?;
+    // A recording has no place for a history. Other runs leave the load to `stress`, whose results `report merge` adds.
+    if is_default_run && args.select.record.is_none() {
+        super::load::complete_core(&mut results, &peers, &folder)?;
+    }
     mark_required(&mut results, &args.require)?;
     let exit = finish(&results, &cases, &folder, &named, baseline.as_ref())?;
     if results.peers.iter().any(|peer| peer.status == Status::Ran) {
@@ -452,7 +457,7 @@ pub fn finish(
     }
     let infos = cases.infos();
     report::write(folder, &results, &infos)?;
-    let summary = report::terminal::summary(&results, &infos, None);
+    let summary = report::terminal::last_screen(&results, &infos);
     output::print(&format!("{summary}report: {}\n", folder.join("index.html").display()))?;
     let matrix = Matrix::of(&results);
     if output::is_json() {

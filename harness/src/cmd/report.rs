@@ -6,6 +6,7 @@ use super::saved_run::{is_bundle, load_counting, load_verdicts};
 use super::selection::{cases_of, infos_of, tell_changes};
 use super::{CommandResult, Exit, Failure, globs};
 use crate::peer::{Manifest, manifests, withhold_all};
+use crate::report::Dates;
 use crate::report::history::{self, Past};
 use crate::report::interop;
 use crate::report::matrix::Matrix;
@@ -45,6 +46,9 @@ enum What {
         /// Output folder for the report
         #[arg(long, value_name = "DIR", default_value = "conform-report/merged")]
         out: PathBuf,
+        /// Also merge runs whose cases differ, such as those of several nights
+        #[arg(long)]
+        any_cases: bool,
         /// The results.jsonl or interop.jsonl files, the folders of their reports, or bundles
         #[arg(required = true)]
         files: Vec<PathBuf>,
@@ -105,17 +109,29 @@ fn submitted(file: &Path) -> Result<Results, Failure> {
 }
 
 /// Writes the report. It marks the cases that changed since the run.
-fn write(out: &Path, mut results: Results, mut repeats: Repeats) -> CommandResult {
+fn write(out: &Path, mut results: Results, mut repeats: Repeats, dates: &Dates) -> CommandResult {
     let cases = cases_of(&results)?;
     cases.add_aspects(results.outcomes.iter_mut().chain(&mut repeats.shared));
     // The writer would otherwise sort a copy.
     results.sort();
-    let success = report::write_with(out, &results, &repeats, &infos_of(&results, &cases))?;
+    let success = report::write_with(out, (&results, &repeats), &infos_of(&results, &cases), dates)?;
     tell_changes(&results);
     let text = format!("result: {success}\nreport: {}\n", out.join("index.html").display());
     output::result(&text, || json!({ "result": success, "report": out.display().to_string() }))?;
     // Scripts publish the reports of failed runs too, so the exit code only says that the report was written.
     Ok(Exit::Expected)
+}
+
+/// The start of the earliest run of each peer.
+fn dates_of(runs: &[Results]) -> Dates {
+    let mut dates = Dates::new();
+    for (results, started) in runs.iter().filter_map(|one| Some((one, one.run.started.as_ref()?))) {
+        for peer in &results.peers {
+            let date = dates.entry(peer.in_role()).or_insert_with(|| started.clone());
+            *date = started.min(date).clone();
+        }
+    }
+    dates
 }
 
 fn success_of(results: &Results, repeats: &Repeats) -> Success {
@@ -176,7 +192,7 @@ pub fn run(args: Args) -> CommandResult {
                 None => Ok(Exit::Expected),
             }
         }
-        What::Merge { out, files } => {
+        What::Merge { out, any_cases, files } => {
             if let Some(files) = files.iter().map(|file| interop::rows_of(file)).collect::<Option<Vec<_>>>() {
                 interop::merge(&out, &files)?;
                 output::result(
@@ -188,8 +204,12 @@ pub fn run(args: Args) -> CommandResult {
             let mut repeats = Repeats::default();
             let read =
                 |file: &PathBuf| if is_bundle(file) { submitted(file) } else { load_counting(file, &mut repeats) };
-            let runs = files.iter().map(read).collect::<Result<Vec<_>, _>>()?;
-            write(&out, report::merge(runs).map_err(Failure::usage)?, repeats)
+            let mut runs = files.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+            if any_cases && runs.iter().any(|one| one.run.cases_sha256 != runs[0].run.cases_sha256) {
+                runs.iter_mut().for_each(|one| "of several builds".clone_into(&mut one.run.cases_sha256));
+            }
+            let dates = dates_of(&runs);
+            write(&out, report::merge(runs).map_err(Failure::usage)?, repeats, &dates)
         }
         What::History { out, folders } => {
             let runs = past(&out, folders)?;
@@ -251,7 +271,7 @@ pub fn run(args: Args) -> CommandResult {
         }
         What::Render { out, file } => {
             let mut repeats = Repeats::default();
-            write(&out, load_counting(&file, &mut repeats)?, repeats)
+            write(&out, load_counting(&file, &mut repeats)?, repeats, &Dates::new())
         }
     }
 }

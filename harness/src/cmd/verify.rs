@@ -173,8 +173,9 @@ fn of_certificate(audit: &Audit) -> String {
     };
     let matrix = Matrix::of(judged);
     let sentence: String = matrix.rows().map(report::verdict::sentence).collect();
+    let limits: String = matrix.rows().map(report::profiles::limits).collect();
     let digest = visible_line(&certificate.verdicts_sha256);
-    format!("\ncertificate, computed again: {sentence}\ndigest of the verdicts: {digest}\n{SELF_CERTIFIED}\n")
+    format!("\ncertificate, computed again: {sentence}\n{limits}digest of the verdicts: {digest}\n{SELF_CERTIFIED}\n")
 }
 
 /// Judges a sample again. Returns `None` if the results are the same.

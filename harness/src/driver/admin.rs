@@ -91,6 +91,14 @@ pub fn create_topic(caller: &mut dyn Caller, topic: &create_topics_request::Crea
     caller.check::<CreateTopicsRequest>(result.error_code).map(|()| result.topic_id)
 }
 
+/// Gives a topic this number of partitions.
+pub fn grow_topic(caller: &mut dyn Caller, name: &str, count: i32) -> Result<(), Error> {
+    let topic = create_partitions_request::CreatePartitionsTopic { name: name.to_owned(), count, assignments: None };
+    let request = CreatePartitionsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, validate_only: false };
+    let result = only::<CreatePartitionsRequest, _>(caller.ask(Route::Controller, &request)?.results)?;
+    caller.check::<CreatePartitionsRequest>(result.error_code)
+}
+
 /// Deletes topics. One that does not exist is no error.
 pub fn delete_topics(caller: &mut dyn Caller, names: &[String]) -> Result<(), Error> {
     let topic = |name: &String| delete_topics_request::DeleteTopicState { name: Some(name.clone()), topic_id: [0; 16] };

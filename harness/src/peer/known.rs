@@ -272,11 +272,21 @@ pub fn withhold(results: &mut Results, manifest: &Manifest) {
             withhold_one(outcome, &manifest.known);
         }
     }
+    withhold_in_reasons(results);
+}
+
+/// The reason why the suite gave up on a peer may name the case that ended it.
+fn withhold_in_reasons(results: &mut Results) {
+    for outcome in results.outcomes.iter().filter(|outcome| is_withheld(outcome)) {
+        let reasons = results.peers.iter_mut().filter(|peer| peer.peer == outcome.peer).flat_map(|peer| &mut peer.why);
+        reasons.for_each(|why| *why = why.replace(&outcome.case, "a case"));
+    }
 }
 
 /// Like [`withhold`], for peers without a manifest, whose maintainers may not know of any fault.
 pub(crate) fn withhold_all(results: &mut Results) {
     results.outcomes.iter_mut().for_each(|outcome| withhold_one(outcome, &[]));
+    withhold_in_reasons(results);
 }
 
 /// Whether the bytes of an outcome may end the peer, as far as its row shows. A known deviation may say so of others.

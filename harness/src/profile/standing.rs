@@ -55,6 +55,8 @@ pub(crate) struct Standing<'o> {
     pub violations: Vec<&'o Outcome>,
     /// What the profile needs and the peer lacks.
     pub lacks: BTreeSet<String>,
+    /// The ids of the checks that need an API among those.
+    pub lacking: BTreeSet<&'static str>,
     /// The ids of the checks without a verdict, by reason.
     pub gaps: BTreeMap<String, BTreeSet<&'static str>>,
     /// Why the run as a whole does not count.
@@ -94,6 +96,7 @@ impl<'o> Standing<'o> {
             is_unmeasured: profile.needs_setup && profile.needs_pid() && !peer.has_pid(),
             violations: Vec::new(),
             lacks: BTreeSet::new(),
+            lacking: BTreeSet::new(),
             gaps: BTreeMap::new(),
             doubt: peer.why.clone().or_else(interrupted).or_else(|| too_little(profile, peer)),
             passed: Vec::new(),
@@ -146,7 +149,10 @@ impl<'o> Standing<'o> {
             // The profile also has the case without its settings, and that one counts.
             (Verdict::Unsupported, Some(Reason::BaseFailed)) if outcome.role == Role::Broker => self.inapplicable += 1,
             (Verdict::Unsupported, _) if check.is_optional || is_by_choice(outcome) => self.inapplicable += 1,
-            (Verdict::Unsupported, Some(Reason::LacksApi)) => _ = self.lacks.insert(outcome.api.clone()),
+            (Verdict::Unsupported, Some(Reason::LacksApi)) => {
+                self.lacks.insert(outcome.api.clone());
+                self.lacking.insert(&check.id);
+            }
             (Verdict::NotRun, _) if may_be_left_out(self.profile, check, outcome) => self.inapplicable += 1,
             (Verdict::Flaky, _) if outcome.level != Level::Must && outcome.rate().is_some() => self.tolerated += 1,
             (Verdict::Flaky, _) => self.add_gap("they failed once and passed on a retry", check),
@@ -198,6 +204,13 @@ impl<'o> Standing<'o> {
     /// Whether the run has each check of the profile.
     pub fn is_whole(&self) -> bool {
         !self.gaps.contains_key(ABSENT)
+    }
+
+    /// Whether the checks of the workload are all that keeps the peer from the profile.
+    pub fn lacks_only_load(&self) -> bool {
+        let is_of_load = |id: &&str| id.split('/').nth(1) == Some("stress");
+        let has_only_load = self.gaps.iter().all(|(why, ids)| why == ABSENT && ids.iter().all(is_of_load));
+        self.conformance() == Conformance::Incomplete && self.doubt.is_none() && has_only_load
     }
 
     /// Whether the run has any check of the profile.
@@ -286,6 +299,10 @@ mod tests {
     }
 
     fn conformance_of(peer: &Peer, name: &str, change: impl Fn(&mut Outcome) -> bool) -> Conformance {
+        judged(peer, name, change, |standing| standing.conformance())
+    }
+
+    fn judged<T>(peer: &Peer, name: &str, change: impl Fn(&mut Outcome) -> bool, ask: fn(&Standing) -> T) -> T {
         let (profile, _) = Claim::parse(Role::Broker, &[name.to_owned()]).unwrap().profiles[0];
         let outcome = |check: &Check| {
             let version: i16 = check.id.split('/').nth(2).unwrap()[1..].parse().unwrap();
@@ -296,7 +313,7 @@ mod tests {
         };
         let mut outcomes: Vec<Outcome> = profile.checks().iter().map(outcome).collect();
         outcomes.retain_mut(|outcome| change(outcome));
-        Standing::in_each([profile].into_iter(), (&Run::default(), peer), outcomes.iter())[0].conformance()
+        ask(&Standing::in_each([profile].into_iter(), (&Run::default(), peer), outcomes.iter())[0])
     }
 
     fn with(glob: &str, verdict: Verdict, reason: Option<Reason>) -> impl Fn(&mut Outcome) -> bool {
@@ -352,23 +369,26 @@ mod tests {
             options: options.iter().map(|option| (*option).to_owned()).collect(),
             ..Peer::that_ran("p@1".to_owned(), Role::Broker)
         };
-        assert_eq!(conformance_of(&certified(&["--pid 7"]), "robustness", |_| true), Conformance::Conformant);
-        assert_eq!(conformance_of(&certified(&["--name '--pid 7'"]), "robustness", |_| true), Conformance::Incomplete);
+        assert_eq!(conformance_of(&certified(&["--pid 7"]), "robustness@2027.1", |_| true), Conformance::Conformant);
+        assert_eq!(
+            conformance_of(&certified(&["--name '--pid 7'"]), "robustness@2027.1", |_| true),
+            Conformance::Incomplete
+        );
         assert_eq!(conformance_of(&certified(&[]), "core", |_| true), Conformance::Conformant);
     }
 
     #[test]
     fn a_setup_that_the_run_lacks_leaves_a_profile_not_tested() {
         let withheld = |name| conformance(name, with("broker/**", Verdict::NotRun, None));
-        assert_eq!(withheld("node-configs@2027.2-draft"), Conformance::NotTested);
-        assert_eq!(withheld("configs@2027.2-draft"), Conformance::Incomplete);
-        let without = |glob| conformance("node-configs@2027.2-draft", with(glob, Verdict::NotRun, None));
+        assert_eq!(withheld("node-configs@2027.2"), Conformance::NotTested);
+        assert_eq!(withheld("configs@2027.2"), Conformance::Incomplete);
+        let without = |glob| conformance("node-configs@2027.2", with(glob, Verdict::NotRun, None));
         assert_eq!(without("broker/*/*/broker-precedence"), Conformance::Incomplete);
         assert_eq!(without("broker/*/*/keys-*"), Conformance::Conformant);
 
         let without_pid = Peer { certified: true, ..Peer::that_ran("p@1".to_owned(), Role::Broker) };
-        assert_eq!(conformance_of(&without_pid, "memory@2027.2-draft", |_| true), Conformance::NotTested);
-        assert_eq!(conformance_of(&without_pid, "robustness@2027.2-draft", |_| true), Conformance::Conformant);
+        assert_eq!(conformance_of(&without_pid, "memory@2027.2", |_| true), Conformance::NotTested);
+        assert_eq!(conformance_of(&without_pid, "robustness@2027.2", |_| true), Conformance::Conformant);
     }
 
     #[test]
@@ -379,17 +399,31 @@ mod tests {
                 with(glob, Verdict::NotRun, None)(outcome)
             })
         };
-        assert_eq!(forbidden("configs@2027.2-draft", "broker/*/*/keys-*"), Conformance::Conformant);
-        assert_eq!(forbidden("configs@2027.2-draft", "broker/*/*/set-then-describe"), Conformance::Incomplete);
+        assert_eq!(forbidden("configs@2027.2", "broker/*/*/keys-*"), Conformance::Conformant);
+        assert_eq!(forbidden("configs@2027.2", "broker/*/*/set-then-describe"), Conformance::Incomplete);
         assert_eq!(forbidden("configs@2027.1", "broker/*/*/keys-*"), Conformance::Incomplete);
-        assert_eq!(forbidden("core@2027.2-draft", "broker/fetch/*/turns-of-*"), Conformance::Conformant);
-        assert_eq!(forbidden("core@2027.2-draft", "broker/fetch/*/at-the-end"), Conformance::Incomplete);
+        assert_eq!(forbidden("core@2027.2", "broker/fetch/*/turns-of-*"), Conformance::Conformant);
+        assert_eq!(forbidden("core@2027.2", "broker/fetch/*/at-the-end"), Conformance::Incomplete);
+    }
+
+    #[test]
+    fn only_a_broker_that_passes_the_other_checks_lacks_only_the_load() {
+        let peer = Peer::that_ran("p@1".to_owned(), Role::Broker);
+        let lacks_only_load = |verdict| {
+            let change = |outcome: &mut Outcome| {
+                with("**/at-the-end", verdict, None)(outcome) && !outcome.case.contains("/stress/")
+            };
+            judged(&peer, "core", change, |standing| standing.lacks_only_load())
+        };
+        assert!(lacks_only_load(Verdict::Pass));
+        assert!(!lacks_only_load(Verdict::Fail) && !lacks_only_load(Verdict::NotRun));
+        assert!(!judged(&peer, "core", |_| true, |standing| standing.lacks_only_load()));
     }
 
     #[test]
     fn a_promise_needs_a_check_that_passes() {
         let tolerated = with("broker/produce/*/wrong-crc", Verdict::Differs, None);
-        assert_eq!(conformance("robustness@2027.2-draft", tolerated), Conformance::Incomplete);
+        assert_eq!(conformance("robustness@2027.2", tolerated), Conformance::Incomplete);
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl<'a> Judged<'a> {
 
     /// The summaries of the worst finding and of all declared ones.
     pub fn listed(&self) -> Vec<String> {
-        findings::listed(&self.findings, 1).into_iter().map(Finding::sentence).collect()
+        findings::listed(&self.findings, 1).into_iter().map(Finding::public_sentence).collect()
     }
 
     /// The advice for the worst finding.

@@ -6,7 +6,7 @@ mod rows;
 pub(crate) use self::archive::Archive;
 use super::certificate::{self, Issued};
 use super::matrix::Matrix;
-use super::{PAGES, ROWS, captures, success, terminal, words};
+use super::{Dates, PAGES, ROWS, captures, success, terminal, words};
 use crate::files;
 use crate::rows::{CaseInfo, PROGRAM, Results, Role, Run};
 use anyhow::{Context as _, ensure};
@@ -129,7 +129,8 @@ pub(crate) fn pages(
     let results = results.sorted();
     let matrix = Matrix::of(&results);
     let issued = Issued::of(&matrix);
-    let rendered = super::pages(&matrix, cases, issued.as_ref(), &success::of(&matrix)).map(|page| page());
+    let dates = Dates::new();
+    let rendered = super::pages(&matrix, cases, &dates, issued.as_ref(), &success::of(&matrix)).map(|page| page());
     let mut texts = Vec::from_iter(PAGES.into_iter().zip(rendered));
     texts.push((README, about(&results, cases, selection)));
     texts.extend(

@@ -8,6 +8,7 @@ use super::matrix::Row;
 use super::words::{self, deviates, rank};
 use super::{advice, title};
 use crate::case::input::Input;
+use crate::peer::is_withheld;
 use crate::rows::{CaseKind, Class, Op, Outcome, Rate, Reason, Role, UNREADABLE, Verdict, kept};
 use cases::kebab;
 use show::text::{counted, visible_line};
@@ -16,6 +17,8 @@ use show::text::{counted, visible_line};
 const FRAMING: usize = 5;
 /// How much of a finding's sentence is shown, in bytes.
 const SENTENCE: usize = 400;
+/// What a page says in place of a severe fault that is not reported yet.
+pub(super) const SEVERE: &str = "A severe fault, whose details wait until its maintainers have them";
 
 /// One or more outcomes of a peer that appear to have the same cause.
 pub struct Finding<'a> {
@@ -289,6 +292,16 @@ impl<'a> Finding<'a> {
     /// The title, the kind and the number of checks.
     pub fn sentence(&self) -> String {
         format!("{} ({}; {})", self.title(), self.kind(), counted(self.outcomes.len(), "check"))
+    }
+
+    /// Like [`Finding::title`], for a page that may be published.
+    pub(super) fn public_title(&self) -> String {
+        if is_withheld(self.one()) { SEVERE.to_owned() } else { self.title() }
+    }
+
+    /// Like [`Finding::sentence`], for a page that may be published.
+    pub(crate) fn public_sentence(&self) -> String {
+        format!("{} ({}; {})", self.public_title(), self.kind(), counted(self.outcomes.len(), "check"))
     }
 
     /// Names its other cases, the plainest first. What they share often tells the cause.

@@ -1,14 +1,18 @@
 //! `index.html`: one file, readable offline, from the matrix down to the bytes.
 //!
+//! With several peers, its script shows one part at a time, as the address names it.
+//!
 //! Its size is bounded. Passing outcomes are only counted by case, and a list that repeats an earlier peer's becomes a
-//! link. The text of a case appears once per deviating peer. Evidence is shown until [`EVIDENCE_BUDGET`] is used up,
-//! starting with the first outcome of each kind.
+//! link. The text of a case appears once per deviating peer. It names no case of a severe fault that is not reported.
 
+mod evident;
 mod grid;
 mod overview;
 mod packed;
 mod places;
 mod profiles;
+mod releases;
+mod rules;
 mod timeline;
 
 pub(crate) use self::packed::is_same_page;
@@ -18,46 +22,50 @@ use std::sync::LazyLock;
 
 use askama::Template;
 
-use super::NON_AFFILIATION;
 use super::cells::Cells;
-use super::evidence::{Evidence, cost, evidence};
+use super::evidence::{Evidence, evidence};
 use super::findings::{self, Advised};
 use super::matrix::{Column, Counts, Matrix, RoleMatrix, Row};
 use super::success::{self, Success};
 use super::words::{self, deviates, id_text, plural, sign, word};
-use super::{areas, basis, shut_out};
+use super::{Dates, NON_AFFILIATION, areas, basis, shut_out};
 use crate::case::expect::Path;
 use crate::case::input::Input;
+use crate::peer::is_withheld;
 use crate::profile::Rule;
 use crate::rows::{CaseInfo, Class, Operation, Outcome, Role, Run, Verdict};
+use evident::{Evident, gravity, slug};
 use grid::Grid;
 pub(crate) use places::cell_id;
-use places::{api_id, input_id, peer_id};
+use places::{api_id, evidence_id, input_id, peer_id};
 use show::text;
-
-/// Roughly how much evidence the page holds, in characters of HTML.
-const EVIDENCE_BUDGET: usize = 2_500_000;
 
 /// With more peers, the page names only the checks that deviate, with one detail for each cause. All bundled peers then fit
 /// into 3 MB.
 const PEERS_IN_FULL: usize = 20;
 
-/// How many findings are listed per peer.
-const FINDINGS: usize = 10;
-
 /// The text of `index.html`.
 pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
-    let evident = evident(matrix);
+    render_dated(matrix, cases, &Dates::new())
+}
+
+/// Like [`render`], for a merged run.
+pub(super) fn render_dated(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>, dates: &Dates) -> String {
+    let evident = Evident::of(matrix);
     let (ran, not_run) = matrix.ran_and_not_run();
     let outcomes = matrix.rows().flat_map(Row::outcomes);
-    let is_brief = ran > PEERS_IN_FULL;
-    let mut roles: Vec<RolePart> = matrix.roles.iter().map(|role| role_part(role, cases, &evident, is_brief)).collect();
+    let rules = rules::of(matrix, &evident);
+    let shared = Shared { cases, evident: &evident, rules: rules.as_ref(), dates, is_brief: ran > PEERS_IN_FULL };
+    let mut roles: Vec<RolePart> = matrix.roles.iter().map(|role| role_part(role, &shared)).collect();
     let mut catalogue = rendered(&Catalogue { catalogue: catalogue(matrix, cases) });
-    packed::pack(
-        roles.iter_mut().flat_map(|role| &mut role.peers).map(|peer| &mut peer.body).chain([&mut catalogue]).collect(),
-    );
+    let mut rules = rules.as_ref().map(rendered);
+    let bodies = roles.iter_mut().flat_map(|role| &mut role.peers).map(|peer| &mut peer.body);
+    packed::pack(bodies.chain([&mut catalogue]).chain(&mut rules).collect());
+    let date_of = |row: &Row| dates.get(&row.peer.in_role()).map(String::as_str);
     let page = Page {
         run: matrix.run,
+        started: matrix.run.started.as_deref().filter(|_| dates.is_empty()),
+        rules,
         sentence: matrix.rows().next().filter(|row| row.ran() && ran + not_run == 1).map(super::verdict::sentence),
         level: word(matrix.run.level),
         non_affiliation: NON_AFFILIATION,
@@ -69,7 +77,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
         unselected: success::unselected_messages(matrix),
         legend: legend(&matrix.counts()),
         profiles: profiles::of(matrix),
-        peers: matrix.rows().map(overview::Line::of).collect(),
+        peers: matrix.rows().map(|row| overview::Line::of(row, &evident, date_of(row))).collect(),
         faults: faults(matrix),
         timelines: matrix.rows().filter_map(timeline::Drawing::of).collect(),
         kip569: super::kip569::lines(matrix),
@@ -89,6 +97,10 @@ fn rendered(page: &impl Template) -> String {
 #[template(path = "index.html")]
 struct Page<'a> {
     run: &'a Run,
+    /// The start of the run, unless each peer has its own.
+    started: Option<&'a str>,
+    /// See [`packed::pack`].
+    rules: Option<String>,
     /// The verdict, if there is only one peer.
     sentence: Option<String>,
     level: String,
@@ -160,6 +172,7 @@ struct RolePart<'a> {
 struct PeerPart<'a> {
     id: String,
     peer: &'a str,
+    title: Option<&'static str>,
     language: &'a str,
     sentence: String,
     worst: String,
@@ -172,9 +185,11 @@ struct PeerDetails<'a> {
     peer: &'a str,
     internal: bool,
     is_complete: bool,
-    /// The worst findings: the id of a cell that shows one of its cases, and its summary.
+    date: Option<&'a String>,
+    profiles: Vec<profiles::Details>,
+    changes: Option<releases::Changes<'a>>,
+    /// The id of the evidence of each finding, and its summary.
     findings: Vec<(String, String)>,
-    more_findings: usize,
     /// Results by application area, for brokers only.
     areas: Vec<areas::Judged<'a>>,
     /// The clients that cannot use a broker.
@@ -190,14 +205,21 @@ struct Group<'a> {
     cells: Vec<CellPart<'a>>,
 }
 
-/// What the parts of one peer are made from.
-struct Source<'s, 'a> {
-    row: &'a Row<'a>,
-    success: &'s Success,
+/// What the parts of all peers are made from.
+struct Shared<'s, 'a> {
     cases: &'a BTreeMap<String, CaseInfo>,
-    evident: &'s Evident,
+    evident: &'s Evident<'a>,
+    rules: Option<&'s rules::Rules>,
+    dates: &'a Dates,
     /// See [`PEERS_IN_FULL`].
     is_brief: bool,
+}
+
+/// What the parts of one peer are made from.
+struct Source<'s, 'a> {
+    shared: &'s Shared<'s, 'a>,
+    row: &'a Row<'a>,
+    success: &'s Success,
     advised: Advised,
 }
 
@@ -216,10 +238,12 @@ struct CellPart<'a> {
 
 /// The deviations of one case.
 struct CasePart<'a> {
+    id: String,
     case: &'a str,
     level: String,
     info: Option<&'a CaseInfo>,
-    rule: Option<&'static Rule>,
+    /// Its rule, and whether the list of rules has that.
+    rule: Option<(&'static Rule, bool)>,
     /// Why its deviations are a `must`.
     bases: BTreeSet<String>,
     outcomes: Vec<OutcomePart<'a>>,
@@ -370,26 +394,23 @@ fn faults<'a>(matrix: &'a Matrix) -> Vec<FaultLine<'a>> {
     classes.into_iter().map(line).collect()
 }
 
-fn role_part<'a>(
-    role: &'a RoleMatrix<'a>,
-    cases: &'a BTreeMap<String, CaseInfo>,
-    evident: &Evident,
-    is_brief: bool,
-) -> RolePart<'a> {
+fn role_part<'a>(role: &'a RoleMatrix<'a>, shared: &Shared<'_, 'a>) -> RolePart<'a> {
+    let evident = shared.evident;
     let mut lists = Lists::new();
     let peer = |row: &'a Row<'a>| {
         let counts = Counts::of(row.outcomes());
         let findings = findings::of(row);
-        let listed = findings::listed(&findings, FINDINGS);
         let success = success::of_peer(row);
         let worst = counts.worst().map(|worst| shown(&success, worst));
-        let source = Source { row, success: &success, cases, evident, is_brief, advised: findings::advised(&findings) };
+        let source = Source { shared, row, success: &success, advised: findings::advised(&findings) };
         let details = PeerDetails {
             peer: &row.peer.peer,
             internal: row.peer.internal,
             is_complete: success.incomplete.is_none(),
-            findings: listed.iter().map(|finding| (cell_id(row, finding.one()), finding.sentence())).collect(),
-            more_findings: findings.len() - listed.len(),
+            date: shared.dates.get(&row.peer.in_role()),
+            profiles: profiles::details(row, evident),
+            changes: releases::of(row, role, evident),
+            findings: findings.iter().map(|one| (evident.link(row, one.one()), one.public_sentence())).collect(),
             areas: if row.peer.role == Role::Broker { areas::shown(row, &success) } else { Vec::new() },
             shut_out: shut_out::sentences(row),
             groups: groups(&source, role, &mut lists),
@@ -397,6 +418,7 @@ fn role_part<'a>(
         PeerPart {
             id: peer_id(row),
             peer: &row.peer.peer,
+            title: super::names::of_bundled(&row.peer),
             language: &row.peer.language,
             sentence: success
                 .incomplete
@@ -448,7 +470,7 @@ fn groups<'a>(source: &Source<'_, 'a>, role: &RoleMatrix, lists: &mut Lists<'a>)
 }
 
 fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut Lists<'a>) -> CellPart<'a> {
-    let Source { row, success, evident, is_brief, .. } = *source;
+    let Source { row, success, shared: &Shared { evident, is_brief, .. }, .. } = *source;
     let (api, version) = outcomes[0].column();
     let counts = Counts::of(outcomes.iter().copied());
     let worst = shown(success, counts.worst().expect("a cell is made by its first outcome"));
@@ -461,7 +483,10 @@ fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut 
         match outcome.verdict {
             Verdict::Pass if is_brief => {}
             Verdict::Pass => passing.entry(&outcome.message).or_default().push(outcome),
-            _ if evident.contains(&std::ptr::from_ref(outcome)) => {
+            verdict if is_withheld(outcome) => {
+                notes.entry((words::rank(verdict), outcome.class, findings::SEVERE)).or_default().push(outcome);
+            }
+            _ if evident.has(outcome) => {
                 deviating.entry(&outcome.case).or_default().push(outcome);
             }
             verdict => {
@@ -472,14 +497,19 @@ fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut 
             }
         }
     }
-    let note = |((rank, class, detail), outcomes): ((usize, Option<Class>, &str), Vec<&Outcome>)| NotePart {
-        verdict: word(words::WORST_FIRST[rank]),
-        sign: sign(words::WORST_FIRST[rank]),
-        detail: class.map_or(String::new(), |class| word(class) + ": ") + detail,
-        count: outcomes.len(),
-        cases: if is_brief && !deviates(outcomes[0].verdict) { String::new() } else { names(&outcomes) },
-        advice: outcomes.iter().filter_map(|&one| source.advised.get(&std::ptr::from_ref(one))).cloned().collect(),
-        short: deviates(words::WORST_FIRST[rank]),
+    let note = |((rank, class, detail), outcomes): ((usize, Option<Class>, &str), Vec<&Outcome>)| {
+        let is_public = !is_withheld(outcomes[0]);
+        let has_names = is_public && (!is_brief || deviates(outcomes[0].verdict));
+        let advice = outcomes.iter().filter_map(|&one| source.advised.get(&std::ptr::from_ref(one)));
+        NotePart {
+            verdict: word(words::WORST_FIRST[rank]),
+            sign: sign(words::WORST_FIRST[rank]),
+            detail: class.map_or(String::new(), |class| word(class) + ": ") + detail,
+            count: outcomes.len(),
+            cases: if has_names { names(&outcomes) } else { String::new() },
+            advice: advice.filter(|_| is_public).cloned().collect(),
+            short: is_public && deviates(words::WORST_FIRST[rank]),
+        }
     };
     let here = PeerLink { id: id.clone(), peer: &row.peer.peer };
     let mut passes = |(message, outcomes): (&'a str, Vec<&Outcome>)| {
@@ -517,14 +547,8 @@ fn size(outcomes: &[&Outcome]) -> usize {
     outcomes.iter().map(|outcome| findings::size(outcome)).min().unwrap_or_default()
 }
 
-/// Worst first: verdict, then severity.
-fn gravity(outcomes: &[&Outcome]) -> (usize, u8) {
-    let each = outcomes.iter().map(|outcome| (words::rank(outcome.verdict), outcome.class.map_or(5, Class::severity)));
-    each.min().expect("a case is here because of an outcome")
-}
-
 fn case_part<'a>(case: &'a str, outcomes: Vec<&'a Outcome>, source: &Source<'_, 'a>) -> CasePart<'a> {
-    let Source { row, cases, .. } = *source;
+    let Source { row, shared: &Shared { cases, rules, .. }, .. } = *source;
     let part = |outcome: &&'a Outcome| OutcomePart {
         verdict: word(outcome.verdict),
         sign: sign(outcome.verdict),
@@ -537,10 +561,11 @@ fn case_part<'a>(case: &'a str, outcomes: Vec<&'a Outcome>, source: &Source<'_, 
         operations: outcome.story.as_ref().map_or(&[], |story| &story.operations),
     };
     CasePart {
+        id: evidence_id(row, outcomes[0]),
         case,
         level: word(outcomes[0].level),
         info: cases.get(case),
-        rule: Rule::of_outcome(outcomes[0]),
+        rule: Rule::of_outcome(outcomes[0]).map(|rule| (rule, rules.is_some_and(|rules| rules.has(rule)))),
         bases: outcomes.iter().filter_map(|outcome| basis::of_outcome(outcome, cases.get(case))).collect(),
         outcomes: outcomes.iter().map(part).collect(),
         declared: outcomes[0].declared.as_deref().zip(outcomes[0].known.as_deref()),
@@ -563,43 +588,11 @@ fn names(outcomes: &[&Outcome]) -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
-/// The addresses of the outcomes whose evidence is shown. They are never dereferenced.
-type Evident = BTreeSet<*const Outcome>;
-
-/// Selects outcomes within [`EVIDENCE_BUDGET`], round-robin across peers. For each peer, every case name and class gets
-/// one outcome before any gets a second, so the selection is representative.
-fn evident(matrix: &Matrix) -> Evident {
-    let mut queue = Vec::new();
-    for row in matrix.rows() {
-        let mut seen: BTreeMap<_, usize> = BTreeMap::new();
-        let mut turns = Vec::new();
-        for outcome in row.outcomes().filter(|outcome| deviates(outcome.verdict)) {
-            let nth = seen.entry((slug(outcome), outcome.class)).or_default();
-            turns.push((*nth, gravity(&[outcome]), outcome));
-            *nth += 1;
-        }
-        turns.sort_by_key(|&(nth, gravity, _)| (nth, gravity));
-        queue.extend(turns.into_iter().enumerate().map(|(turn, (.., outcome))| (turn, outcome)));
-    }
-    queue.sort_by_key(|&(turn, _)| turn);
-    let mut left = EVIDENCE_BUDGET;
-    let affordable = queue.into_iter().map_while(|(_, outcome)| {
-        left = left.checked_sub(cost(outcome))?;
-        Some(std::ptr::from_ref(outcome))
-    });
-    affordable.collect()
-}
-
-/// The last part of the case id.
-fn slug(outcome: &Outcome) -> &str {
-    outcome.case.rsplit('/').next().unwrap_or(&outcome.case)
-}
-
 fn catalogue<'a>(matrix: &'a Matrix, cases: &'a BTreeMap<String, CaseInfo>) -> Vec<CatalogueGroup<'a>> {
     // Cases that differ only in their version and have the same text share a line.
     type Texts<'a> = BTreeMap<(String, &'a str, &'a [String]), Vec<&'a Outcome>>;
     let mut groups: BTreeMap<(Role, &str), Texts> = BTreeMap::new();
-    for outcome in matrix.rows().flat_map(Row::outcomes) {
+    for outcome in matrix.rows().flat_map(Row::outcomes).filter(|outcome| !is_withheld(outcome)) {
         let (requires, cite) =
             cases.get(&outcome.case).map_or(("", &[][..]), |info| (info.requires.as_str(), info.cite.as_slice()));
         let group = groups.entry((outcome.role, &outcome.message)).or_default();

@@ -8,7 +8,7 @@ use super::matrix::{Counts, Matrix, Row};
 use super::success::{self, Success};
 use super::{profiles, shut_out, words};
 use crate::case::bundled;
-use crate::profile::{Conformance, Standing};
+use crate::profile::{Conformance, Edition, Standing};
 use crate::rows::{Peer, Role, Verdict};
 use show::text;
 
@@ -50,7 +50,9 @@ impl Matrix<'_> {
                 let all = words::WORST_FIRST.iter().map(|&verdict| (verdict, counts.get(verdict))).collect();
                 apis.entry(api).or_default().insert(version, all);
             }
-            let tried = profiles::of(row).into_iter().filter(Standing::was_tried);
+            // Programs may read the keys of an earlier edition.
+            let frozen = Edition::all().iter().filter(|edition| !edition.is_draft());
+            let tried = profiles::in_editions(row, frozen).into_iter().filter(Standing::was_tried);
             let named = |one: Standing| (format!("{}@{}", one.profile.name, one.profile.edition), one.conformance());
             Entry {
                 profiles: tried.map(named).collect(),

@@ -11,6 +11,7 @@ pub use super::words::ranges;
 use super::words::{deviates, place, plural, sign, word};
 use super::{NON_AFFILIATION, basis, shut_out};
 use crate::case::input::Input;
+use crate::peer::is_withheld;
 use crate::profile::Rule;
 use crate::rows::{CaseInfo, Outcome, Role, Verdict};
 use show::text::visible_line;
@@ -165,7 +166,12 @@ fn cell(counts: &Counts, success: &Success) -> String {
 fn deviations(page: &mut String, row: &Row, cases: &BTreeMap<String, CaseInfo>) {
     let _ = write!(page, "\n### {} ({})\n\n", text(&row.peer.peer), word(row.peer.role));
     let mut by_case: BTreeMap<&str, Vec<&Outcome>> = BTreeMap::new();
-    for outcome in row.outcomes().filter(|outcome| deviates(outcome.verdict)) {
+    let deviating = row.outcomes().filter(|outcome| deviates(outcome.verdict));
+    let (severe, public): (Vec<_>, Vec<_>) = deviating.partition(|outcome| is_withheld(outcome));
+    for finding in super::findings::among(severe.into_iter()) {
+        let _ = writeln!(page, "- {}", text(&finding.public_sentence()));
+    }
+    for outcome in public {
         by_case.entry(&outcome.case).or_default().push(outcome);
     }
     for (case, outcomes) in by_case {

@@ -58,10 +58,9 @@ pub fn merge(runs: Vec<Results>) -> Result<Results, String> {
 
 /// Adds a run of `stress` to a run of the same peer's cases.
 pub(crate) fn add_load(results: &mut Results, stressed: Results) -> anyhow::Result<()> {
-    let ([peer], [under_load]) = (&mut results.peers[..], &stressed.peers[..]) else {
-        anyhow::bail!("each run must have one peer");
-    };
-    anyhow::ensure!(peer.in_role() == under_load.in_role() && peer.timeline.is_none(), "the history is of another run");
+    let [under_load] = &stressed.peers[..] else { anyhow::bail!("a history must have one peer") };
+    let is_same = |peer: &&mut Peer| peer.in_role() == under_load.in_role() && peer.timeline.is_none();
+    let Some(peer) = results.peers.iter_mut().find(is_same) else { anyhow::bail!("the history is of another run") };
     *peer = joined(peer.clone(), under_load.clone());
     results.run.partial |= stressed.run.partial;
     results.outcomes.extend(stressed.outcomes);

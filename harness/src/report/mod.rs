@@ -29,10 +29,12 @@ pub mod merge;
 mod names;
 mod partitioners;
 pub(crate) mod profiles;
+mod rules;
 pub(crate) mod selection;
 mod shut_out;
 mod state;
 pub mod success;
+mod table;
 pub mod terminal;
 mod title;
 pub mod verdict;
@@ -63,6 +65,9 @@ const PAGES: [&str; 5] = ["matrix.json", "matrix.md", "junit.xml", "index.html",
 pub(crate) const BADGE: &str = "badge.json";
 /// The files that only a run with a certificate has.
 const OF_CERTIFICATE: [&str; 2] = [certificate::JSON, certificate::PAGE];
+
+/// When each peer of a merged run was judged, by its role and name.
+pub(crate) type Dates = BTreeMap<String, String>;
 
 /// Renders a page.
 type Page<'p> = Box<dyn FnOnce() -> String + Send + 'p>;
@@ -98,22 +103,22 @@ pub fn check_pages(out: &Path) -> io::Result<()> {
 ///
 /// Each page is replaced atomically, and only after all have been written. An error names the file and a remedy.
 pub fn write(out: &Path, results: &Results, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
-    write_with(out, results, &Repeats::default(), cases).map(drop)
+    write_with(out, (results, &Repeats::default()), cases, &Dates::new()).map(drop)
 }
 
 /// Like [`write`], for results of which `repeats` has a part. Returns the result of the run.
 pub(crate) fn write_with(
     out: &Path,
-    results: &Results,
-    repeats: &Repeats,
+    (results, repeats): (&Results, &Repeats),
     cases: &BTreeMap<String, CaseInfo>,
+    dates: &Dates,
 ) -> io::Result<success::Success> {
     let results = results.sorted();
     let outcomes = repeats.with(&results);
     let matrix = Matrix::with(&results, outcomes.iter().copied());
     files::check_report(out).and_then(|()| fs::create_dir_all(out)).map_err(|error| explain(out, error))?;
     let (issued, success) = (certificate::Issued::of(&matrix), success::of(&matrix));
-    let pages = pages(&matrix, cases, issued.as_ref(), &success);
+    let pages = pages(&matrix, cases, dates, issued.as_ref(), &success);
     let pages = std::thread::scope(|scope| {
         pages
             .map(|page| scope.spawn(page))
@@ -152,6 +157,7 @@ pub(crate) fn write_with(
 fn pages<'p>(
     matrix: &'p Matrix,
     cases: &'p BTreeMap<String, CaseInfo>,
+    dates: &'p Dates,
     issued: Option<&'p certificate::Issued>,
     success: &'p success::Success,
 ) -> [Page<'p>; 5] {
@@ -159,7 +165,7 @@ fn pages<'p>(
         Box::new(|| matrix.to_json()),
         Box::new(|| markdown::render(matrix, cases)),
         Box::new(|| junit::render_with_cases(matrix, cases)),
-        Box::new(|| html::render(matrix, cases)),
+        Box::new(|| html::render_dated(matrix, cases, dates)),
         Box::new(move || issued.map_or_else(|| success.badge(), certificate::Issued::badge)),
     ]
 }
@@ -206,7 +212,7 @@ mod tests {
 
         let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         write(folders[0].path(), &whole, &BTreeMap::new()).unwrap();
-        write_with(folders[1].path(), &counted, &repeats, &BTreeMap::new()).unwrap();
+        write_with(folders[1].path(), (&counted, &repeats), &BTreeMap::new(), &Dates::new()).unwrap();
         for name in PAGES.into_iter().chain([ROWS]) {
             let [all, of_counted] =
                 folders.each_ref().map(|folder| fs::read_to_string(folder.path().join(name)).unwrap());

@@ -1,5 +1,6 @@
 //! How each peer stands in the profiles, and what lies between it and each of them.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use show::text::{counted, visible_line};
@@ -8,7 +9,7 @@ use super::matrix::{Matrix, Row};
 use super::words::{markdown_text, word};
 use super::{findings, selection};
 use crate::profile::{Claim, Conformance, Edition, Standing, detail_of};
-use crate::rows::{Verdict, kept};
+use crate::rows::{Outcome, Verdict, kept};
 
 /// How many obstacles of one profile are listed.
 const OBSTACLES: usize = 8;
@@ -77,36 +78,69 @@ pub(super) fn summary(results: &[(&str, Conformance)]) -> String {
 
 /// The standings that reports show. A run of `certify` has only those that it asked for, unless it came as a checked bundle.
 pub(super) fn of<'a>(row: &Row<'a>) -> Vec<Standing<'a>> {
+    in_editions(row, [Edition::latest()])
+}
+
+/// Like [`of`]. A run that asked for no profile stands in each of these editions.
+pub(super) fn in_editions<'a>(
+    row: &Row<'a>,
+    editions: impl IntoIterator<Item = &'static Edition>,
+) -> Vec<Standing<'a>> {
+    let profiles = editions.into_iter().flat_map(|edition| edition.of_role(row.peer.role));
     match Claimed::of(row) {
         Some(claimed) => claimed.map(|claimed| claimed.standings).unwrap_or_default(),
         None if !row.ran() || row.peer.certified && !row.is_submitted() => Vec::new(),
-        None => Standing::in_each(Edition::latest().of_role(row.peer.role), (row.run, &row.peer), row.outcomes()),
+        None => Standing::in_each(profiles, (row.run, &row.peer), row.outcomes()),
     }
+}
+
+/// A line for each thing that the profiles of a run miss. It says so if their edition is superseded.
+pub(crate) fn limits(row: &Row) -> String {
+    let Some(Ok(claim)) = Claim::of_run(row.run, row.peer.role) else { return String::new() };
+    claim.limits().map(|limit| format!("note: {limit}\n")).collect()
 }
 
 /// What lies between a peer and a profile, worst first. It is empty only for a conformant peer.
 pub(super) fn obstacles(standing: &Standing) -> Vec<String> {
-    let shown = |text: &str| kept(visible_line(text), SHOWN);
-    if let Some(absence) = standing.absence {
-        return vec![shown(detail_of(absence))];
-    }
-    let mut lines = Vec::from_iter(standing.lacks.iter().map(|lack| format!("it lacks {}", shown(lack))));
-    for finding in findings::among(standing.violations.iter().copied()) {
-        let (checks, first) = (counted(finding.outcomes.len(), "check"), &finding.one().case);
-        lines.push(format!("{} ({checks}, such as {})", shown(&finding.title()), shown(first)));
-    }
-    lines.extend(standing.doubt.as_deref().map(shown));
-    let mut gaps = Vec::from_iter(&standing.gaps);
-    gaps.sort_by_key(|(_, ids)| std::cmp::Reverse(ids.len()));
-    for (why, ids) in gaps {
-        let first = ids.first().copied().unwrap_or_default();
-        lines.push(format!("no verdict in {}, such as {first}: {}", counted(ids.len(), "check"), shown(why)));
-    }
+    let mut lines = Vec::from_iter(all_obstacles(standing, &BTreeSet::new()).into_iter().map(|(line, _)| line));
     if lines.len() > OBSTACLES {
         let more = lines.split_off(OBSTACLES).len();
         lines.push(format!("and {}", counted(more, "more obstacle")));
     }
     lines
+}
+
+/// Each obstacle, with a check that shows it if it is a fault. It names none of the `withheld` cases.
+pub(super) fn all_obstacles<'o>(
+    standing: &Standing<'o>,
+    withheld: &BTreeSet<&str>,
+) -> Vec<(String, Option<&'o Outcome>)> {
+    let shown = |text: &str| kept(visible_line(text), SHOWN);
+    let such_as = |id: &str| if withheld.contains(id) { String::new() } else { format!(", such as {}", shown(id)) };
+    if let Some(absence) = standing.absence {
+        return vec![(shown(detail_of(absence)), None)];
+    }
+    let mut lines = Vec::from_iter(standing.lacks.iter().map(|lack| (format!("it lacks {}", shown(lack)), None)));
+    for finding in findings::among(standing.violations.iter().copied()) {
+        let (checks, one) = (counted(finding.outcomes.len(), "check"), finding.one());
+        lines.push((format!("{} ({checks}{})", shown(&finding.public_title()), such_as(&one.case)), Some(one)));
+    }
+    lines.extend(standing.doubt.as_deref().map(|doubt| (shown(doubt), None)));
+    let mut gaps = Vec::from_iter(&standing.gaps);
+    gaps.sort_by_key(|(_, ids)| std::cmp::Reverse(ids.len()));
+    for (why, ids) in gaps {
+        let first = such_as(ids.first().copied().unwrap_or_default());
+        lines.push((format!("no verdict in {}{first}: {}", counted(ids.len(), "check"), shown(why)), None));
+    }
+    lines
+}
+
+/// The result in a table. A run that has no check of a profile says nothing about it.
+pub(super) fn result(standing: &Standing) -> (Verdict, &'static str) {
+    match standing.conformance() {
+        Conformance::Incomplete if !standing.was_tried() => (Verdict::NotRun, "not run"),
+        conformance => (look(conformance), conformance.words()),
+    }
 }
 
 /// The verdict whose sign and colour stand for a result.
@@ -149,7 +183,7 @@ pub(super) fn markdown(matrix: &Matrix) -> String {
         let (role, edition) = (word(first.peer.role), columns[0].profile.edition);
         let _ = writeln!(page, "| {role}, edition {edition} | {names} |\n|---|{}", "---|".repeat(columns.len()));
         for (row, standings) in &rows {
-            let results = Vec::from_iter(standings.iter().map(|one| one.conformance().words())).join(" | ");
+            let results = Vec::from_iter(standings.iter().map(|one| result(one).1)).join(" | ");
             let mark = if row.is_submitted() { " (submitted)" } else { "" };
             let _ = writeln!(page, "| {}{mark} | {results} |", markdown_text(&row.peer.peer));
         }

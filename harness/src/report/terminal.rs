@@ -9,8 +9,8 @@ use super::findings::{self, Finding};
 use super::matrix::{Matrix, Row};
 use super::success::{self, State, Success};
 use super::verdict::{name, skipped};
-use super::{failure, profiles, shut_out};
-use crate::profile::{Conformance, Rule};
+use super::{failure, profiles, shut_out, table};
+use crate::profile::Rule;
 use crate::rows::{CaseInfo, Outcome, Results, Role, Verdict};
 use show::text::{counted, visible_line};
 
@@ -28,18 +28,8 @@ const SHOWN: usize = 3;
 /// Colours are ANSI escapes. Print through `anstream`, which strips them when the output does not support them.
 pub fn summary(results: &Results, cases: &BTreeMap<String, CaseInfo>, since: Option<&Diff>) -> String {
     let matrix = Matrix::of(results);
-    let mut text = String::new();
-    let (shown, more) = shown(&matrix, since);
-    for (row, one) in shown {
-        let shown = failure::text(one, cases.get(&one.case), &row.replay(one));
-        text += &format!("{} {}: {shown}\n", paint(one.verdict), name(row));
-    }
-    if more > 0 {
-        let has_baseline = since.is_some() || results.outcomes.iter().any(|outcome| outcome.in_baseline);
-        let what = if has_baseline { "more new finding" } else { "more finding" };
-        text += &format!("{} with their bytes: see the report\n\n", counted(more, what));
-    }
-    let (mut ran, missing): (Vec<&Row>, Vec<&Row>) = matrix.rows().partition(|row| row.ran());
+    let mut text = new_findings(results, &matrix, cases, since);
+    let mut ran = Vec::from_iter(matrix.rows().filter(|row| row.ran()));
     ran.sort_by_cached_key(|row| !row.outcomes().any(Outcome::is_new_failure));
     for row in ran {
         if row.peer.certified {
@@ -50,15 +40,54 @@ pub fn summary(results: &Results, cases: &BTreeMap<String, CaseInfo>, since: Opt
         }
         text += &of_peer(row, cases, most_findings(&matrix));
     }
-    for row in missing {
+    text + &ending(results, &matrix)
+}
+
+/// Like [`summary`]. Many peers get one table, and then only what is new.
+pub(crate) fn last_screen(results: &Results, cases: &BTreeMap<String, CaseInfo>) -> String {
+    if results.peers.len() < table::PEERS {
+        return summary(results, cases, None);
+    }
+    let matrix = Matrix::of(results);
+    let mut text = format!("\n{}\n{}", table::of(&matrix), new_findings(results, &matrix, cases, None));
+    for row in matrix.rows().filter(|row| row.ran()) {
+        text.extend(success::of_peer(row).incomplete.map(|why| format!("{} is incomplete: {why}\n", name(row))));
+    }
+    text + &ending(results, &matrix)
+}
+
+fn new_findings(
+    results: &Results,
+    matrix: &Matrix,
+    cases: &BTreeMap<String, CaseInfo>,
+    since: Option<&Diff>,
+) -> String {
+    let mut text = String::new();
+    let (shown, more) = shown(matrix, since);
+    for (row, one) in shown {
+        let shown = failure::text(one, cases.get(&one.case), &row.replay(one));
+        text += &format!("{} {}: {shown}\n", paint(one.verdict), name(row));
+    }
+    if more > 0 {
+        let has_baseline = since.is_some() || results.outcomes.iter().any(|outcome| outcome.in_baseline);
+        let what = if has_baseline { "more new finding" } else { "more finding" };
+        text += &format!("{} with their bytes: see the report\n\n", counted(more, what));
+    }
+    text
+}
+
+/// The peers that did not run, the notes, the profiles and the result.
+fn ending(results: &Results, matrix: &Matrix) -> String {
+    let mut text = String::new();
+    for row in matrix.rows().filter(|row| !row.ran()) {
         text += &format!("{} {} did not run: {}\n", paint(Verdict::NotRun), name(row), visible_line(row.why()));
     }
-    let notes = super::void::excused(results).into_iter().chain(success::unselected_messages(&matrix));
+    let notes = super::void::excused(results).into_iter().chain(success::unselected_messages(matrix));
     text.extend(notes.map(|note| format!("\n{note}\n")));
     if results.run.partial {
         text += "\nThe run was interrupted: the remaining cases were not judged.\n";
     }
-    let success = success::of(&matrix);
+    let success = success::of(matrix);
     let is_excused = |outcome: &Outcome| matches!(outcome.verdict, Verdict::Fail | Verdict::Known | Verdict::Differs);
     text.extend(matrix.rows().filter(|_| !results.run.profiles.is_empty()).map(of_profiles));
     if success.state == State::Passed && results.run.profiles.is_empty() && results.outcomes.iter().any(is_excused) {
@@ -74,11 +103,8 @@ fn of_profiles(row: &Row) -> String {
         let (conformance, title) = (standing.conformance(), standing.profile.title());
         text += &format!("{} profile {title}: {}\n", paint(profiles::look(conformance)), conformance.words());
         text.extend(profiles::obstacles(&standing).iter().map(|obstacle| format!("    - {obstacle}\n")));
-        if conformance == Conformance::Conformant {
-            text.extend(standing.profile.limits().map(|limit| format!("    {limit}\n")));
-        }
     }
-    text + "\n"
+    text + &profiles::limits(row) + "\n"
 }
 
 fn most_findings(matrix: &Matrix) -> usize {

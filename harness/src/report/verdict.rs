@@ -69,7 +69,7 @@ pub fn sentence(row: &Row) -> String {
         let is_robustness = faults.iter().all(|fault| fault.invalid_input().is_some());
         let aspect = if is_robustness { ", only on invalid input" } else { "" };
         let which = if faults.len() > 1 { " First:" } else { "" };
-        format!("{start}, {name} has {}{aspect}.{which} {}.", findings::tally(&faults), first.title())
+        format!("{start}, {name} has {}{aspect}.{which} {}.", findings::tally(&faults), first.public_title())
     } else {
         let state = match &others[..] {
             _ if is_incomplete => "has no verdict, because the run is incomplete".to_owned(),

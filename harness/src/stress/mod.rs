@@ -243,12 +243,12 @@ fn watch(
     let mut logged_in = began;
     let end = || if stage.log.has_read_commit() { time } else { time.saturating_add(overtime) };
     while began.elapsed() < end() && !stage.has_stopped() {
-        bar.set_message(format!(
-            "{} of {} s, {} records sent",
-            began.elapsed().as_secs(),
-            time.as_secs(),
-            stage.log.values()
-        ));
+        let (seconds, sent) = (began.elapsed().as_secs(), stage.log.values());
+        bar.set_message(if began.elapsed() > time {
+            format!("{seconds} s, {sent} records sent, waiting for a group to read its commit")
+        } else {
+            format!("{seconds} of {} s, {sent} records sent", time.as_secs())
+        });
         pause(end().saturating_sub(began.elapsed()).min(Duration::from_millis(500)));
         if has_exited() {
             stage.stop(EXITED.to_owned());

@@ -42,6 +42,8 @@ use crate::server::tls::{AUTHORITY, CLIENT};
 
 /// Number of brokers tested concurrently. Most of the time is spent waiting to confirm that nothing arrives.
 const PARTS: usize = 32;
+/// Faults that break only a `should` of a case in a profile, because no client suffers from them.
+const HARMLESS: [&str; 1] = ["zstd-at-any-version"];
 
 /// Every fault.
 pub const FAULTS: &[Fault] = all_of![
@@ -137,7 +139,7 @@ fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String
         let id = case.head.id(*version);
         Edition::latest().ids(Role::Broker).any(|frozen| frozen == id)
     };
-    let is_in_profile = versions.iter().any(is_frozen);
+    let is_in_profile = versions.iter().any(is_frozen) && !HARMLESS.contains(&fault.name);
     versions.retain(|check| !is_in_profile || is_frozen(check));
     let mut outcomes = versions.into_iter().rev().map(|(case, version)| broker.run_case(case, version));
     let catches = |outcome: &Outcome| if is_in_profile { is_violation(outcome) } else { outcome.class.is_some() };
@@ -272,6 +274,22 @@ mod tests {
             answer
         });
         let outcome = on_a_cluster("good-topic-beside-missing-topic", demands_three);
+        assert_eq!(outcome.verdict, Verdict::Pass, "{outcome:?}");
+    }
+
+    #[test]
+    fn a_scratch_topic_with_other_configs_gets_another_name() {
+        // To a node that lags, the deleted topic still exists.
+        let mut script = Script::default();
+        script.replies.push(serde_json::from_str(r#"{"api": "DeleteTopics", "value": {}}"#).unwrap());
+        let needs_precautions = Box::leak(Box::new(Wrong::<DescribeConfigsRequest>::Answer(|answer| {
+            let configs = answer.results.iter_mut().flat_map(|result| &mut result.configs);
+            configs.filter(|one| one.name == "min.insync.replicas").for_each(|one| one.value = Some("2".into()));
+        })));
+        let fault = Fault { name: "", what: "", reports: &[], case: "", hook: needs_precautions };
+        let (broker, _identity) = meet_with(Some(Box::leak(Box::new(fault))), script).unwrap();
+        let case = Cases::shared().brokers.iter().find(|case| case.head.slug == "records-in-order").unwrap();
+        let outcome = broker.run_case(case, ApiVersion(11));
         assert_eq!(outcome.verdict, Verdict::Pass, "{outcome:?}");
     }
 

@@ -88,10 +88,12 @@ impl Connection {
         Connection { stream, sent: Vec::new(), urgency, renewal: None, in_flight: 0, is_locked_out: false }
     }
 
-    /// Logs in again before the first request that follows half of `lifetime`.
+    /// Logs in again before the first request that follows half of `lifetime`, or that could outlast it. A broker reads
+    /// a pipelined request only after it has answered the one before, and closes the connection if the login has expired.
     pub(super) fn renew_login(&mut self, lifetime: Duration, log_in: LogIn) {
+        let unrenewed = (lifetime / 2).min(lifetime.saturating_sub(ANSWER));
         // Apache Kafka closes a connection that logs in again twice within a second.
-        let due = Instant::now().checked_add((lifetime / 2).max(Duration::from_secs(1)));
+        let due = Instant::now().checked_add(unrenewed.max(Duration::from_secs(1)));
         self.renewal = due.map(|due| (due, log_in));
     }
 

@@ -168,7 +168,7 @@ fn fake_broker() -> String {
 #[test]
 fn a_certificate_keeps_name_and_version_apart() {
     let folder = tempfile::tempdir().unwrap();
-    let certify = format!("certify broker {} --profile core --out out --broker-version 1@sha", fake_broker());
+    let certify = format!("certify broker {} --profile core@2027.1 --out out --broker-version 1@sha", fake_broker());
     run(folder.path(), &format!("{certify} --name @acme/broker"));
     let certificate: Json =
         serde_json::from_slice(&std::fs::read(folder.path().join("out/certificate.json")).unwrap()).unwrap();

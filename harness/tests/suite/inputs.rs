@@ -53,6 +53,63 @@ fn decode_says_what_another_file_is() {
     assert_eq!(suite(folder.path(), &body).0, Some(0));
 }
 
+const METADATA: &str = "0000001a 0003 0004 000000c8 0003617070 00000001 00066f7264657273 01";
+/// The response to it, with TOPIC_AUTHORIZATION_FAILED.
+const DENIED: &str = "00000025 000000c8 00000000 00000000 ffff 00000001 00000001 001d 00066f7264657273 00 00000000";
+
+fn listed(arguments: &[&str]) -> (Option<i32>, String, String) {
+    suite(Path::new("."), &[&["decode", "--format", "list"], arguments].concat())
+}
+
+#[test]
+fn decode_tries_the_readings_of_unknown_bytes() {
+    for bytes in [METADATA, &METADATA[9..]] {
+        let (code, line, said) = listed(&[bytes]);
+        assert!(code == Some(0) && line.starts_with("MetadataRequest v4"), "{line}{said}");
+    }
+    let (code, _, said) = listed(&[DENIED]);
+    assert!(code == Some(2) && said.contains("--api MetadataResponse --version 3|4"), "{said}");
+    let (_, line, _) = listed(&["--api", "Metadata", "--version", "4", DENIED]);
+    assert!(line.ends_with(": valid; reports TOPIC_AUTHORIZATION_FAILED\n"), "{line}");
+    let (code, _, said) = listed(&["--request", &METADATA[9..]]);
+    assert!(code == Some(1) && said.contains("add --no-size"), "{said}");
+}
+
+#[test]
+fn decode_shows_the_whole_elements_in_the_start_of_a_message() {
+    let start = "00000172 00000001 0000 0000003c 000000000009 000100000009 000200000009";
+    let (code, text, said) =
+        suite(Path::new("."), &["decode", "--api", "ApiVersionsResponse", "--version", "0", start]);
+    assert!(code == Some(1) && text.contains("(ListOffsets)") && said.contains("is cut"), "{text}{said}");
+    assert!(!text.contains("--no-size") && !said.contains("--no-size"));
+}
+
+#[test]
+fn decode_pairs_the_dumps_in_a_text_and_skips_the_api_of_a_vendor() {
+    let vendor = ["0000000d 2710 0001 000000c7 0003617070", "00000008 000000c7 00000000"];
+    let mut sent = [0_u32; 2];
+    let mut packets = String::new();
+    for (index, frame) in [vendor[0], vendor[1], METADATA, DENIED].into_iter().enumerate() {
+        let (payload, side) = (codec::parse_hex(frame).unwrap(), index % 2);
+        let ports = [40_000, 9092];
+        let builder = etherparse::PacketBuilder::ipv4([127, 0, 0, 1], [127, 0, 0, 1], 64);
+        let mut packet = Vec::new();
+        builder.tcp(ports[side], ports[1 - side], sent[side], 512).write(&mut packet, &payload).unwrap();
+        sent[side] += payload.len() as u32;
+        packets += "12:00:01.000001 IP localhost > localhost: Flags [P.]\n";
+        for (row, bytes) in packet.chunks(16).enumerate() {
+            let words = Vec::from_iter(bytes.chunks(2).map(codec::hex));
+            packets += &format!("\t0x{:04x}:  {}\n", 16 * row, words.join(" "));
+        }
+    }
+    let log = format!("DEBUG sent {}\nDEBUG got {}\n", METADATA.replace(' ', ""), DENIED.replace(' ', ""));
+    for text in [packets, log] {
+        let (code, lines, said) = listed(&[&text]);
+        assert!(code == Some(0) && lines.lines().count() == 2, "{lines}{said}");
+        assert!(lines.contains("MetadataRequest v4") && lines.contains("MetadataResponse v4"), "{lines}");
+    }
+}
+
 #[test]
 fn encode_takes_a_frame_with_its_header() {
     let frame = r#"{"header":{"CorrelationId":200,"ClientId":"a"},"body":{"Topics":[{"Name":"t"}]}}"#;

@@ -38,10 +38,10 @@ fn read_json(path: impl AsRef<Path>) -> Json {
     serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
 }
 
-/// The bundle of a run of `core`.
+/// The bundle of a run of the first edition's `core`, which is quick because it has no load.
 fn bundle_of(fault: Option<&str>) -> Files {
     let folder = tempfile::tempdir().unwrap();
-    let (code, said) = certify(folder.path(), &broker(fault, json!({})), "--profile core --bundle b.zip");
+    let (code, said) = certify(folder.path(), &broker(fault, json!({})), "--profile core@2027.1 --bundle b.zip");
     assert_eq!(code, i32::from(fault.is_some()), "{said}");
     let (_, said) = run(folder.path(), "verify b.zip");
     assert!(said.contains("b.zip is unchanged"), "{said}");
@@ -143,7 +143,7 @@ fn a_certificate_says_who_ran_what_and_what_stays_open() {
     let statement = "--product Acme<Stream> --author=qa@acme.example --setup one-node";
     let (code, said) =
         certify(folder.path(), &address, &format!("--profile clusters,share-groups --bundle b.zip {statement}"));
-    assert!(code == 1 && said.contains("clusters 2027.1: not tested"), "{said}");
+    assert!(code == 1 && said.contains("clusters 2027.2: not tested"), "{said}");
     let files = unpack(&folder.path().join("b.zip"));
     let certificate: Json = serde_json::from_str(&files["certificate.json"]).unwrap();
     let [offered, tested] = [0, 1].map(|at| &certificate["profiles"][at]);
@@ -179,20 +179,38 @@ fn a_certificate_says_who_ran_what_and_what_stays_open() {
 }
 
 #[test]
-fn a_certificate_of_the_first_edition_says_what_core_misses() {
-    assert!(SOUND["certificate.html"].contains("still lose the records of other partitions"));
+fn the_first_edition_says_that_it_is_superseded_and_what_it_misses() {
+    let (code, stored) = run(Path::new(ROOT), "verify harness/tests/releases/certificate-5.zip");
+    assert_eq!(code, 0, "{stored}");
+    for text in [&SOUND["certificate.html"], &verify(&SOUND).1, &stored] {
+        assert!(text.contains("supersedes") && text.contains("still lose the records of other partitions"), "{text}");
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let (_, said) = run(folder.path(), &format!("certify codec --profile records@2027.1 -- {} fake codec", binary()));
+    assert!(said.contains("supersedes") && !said.contains("other partitions"), "{said}");
 }
 
 #[test]
-fn the_draft_refuses_a_broker_that_loses_most_records_and_gives_no_certificate() {
+fn core_refuses_a_broker_that_loses_most_records() {
     let folder = tempfile::tempdir().unwrap();
     for fault in ["only-partition-0-stores", "large-batches-dropped"] {
         let address = broker(Some(fault), json!({}));
-        let (code, said) =
-            certify(folder.path(), &address, "--profile core@2027.2-draft --case */produce/*/*offsets-follow*");
-        assert!(code == 1 && said.contains("core 2027.2-draft: not conformant"), "{fault}: {said}");
-        assert!(said.contains("gives no certificate") && !folder.path().join("out/certificate.json").exists());
+        let (code, said) = certify(folder.path(), &address, "--profile core --case */produce/*/*offsets-follow*");
+        assert!(code == 1 && said.contains("core 2027.2: not conformant"), "{fault}: {said}");
     }
+}
+
+#[test]
+fn a_certificate_of_core_rests_on_its_load_too() {
+    let folder = tempfile::tempdir().unwrap();
+    let (code, said) = certify(folder.path(), &broker(None, json!({})), "--profile core --bundle b.zip");
+    assert!(code == 0 && said.contains("core 2027.2: conformant") && !said.contains("supersedes"), "{said}");
+    let (code, said) = run(folder.path(), "verify b.zip --profile core");
+    assert!(code == 0 && said.contains("b.zip is unchanged") && said.contains("--profile core: met"), "{said}");
+    let mut files = unpack(&folder.path().join("b.zip"));
+    files.remove("history.jsonl").unwrap();
+    let (code, said) = verify(&files);
+    assert!(code != 0 && !said.contains(": conformant to"), "{said}");
 }
 
 #[cfg(feature = "schemas")]
@@ -211,7 +229,7 @@ fn certificates_obey_their_published_schema() {
 fn no_option_makes_a_faulty_broker_conformant() {
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(Some("headers-dropped"), json!({})));
     let folder = folder.path();
-    let (code, said) = certify(folder, &address, "--profile core --write-known known.toml");
+    let (code, said) = certify(folder, &address, "--profile core@2027.1 --write-known known.toml");
     assert!(
         code == 1 && said.contains("profile core 2027.1: not conformant") && said.contains("headers-are-kept"),
         "{said}"
@@ -223,7 +241,7 @@ fn no_option_makes_a_faulty_broker_conformant() {
         ("--skip */{headers-are-kept,*-is-read-back}", 3, "incomplete"),
         ("--case broker/metadata/**", 3, "incomplete"),
     ] {
-        let (code, said) = certify(folder, &address, &format!("--profile core {options}"));
+        let (code, said) = certify(folder, &address, &format!("--profile core@2027.1 {options}"));
         let found = read_json(folder.join("out/certificate.json"))["profiles"][0]["result"].clone();
         assert_eq!((code, found), (exit, json!(result)), "{options}: {said}");
         assert_eq!(read_json(folder.join("out/badge.json"))["color"], "red");
@@ -243,7 +261,7 @@ fn a_broker_is_not_conformant_to_rules_that_the_run_could_not_try() {
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
     let folder = folder.path();
     for (options, says) in [
-        ("robustness --allow-hostile", &["add --pid", "--pid PID  # also"][..]),
+        ("robustness@2027.1 --allow-hostile", &["add --pid", "--pid PID  # also"][..]),
         ("acls", &["--guest"]),
         ("clusters", &["node"]),
     ] {
@@ -256,10 +274,10 @@ fn a_broker_is_not_conformant_to_rules_that_the_run_could_not_try() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn robustness_refuses_the_process_id_of_a_bystander() {
+fn memory_refuses_the_process_id_of_a_bystander() {
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
     let mut bystander = std::process::Command::new("sleep").arg("600").spawn().unwrap();
-    let options = format!("--profile robustness --allow-hostile --pid {}", bystander.id());
+    let options = format!("--profile memory --allow-hostile --pid {}", bystander.id());
     let (code, said) = certify(folder.path(), &address, &options);
     bystander.kill().and_then(|()| bystander.wait()).unwrap();
     assert!(code == 2 && said.contains("listens on no port"), "{said}");
@@ -271,8 +289,8 @@ fn a_missing_api_or_version_is_not_conformant_and_a_missing_extension_is_not_off
     for (caps, profile, says) in [
         (json!({ "Produce": "none", "Fetch": "none" }), "core", "it lacks Fetch"),
         (json!({ "FindCoordinator": "3" }), "core", "it lacks FindCoordinator in one of the versions 0-2"),
-        (json!({ "EndTxn": "none" }), "transactions", "transactions 2027.1: not offered"),
-        (json!({}), "share-groups", "share-groups 2027.1: not offered"),
+        (json!({ "EndTxn": "none" }), "transactions", "transactions 2027.2: not offered"),
+        (json!({}), "share-groups", "share-groups 2027.2: not offered"),
     ] {
         let (code, said) =
             certify(folder.path(), &broker(None, json!({ "caps": caps })), &format!("--profile {profile}"));
@@ -285,7 +303,7 @@ fn a_run_without_consent_is_incomplete_and_one_without_a_name_has_no_certificate
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
     let (code, said) = run(folder.path(), &format!("certify broker {address} --profile core --out out"));
     assert!(
-        code == 3 && said.contains("core 2027.1: incomplete") && said.contains("requires --allow-writes"),
+        code == 3 && said.contains("core 2027.2: incomplete") && said.contains("requires --allow-writes"),
         "{said}"
     );
     assert!(said.contains("add --name and --broker-version") && !folder.path().join("out/certificate.json").exists());
@@ -298,13 +316,13 @@ fn codecs_and_clients_have_profiles_too() {
     let folder = tempfile::tempdir().unwrap();
     let binary = binary();
     for (words, exit, says) in [
-        (format!("codec --profile core --bundle b.zip -- {binary} fake codec"), 0, "core 2027.1: conformant"),
+        (format!("codec --profile core --bundle b.zip -- {binary} fake codec"), 0, "core 2027.2: conformant"),
         (
             format!("codec --profile core -- {binary} fake codec --fault null-text-empty"),
             1,
-            "core 2027.1: not conformant",
+            "core 2027.2: not conformant",
         ),
-        (format!("client --profile core -- {binary} fake client"), 1, "core 2027.1: not tested"),
+        (format!("client --profile core -- {binary} fake client"), 1, "core 2027.2: not tested"),
     ] {
         let (code, said) = run(folder.path(), &format!("certify {words}"));
         assert!(code == exit && said.contains(says), "{words}: {said}");
@@ -447,8 +465,8 @@ fn a_finding_leads_to_its_rule_and_a_kip_to_its_rules() {
 fn explain_says_which_profiles_have_a_case_or_why_none_has() {
     let folder = tempfile::tempdir().unwrap();
     let explained = |word: &str| run(folder.path(), &format!("explain {word}")).1;
-    assert!(explained("broker/produce/v9/wrong-crc").contains("profile   robustness 2027.2-draft\n"));
-    assert!(explained("broker/produce/v9/nodes-too-few-replicas").contains("profile   none in 2027.2-draft. "));
+    assert!(explained("broker/produce/v9/wrong-crc").contains("profile   robustness 2027.2\n"));
+    assert!(explained("broker/produce/v9/nodes-too-few-replicas").contains("profile   none in 2027.2. "));
     assert!(explained("client/produce/v13/session-idempotent").contains("rule      C4: An idempotent producer"));
     let rule = explained("C4");
     assert!(rule.contains("idempotence 2027.1") && rule.contains("writes a record twice"), "{rule}");
@@ -462,14 +480,20 @@ fn ids_of(profile: &str, glob: &str) -> BTreeMap<String, Json> {
 }
 
 #[test]
-fn an_edition_is_frozen_and_has_only_existing_musts() {
+fn each_edition_is_frozen_and_has_only_existing_musts() {
+    for (edition, digest) in [("2027.1", "4c46e3be8d8c006e"), ("2027.2", "ec974b0c3f7e5c9e")] {
+        assert_eq!(digest_of_musts(edition), digest, "certificates rely on edition {edition}: start a new one");
+    }
+}
+
+fn digest_of_musts(name: &str) -> String {
     let mut files = Vec::from_iter(
-        std::fs::read_dir(format!("{ROOT}/vectors/profiles/2027.1")).unwrap().map(|file| file.unwrap().path()),
+        std::fs::read_dir(format!("{ROOT}/vectors/profiles/{name}")).unwrap().map(|file| file.unwrap().path()),
     );
     files.sort();
-    let listed = ids_of("all", "**");
+    let listed = ids_of(&format!("all@{name}"), "**");
     let mut digest = Sha256::new();
-    let edition = std::fs::read_to_string(format!("{ROOT}/vectors/profiles/2027.1.toml")).unwrap();
+    let edition = std::fs::read_to_string(format!("{ROOT}/vectors/profiles/{name}.toml")).unwrap();
     let edition: toml::Table = edition.parse().unwrap();
     digest.update(edition["profile"].to_string());
     let errata = edition.get("erratum").and_then(|errata| errata.as_array()).into_iter().flatten();
@@ -489,11 +513,7 @@ fn an_edition_is_frozen_and_has_only_existing_musts() {
             }
         }
     }
-    assert_eq!(
-        &codec::hex(&digest.finalize())[..16],
-        "4c46e3be8d8c006e",
-        "certificates rely on this edition: start a new one"
-    );
+    codec::hex(&digest.finalize())[..16].to_owned()
 }
 
 #[test]

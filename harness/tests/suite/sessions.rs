@@ -54,7 +54,8 @@ fn write_cases(folder: &Path, text: &str) {
 #[test]
 fn the_case_in_the_manual_injects_both_faults() {
     let folder = tempfile::tempdir().unwrap();
-    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/session-cases.md")).unwrap();
+    let manual =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/maintainers/session-cases.md")).unwrap();
     write_cases(folder.path(), manual.split("```").nth(1).unwrap().strip_prefix("json").unwrap());
     let certify = "certify client --vectors mine --case */session-commit-lost-then-moved --record record --out out";
     let (exit, said) = run(folder.path(), &Vec::from_iter(certify.split(' ')), Some("has-sessions"));

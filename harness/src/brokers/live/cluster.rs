@@ -105,8 +105,8 @@ impl CaseRun<'_, '_> {
     /// Replaces the connections that lead to the follower and the bystander.
     pub(super) fn reach_other_nodes(&self, connections: &mut [Connection]) -> anyhow::Result<()> {
         for to in [Recipient::Follower, Recipient::Bystander] {
-            if self.case.steps.iter().any(|step| step.to == Some(to)) {
-                connections[to as usize] = self.broker.open_to(&self.broker.near()[to as usize])?;
+            if let Some(step) = self.case.steps.iter().find(|step| step.to == Some(to)) {
+                connections[to as usize] = self.open_for(step)?;
             }
         }
         Ok(())

@@ -159,26 +159,30 @@ impl CaseRun<'_, '_> {
         configs
     }
 
+    /// Whether the node under test has to lead the scratch topic.
+    fn needs_leader(&self) -> bool {
+        let needs_leader = |step: &Step| Blocker::of(&step.api, ErrorCode::NOT_LEADER_OR_FOLLOWER.into()).is_some();
+        self.needs_log() || self.case.cluster.is_some() || self.case.steps.iter().any(needs_leader)
+    }
+
+    /// Whether the scratch topic comes from [`CaseRun::draw_topic`].
+    pub(super) fn has_drawn_topic(&self) -> bool {
+        self.needs_leader() && self.case.cluster.is_none() && self.broker.policy().refuses_assignments
+    }
+
     /// Creates the scratch topic with these configs.
     pub(super) fn create_topic(&mut self, configs: &BTreeMap<String, String>) -> Result<(), FailedRequest> {
-        let leads = self.needs_log()
-            || self.case.cluster.is_some()
-            || self
-                .case
-                .steps
-                .iter()
-                .any(|step| Blocker::of(&step.api, ErrorCode::NOT_LEADER_OR_FOLLOWER.into()).is_some());
-        if leads && self.case.cluster.is_none() && self.broker.policy().refuses_assignments {
+        if self.has_drawn_topic() {
             self.draw_topic(configs)?;
         } else {
-            self.request_own_topic(configs, leads)?;
+            self.request_own_topic(configs, self.needs_leader())?;
         }
         let name = self.transcript.variables.topic();
         if self.needs_log()
             && let Some(missing) = self.broker.learn_plain_log(&name)
             && missing.keys().any(|config| !configs.contains_key(config))
         {
-            self.broker.delete_topics(&[name]);
+            self.abandon_topic();
             return self.create_topic(configs);
         }
         self.gather(&name).map_err(unsent)?;
@@ -204,11 +208,29 @@ impl CaseRun<'_, '_> {
             if leader.is_ok_and(|leader| Some(leader.into()) == nodes.own) || serves() || interrupted() {
                 return Ok(());
             }
-            self.broker.delete_topics(&[name]);
-            let digest = Sha256::digest(&self.transcript.variables.prefix);
-            self.transcript.variables.prefix = self.broker.target.scratch_prefix(std::array::from_fn(|at| digest[at]));
+            self.abandon_topic();
         }
         Err(unsent("the broker gave each new topic to another node: test a node that leads partitions"))
+    }
+
+    /// Deletes the scratch topic, and gives the next one another name. A node that lags would write the records for a new
+    /// topic of the same name to the deleted one.
+    fn abandon_topic(&mut self) {
+        self.broker.delete_topics(&[self.transcript.variables.topic()]);
+        let digest = Sha256::digest(&self.transcript.variables.prefix);
+        self.transcript.variables.prefix = self.broker.target.scratch_prefix(std::array::from_fn(|at| digest[at]));
+    }
+
+    /// Waits until the node under test has forgotten a deleted topic, whose name is needed again. Returns whether it has.
+    pub(super) fn await_deletion(&self, name: &str) -> bool {
+        let deadline = Instant::now() + VISIBLE;
+        while self.broker.own(|broker| admin::configs(broker, (TOPIC, name), Some(&["cleanup.policy"]))).is_ok() {
+            if Instant::now() > deadline || interrupted() {
+                return false;
+            }
+            pause(Duration::from_millis(10));
+        }
+        true
     }
 
     fn request_own_topic(&mut self, own: &BTreeMap<String, String>, is_assigned: bool) -> Result<(), FailedRequest> {
@@ -262,6 +284,7 @@ impl CaseRun<'_, '_> {
                 // An earlier run with the same seed was killed before it cleaned up.
                 Err(Error::Refused(_, ErrorCode::TOPIC_ALREADY_EXISTS)) => {
                     self.broker.delete_topics(&[name.to_owned()]);
+                    self.await_deletion(name);
                     create()
                 }
                 created => created,

@@ -2,22 +2,20 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use codec::{ApiVersion, Protocol};
 use serde_json::{Value as Json, json};
 
 use super::conversation::CaseRun;
 use super::own_request::FETCH;
-use super::settings::TOPIC;
 use crate::brokers::GROUP;
 use crate::brokers::stage::{Named, OffsetMap, Setting, Stage, TopicName, Turn};
 use crate::brokers::transcript::FailedRequest;
 use crate::driver::group::Member;
 use crate::driver::producer::Producer;
 use crate::driver::{Answered, CallError, Caller, Error, Outgoing, Partition, Route, admin, retrying};
-use crate::interrupt::{interrupted, pause};
-use crate::timeouts::{COORDINATOR, VISIBLE};
+use crate::timeouts::COORDINATOR;
 
 /// The offset of the case's first record in the setting `far`.
 const FAR: i64 = 1000;
@@ -102,12 +100,8 @@ impl CaseRun<'_, '_> {
         }
         let names = std::slice::from_ref(&name);
         self.broker.own(|broker| self.broker.at_controller(broker, |broker| admin::delete_topics(broker, names)))?;
-        let deadline = Instant::now() + VISIBLE;
-        while self.broker.own(|broker| admin::configs(broker, (TOPIC, &name), Some(&["cleanup.policy"]))).is_ok() {
-            if Instant::now() > deadline || interrupted() {
-                return Err(FailedRequest::unsent("the deleted topic stays".to_owned()));
-            }
-            pause(Duration::from_millis(10));
+        if !self.await_deletion(&name) {
+            return Err(FailedRequest::unsent("the deleted topic stays".to_owned()));
         }
         self.create_topic(configs)?;
         self.name_topic();

@@ -4,10 +4,7 @@
 use messages::owned::{Request as _, *};
 use serde_json::Value as Json;
 
-use super::{TopicName, batches, index_of, partitions_of, topic_lists};
-
-/// A higher index stands for a partition that does not exist, and stays as it is.
-const MOST_PARTITIONS: i64 = 1000;
+use super::{MOST_PARTITIONS, TopicName, batches, index_of, partitions_of, topic_lists};
 
 #[derive(Debug)]
 pub(super) struct Neighbours {

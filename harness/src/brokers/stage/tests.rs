@@ -49,6 +49,22 @@ fn a_busy_case_has_the_last_partition_of_a_request_and_sees_no_other() {
 }
 
 #[test]
+fn a_case_sees_only_the_partitions_of_its_node() {
+    let stage = &mut stage(&[]);
+    stage.places = Some(Places { used: vec![0, 3], spare: 3 });
+    let topic = |indexes: &[i32]| {
+        let partitions = Vec::from_iter(indexes.iter().map(|index| json!({ "PartitionIndex": index })));
+        json!({ "Topics": [{ "Name": "own", "Partitions": partitions }] })
+    };
+    let indexes = |body: Json| column(&body, "Topics[].Partitions[].PartitionIndex");
+    let sent = staged(stage, ("ListOffsets", 5), MessageKind::Request, topic(&[0, 1, 2, -1]));
+    assert_eq!(indexes(sent), json!([0, 3, 5, -1]));
+    let seen = staged(stage, ("ListOffsets", 5), MessageKind::Response, topic(&[0, 3, 5, -1]));
+    assert_eq!(indexes(seen), json!([0, 1, 2, -1]));
+    assert_eq!(indexes(staged(stage, ("Metadata", 4), MessageKind::Response, topic(&[0, 1, 2, 3, 4]))), json!([0, 1]));
+}
+
+#[test]
 fn a_session_sends_what_has_changed_and_shows_what_has_not() {
     let (stage, fetch) = (&mut stage(&[Setting::Session]), ("Fetch", 11));
     let partitions = |offset: i64| json!([{ "Partition": 0, "FetchOffset": offset }, { "Partition": 1 }]);

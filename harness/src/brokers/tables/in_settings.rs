@@ -3,6 +3,7 @@
 mod fit;
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use codec::{ApiVersion, VersionRange};
 use serde_json::{Value as Json, json};
@@ -11,6 +12,8 @@ use self::fit::Base;
 use super::step::version_of;
 use crate::brokers::stage::Setting::{self, *};
 use crate::case::bundled;
+use crate::profile::Edition;
+use crate::rows::Role;
 
 /// Each setting of the first five rows is in three of them, and no two are in the same three. So each pair of settings occurs
 /// together, and each without the other. A row's number is a part of ids.
@@ -29,9 +32,15 @@ const SAMPLED_ONE_IN: u32 = 8;
 /// How many of these cases to derive.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Extent {
-    /// One row for each written case about records or offsets, and some for the others. It depends only on the ids.
+    /// One row for each written case about records or offsets, some for the others, and all that `core` has.
     Sample,
     All,
+}
+
+fn is_in_core(id: &str) -> bool {
+    static IDS: LazyLock<BTreeSet<&str>> =
+        LazyLock::new(|| Edition::latest().core(Role::Broker).checks().iter().map(|check| &*check.id).collect());
+    IDS.contains(id)
 }
 
 fn draw(slug: &str) -> u32 {
@@ -73,9 +82,12 @@ pub(super) fn of_written_cases(extent: Extent, select: &dyn Fn(&str) -> bool) ->
                 }
                 all.push((api, case));
             }
-            for (row, settings) in rows(&base, slug, extent) {
+            let rows = rows(&base);
+            let drawn = drawn_rows(slug, &Vec::from_iter(rows.iter().map(|(row, _)| *row)));
+            for (row, settings) in rows {
                 let slug = slug_in(row, slug);
-                all.extend(is_selected(&slug).then(|| (api, derive(&base, &slug, &settings))));
+                let is_taken = extent == Extent::All || drawn.contains(&row) || is_in_core(&id(api, version, &slug));
+                all.extend((is_taken && is_selected(&slug)).then(|| (api, derive(&base, &slug, &settings))));
             }
         }
     }
@@ -83,29 +95,31 @@ pub(super) fn of_written_cases(extent: Extent, select: &dyn Fn(&str) -> bool) ->
 }
 
 /// The settings of each row that fit a case. A row that adds nothing to another is left out.
-fn rows(base: &Base, slug: &str, extent: Extent) -> Vec<(usize, Vec<Setting>)> {
+fn rows(base: &Base) -> Vec<(usize, Vec<Setting>)> {
     let of_all_rows = base.fitting(&Vec::from_iter(BTreeSet::from_iter(ROWS.concat())));
     let fitting = ROWS.map(|row| Vec::from_iter(of_all_rows.iter().copied().filter(|setting| row.contains(setting))));
     let covers = |one: usize, other: usize| fitting[other].iter().all(|setting| fitting[one].contains(setting));
     let is_covered =
         |row: usize| (0..ROWS.len()).any(|other| covers(other, row) && (!covers(row, other) || other < row));
-    let mut rows = Vec::from_iter((0..ROWS.len()).filter(|row| !fitting[*row].is_empty() && !is_covered(*row)));
-    if extent == Extent::Sample {
-        let pairwise = Vec::from_iter(rows.iter().copied().filter(|row| *row < PAIRWISE));
-        let is_drawn = draw(slug).is_multiple_of(SAMPLED_ONE_IN);
-        let chosen = pairwise.get((draw(slug) / SAMPLED_ONE_IN) as usize % pairwise.len().max(1));
-        rows.retain(
-            |row| if *row < PAIRWISE { Some(row) == chosen && (pairwise.len() > 1 || is_drawn) } else { is_drawn },
-        );
-    }
-    rows.into_iter().map(|row| (row, fitting[row].clone())).collect()
+    let rows = (0..ROWS.len()).filter(|row| !fitting[*row].is_empty() && !is_covered(*row));
+    rows.map(|row| (row, fitting[row].clone())).collect()
+}
+
+/// Those rows of a case that its name draws for the sample.
+fn drawn_rows(slug: &str, rows: &[usize]) -> Vec<usize> {
+    let pairwise = Vec::from_iter(rows.iter().copied().filter(|row| *row < PAIRWISE));
+    let is_drawn = draw(slug).is_multiple_of(SAMPLED_ONE_IN);
+    let chosen = pairwise.get((draw(slug) / SAMPLED_ONE_IN) as usize % pairwise.len().max(1));
+    let is_taken =
+        |row: &usize| if *row < PAIRWISE { Some(row) == chosen && (pairwise.len() > 1 || is_drawn) } else { is_drawn };
+    rows.iter().copied().filter(is_taken).collect()
 }
 
 /// A table has many similar cells, so each runs in one row. Returns the id of that case.
 pub(super) fn id_for_cell(cell_id: &str, extent: Extent) -> Option<String> {
     let (folder, slug) = cell_id.rsplit_once('/')?;
-    let is_taken = extent == Extent::All || draw(slug).is_multiple_of(SAMPLED_ONE_IN);
-    is_taken.then(|| format!("{folder}/{}", slug_in(row_of_cell(slug), slug)))
+    let id = format!("{folder}/{}", slug_in(row_of_cell(slug), slug));
+    (extent == Extent::All || draw(slug).is_multiple_of(SAMPLED_ONE_IN) || is_in_core(&id)).then_some(id)
 }
 
 fn row_of_cell(slug: &str) -> usize {
@@ -152,14 +166,16 @@ mod tests {
     #[test]
     fn the_sample_has_each_row_and_is_a_part_of_all() {
         let ids = |extent| {
-            Vec::from_iter(
-                of_written_cases(extent, &|_| true).into_iter().map(|(api, case)| (api, case["id"].to_string())),
-            )
+            let text = |case: &Json, key: &str| case[key].as_str().unwrap().to_owned();
+            let cases = of_written_cases(extent, &|_| true).into_iter();
+            Vec::from_iter(cases.map(|(api, case)| id(api, text(&case, "versions"), &text(&case, "id"))))
         };
         let (sample, all) = (ids(Extent::Sample), ids(Extent::All));
-        assert!(sample.iter().all(|id| all.contains(id)) && 3 * sample.len() < all.len());
+        let drawn = sample.iter().filter(|id| !is_in_core(id));
+        assert!(sample.iter().all(|id| all.contains(id)) && 3 * drawn.count() < all.len());
+        assert!(all.iter().filter(|id| is_in_core(id)).all(|id| sample.contains(id)));
         for row in 0..ROWS.len() {
-            assert!(sample.iter().any(|(_, id)| id.contains(&slug_in(row, ""))), "row {row}");
+            assert!(sample.iter().any(|id| id.contains(&slug_in(row, ""))), "row {row}");
         }
     }
 }

@@ -177,7 +177,7 @@ fn check_traffic_fault(plan: &Plan, fault: &Fault) -> Checked {
             Linger(time) => !is_producer && check_time(time).is_ok(),
             _ => false,
         };
-        ensure!(is_fit, "meanwhile cannot have {} here: see docs/session-cases.md", json!(step));
+        ensure!(is_fit, "meanwhile cannot have {} here: see docs/maintainers/session-cases.md", json!(step));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! A session case as a file has it. See docs/session-cases.md.
+//! A session case as a file has it. See docs/maintainers/session-cases.md.
 
 use std::collections::{BTreeMap, BTreeSet};
 

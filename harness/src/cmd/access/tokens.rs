@@ -19,6 +19,8 @@ use crate::peer::Renew;
 const UNSTATED_LIFETIME: i64 = 60;
 /// The time between two attempts to replace a token that is still valid.
 const NEXT_ATTEMPT: Duration = Duration::from_secs(5);
+/// A login ends with its token, and has to outlast a request that the broker holds back, such as a first JoinGroup.
+const LAST_SECONDS: Duration = Duration::from_secs(6);
 /// How long `--token-command` may take.
 const COMMAND_TIME: Duration = Duration::from_secs(30);
 
@@ -115,8 +117,7 @@ fn current(
         },
         None => get(Effort::WithRetries)?,
     };
-    // A token that expires on its way to the broker would fail the login.
-    let expires_at = began + token.lifetime * 9 / 10;
+    let expires_at = began + token.lifetime - (token.lifetime / 10).max(LAST_SECONDS.min(token.lifetime / 2));
     Ok(held.insert(Held { text: token.text, renew_at: began + token.lifetime / 2, expires_at }).text.clone())
 }
 
@@ -185,6 +186,15 @@ mod tests {
         assert_eq!(seen, ["of-0", "of-0", "of-0", "of-0", "of-60", "HTTP 503"]);
         use Effort::*;
         assert_eq!(efforts.into_inner(), [WithRetries, OneAttempt, OneAttempt, WithRetries]);
+    }
+
+    #[test]
+    fn a_short_token_does_not_serve_in_its_last_seconds() {
+        let (start, mut held) = (Instant::now(), None);
+        current(&mut held, &|| start, &|_| Ok(Token::new("short", Some(20)))).unwrap();
+        let mut at =
+            |second| current(&mut held, &|| start + Duration::from_secs(second), &|_| bail!("HTTP 503")).is_ok();
+        assert_eq!([at(13), at(15)], [true, false]);
     }
 
     #[test]

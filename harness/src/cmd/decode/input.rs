@@ -53,10 +53,13 @@ pub(super) fn open(argument: &str, expected: Expected) -> Result<Content, Failur
         Some(parts) if parts.iter().any(|part| part.is_second != parts[0].is_second) => {
             Ok(Content::Conversation(parts))
         }
-        _ => pasted::parse(text).map_err(invalid).map(|bytes| match of_bytes(&bytes) {
-            Some(content) => content(Box::new(Cursor::new(bytes))),
-            None => Content::Bytes(bytes),
-        }),
+        _ => match pasted::parse(text) {
+            Ok(bytes) => Ok(match of_bytes(&bytes) {
+                Some(content) => content(Box::new(Cursor::new(bytes))),
+                None => Content::Bytes(bytes),
+            }),
+            Err(why) => expected.traffic.then(|| of_several_dumps(text)).flatten().ok_or_else(|| invalid(why)),
+        },
     };
     let Some(name) = name else { return of_text(argument) };
     let unreadable = |error: io::Error| Failure::usage(format!("cannot read {name}: {error}"));
@@ -84,6 +87,16 @@ pub(super) fn open(argument: &str, expected: Expected) -> Result<Content, Failur
     match pasted::text_of(&content) {
         Some(text) => of_text(&text).map_err(|why| other_files::describe_text(name, &text).map_or(why, Failure::usage)),
         None => pasted::read(content).map(Content::Bytes).map_err(invalid),
+    }
+}
+
+/// Reads a text with several dumps, if all are packets or all are frames.
+fn of_several_dumps(text: &str) -> Option<Content> {
+    let dumps = Some(pasted::dumps(text)).filter(|dumps| dumps.len() > 1)?;
+    let is_frame = |dump: &Vec<u8>| matches!(codec::split_frame(dump, codec::FRAME_SIZE_LIMIT), Ok(Some((_, []))));
+    match capture::of_packets(&dumps) {
+        Some(file) => Some(Content::Capture(Box::new(Cursor::new(file)))),
+        None => dumps.iter().all(is_frame).then(|| Content::Bytes(dumps.concat())),
     }
 }
 

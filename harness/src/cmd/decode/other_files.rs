@@ -72,7 +72,9 @@ pub(super) fn describe_text(path: &str, text: &str) -> Option<String> {
     if line.starts_with('{') && (is_json(line) || is_json(text)) {
         Some(format!("{path} is JSON, and has no bytes: `encode` turns a value into bytes"))
     } else if is_logged {
-        Some(format!("{path} is the text log of a program: copy only the bytes from it, or give a log segment"))
+        Some(format!(
+            "{path} is the text log of a program, without a whole dump: copy the bytes from it, or give a log segment"
+        ))
     } else {
         None
     }

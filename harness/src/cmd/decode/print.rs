@@ -62,7 +62,7 @@ impl Output<'_> {
     ) -> io::Result<()> {
         match format {
             Format::Text => self.text(screen, protocol, out),
-            Format::List => writeln!(out, "{}", self.headline()),
+            Format::List => writeln!(out, "{}{}", self.headline(), self.error_codes()),
             Format::Json => self.json(out),
         }
     }
@@ -98,9 +98,6 @@ impl Output<'_> {
             let gap = if index == 0 { "\n" } else { "" };
             writeln!(out, "{gap}invalid: {error}")?;
         }
-        if let Some(DecodeErrorKind::FrameLength { .. }) = message.errors().first().map(|error| error.kind) {
-            writeln!(out, "If the bytes have no size prefix, add --no-size.")?;
-        }
         Ok(())
     }
 
@@ -125,6 +122,16 @@ impl Output<'_> {
         let place = place.unwrap_or_default();
         let time = self.place.as_ref().and_then(Place::time).map(|time| format!(", at {time}")).unwrap_or_default();
         format!("{place}{what}, {}{time}: {verdict}", counted(length, "byte"))
+    }
+
+    /// The end of a line in a list, which names the errors that the message reports.
+    fn error_codes(&self) -> String {
+        const SHOWN: usize = 5;
+        let codes = self.message.error_codes();
+        let name = |code: &i64| show::error_name(*code).map_or_else(|| format!("error {code}"), str::to_owned);
+        let mut names = Vec::from_iter(codes.iter().take(SHOWN).map(name));
+        names.extend((codes.len() > SHOWN).then(|| format!("{} more", codes.len() - SHOWN)));
+        if names.is_empty() { String::new() } else { format!("; reports {}", names.join(", ")) }
     }
 
     fn json(&self, out: &mut dyn io::Write) -> io::Result<()> {

@@ -1,6 +1,7 @@
 //! The first screen: one line for each peer, with what works and its worst finding.
 
-use super::places::{cell_id, peer_id};
+use super::evident::Evident;
+use super::places::peer_id;
 use crate::report::cells::{Cell, Cells, Mark};
 use crate::report::findings::{self, Finding};
 use crate::report::matrix::Row;
@@ -12,6 +13,8 @@ pub(super) struct Line<'a> {
     pub name: &'a str,
     pub about: String,
     pub role: String,
+    /// The day of its run, in a page of several runs.
+    pub date: Option<&'a str>,
     pub ran: bool,
     pub is_submitted: bool,
     /// What works with correct peers, and with invalid input.
@@ -31,7 +34,7 @@ pub(super) struct Answer {
 }
 
 impl<'a> Line<'a> {
-    pub fn of(row: &'a Row<'a>) -> Line<'a> {
+    pub fn of(row: &'a Row<'a>, evident: &Evident, date: Option<&'a str>) -> Line<'a> {
         let success = success::of_peer(row);
         let cells = Cells::of(row, &success);
         let findings = findings::of(row);
@@ -44,6 +47,7 @@ impl<'a> Line<'a> {
             name,
             about,
             role: word(row.peer.role),
+            date: date.and_then(|started| started.split(' ').next()),
             ran: row.ran(),
             is_submitted: row.is_submitted(),
             aspects: [
@@ -51,7 +55,7 @@ impl<'a> Line<'a> {
                 answer("With invalid input", cells.robustness(), cells.by_input.values()),
             ],
             incomplete: success.incomplete,
-            finding: worst.map(|finding| (cell_id(row, finding.one()), finding.kind(), finding.title())),
+            finding: worst.map(|finding| (evident.link(row, finding.one()), finding.kind(), finding.public_title())),
             more: findings.len().saturating_sub(1),
         }
     }

@@ -1,6 +1,7 @@
 //! The ids of the parts of the page. Each starts with that of its peer, so that the script knows what to unpack.
 
 use crate::case::input::Input;
+use crate::profile::Profile;
 use crate::report::matrix::Row;
 use crate::report::words::{id_text, word};
 use crate::rows::Outcome;
@@ -24,4 +25,13 @@ pub(crate) fn cell_id(row: &Row, outcome: &Outcome) -> String {
         Some(input) => format!("{}/{}", input_id(row, input), id_text(api)),
         None => format!("{}/{version}", api_id(row, api)),
     }
+}
+
+/// The evidence of an outcome, if the page has it.
+pub(super) fn evidence_id(row: &Row, outcome: &Outcome) -> String {
+    format!("{}/{}", cell_id(row, outcome), id_text(outcome.case.splitn(2, '/').last().unwrap_or_default()))
+}
+
+pub(super) fn profile_id(row: &Row, profile: &Profile) -> String {
+    format!("{}/profile-{}", peer_id(row), profile.name)
 }

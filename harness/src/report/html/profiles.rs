@@ -1,11 +1,17 @@
-//! The tables that open the page: implementations by profiles.
+//! The tables that open the page, with implementations by profiles, and what each cell leads to.
 
-use super::places::peer_id;
-use crate::profile::{Conformance, Profile, Standing};
+use std::collections::BTreeSet;
+
+use super::evident::Evident;
+use super::places::{peer_id, profile_id};
+use crate::peer::is_withheld;
+use crate::profile::{Profile, Standing};
 use crate::report::matrix::{Matrix, Row};
 use crate::report::words::{sign, word};
-use crate::report::{findings, names, profiles};
-use show::text::counted;
+use crate::report::{names, profiles, rules};
+
+/// With more profiles, a cell has only a sign and a count.
+const ROOMY: usize = 8;
 
 pub(super) struct Table<'a> {
     pub role: String,
@@ -22,12 +28,38 @@ pub(super) struct Line<'a> {
 }
 
 pub(super) struct Cell {
+    /// The id of its obstacles.
+    pub id: String,
+    pub profile: &'static Profile,
     pub class: String,
     pub sign: &'static str,
     pub result: &'static str,
-    /// How far the peer is from the profile.
-    pub extent: String,
-    pub obstacles: Vec<String>,
+    pub nearness: String,
+}
+
+/// A cell, and each obstacle with the id of its evidence.
+pub(super) type Details = (Cell, Vec<(String, Option<String>)>);
+
+impl Table<'_> {
+    pub fn is_crowded(&self) -> bool {
+        self.profiles.len() > ROOMY
+    }
+
+    /// The class, the sign and the words of each result that a crowded table shows only by its sign.
+    pub fn key(&self) -> BTreeSet<(&str, &str, &str)> {
+        let cells = self.lines.iter().flat_map(|line| &line.cells).filter(|cell| cell.brief() != cell.result);
+        cells.map(|cell| (&*cell.class, cell.sign, cell.result)).collect()
+    }
+}
+
+impl Cell {
+    /// Such as `118/120`, or the result if nothing was counted.
+    pub fn brief(&self) -> String {
+        match Vec::from_iter(self.nearness.split(' '))[..] {
+            [kept, "of", all, _] => format!("{kept}/{all}"),
+            _ => self.result.to_owned(),
+        }
+    }
 }
 
 pub(super) fn of<'a>(matrix: &'a Matrix<'a>) -> Vec<Table<'a>> {
@@ -49,26 +81,24 @@ fn line<'a>(row: &'a Row<'a>, standings: &[Standing]) -> Line<'a> {
         name,
         about,
         is_submitted: row.is_submitted(),
-        cells: standings.iter().map(cell).collect(),
+        cells: standings.iter().map(|standing| cell(row, standing)).collect(),
     }
 }
 
-fn cell(standing: &Standing) -> Cell {
-    let conformance = standing.conformance();
-    let faults = findings::among(standing.violations.iter().copied()).len();
-    let extent = match conformance {
-        Conformance::NotConformant if faults > 0 => counted(faults, "fault"),
-        Conformance::NotConformant => "a part is missing".to_owned(),
-        Conformance::Incomplete if !standing.was_tried() => "not run".to_owned(),
-        Conformance::Incomplete => format!("{} pass", standing.passed.len()),
-        Conformance::Conformant | Conformance::NotOffered | Conformance::NotTested => String::new(),
+fn cell(row: &Row, standing: &Standing) -> Cell {
+    let ((look, result), profile) = (profiles::result(standing), standing.profile);
+    let nearness = rules::nearness(standing);
+    Cell { id: profile_id(row, profile), profile, class: word(look), sign: sign(look), result, nearness }
+}
+
+/// The part about each profile on the page of a peer. There is none if the peer is in no table.
+pub(super) fn details(row: &Row, evident: &Evident) -> Vec<Details> {
+    let withheld = BTreeSet::from_iter(row.outcomes().filter(|one| is_withheld(one)).map(|one| &*one.case));
+    let details = |standing: &Standing| {
+        let obstacles = profiles::all_obstacles(standing, &withheld).into_iter().filter(|_| standing.was_tried());
+        let linked = obstacles.map(|(text, example)| (text, example.map(|example| evident.link(row, example))));
+        (cell(row, standing), linked.collect())
     };
-    let look = profiles::look(conformance);
-    Cell {
-        class: word(look),
-        sign: sign(look),
-        result: conformance.words(),
-        extent,
-        obstacles: profiles::obstacles(standing),
-    }
+    let standings = profiles::of(row);
+    if standings.iter().any(Standing::was_tried) { standings.iter().map(details).collect() } else { Vec::new() }
 }

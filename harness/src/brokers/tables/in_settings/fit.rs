@@ -3,40 +3,13 @@
 use codec::ApiVersion;
 use serde_json::Value as Json;
 
-use crate::brokers::stage::Setting;
+use crate::brokers::stage::{RENUMBERED, Setting};
 use crate::case::input::Input;
 
 const READERS: [&str; 5] = ["Fetch", "ListOffsets", "OffsetForLeaderEpoch", "DescribeProducers", "ShareFetch"];
 const OFFSET_APIS: [&str; 3] = ["OffsetCommit", "TxnOffsetCommit", "OffsetFetch"];
 /// After these a case has a second log, whose offsets start at 0.
 const CREATORS: [&str; 3] = ["CreateTopics", "CreatePartitions", "DeleteTopics"];
-/// The APIs that name partitions in a way that the stage can renumber, or name none.
-const RENUMBERED: [&str; 24] = [
-    "Produce",
-    "Fetch",
-    "ListOffsets",
-    "OffsetForLeaderEpoch",
-    "DeleteRecords",
-    "DescribeProducers",
-    "Metadata",
-    "OffsetCommit",
-    "OffsetFetch",
-    "OffsetDelete",
-    "DeleteGroups",
-    "FindCoordinator",
-    "JoinGroup",
-    "SyncGroup",
-    "Heartbeat",
-    "LeaveGroup",
-    "InitProducerId",
-    "AddPartitionsToTxn",
-    "AddOffsetsToTxn",
-    "TxnOffsetCommit",
-    "EndTxn",
-    "DescribeTransactions",
-    "ListTransactions",
-    "DescribeGroups",
-];
 /// The topic of the first refuses old records. In the second, Apache Kafka finds the greatest timestamp in a deleted one.
 const NOT_FAR: [&str; 2] = ["timestamp-too-far-back", "time-in-an-empty-topic"];
 /// A case that sleeps or waits for longer takes too long for several rows.

@@ -1,0 +1,143 @@
+//! Runs the workload of `stress` for the profiles that have a load.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+
+use indicatif::{MultiProgress, ProgressBar};
+use show::text::visible_line;
+
+use crate::brokers::lease::Lease;
+use crate::brokers::live::{Target, new_run_id};
+use crate::history::event::Part;
+use crate::history::workload::Settings;
+use crate::interrupt::interrupted;
+use crate::peer::Broker;
+use crate::profile::{Edition, Load, Standing};
+use crate::report::explain;
+use crate::report::merge::add_load;
+use crate::rows::{Peer, Results, Role, Run};
+use crate::session::{Candidate, mark};
+use crate::stress::{Entry, Plan};
+use crate::{history, interop, output, progress};
+
+/// Records in a second: a load that a small hosted cluster takes without a quota.
+const RATE: u64 = 2000;
+const PATIENCE: Duration = Duration::from_secs(60);
+/// The folder of a report that has the histories of several brokers, each under its name.
+const HISTORIES: &str = "load";
+
+/// The work. The groups of Kafka 4 have their own profiles.
+fn parts(load: Load) -> impl Iterator<Item = Part> {
+    let with_transactions = (!load.is_plain).then_some([Part::Transactions, Part::Copy]);
+    [Part::Produce, Part::Pipeline, Part::Groups].into_iter().chain(with_transactions.into_iter().flatten())
+}
+
+/// Adds the checks of the workload to the results of one broker, and leaves its history in `folder`.
+pub(super) fn add(results: &mut Results, load: Load, target: &Target, folder: &Path) -> anyhow::Result<()> {
+    let Some(peer) = results.peers.first().filter(|peer| peer.why.is_none() && !results.run.partial) else {
+        return Ok(());
+    };
+    let (stressed, unrestored) = run(&results.run, peer, load, target, folder)?;
+    if let Some(stressed) = stressed {
+        add_load(results, stressed)?;
+    }
+    if let Some(why) = unrestored {
+        results.peers[0] = Peer { why: Some(why), unrestored: true, ..results.peers[0].clone() };
+    }
+    Ok(())
+}
+
+/// Starts each bundled broker again that lacks only the load of `core`, and adds that load.
+pub(super) fn complete_core(results: &mut Results, candidates: &[Candidate], report: &Path) -> anyhow::Result<()> {
+    let core = Edition::latest().core(Role::Broker);
+    let Some(load) = core.load else { return Ok(()) };
+    for candidate in candidates {
+        let Candidate::Manifest(bundled, Role::Broker) = candidate else { continue };
+        let name = bundled.name();
+        let Some(peer) = results.peers.iter().find(|peer| peer.role == Role::Broker && peer.peer == name) else {
+            continue;
+        };
+        let outcomes = results.outcomes.iter().filter(|one| one.role == Role::Broker && one.peer == name);
+        let standings = Standing::in_each([core].into_iter(), (&results.run, peer), outcomes);
+        if interrupted() || !standings.iter().all(Standing::lacks_only_load) {
+            continue;
+        }
+        let folder = report.join(HISTORIES).join(&name);
+        std::fs::create_dir_all(&folder).map_err(|error| explain(&folder, error))?;
+        let on_new_process = |broker: Broker| {
+            let ran = run(&results.run, peer, load, &Target::of_started(&broker, bundled), &folder);
+            broker.stop();
+            ran
+        };
+        match Broker::start(bundled).and_then(on_new_process) {
+            Ok((Some(mut stressed), _)) => {
+                // A short run may miss a rare fault, so it cannot show that a known one is gone.
+                mark(&mut stressed, std::slice::from_ref(candidate), false, true);
+                add_load(results, stressed)?;
+            }
+            Ok((None, _)) => {}
+            Err(why) => output::tell(format_args!("{name}: the load did not run: {why:#}")),
+        }
+    }
+    Ok(())
+}
+
+/// Returns the results, unless the workload did not start. Also returns what the suite could not restore.
+fn run(
+    of_cases: &Run,
+    peer: &Peer,
+    load: Load,
+    target: &Target,
+    folder: &Path,
+) -> anyhow::Result<(Option<Results>, Option<String>)> {
+    let (name, seconds) = (visible_line(&peer.peer), load.seconds);
+    output::tell(format_args!("{name}: writing and reading {RATE} records a second for {seconds} s, in two topics"));
+    let bar = progress::in_lines(progress::spinner(&MultiProgress::new(), "starting".to_owned()), ProgressBar::message);
+    let target = Target { run_id: Some(new_run_id()), ..target.clone() };
+    let tell = |line: &str| bar.suspend(|| output::tell(line));
+    let lease = Lease::open(target.clone(), interop::settings(), &tell)?;
+    let usual = Settings::new(&target.scratch_prefix([0; 6]), of_cases.seed, RATE, PATIENCE);
+    let settings = Settings { parts: parts(load).collect(), is_external: true, ..usual };
+    let topics = settings.topics();
+    let ran = Entry::of(&target).and_then(|entry| {
+        let plan = Plan {
+            target: &target,
+            entry: &entry,
+            settings,
+            time: Duration::from_secs(seconds),
+            // By default, a new group of Apache Kafka waits three seconds for further members.
+            overtime: PATIENCE,
+            faults: BTreeSet::new(),
+            folder,
+            own: None,
+            has_exited: &|| false,
+        };
+        plan.run(of_cases.clone(), peer.clone(), repeat(peer, load), &bar)
+    });
+    bar.finish_and_clear();
+    if !lease.broker().is_out_of_reach("the workload") {
+        lease.broker().delete_topics(&topics);
+    }
+    let unrestored = lease.close().unrestored;
+    if let Err(why) = ran {
+        output::tell(format_args!("{name}: the load did not run: {why:#}"));
+        return Ok((None, unrestored));
+    }
+    Ok((Some(history::judge(&folder.join(history::FILE))?.results), unrestored))
+}
+
+/// The arguments of `stress` that repeat the workload.
+fn repeat(peer: &Peer, load: Load) -> Vec<String> {
+    let is_of_cases = |option: &str| ["--allow-", "--pid ", "--vectors "].iter().any(|start| option.starts_with(start));
+    let bundled = (!peer.certified).then_some(&peer.peer);
+    let reached = bundled.into_iter().chain(peer.options.iter().filter(|option| !is_of_cases(option))).cloned();
+    let work = Vec::from_iter(parts(load).map(crate::rows::word)).join(",");
+    let own = [
+        "--allow-writes".to_owned(),
+        format!("--seconds {}", load.seconds),
+        format!("--rate {RATE}"),
+        format!("--work {work}"),
+    ];
+    reached.chain(own).collect()
+}

@@ -1,0 +1,52 @@
+//! What a release of an implementation has changed, if the run also has an earlier one.
+
+use std::collections::BTreeSet;
+
+use super::evident::Evident;
+use super::places::peer_id;
+use crate::pattern::name_and_version;
+use crate::report::findings::{self, Finding};
+use crate::report::matrix::{RoleMatrix, Row};
+use crate::report::names;
+use crate::rows::Verdict;
+
+pub(super) struct Changes<'a> {
+    pub earlier: &'a str,
+    pub earlier_id: String,
+    /// Each `New` or `Mended`, with the id of its evidence and its title.
+    pub faults: Vec<(&'static str, String, String)>,
+}
+
+pub(super) fn of<'a>(row: &Row, role: &'a RoleMatrix, evident: &Evident) -> Option<Changes<'a>> {
+    let is_earlier = |other: &&Row| {
+        other.ran() && !other.is_submitted() && product(other) == product(row) && version(other) < version(row)
+    };
+    let earlier = role.rows.iter().filter(is_earlier).max_by_key(|other| version(other))?;
+    let line = |change, row: &Row, fault: Finding| (change, evident.link(row, fault.one()), fault.public_title());
+    let new = only_in(row, earlier).into_iter().map(|fault| line("New", row, fault));
+    let mended = only_in(earlier, row).into_iter().map(|fault| line("Mended", earlier, fault));
+    Some(Changes { earlier: &earlier.peer.peer, earlier_id: peer_id(earlier), faults: new.chain(mended).collect() })
+}
+
+fn product<'r>(row: &'r Row) -> &'r str {
+    names::heading(&row.peer).0
+}
+
+fn version(row: &Row) -> Vec<u64> {
+    name_and_version(&row.peer.peer).1.split('.').map_while(|number| number.parse().ok()).collect()
+}
+
+/// The faults of one release of which the other passes a check, and fails none.
+fn only_in<'a>(row: &Row<'a>, other: &Row) -> Vec<Finding<'a>> {
+    let cases = |verdicts: &[Verdict]| {
+        let outcomes = other.outcomes().filter(|outcome| verdicts.contains(&outcome.verdict));
+        BTreeSet::from_iter(outcomes.map(|outcome| (&outcome.case, outcome.op)))
+    };
+    let passed = cases(&[Verdict::Pass, Verdict::Variant, Verdict::UnexpectedPass]);
+    let failed = cases(&[Verdict::Fail, Verdict::Known, Verdict::Differs, Verdict::Flaky]);
+    let is_own = |fault: &Finding| {
+        let checks = || fault.outcomes.iter().map(|outcome| (&outcome.case, outcome.op));
+        checks().any(|check| passed.contains(&check)) && !checks().any(|check| failed.contains(&check))
+    };
+    findings::of(row).into_iter().filter(|fault| fault.is_violation() && is_own(fault)).collect()
+}

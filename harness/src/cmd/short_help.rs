@@ -13,7 +13,7 @@ const COMMANDS: [(&str, &str, &str); 41] = [
     (
         "certify broker",
         "allow-writes profile bundle name broker-version config baseline case out",
-        "127.0.0.1:9092 --allow-writes --profile core --name acme --broker-version 1.0",
+        "127.0.0.1:9092 --allow-writes --profile core",
     ),
     ("certify client", "profile bundle baseline case out trace", "-- python3 my_client.py"),
     ("certify codec", "profile bundle baseline case out trace", "-- python3 my_codec.py"),

@@ -32,6 +32,7 @@ mod messages;
 mod multiplied;
 mod options;
 mod owner;
+mod pages;
 mod profiles;
 mod promises;
 mod proxy;
@@ -39,7 +40,7 @@ mod reading;
 mod releases;
 mod report;
 mod runs;
-// The validator adds a quarter to the build time, so it is behind a feature that the nightly run enables.
+// The validator adds a quarter to the build time, so it is behind a feature that the weekly job enables.
 #[cfg(feature = "schemas")]
 mod schemas;
 mod scripted_broker;

@@ -70,7 +70,9 @@ pub fn parse(text: &str) -> Result<Vec<u8>, String> {
         Err("the print is shortened: print the whole buffer with toString('hex')".to_owned())
     } else if bare.ends_with("...>>") {
         Err("the print is shortened: print the whole binary with binary:encode_hex or Base.encode16".to_owned())
-    } else if let Some(bytes) = digits(bare).ok().or_else(|| digits(&escaped::joined(bare)?).ok()) {
+    } else if let Some(bytes) =
+        digits(bare).ok().filter(|bytes| !bytes.is_empty()).or_else(|| digits(&escaped::joined(bare)?).ok())
+    {
         Ok(bytes)
     } else if escaped::has_escapes(bare) {
         escaped::parse(bare).or_else(|error| only_dump(text).unwrap_or(Err(error)))
@@ -340,6 +342,19 @@ write to 0x55d0 [0x55d1] (33 bytes => 33 (0x21))
 
 == a frame in a line of a log
 [2026-01-31 12:00:01] TRACE [7] sent=0000001d0021000200000007000761646d696e2d31000202000374317c01012000 in 12 ms
+
+== a comment in code
+/*
+ * 0x0000:  0000 001d 0021 0002 0000 0007 0007 6164
+ * 0x0010:  6d69 6e2d 3100 0202 0003 7431 7c01 0120
+ * 0x0020:  00
+ */
+
+== a list in a line of a log
+12:00 DEBUG [main] sent [0, 0, 0, 29, 0, 33, 0, 2, 0, 0, 0, 7, 0, 7, 97, 100, 109, 105, 110, 45, 49, 0, 2, 2, 0, 3, 116, 49, 124, 1, 1, 32, 0]
+
+== a string after other strings
+level=debug msg="write" data="\x00\x00\x00\x1d\x00!\x00\x02\x00\x00\x00\a\x00\aadmin-1\x00\x02\x02\x00\x03t1|\x01\x01 \x00"
 
 == tshark, fields
 00:00:00:1d:00:21:00:02:00:00:00:07:00:07:61:64:6d:69:6e:2d:31:00:02:02:00:03:74:31:7c:01:01:20:00

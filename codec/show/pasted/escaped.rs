@@ -47,6 +47,7 @@ fn words(text: &str) -> Result<Vec<&str>, String> {
 /// Returns what stands between the quotes. The code before and after the string must hold no further bytes.
 fn pieces(text: &str) -> Result<Vec<&str>, String> {
     let (mut pieces, mut rest) = (Vec::new(), &text[text.find(QUOTES).unwrap_or(text.len())..]);
+    let from_first_escape = text.find('\\').map_or(usize::MAX, |first| text.len() - first);
     while let Some(quote) = rest.chars().next().filter(|first| QUOTES.contains(first)) {
         let mut is_escaped = false;
         let closes = |character| {
@@ -60,6 +61,10 @@ fn pieces(text: &str) -> Result<Vec<&str>, String> {
             return Err("the print is shortened: print the whole string, as with strace -s 65536".to_owned());
         }
         rest = after_joint(&rest[end + 1..]);
+        // A line of a log may have other strings before the bytes.
+        if let Some(next) = rest.find(QUOTES).filter(|next| *next > 0 && rest.len() - next > from_first_escape) {
+            (pieces, rest) = (Vec::new(), &rest[next..]);
+        }
     }
     match rest.chars().find(|character| "\"'\\{}[]".contains(*character)) {
         Some(character) => Err(format!("{character:?} is outside the quotes: give only the string")),

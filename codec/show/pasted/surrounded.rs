@@ -2,7 +2,7 @@
 
 use codec::{FRAME_SIZE_LIMIT, parse_hex, split_frame};
 
-use super::{follows, is_text_of};
+use super::{follows, is_text_of, literal};
 
 /// What separates the offset, the bytes and the text of a row in a table.
 const BARS: [char; 3] = ['|', '│', '║'];
@@ -11,7 +11,7 @@ const SEARCHED: usize = 64;
 /// A row has at most this many bytes.
 const WIDEST: usize = 64;
 
-/// Returns the bytes of each dump in a text, or else of each whole frame in hex. If a dump has a gap, it returns none.
+/// Returns the bytes of each dump in a text, or else of each whole frame in a line. If a dump has a gap, it returns none.
 pub fn dumps(text: &str) -> Vec<Vec<u8>> {
     let mut dumps: Vec<Vec<u8>> = Vec::new();
     // The digits of the previous row's offset. Those of the next row are as many.
@@ -30,7 +30,11 @@ pub fn dumps(text: &str) -> Vec<Vec<u8>> {
             return Vec::new();
         }
     }
-    if dumps.is_empty() { text.lines().filter_map(frame_in).collect() } else { dumps }
+    if dumps.is_empty() {
+        text.lines().filter_map(|line| frame_in(line).or_else(|| list_in(line))).collect()
+    } else {
+        dumps
+    }
 }
 
 /// Each way to read a line as a row: the digits of an offset, and the bytes after it.
@@ -84,8 +88,6 @@ fn bytes_of_row(mut rest: &str, has_colon: bool) -> Option<Vec<u8>> {
 
 /// Finds hex digits without offsets. Only their size prefix tells them from the other numbers in the line.
 fn frame_in(line: &str) -> Option<Vec<u8>> {
-    /// The size, and a correlation id or more.
-    const SMALLEST: usize = 8;
     words(line).take(SEARCHED).find_map(|(first, mut rest)| {
         let mut bytes = parse_hex(first).ok()?;
         while let Some((word, after)) = words(rest).next()
@@ -95,9 +97,20 @@ fn frame_in(line: &str) -> Option<Vec<u8>> {
             bytes.extend(more);
             rest = after;
         }
-        let is_frame = matches!(split_frame(&bytes, FRAME_SIZE_LIMIT), Ok(Some((_, []))));
-        (is_frame && bytes.len() >= SMALLEST).then_some(bytes)
+        is_frame(&bytes).then_some(bytes)
     })
+}
+
+/// Finds a frame in the last brackets of a line.
+fn list_in(line: &str) -> Option<Vec<u8>> {
+    let (elements, _) = line.rsplit_once('[')?.1.split_once(']')?;
+    literal::list(elements).ok().filter(|bytes| is_frame(bytes))
+}
+
+fn is_frame(bytes: &[u8]) -> bool {
+    /// The size, and a correlation id.
+    const SMALLEST: usize = 8;
+    bytes.len() >= SMALLEST && matches!(split_frame(bytes, FRAME_SIZE_LIMIT), Ok(Some((_, []))))
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use codec::{AbsentFields, ApiVersion, MessageKind, Protocol, Value};
-use messages::owned::{FetchRequest, ProduceRequest, Request as _};
+use messages::owned::{Request as _, *};
 use serde_json::Value as Json;
 
 use self::batches::Sequences;
@@ -27,30 +27,30 @@ use super::partition_fields::{PARTITION_INDEXES, PARTITION_LISTS, TOPIC_LISTS, T
 
 /// The APIs that name partitions in a way that the stage can renumber, or name none.
 pub(crate) const RENUMBERED: [&str; 24] = [
-    "Produce",
-    "Fetch",
-    "ListOffsets",
-    "OffsetForLeaderEpoch",
-    "DeleteRecords",
-    "DescribeProducers",
-    "Metadata",
-    "OffsetCommit",
-    "OffsetFetch",
-    "OffsetDelete",
-    "DeleteGroups",
-    "FindCoordinator",
-    "JoinGroup",
-    "SyncGroup",
-    "Heartbeat",
-    "LeaveGroup",
-    "InitProducerId",
-    "AddPartitionsToTxn",
-    "AddOffsetsToTxn",
-    "TxnOffsetCommit",
-    "EndTxn",
-    "DescribeTransactions",
-    "ListTransactions",
-    "DescribeGroups",
+    ProduceRequest::API,
+    FetchRequest::API,
+    ListOffsetsRequest::API,
+    OffsetForLeaderEpochRequest::API,
+    DeleteRecordsRequest::API,
+    DescribeProducersRequest::API,
+    MetadataRequest::API,
+    OffsetCommitRequest::API,
+    OffsetFetchRequest::API,
+    OffsetDeleteRequest::API,
+    DeleteGroupsRequest::API,
+    FindCoordinatorRequest::API,
+    JoinGroupRequest::API,
+    SyncGroupRequest::API,
+    HeartbeatRequest::API,
+    LeaveGroupRequest::API,
+    InitProducerIdRequest::API,
+    AddPartitionsToTxnRequest::API,
+    AddOffsetsToTxnRequest::API,
+    TxnOffsetCommitRequest::API,
+    EndTxnRequest::API,
+    DescribeTransactionsRequest::API,
+    ListTransactionsRequest::API,
+    DescribeGroupsRequest::API,
 ];
 /// A higher index stands for a partition that does not exist, and stays as it is.
 const MOST_PARTITIONS: i64 = 1000;

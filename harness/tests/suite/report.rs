@@ -367,7 +367,7 @@ fn the_markdown_tables_have_a_row_a_peer_with_worst_verdict_and_numbers() {
     let rows = |name: &str| text.lines().filter(|line| line.starts_with(&format!("| {name}"))).collect::<Vec<_>>();
     let row = |name: &str| rows(name).last().unwrap().to_string();
     // The profiles, the summary with one column per API, then the table by version.
-    assert_eq!(rows("kmsg@1.15.1")[0], format!("| kmsg@1.15.1 |{}", " incomplete |".repeat(4)));
+    assert_eq!(rows("kmsg@1.15.1")[0], "| kmsg@1.15.1 | not run | not run | incomplete | not run |");
     assert_eq!(rows("kmsg@1.15.1")[1], "| kmsg@1.15.1 | go | 72/75 v0-4<br>✗ 2 fail v4 | 2/2 v0-1 |");
     assert_eq!(
         row("kmsg@1.15.1"),

@@ -54,9 +54,9 @@ fn line(rule: &'static Rule, peers: &[(&Row, Keepings)], evident: &Evident) -> L
         let link = |(row, keepings): &(&Row, Keepings)| {
             let (_, example) = keepings.get(&*rule.id).filter(|(own, _)| *own == keeping)?;
             let (name, about) = names::heading(&row.peer);
-            let version = about.rsplit(' ').next().unwrap_or_default();
             let id = example.map_or_else(|| peer_id(row), |example| evident.link(row, example));
-            Some((id, format!("{name} {version}")))
+            // The version of a peer may be that of a part of the product.
+            Some((id, if about.contains(' ') { format!("{name} ({about})") } else { format!("{name} {about}") }))
         };
         (look, words, Vec::from_iter(peers.iter().filter_map(link)))
     };

@@ -19,7 +19,7 @@ const COMMANDS: [(&str, &str, &str); 41] = [
     ("certify codec", "profile bundle baseline case out trace", "-- python3 my_codec.py"),
     ("compare", "api version peer", "--api MetadataRequest --version 1 00000001 0001 61"),
     ("completions", "*", "bash"),
-    ("coverage", "*", "DescribeConfigsResponse"),
+    ("coverage", "*", "--role broker Fetch"),
     ("decode", "request response api version filter format", "@trace.pcapng --format list"),
     ("diff-brokers", "inputs sequences case allow-writes config", "apache-kafka@3.9.2 apache-kafka@4.4.0"),
     ("durability", "kills seed", "apache-kafka@4.4.0 --kills 50"),

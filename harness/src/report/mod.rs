@@ -230,6 +230,15 @@ mod tests {
     }
 
     #[test]
+    fn many_peers_get_a_line_each_and_then_their_new_faults() {
+        let runs = [0, 2, 4, 6].map(|number| Results::from_jsonl(rows_of(number).as_bytes()).unwrap());
+        let screen = terminal::last_screen(&merge(runs.into()).unwrap(), &BTreeMap::new());
+        let (table, rest) = screen.trim_start().split_once("\n\n").unwrap();
+        assert!(table.lines().count() == 5 && table.lines().skip(1).all(|line| line.ends_with(" new")), "{screen}");
+        assert!(rest.contains("codec0") && rest.contains("result: failed") && !rest.contains("repeat:"), "{screen}");
+    }
+
+    #[test]
     fn a_full_disk_is_named_as_such() {
         let error = explain(Path::new("index.html"), io::ErrorKind::StorageFull.into());
         assert_eq!(error.kind(), io::ErrorKind::StorageFull);

@@ -6,6 +6,8 @@ use crate::peer::is_withheld;
 use crate::profile::{Conformance, Rule, Standing};
 use crate::rows::Outcome;
 
+const IN_PART: &str = "run in part";
+
 /// The worst comes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Keeping {
@@ -64,6 +66,10 @@ pub(super) fn nearness(standing: &Standing) -> String {
     if !standing.was_tried() || standing.conformance().is_absent() {
         return String::new();
     }
+    // A count would hold the checks that the run left out against the peer.
+    if !standing.is_whole() {
+        return IN_PART.to_owned();
+    }
     let (mut all, mut missed) = (BTreeSet::new(), BTreeSet::new());
     for (rule, keeping) in of_checks(standing) {
         all.insert(&rule.id);
@@ -75,6 +81,7 @@ pub(super) fn nearness(standing: &Standing) -> String {
     };
     match standing.conformance() {
         Conformance::NotConformant if missed == 0 => "a version is missing".to_owned(),
+        Conformance::Incomplete if missed == 0 => IN_PART.to_owned(),
         _ => format!("{} of {all} {what}", all - missed),
     }
 }

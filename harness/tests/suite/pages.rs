@@ -29,13 +29,15 @@ fn rows(peer: &str, failed: &str) -> String {
     head.into_iter().chain(listed.lines().map(outcome)).map(|row| format!("{row}\n")).collect()
 }
 
-/// The page of two releases, of which the later one has mended a fault, with its packed parts.
+/// The page of three releases, with its packed parts. The first ran in part, and the last has mended a fault.
 fn page() -> String {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("old"), rows("acme@1.9", BROKEN)).unwrap();
     std::fs::write(folder.path().join("new"), rows("acme@1.10", "")).unwrap();
+    std::fs::write(folder.path().join("part"), String::from_iter(rows("acme@1.8", "").split_inclusive('\n').take(99)))
+        .unwrap();
     let merge = |options: &[&str]| {
-        suite(folder.path(), &[&["report", "merge", "--out", "out", "old", "new"], options].concat())
+        suite(folder.path(), &[&["report", "merge", "--out", "out", "part", "old", "new"], options].concat())
     };
     assert!(merge(&[]).2.contains("different cases"));
     assert_eq!(merge(&["--any-cases"]).0, Some(0));
@@ -61,6 +63,7 @@ fn cells_rules_and_releases_lead_to_the_evidence() {
     assert!(cell("acme@1.10").contains(&format!("core: conformant\"><b>✓</b> <small>{all}/{all}<")));
     assert!(cell("acme@1.9").contains("not conformant") && cell("acme@1.9").contains(&format!("{}/{all}<", all - 1)));
     assert!(between(&page, "href=\"#broker/acme@1.9/profile-kip-848\"", "</td>").contains("not run"));
+    assert!(cell("acme@1.8").contains("run in part"));
 
     assert!(between(&page, "id=\"broker/acme@1.9/profile-core\"", "</div>").contains(evidence));
     assert!(between(&page, "<h3>Since <a href=\"#broker/acme@1.9\">", "</ul>").contains("Mended:"));

@@ -57,7 +57,8 @@ impl Cell {
     pub fn brief(&self) -> String {
         match Vec::from_iter(self.nearness.split(' '))[..] {
             [kept, "of", all, _] => format!("{kept}/{all}"),
-            _ => self.result.to_owned(),
+            [""] => self.result.to_owned(),
+            _ => self.nearness.clone(),
         }
     }
 }

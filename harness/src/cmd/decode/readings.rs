@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use codec::{ApiKey, ApiVersion, MessageKind, MessageSpec, Protocol};
 use show::Parts;
+use show::text::counted;
 
 use super::{Args, Target, read};
 use crate::cmd::Failure;
@@ -62,6 +63,11 @@ pub(super) fn only(
         .find(|found| !found.is_empty())
         .unwrap_or_default();
     match found.len() {
+        0 if args.api.is_none() => Err(Failure::usage(format!(
+            "{}. No reading of the {} is valid",
+            unclear.error,
+            counted(bytes.len(), "byte")
+        ))),
         0 => Err(unclear),
         1 => Ok(found.remove(0)),
         _ => Err(Failure::usage(format!("{}. These fit:{}", unclear.error, listed(&found)))),

@@ -291,7 +291,11 @@ impl<'a> Finding<'a> {
 
     /// The title, the kind and the number of checks.
     pub fn sentence(&self) -> String {
-        format!("{} ({}; {})", self.title(), self.kind(), counted(self.outcomes.len(), "check"))
+        self.sentence_with(&self.title())
+    }
+
+    fn sentence_with(&self, title: &str) -> String {
+        format!("{title} ({}; {})", self.kind(), counted(self.outcomes.len(), "check"))
     }
 
     /// Like [`Finding::title`], for a page that may be published.
@@ -301,7 +305,7 @@ impl<'a> Finding<'a> {
 
     /// Like [`Finding::sentence`], for a page that may be published.
     pub(crate) fn public_sentence(&self) -> String {
-        format!("{} ({}; {})", self.public_title(), self.kind(), counted(self.outcomes.len(), "check"))
+        self.sentence_with(&self.public_title())
     }
 
     /// Names its other cases, the plainest first. What they share often tells the cause.

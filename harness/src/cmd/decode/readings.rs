@@ -11,7 +11,7 @@ use super::{Args, Target, read};
 use crate::cmd::Failure;
 use crate::cmd::layout::messages;
 
-const FRAME: Parts = Parts { size: true, header: true };
+pub(super) const FRAME: Parts = Parts { size: true, header: true };
 const WITHOUT_SIZE: Parts = Parts { size: false, header: true };
 const BODY: Parts = Parts { size: false, header: false };
 /// An error lists so many messages that fit.
@@ -32,7 +32,13 @@ fn option_for(parts: Parts) -> &'static str {
     }
 }
 
-fn is_valid(protocol: &Protocol, spec: &MessageSpec, version: ApiVersion, parts: Parts, bytes: &[u8]) -> bool {
+pub(super) fn is_valid(
+    protocol: &Protocol,
+    spec: &MessageSpec,
+    version: ApiVersion,
+    parts: Parts,
+    bytes: &[u8],
+) -> bool {
     read(protocol, spec, version, parts, bytes).is_ok_and(|message| message.is_valid())
 }
 

@@ -1,18 +1,16 @@
 //! Prints many messages: those of a capture, of a pasted conversation, or of several frames in a row.
 
 use super::print::{Output, Place, Screen};
+use super::readings::{FRAME, is_valid};
 use super::{Args, Format, Hidden, read};
 use crate::capture::{self, Capture, Captured, LeftOut};
 use crate::cmd::layout::messages;
 use crate::cmd::{CommandResult, Exit, Failure};
 use crate::output;
 use codec::{ApiKey, ApiVersion, FRAME_SIZE_LIMIT, MessageKind, MessageSpec, Protocol, split_frame};
-use show::Parts;
 use show::pasted::Part;
 use std::io::{self, Read};
 use std::sync::Arc;
-
-const FRAME: Parts = Parts { size: true, header: true };
 
 /// Prints messages one after another, and remembers how that went.
 struct Printer<'a> {
@@ -153,9 +151,7 @@ pub(super) fn in_a_row(
     }
     if let Some((spec, version)) = target {
         // A login after a frame of another API would not be redacted.
-        let fits = |frame: &&[u8]| {
-            read(protocol, spec, version, FRAME, frame).is_ok_and(|read| read.errors().is_empty() && read.is_valid())
-        };
+        let fits = |frame: &&[u8]| is_valid(protocol, spec, version, FRAME, frame);
         return frames.iter().all(fits).then(|| {
             let mut printer = Printer::new(args, protocol)?;
             output::print_as_is(|out| {
@@ -179,8 +175,6 @@ pub(super) fn in_a_row(
 
 fn is_request(protocol: &Protocol, frame: &[u8]) -> bool {
     let [key, version] = [4, 6].map(|at| i16::from_be_bytes([frame[at], frame[at + 1]]));
-    let message = protocol
-        .api_by_key(ApiKey(key), MessageKind::Request)
-        .map(|spec| read(protocol, spec, ApiVersion(version), FRAME, frame));
-    message.is_some_and(|message| message.is_ok_and(|message| message.errors().is_empty() && message.is_valid()))
+    let spec = protocol.api_by_key(ApiKey(key), MessageKind::Request);
+    spec.is_some_and(|spec| is_valid(protocol, spec, ApiVersion(version), FRAME, frame))
 }

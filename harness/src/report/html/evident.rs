@@ -12,7 +12,7 @@ use crate::rows::{Class, Outcome};
 
 /// Roughly how much evidence the page holds beside that of the findings, in characters of HTML.
 const BUDGET: usize = 2_500_000;
-/// The same for the one example of each finding. All bundled peers fit.
+/// The same for the one example of each finding.
 const BUDGET_OF_EXAMPLES: usize = 4 * BUDGET;
 
 /// The addresses of outcomes are only compared.
@@ -26,11 +26,13 @@ impl<'a> Evident<'a> {
     pub fn of(matrix: &Matrix<'a>) -> Evident<'a> {
         let (mut examples, mut of_findings) = (BTreeMap::new(), Vec::new());
         for row in matrix.rows() {
-            let findings = findings::of(row);
-            of_findings.push(Vec::from_iter(findings.iter().map(|finding| finding.one())));
-            for (finding, example) in findings.iter().zip(&of_findings[of_findings.len() - 1]) {
-                examples.extend(finding.outcomes.iter().map(|&outcome| (std::ptr::from_ref(outcome), *example)));
+            let mut of_peer = Vec::new();
+            for finding in findings::of(row) {
+                let example = finding.one();
+                examples.extend(finding.outcomes.iter().map(|&outcome| (std::ptr::from_ref(outcome), example)));
+                of_peer.push(example);
             }
+            of_findings.push(of_peer);
         }
         let others = in_turns(matrix.rows().map(most_varied_first).collect(), BUDGET);
         Evident { shown: in_turns(of_findings, BUDGET_OF_EXAMPLES).chain(others).collect(), examples }

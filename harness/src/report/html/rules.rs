@@ -55,7 +55,7 @@ fn line(rule: &'static Rule, peers: &[(&Row, Keepings)], evident: &Evident) -> L
             let (_, example) = keepings.get(&*rule.id).filter(|(own, _)| *own == keeping)?;
             let (name, about) = names::heading(&row.peer);
             let id = example.map_or_else(|| peer_id(row), |example| evident.link(row, example));
-            // The version of a peer may be that of a part of the product.
+            // A version that names a package, such as "kafka-clients 4.4.0", goes in brackets.
             Some((id, if about.contains(' ') { format!("{name} ({about})") } else { format!("{name} {about}") }))
         };
         (look, words, Vec::from_iter(peers.iter().filter_map(link)))

@@ -35,7 +35,7 @@ jobs:
         id: history
         env: { SITE: "${{ steps.pages.outputs.base_url }}", NEW_HISTORY: "${{ inputs.new_history }}" }
       # The log of a public repository is public. If time runs out, the next night goes on.
-      - run: rustup target add wasm32-unknown-unknown && .ci/nightly --skip 'latest-*' > target/night/log.txt
+      - run: rustup target add wasm32-unknown-unknown && .ci/nightly --skip 'latest-*' > target/night/log.txt 2>&1
         timeout-minutes: 330
       - if: ${{ !cancelled() && steps.history.outcome == 'success' }}
         run: sed -n '/^== shards/,$p' target/night/log.txt

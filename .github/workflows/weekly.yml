@@ -20,7 +20,7 @@ jobs:
       - uses: ./.github/actions/restore
         with: { workflow: weekly.yml, name: "corpus-${{ matrix.part }}", key: "${{ secrets.NIGHT_KEY }}" }
       # The log of a public repository is public.
-      - run: mkdir -p target/night && .ci/nightly --weekly --part "$PART" > target/night/log.txt
+      - run: mkdir -p target/night && .ci/nightly --weekly --part "$PART" > target/night/log.txt 2>&1
         env: { PART: "${{ matrix.part }}/${{ strategy.job-total }}" }
       - if: always()
         run: sed -n '/^== shards/,$p' target/night/log.txt

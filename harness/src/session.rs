@@ -11,8 +11,9 @@ use crate::all_cases::Cases;
 use crate::brokers::{Consent, live};
 use crate::interrupt::interrupted;
 use crate::parallel::{cores, locked};
+use crate::pattern::Globs;
 use crate::peer::time_limit::{self, WaitsLeft};
-use crate::peer::{self, Adapter, Handshake, Launch, Manifest, PeerVersion};
+use crate::peer::{self, Adapter, Handshake, Known, Launch, Manifest, PeerVersion};
 use crate::record::{Recorder, paths};
 use crate::report::{explain, findings, words};
 use crate::rows::{Level, Outcome, Peer, Results, Role, Row, Run, Status};
@@ -258,11 +259,19 @@ impl<'a> Session<'a> {
             }
             drop(built);
         });
-        let publish = self.plan.publish;
-        let whole = self.plan.all_cases && !self.stopped();
+        let (publish, is_whole) = (self.plan.publish, self.has_all_cases_of());
         let (mut results, trouble) = self.gathered();
-        mark(&mut results, candidates, whole, publish);
+        mark_with(&mut results, candidates, &is_whole, publish);
         written(results, trouble)
+    }
+
+    /// Returns whether the run has all default cases of a known deviation. A sample has those of only some.
+    fn has_all_cases_of(&self) -> impl Fn(&Known) -> bool + use<> {
+        let missing = (self.plan.all_cases && !self.stopped()).then(|| left_out(self.cases, &self.selected));
+        move |entry| {
+            let (Some(missing), Ok(listed)) = (&missing, Globs::new(&entry.cases)) else { return false };
+            !missing.iter().any(|id| listed.matches(id))
+        }
     }
 
     /// Whether the run must stop, because of Ctrl-C or a write error.
@@ -398,7 +407,7 @@ impl<'a> Session<'a> {
         let outcomes = self.recorder.rows().outcomes.iter().filter(|outcome| own(outcome)).cloned().collect();
         let mut results = Results { run: Run::default(), peers: vec![candidate.that_ran()], outcomes };
         results.sort();
-        mark(&mut results, std::slice::from_ref(candidate), self.plan.all_cases && !self.stopped(), self.plan.publish);
+        mark_with(&mut results, std::slice::from_ref(candidate), &self.has_all_cases_of(), self.plan.publish);
         findings::tally(&findings::among(results.outcomes.iter()))
     }
 
@@ -484,6 +493,10 @@ impl<'a> Session<'a> {
 /// Marks known deviations and void checks. `whole` says that the run had all cases. With `publish`, it also
 /// removes bytes that can crash a peer.
 pub fn mark(results: &mut Results, candidates: &[Candidate], whole: bool, publish: bool) {
+    mark_with(results, candidates, &|_| whole, publish);
+}
+
+fn mark_with(results: &mut Results, candidates: &[Candidate], is_whole: &dyn Fn(&Known) -> bool, publish: bool) {
     let manifests: BTreeMap<&str, &Manifest> = candidates
         .iter()
         .filter_map(|candidate| match candidate {
@@ -492,7 +505,7 @@ pub fn mark(results: &mut Results, candidates: &[Candidate], whole: bool, publis
         })
         .collect();
     for manifest in manifests.into_values() {
-        peer::mark_known(results, &manifest.name, &manifest.known, whole);
+        peer::mark_entries(results, &manifest.name, &manifest.known, is_whole);
         if let Some(gaps) = manifest.allowed_gaps() {
             peer::fail_unlisted_gaps(results, &manifest.name, gaps);
         }
@@ -502,6 +515,13 @@ pub fn mark(results: &mut Results, candidates: &[Candidate], whole: bool, publis
     }
     // This comes last, so that the counts of known deviations do not depend on the other peers in the run.
     crate::report::void::mark(results);
+}
+
+/// The ids of the loaded cases that are not selected, although others of their role are.
+pub(crate) fn left_out(cases: &Cases, selected: &BTreeSet<String>) -> Vec<String> {
+    let (chosen, others): (Vec<_>, Vec<_>) = cases.list().into_iter().partition(|case| selected.contains(&case.id));
+    let roles = BTreeSet::from_iter(chosen.iter().map(|case| case.role));
+    others.into_iter().filter(|case| roles.contains(&case.role)).map(|case| case.id).collect()
 }
 
 fn written(results: Results, trouble: Option<std::io::Error>) -> anyhow::Result<Results> {

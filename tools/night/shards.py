@@ -7,13 +7,15 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
 import time
 import tomllib
+from collections.abc import Callable
 from dataclasses import asdict, dataclass, field
 from datetime import date
 from pathlib import Path
 from string import Template
-from typing import Any
+from typing import IO, Any
 
 from .suite import ROOT, json_lines
 
@@ -32,6 +34,7 @@ class Shard:
     variables: dict[str, str]
     is_nightly: bool = False
     is_latest: bool = False
+    is_by_turns: bool = False
     # What the search for the latest release has passed over.
     notes: list[str] = field(default_factory=list)
     # A digest of the files and the release that decide its result.
@@ -70,13 +73,21 @@ def expanded(tables: list[dict[str, Any]], peers: list[dict[str, Any]]) -> dict[
             copies = [{"EACH": word.replace("$KAFKA", newest)} for word in table.get("each", [""])]
         for variables in copies:
             name = Template(table["name"]).substitute(variables)
-            steps, is_nightly = table["run"].strip().splitlines(), table.get("nightly", False)
-            shards[name] = Shard(name, steps, variables | {"KAFKA": newest}, is_nightly, table.get("latest", False))
+            kind = (table.get(key, False) for key in ("nightly", "latest", "by_turns"))
+            shards[name] = Shard(name, table["run"].strip().splitlines(), variables | {"KAFKA": newest}, *kind)
     return shards
 
 
-def run(shard: Shard, night: date, folder: Path = FOLDER, limit: float = 2 * BUDGET_SECONDS) -> Ending:
-    out, began = folder / shard.name, time.monotonic()
+def run(
+    shard: Shard,
+    night: date,
+    folder: Path = FOLDER,
+    limit: float = 2 * BUDGET_SECONDS,
+    stop: threading.Event | None = None,
+    has_log: bool = False,
+) -> Ending:
+    """A shard that `stop` interrupts leaves no result."""
+    out, began, stop = folder / shard.name, time.monotonic(), stop or threading.Event()
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir(parents=True)
     if shard.notes:
@@ -84,35 +95,39 @@ def run(shard: Shard, night: date, folder: Path = FOLDER, limit: float = 2 * BUD
     # The steps do not quote $OUT, and the checkout's path may have a space.
     variables = {**os.environ, **shard.variables, "OUT": os.path.relpath(out, ROOT), "SEED": night.strftime("%y%m%d")}
     result, failed = "passed", ""
-    for step in shard.steps:
-        print(f"\n== {shard.name}: {step}", flush=True)
-        try:
-            if not passes(step, variables, began + limit - time.monotonic()):
+    with (out / "log.txt").open("a") if has_log else contextlib.nullcontext() as log:
+        for step in shard.steps:
+            print(f"\n== {shard.name}: {step}", file=log, flush=True)
+            code = exit_code(step, variables, log, lambda: stop.is_set() or time.monotonic() > began + limit)
+            if stop.is_set():
+                return Ending(shard.name, "missing")
+            if code is None:
+                result, failed = "stopped", step
+                break
+            if code != 0:
                 result, failed = "failed", failed or step
-        except subprocess.TimeoutExpired:
-            result, failed = "stopped", step
-            break
     seconds, step = round(time.monotonic() - began), Template(failed).safe_substitute(shard.variables)
     ending = Ending(shard.name, result, seconds, step, night.isoformat(), shard.inputs)
     (out / "shard.json").write_text(json.dumps(asdict(ending)) + "\n")
     return ending
 
 
-def passes(step: str, variables: dict[str, str], seconds: float) -> bool:
-    # A job in the background ignores Ctrl-C, and the step would inherit that.
-    signal.signal(signal.SIGINT, signal.default_int_handler)
+def exit_code(step: str, variables: dict[str, str], log: IO[str] | None, must_stop: Callable[[], bool]) -> int | None:
+    """Returns None if the step was stopped."""
     command = ["bash", "-euo", "pipefail", "-c", step]
-    with subprocess.Popen(command, cwd=ROOT, env=variables, stdin=subprocess.DEVNULL, start_new_session=True) as process:
-        try:
-            return process.wait(seconds) == 0
-        except (subprocess.TimeoutExpired, KeyboardInterrupt):
-            # Ctrl-C lets the suite stop its peers and write its report.
-            with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
-                os.killpg(process.pid, signal.SIGINT)
-                process.wait(GRACE_SECONDS)
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-            raise
+    with subprocess.Popen(
+        command, cwd=ROOT, env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
+    ) as process:
+        while not must_stop():
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                return process.wait(0.2)
+        # Ctrl-C lets the suite stop its peers and write its report.
+        with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
+            os.killpg(process.pid, signal.SIGINT)
+            process.wait(GRACE_SECONDS)
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+    return None
 
 
 def ending_of(name: str, folder: Path = FOLDER) -> Ending:

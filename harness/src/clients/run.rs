@@ -138,7 +138,7 @@ impl Client {
     }
 
     /// Returns why the client does not support a case at this version, based on its handshake and the probe.
-    fn lacks(&self, case: &ClientCase, version: ApiVersion) -> Option<Record> {
+    pub(super) fn lacks(&self, case: &ClientCase, version: ApiVersion) -> Option<Record> {
         let operation = &case.operation;
         let Some(options) = self.operations.get(operation.name) else {
             return Some(Record::Unasked(

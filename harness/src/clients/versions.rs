@@ -9,6 +9,7 @@ use super::derived::{self, Baseline};
 use super::record::Record;
 use super::run::{Client, Drive, run};
 use super::{ClientCase, bootstrap};
+use crate::rows::{Reason, Verdict};
 
 /// A case at one version.
 pub type Check<'c> = (&'c ClientCase, ApiVersion);
@@ -40,6 +41,15 @@ impl Client {
             case.baseline.is_none() || versions.get(&*case.head.api).is_some_and(|versions| versions.contains(version))
         };
         selected.into_iter().filter(runs).collect()
+    }
+
+    /// The record of a check that [`Client::checks`] has left out.
+    pub(crate) fn passed_over(&self, (case, version): Check) -> Record {
+        let why = "the client meets this case at the highest plain and the highest flexible version that it speaks";
+        match case.calls().find_map(|call| self.lacks(&call, version)) {
+            Some(lack @ (Record::Skipped(Verdict::Unsupported, ..) | Record::Unasked(Verdict::Unsupported, _))) => lack,
+            _ => Record::Skipped(Verdict::Unsupported, why.to_owned(), Reason::OtherVersions),
+        }
     }
 
     /// Returns the client's highest version of each encoding. If it speaks no version, returns those of the definition,

@@ -2,14 +2,13 @@
 
 use super::access::{AccessArgs, resolved};
 use super::baseline::{check_peers, compare_with, has_one_peer};
-use super::matrix::{Select, finish, judged, keep_sample, select_cases};
+use super::matrix::{Select, finish, judged, select_cases};
 use super::options::warn_unused;
 use super::selection::cases_like;
 use super::{CommandResult, Exit, Failure};
 use crate::all_cases::Cases;
 use crate::brokers::live::{Access, Target, new_run_id};
 use crate::brokers::{Case, Consent};
-use crate::clients::sessions::Sample;
 use crate::codecs::Vector;
 use crate::format::{self, Format};
 use crate::pattern::name_and_version;
@@ -345,7 +344,7 @@ fn adapter(args: AdapterArgs, role: Role) -> CommandResult {
     };
     let mut selected = terms.narrowed(select_cases(&cases, &[role], &args.select)?);
     if role == Role::Client && args.select.case.is_empty() && terms.claim.is_none() {
-        keep_sample(&cases, &mut selected, Sample::Covering, terms.known.iter())?;
+        super::sample::keep_covering(&cases, &terms.known, &mut selected)?;
     }
     let plan = terms.plan(&args.select, 1);
     let launch =

@@ -5,14 +5,12 @@ use super::options::{warn_unmatched, warn_unused};
 use super::selection::{cases_like, loaded, unknown_case};
 use super::{Adapters, CommandResult, Exit, Failure, globs, unknown_peer};
 use crate::all_cases::{Cases, Listed};
-use crate::clients::sessions::{SAMPLED_ONE_IN, Sample, SessionCase};
 use crate::interrupt;
 use crate::pattern::is_glob;
-use crate::peer::Known;
 use crate::record::{Recorder, paths};
 use crate::report::{matrix::Matrix, success};
 use crate::rows::{Aspect, Level, Peer, Results, Role, Status};
-use crate::session::{Candidate, Plan, Session, Unwritten, check_folder, open_results};
+use crate::session::{Candidate, Plan, Session, Unwritten, check_folder, left_out, open_results};
 use crate::{output, report};
 use anyhow::{Context as _, anyhow};
 use indicatif::ProgressDrawTarget;
@@ -26,7 +24,7 @@ use std::time::Duration;
 /// Without options, this judges the peers that `peers list` marks "by default". Apache Kafka's brokers and Java codec
 /// need Java and Maven. Codecs get the cases of the most used messages; `--case 'codec/**'` selects all.
 /// Brokers get a sample of the cases in other settings; `--case 'broker/**'` selects all.
-/// Without --peer, --all or --case, clients get a sample of the session cases, and brokers the short load of `core`.
+/// Without --peer, --all or --case, brokers get only the profiles `core` and `configs`, and clients `core` and `admin`.
 /// `--peer NAME@latest`, or another version, builds a release that is not pinned, with the known deviations of the nearest
 /// pinned one. That runs code which nobody has checked.
 /// Peers are built on demand. A peer that cannot run is reported as `not-run`, with the reason.
@@ -294,33 +292,6 @@ fn select_peers(args: &Args, all: Vec<Candidate>) -> Result<Vec<Candidate>, Fail
     Ok(selected)
 }
 
-/// Removes the session cases that are not in a sample. Those of known deviations stay, so that their counts hold.
-/// Sessions with traffic depend on timing, so no entry counts them.
-pub(super) fn keep_sample<'k>(
-    cases: &Cases,
-    selected: &mut BTreeSet<String>,
-    sample: Sample,
-    known: impl Iterator<Item = &'k Known>,
-) -> Result<(), Failure> {
-    let (known, before) = (globs(&Vec::from_iter(known.flat_map(|entry| entry.cases.clone())))?, selected.len());
-    for (case, version) in sample.left_out(cases.sessions()).into_iter().flat_map(SessionCase::checks) {
-        let id = case.head.id(version);
-        if case.has_traffic() || !known.matches(&id) {
-            selected.remove(&id);
-        }
-    }
-    match sample {
-        _ if selected.len() == before => {}
-        Sample::Quick => output::tell(format_args!(
-            "clients get one in {SAMPLED_ONE_IN} of the sessions with a failing request, and none with traffic; --peer or --all runs all"
-        )),
-        Sample::Covering => {
-            output::tell("the client gets a covering sample of the sessions; --case 'client/**' runs all")
-        }
-    }
-    Ok(())
-}
-
 /// Runs the command.
 pub fn run(mut args: Args) -> CommandResult {
     args.select.output.apply();
@@ -332,11 +303,7 @@ pub fn run(mut args: Args) -> CommandResult {
     let mut selected = select_cases(&cases, &args.role, &args.select)?;
     let is_default_run = !args.all && args.peer.is_empty() && args.select.case.is_empty();
     if is_default_run {
-        let clients = peers.iter().filter_map(|candidate| match candidate {
-            Candidate::Manifest(peer, Role::Client) => Some(peer),
-            _ => None,
-        });
-        keep_sample(&cases, &mut selected, Sample::Quick, clients.flat_map(|peer| &peer.manifest.known))?;
+        super::sample::keep_quick(&cases, !args.select.vectors.is_empty(), &mut selected)?;
     }
     // Peers with no selected cases are left out of the report.
     let roles: BTreeSet<Role> =
@@ -408,7 +375,8 @@ pub fn judged(
     });
     if let Some(folder) = &select.record {
         std::fs::create_dir(folder).with_context(|| format!("--record {}: give a new folder", folder.display()))?;
-        recorder = recorder.keeping(folder.clone(), first, plan.all_cases);
+        let is_whole = plan.all_cases && left_out(cases, &selected).is_empty();
+        recorder = recorder.keeping(folder.clone(), first, is_whole);
     }
     let session = Session::new(cases, plan, selected, recorder, ProgressDrawTarget::stderr());
     let error = match run(session) {

@@ -46,6 +46,7 @@ pub mod rejudge;
 mod releases;
 pub mod replay;
 pub mod report;
+mod sample;
 mod saved_run;
 mod selection;
 mod short_help;

@@ -113,6 +113,19 @@ impl Known {
         self.is_of(outcome.class) && (is_other_resource || has_symptom() || self.has_cause_of(&sentences(outcome)))
     }
 
+    /// Whether it is a race that has struck this outcome, in whichever case. Two severe faults may have the same words.
+    fn is_race_in(&self, outcome: &Outcome) -> bool {
+        let is_race = self.varies && !self.cause.is_empty() && !self.severe && !is_severe(outcome);
+        is_race && outcome.class == Some(self.class) && outcome.is_unsteady() && self.explains(outcome)
+    }
+
+    fn excuse(&self, outcome: &mut Outcome) {
+        outcome.verdict = Verdict::Known;
+        (outcome.known, outcome.declared) = (Some(self.why.clone()), self.declared.clone());
+        let seen = outcome.detail.take().unwrap_or_default();
+        outcome.detail = Some(if seen.is_empty() { self.why.clone() } else { format!("{} ({seen})", self.why) });
+    }
+
     /// Whether the cause alone limits what it excuses: it names symptoms, or the number of outcomes depends on the machine.
     fn is_uncounted(&self) -> bool {
         let has_count = self.count > 0 || self.count_all.is_some();
@@ -205,15 +218,32 @@ pub struct Proof {
 /// Marks listed deviations: `known` in place of `fail`, and `unexpected-pass` if one did not occur. Failures
 /// with another cause, or beyond the listed count, stay `fail`. Call it before [`withhold`], which removes the cause.
 pub fn mark_known(results: &mut Results, name: &str, known: &[Known], whole: bool) {
+    mark_entries(results, name, known, &|_| whole);
+}
+
+/// Like [`mark_known`]. `is_whole` says whether the run has all default cases of an entry.
+pub(crate) fn mark_entries(results: &mut Results, name: &str, known: &[Known], is_whole: &dyn Fn(&Known) -> bool) {
+    mark_listed_cases(results, name, known, is_whole);
+    for outcome in results.outcomes.iter_mut().filter(|outcome| outcome.verdict == Verdict::Fail) {
+        let (own, version) = crate::pattern::name_and_version(&outcome.peer);
+        if let Some(race) = known.iter().find(|entry| own == name && entry.is_for(version) && entry.is_race_in(outcome))
+        {
+            race.excuse(outcome);
+        }
+    }
+}
+
+fn mark_listed_cases(results: &mut Results, name: &str, known: &[Known], is_whole: &dyn Fn(&Known) -> bool) {
     let peers = results.outcomes.iter().filter_map(|outcome| outcome.peer.strip_prefix(name)?.strip_prefix('@'));
     let versions: Vec<String> = std::collections::BTreeSet::from_iter(peers).into_iter().map(str::to_owned).collect();
     let pairs = known.iter().flat_map(|entry| versions.iter().map(move |version| (entry, version)));
     for (entry, version) in pairs.filter(|(entry, version)| entry.is_for(version)) {
         let peer = format!("{name}@{version}");
         let Ok(globs) = Globs::new(&entry.cases) else { continue };
+        let whole = is_whole(entry);
         let count = if whole { entry.default_count() } else { entry.count_all.unwrap_or(entry.count) };
         let (mut selected, mut shown, mut doubtful) = (0, 0, 0);
-        let mut beyond_count = 0;
+        let (mut beyond_count, mut shows_in_session) = (0, false);
         let is_listed = |outcome: &&mut Outcome| outcome.peer == peer && globs.matches(&outcome.case);
         let mut listed = Vec::from_iter(results.outcomes.iter_mut().filter(is_listed));
         // At `--level should`, the lesser deviations must not use up a count that stands for the others.
@@ -234,18 +264,15 @@ pub fn mark_known(results: &mut Results, name: &str, known: &[Known], whole: boo
             };
             if outcome.verdict == Verdict::Fail && (*counted < most || entry.is_uncounted()) && entry.explains(outcome)
             {
-                outcome.verdict = Verdict::Known;
-                (outcome.known, outcome.declared) = (Some(entry.why.clone()), entry.declared.clone());
-                let seen = outcome.detail.take().unwrap_or_default();
-                outcome.detail =
-                    Some(if seen.is_empty() { entry.why.clone() } else { format!("{} ({seen})", entry.why) });
+                entry.excuse(outcome);
+                shows_in_session |= outcome.is_of_session();
                 *counted += 1;
             }
         }
         // A flaky or skipped check does not prove that the fault is gone.
         let left = count.saturating_sub(shown + doubtful);
-        // Crashes and timeouts also depend on the machine.
-        let varies = entry.varies || entry.class.severity() == 1 && shown > 0;
+        // Crashes and timeouts also depend on the machine, and a client may escape its fault in one session by luck.
+        let varies = entry.varies || entry.class.severity() == 1 && shown > 0 || shows_in_session;
         // A run of some cases, or of a peer that did not run, says nothing about those that are missing.
         if left == 0 || selected == 0 || !whole || varies {
             continue;

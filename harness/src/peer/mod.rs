@@ -19,6 +19,7 @@ pub use crate::wire::sasl::{Login, Renew};
 pub use adapter_check::{check_adapter, without_definition};
 pub use broker::{Broker, Listeners};
 pub use embedded::cache;
+pub(crate) use known::mark_entries;
 pub use known::{Known, cause_of, known_failure, known_of, mark_known, withhold};
 pub(crate) use known::{
     entries,

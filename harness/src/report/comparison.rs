@@ -127,7 +127,7 @@ impl<'r> Comparison<'r> {
         // A race may hit each attempt of a check by chance, but not of more checks than those in which it comes and goes.
         // A fault with few attempts gets one check more, if its API had it in the same words.
         let gets_one_more = has_few_attempts(now) && words_in_api.is_some_and(|words| words.contains(&message(now)));
-        let is_race = is_unsteady(now) || spread.newly_steady <= spread.unsteady + usize::from(gets_one_more);
+        let is_race = now.is_unsteady() || spread.newly_steady <= spread.unsteady + usize::from(gets_one_more);
         // The suite has gained a case, or the peer a version.
         let is_new_check = !self.before.get(key).is_some_and(|then| passes(then.verdict) || has_fault(then));
         spread.earlier_level.is_some_and(|level| level <= now.level)
@@ -142,11 +142,11 @@ impl<'r> Comparison<'r> {
             spread.earlier_apis.entry(&then.api).or_default().insert(message(then));
             // Elsewhere a check that passes now is more likely to be mended.
             let has_left = then.is_of_session() && self.after.get(key).is_some_and(|now| passes(now.verdict));
-            spread.unsteady += usize::from(is_unsteady(then) || has_left);
+            spread.unsteady += usize::from(then.is_unsteady() || has_left);
         }
         for (key, now) in self.after.iter().filter(|(_, now)| has_fault(now)) {
             let spread = spreads.entry(self.cause(key, now)).or_default();
-            if is_unsteady(now) {
+            if now.is_unsteady() {
                 spread.unsteady += 1;
             } else if !self.had_same_fault(key, now) {
                 spread.newly_steady += 1;
@@ -175,13 +175,6 @@ pub(super) fn passes(verdict: Verdict) -> bool {
 
 fn has_fault(outcome: &Outcome) -> bool {
     matches!(outcome.verdict, Verdict::Fail | Verdict::Known | Verdict::Differs | Verdict::Flaky)
-}
-
-/// Whether its check may as well pass. A busy machine can hide that a client retries without a pause.
-fn is_unsteady(outcome: &Outcome) -> bool {
-    outcome.verdict == Verdict::Flaky
-        || outcome.rate().is_some_and(|rate| rate.faults < rate.attempts)
-        || outcome.symptom().is_some_and(|symptom| symptom.kind == Kind::NoBackoff)
 }
 
 /// Whether a session waits so long for its fault that it is tried only twice: it stalls, or a call gives up.

@@ -6,11 +6,42 @@ use serde::Serialize;
 
 use super::matrix::{Counts, Matrix, Row};
 use super::success::{self, Success};
-use super::{profiles, shut_out, words};
+use super::{findings, names, profiles, rules, shut_out, words};
 use crate::case::bundled;
 use crate::profile::{Conformance, Edition, Standing};
 use crate::rows::{Peer, Role, Verdict};
 use show::text;
+
+/// A peer in the words of the first page.
+#[derive(Serialize)]
+struct Summary<'a> {
+    title: &'a str,
+    about: String,
+    faults: usize,
+    profiles: Vec<InProfile>,
+}
+
+#[derive(Serialize)]
+struct InProfile {
+    name: &'static str,
+    edition: &'static str,
+    result: &'static str,
+    nearness: String,
+}
+
+impl<'a> Summary<'a> {
+    fn of(row: &'a Row) -> Summary<'a> {
+        let (title, about) = names::heading(&row.peer);
+        let in_profile = |standing: &Standing| InProfile {
+            name: &standing.profile.name,
+            edition: standing.profile.edition,
+            result: profiles::result(standing).1,
+            nearness: rules::nearness(standing).to_string(),
+        };
+        let faults = findings::of(row).iter().filter(|finding| finding.is_violation()).count();
+        Summary { title, about, faults, profiles: profiles::of(row).iter().map(in_profile).collect() }
+    }
+}
 
 impl Matrix<'_> {
     /// The text of `matrix.json`: every peer with its verdict counts for each API and version.
@@ -40,6 +71,8 @@ impl Matrix<'_> {
             profiles: BTreeMap<String, Conformance>,
             #[serde(skip_serializing_if = "std::ops::Not::not")]
             submitted: bool,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            summary: Option<Summary<'a>>,
             apis: BTreeMap<&'a str, BTreeMap<i16, BTreeMap<Verdict, usize>>>,
         }
         fn entry<'r>(row: &'r Row) -> Entry<'r> {
@@ -57,6 +90,7 @@ impl Matrix<'_> {
             Entry {
                 profiles: tried.map(named).collect(),
                 submitted: row.is_submitted(),
+                summary: (!row.peer.certified || row.is_submitted()).then(|| Summary::of(row)),
                 peer: &row.peer,
                 result: success::of_peer(row),
                 verdict: super::verdict::sentence(row),

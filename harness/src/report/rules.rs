@@ -1,12 +1,36 @@
 //! How a peer stands in each numbered rule of a profile, and so how near it is to the profile.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use crate::peer::is_withheld;
 use crate::profile::{Conformance, Rule, Standing};
 use crate::rows::Outcome;
 
-const IN_PART: &str = "run in part";
+/// How near a peer is to a profile.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Nearness {
+    NotJudged,
+    RunInPart,
+    LacksVersion,
+    /// The profiles of codecs count checks, and the others rules.
+    Keeps {
+        kept: usize,
+        all: usize,
+        what: &'static str,
+    },
+}
+
+impl fmt::Display for Nearness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Nearness::NotJudged => Ok(()),
+            Nearness::RunInPart => f.write_str("run in part"),
+            Nearness::LacksVersion => f.write_str("a version is missing"),
+            Nearness::Keeps { kept, all, what } => write!(f, "{kept} of {all} {what}"),
+        }
+    }
+}
 
 /// The worst comes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,14 +85,13 @@ fn unmet<'s>(standing: &'s Standing) -> BTreeSet<&'s str> {
     failed.chain(standing.gaps.values().flatten().chain(&standing.lacking).copied()).collect()
 }
 
-/// Such as `118 of 120 rules`. The profiles of codecs count checks. It is empty if the profile was not judged.
-pub(super) fn nearness(standing: &Standing) -> String {
+pub(super) fn nearness(standing: &Standing) -> Nearness {
     if !standing.was_tried() || standing.conformance().is_absent() {
-        return String::new();
+        return Nearness::NotJudged;
     }
     // A count would hold the checks that the run left out against the peer.
     if !standing.is_whole() {
-        return IN_PART.to_owned();
+        return Nearness::RunInPart;
     }
     let (mut all, mut missed) = (BTreeSet::new(), BTreeSet::new());
     for (rule, keeping) in of_checks(standing) {
@@ -80,8 +103,8 @@ pub(super) fn nearness(standing: &Standing) -> String {
         all => (missed.len(), all, "rules"),
     };
     match standing.conformance() {
-        Conformance::NotConformant if missed == 0 => "a version is missing".to_owned(),
-        Conformance::Incomplete if missed == 0 => IN_PART.to_owned(),
-        _ => format!("{} of {all} {what}", all - missed),
+        Conformance::NotConformant if missed == 0 => Nearness::LacksVersion,
+        Conformance::Incomplete if missed == 0 => Nearness::RunInPart,
+        _ => Nearness::Keeps { kept: all - missed, all, what },
     }
 }

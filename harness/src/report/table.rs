@@ -5,6 +5,7 @@ use show::text::visible_line;
 
 use super::findings::{self, Finding};
 use super::matrix::{Matrix, Row};
+use super::rules::Nearness;
 use super::words::{sign, word};
 use super::{names, profiles, rules};
 use crate::profile::Standing;
@@ -38,7 +39,7 @@ fn line(row: &Row) -> [String; 4] {
 fn of_profile(standing: &Standing) -> String {
     let (look, result) = profiles::result(standing);
     match rules::nearness(standing) {
-        nearness if nearness.is_empty() => format!("{} {result}", sign(look)),
+        Nearness::NotJudged => format!("{} {result}", sign(look)),
         nearness => format!("{} {result}, {nearness}", sign(look)),
     }
 }

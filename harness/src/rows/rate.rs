@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{About, Outcome};
+use super::{About, Kind, Outcome, Verdict};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rate {
@@ -43,6 +43,13 @@ impl fmt::Display for Rate {
 impl Outcome {
     pub(crate) fn rate(&self) -> Option<Rate> {
         self.about.as_ref()?.rate
+    }
+
+    /// Whether its check may as well pass. A busy machine can hide that a client retries without a pause.
+    pub(crate) fn is_unsteady(&self) -> bool {
+        self.verdict == Verdict::Flaky
+            || self.rate().is_some_and(|rate| rate.faults < rate.attempts)
+            || self.symptom().is_some_and(|symptom| symptom.kind == Kind::NoBackoff)
     }
 
     pub(super) fn with_rate(mut self, rate: Rate) -> Outcome {

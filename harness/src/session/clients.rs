@@ -1,5 +1,6 @@
 //! Runs the cases of a client: single calls and sessions. They wait most of the time, so many run side by side.
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::time::Instant;
 
@@ -10,10 +11,11 @@ use indicatif::ProgressBar;
 use super::crew::Crew;
 use super::{Candidate, Session, show_case};
 use crate::clients::sessions::{self, Abilities, SessionCase};
-use crate::clients::{self, Client, ClientCase};
+use crate::clients::{self, Client, ClientCase, Record};
 use crate::judge::outcome_of;
 use crate::parallel::{beside, locked};
 use crate::peer::{Adapter, Answer, Launch};
+use crate::profile::Edition;
 use crate::rows::attempts::{self, Attempt, Ran, RepeatTime};
 use crate::rows::{Done, Op, Role};
 
@@ -33,6 +35,19 @@ fn prepare_retry(abilities: &Abilities, adapter: &mut Adapter, wanted: Ran) -> R
     adapter.end_process();
     warm_up(abilities, adapter);
     Ran::InFreshProcess
+}
+
+/// The selected checks that do not run. A profile has each of these, and is incomplete without its outcome.
+fn owed_to_profiles<'c>(
+    mut selected: Vec<(&'c ClientCase, ApiVersion)>,
+    running: &[(&ClientCase, ApiVersion)],
+) -> Vec<(&'c ClientCase, ApiVersion)> {
+    let mut owed = BTreeSet::from_iter(Edition::all().iter().flat_map(|edition| edition.ids(Role::Client)));
+    for (case, version) in running {
+        owed.remove(&*case.head.id(*version));
+    }
+    selected.retain(|(case, version)| owed.contains(&*case.head.id(*version)));
+    selected
 }
 
 impl Session<'_> {
@@ -68,8 +83,8 @@ impl Session<'_> {
         mut first: Adapter,
         bar: &ProgressBar,
     ) -> anyhow::Result<Option<String>> {
-        let cases: Vec<(&ClientCase, ApiVersion)> = self.client_cases().collect();
-        if cases.is_empty() {
+        let selected: Vec<(&ClientCase, ApiVersion)> = self.client_cases().collect();
+        if selected.is_empty() {
             first.stop();
             return Ok(None);
         }
@@ -77,7 +92,11 @@ impl Session<'_> {
         let operations = first.handshake().operations.clone();
         let mut drive = |message, limit| self.ask(name, &mut first, message, limit);
         let client = Client::meet(self.protocol, name, &operations, &mut drive).context("meeting the client")?;
-        let mut cases = client.checks(self.protocol, cases, &mut drive);
+        let mut cases = client.checks(self.protocol, selected.clone(), &mut drive);
+        let time = RepeatTime::for_jobs(CALL_JOBS);
+        for (case, version) in owed_to_profiles(selected, &cases) {
+            self.judge_client_case(name, case, version, &time, &mut || (client.passed_over((case, version)), false));
+        }
         // A hang holds up all other calls for a while, so hangs cost least if they come together.
         cases.sort_by_key(|(case, _)| !case.may_lack_a_result());
         bar.set_length((cases.len() + self.session_cases().count()) as u64);
@@ -86,28 +105,30 @@ impl Session<'_> {
             let met = locked(&first).take();
             met.map_or_else(|| self.start(launch, Role::Client), Ok)
         };
-        let time = RepeatTime::for_jobs(CALL_JOBS);
         Crew { cases: &cases, steady: CALL_JOBS, worth_a_process: 30 }.work(self, start, |adapter, (case, version)| {
             show_case(bar, name, &case.head.id(*version));
-            self.judge_client_case(&client, adapter, case, *version, &time);
+            self.judge_client_case(name, case, *version, &time, &mut || {
+                let mut drive = |message, limit| self.ask(name, adapter, message, limit);
+                let record = clients::run(self.protocol, case, *version, &client, &mut drive);
+                (record, adapter.given_up().is_some())
+            });
         })
     }
 
+    /// `run` makes one attempt, and also returns whether the client is lost.
     fn judge_client_case(
         &self,
-        client: &Client,
-        adapter: &mut Adapter,
+        name: &str,
         case: &ClientCase,
         version: ApiVersion,
         time: &RepeatTime,
+        run: &mut dyn FnMut() -> (Record, bool),
     ) {
-        let name = &client.name;
         let mut kept = Vec::new();
         let mut judge = || {
             let started = Instant::now();
-            let mut drive = |message, limit| self.ask(name, adapter, message, limit);
-            let record = clients::run(self.protocol, case, version, client, &mut drive);
-            let (elapsed, lost) = (started.elapsed(), adapter.given_up().is_some());
+            let (record, lost) = run();
+            let elapsed = started.elapsed();
             if self.recorder.keeps() {
                 let (id, sends) = (case.head.id(version), case.head.sends.clone());
                 kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));

@@ -32,14 +32,13 @@ const SAMPLED_ONE_IN: u32 = 8;
 /// How many of these cases to derive.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Extent {
-    /// One row for each written case about records or offsets, some for the others, and all that `core` has.
+    /// One row for each written case about records or offsets, some for the others, and all that a profile has.
     Sample,
     All,
 }
 
-fn is_in_core(id: &str) -> bool {
-    static IDS: LazyLock<BTreeSet<&str>> =
-        LazyLock::new(|| Edition::latest().core(Role::Broker).checks().iter().map(|check| &*check.id).collect());
+fn is_in_a_profile(id: &str) -> bool {
+    static IDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| Edition::latest().ids(Role::Broker).collect());
     IDS.contains(id)
 }
 
@@ -86,7 +85,8 @@ pub(super) fn of_written_cases(extent: Extent, select: &dyn Fn(&str) -> bool) ->
             let drawn = drawn_rows(slug, &Vec::from_iter(rows.iter().map(|(row, _)| *row)));
             for (row, settings) in rows {
                 let slug = slug_in(row, slug);
-                let is_taken = extent == Extent::All || drawn.contains(&row) || is_in_core(&id(api, version, &slug));
+                let is_taken =
+                    extent == Extent::All || drawn.contains(&row) || is_in_a_profile(&id(api, version, &slug));
                 all.extend((is_taken && is_selected(&slug)).then(|| (api, derive(&base, &slug, &settings))));
             }
         }
@@ -119,7 +119,7 @@ fn drawn_rows(slug: &str, rows: &[usize]) -> Vec<usize> {
 pub(super) fn id_for_cell(cell_id: &str, extent: Extent) -> Option<String> {
     let (folder, slug) = cell_id.rsplit_once('/')?;
     let id = format!("{folder}/{}", slug_in(row_of_cell(slug), slug));
-    (extent == Extent::All || draw(slug).is_multiple_of(SAMPLED_ONE_IN) || is_in_core(&id)).then_some(id)
+    (extent == Extent::All || draw(slug).is_multiple_of(SAMPLED_ONE_IN) || is_in_a_profile(&id)).then_some(id)
 }
 
 fn row_of_cell(slug: &str) -> usize {
@@ -171,9 +171,9 @@ mod tests {
             Vec::from_iter(cases.map(|(api, case)| id(api, text(&case, "versions"), &text(&case, "id"))))
         };
         let (sample, all) = (ids(Extent::Sample), ids(Extent::All));
-        let drawn = sample.iter().filter(|id| !is_in_core(id));
+        let drawn = sample.iter().filter(|id| !is_in_a_profile(id));
         assert!(sample.iter().all(|id| all.contains(id)) && 3 * drawn.count() < all.len());
-        assert!(all.iter().filter(|id| is_in_core(id)).all(|id| sample.contains(id)));
+        assert!(all.iter().filter(|id| is_in_a_profile(id)).all(|id| sample.contains(id)));
         for row in 0..ROWS.len() {
             assert!(sample.iter().any(|id| id.contains(&slug_in(row, ""))), "row {row}");
         }

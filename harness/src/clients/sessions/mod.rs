@@ -44,7 +44,7 @@ use self::fault::{Effect, Fault, Lasts};
 pub use self::judge::judge;
 use self::plan::{Plan, Step};
 pub use self::run::{Abilities, run, run_patiently};
-pub use self::sample::{SAMPLED_ONE_IN, Sample};
+pub use self::sample::outside_of_sample;
 pub use self::warm_up::warm_up;
 pub use self::written::{is_session, load};
 use crate::case::file::Head;

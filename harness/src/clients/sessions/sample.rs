@@ -1,4 +1,4 @@
-//! The samples that runs take unless they are asked for all sessions. Each is the same in every run.
+//! The covering sample of the sessions. It has each fault of each request, and each kind of work with each reaction.
 
 use std::collections::BTreeSet;
 use std::mem::discriminant;
@@ -9,17 +9,6 @@ use super::{FILE, SessionCase};
 
 /// The file of the sessions with which `fuzz client` has found bugs.
 const FOUND: &str = "found-sessions.json";
-
-/// The default matrix runs one in so many of the cases that strike a request.
-pub const SAMPLED_ONE_IN: u32 = 8;
-
-#[derive(Clone, Copy, PartialEq)]
-pub enum Sample {
-    /// For the default matrix. It has no workloads with traffic.
-    Quick,
-    /// For `certify`. It has each fault of each request, and each kind of work with each reaction.
-    Covering,
-}
 
 impl SessionCase {
     pub fn has_traffic(&self) -> bool {
@@ -42,24 +31,18 @@ impl SessionCase {
     }
 }
 
-impl Sample {
-    /// Returns those of the cases that it leaves out. It has all that a user wrote.
-    pub fn left_out<'c>(self, cases: impl Iterator<Item = &'c SessionCase>) -> Vec<&'c SessionCase> {
-        let mut cases = Vec::from_iter(cases.filter(|case| [FILE, FOUND].contains(&&*case.head.file)));
-        cases.sort_by_key(|case| case.lot());
-        let mut covered = BTreeSet::new();
-        let mut is_in = |case: &SessionCase| {
-            let (has_traffic, has_fault) = (case.has_traffic(), !case.plan.faults.is_empty());
-            if self == Sample::Quick {
-                return !has_traffic && (!has_fault || case.lot().is_multiple_of(SAMPLED_ONE_IN));
-            }
-            let before = covered.len();
-            covered.extend(case.traits());
-            has_traffic || !has_fault || covered.len() > before
-        };
-        cases.retain(|case| !is_in(case));
-        cases
-    }
+/// Returns those of the cases that the sample leaves out. It has all that a user wrote.
+pub fn outside_of_sample<'c>(cases: impl Iterator<Item = &'c SessionCase>) -> Vec<&'c SessionCase> {
+    let mut cases = Vec::from_iter(cases.filter(|case| [FILE, FOUND].contains(&&*case.head.file)));
+    cases.sort_by_key(|case| case.lot());
+    let mut covered = BTreeSet::new();
+    let mut is_in = |case: &SessionCase| {
+        let before = covered.len();
+        covered.extend(case.traits());
+        case.has_traffic() || case.plan.faults.is_empty() || covered.len() > before
+    };
+    cases.retain(|case| !is_in(case));
+    cases
 }
 
 #[cfg(test)]
@@ -69,7 +52,7 @@ mod tests {
 
     #[test]
     fn the_covering_sample_has_each_error_of_each_request() {
-        let left_out = Sample::Covering.left_out(all().iter());
+        let left_out = outside_of_sample(all().iter());
         let is_in = |case: &&SessionCase| !left_out.iter().any(|other| std::ptr::eq(*other, *case));
         let errors = |case: &SessionCase| {
             Vec::from_iter(case.plan.faults.iter().map(|fault| (fault.api.clone(), fault.error())))
@@ -77,14 +60,5 @@ mod tests {
         let sampled = BTreeSet::from_iter(all().iter().filter(is_in).flat_map(errors));
         assert_eq!(sampled, all().iter().flat_map(errors).collect());
         assert!(!left_out.is_empty());
-    }
-
-    #[test]
-    fn the_default_matrix_has_no_traffic() {
-        let cases = crate::all_cases::Cases::shared();
-        let left_out = Sample::Quick.left_out(cases.sessions());
-        let has_traffic = |case: &&SessionCase| case.has_traffic();
-        assert_eq!(left_out.into_iter().filter(has_traffic).count(), cases.sessions().filter(has_traffic).count());
-        assert!(cases.sessions().any(|case| case.head.file == FOUND));
     }
 }

@@ -7,6 +7,7 @@ use super::places::{peer_id, profile_id};
 use crate::peer::is_withheld;
 use crate::profile::{Profile, Standing};
 use crate::report::matrix::{Matrix, Row};
+use crate::report::rules::Nearness;
 use crate::report::words::{sign, word};
 use crate::report::{names, profiles, rules};
 
@@ -34,7 +35,7 @@ pub(super) struct Cell {
     pub class: String,
     pub sign: &'static str,
     pub result: &'static str,
-    pub nearness: String,
+    pub nearness: Nearness,
 }
 
 /// A cell, and each obstacle with the id of its evidence.
@@ -55,10 +56,10 @@ impl Table<'_> {
 impl Cell {
     /// Such as `118/120`, or the result if nothing was counted.
     pub fn brief(&self) -> String {
-        match Vec::from_iter(self.nearness.split(' '))[..] {
-            [kept, "of", all, _] => format!("{kept}/{all}"),
-            [""] => self.result.to_owned(),
-            _ => self.nearness.clone(),
+        match self.nearness {
+            Nearness::Keeps { kept, all, .. } => format!("{kept}/{all}"),
+            Nearness::NotJudged => self.result.to_owned(),
+            other => other.to_string(),
         }
     }
 }

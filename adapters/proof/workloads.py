@@ -336,7 +336,15 @@ def end_after_higher_epoch(node: Node) -> dict[str, Any]:
     return {"the error of the owner's commit, ten seconds later": producer.end(commits=True)}
 
 
+def huge_batch(node: Node) -> dict[str, Any]:
+    connection = Connection(node.ports["port"])
+    topic = fixture.set_up(node, connection, {"topic": {"max.message.bytes": "2000000"}})["topic"]
+    topics = [{"Name": topic, "PartitionData": [{"Records": [{"Records": [{"Value": "v" * 1_100_000}]}]}]}]
+    return {"a batch of 1.1 MB": value_at(connection.call("Produce", 7, {"Acks": -1, "TimeoutMs": 30000, "TopicData": topics}), WHOLE)}
+
+
 SCRIPTS = {
+    "huge-batch": huge_batch,
     "end-after-higher-epoch": end_after_higher_epoch,
     "end-of-missing-topic": end_of_missing_topic,
     "watermark-after-write": watermark_after_write,

@@ -1,6 +1,9 @@
 """Puts the results of the shards together in target/site. All of that folder may be published."""
 
+import base64
+import gzip
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -9,7 +12,7 @@ from dataclasses import replace
 from datetime import date
 from pathlib import Path
 
-from . import memory, page, releases, runs
+from . import memory, page, releases, runs, table
 from .memory import Unreadable
 from .shards import FOLDER, Shard, ending_of
 from .suite import ROOT, succeeds
@@ -43,7 +46,8 @@ def make(shards: dict[str, Shard], night: date, folder: Path = FOLDER, site: Pat
     interop = [folder / shard.name / "interop/interop.jsonl" for shard in ended if shard.name.startswith("interop-")]
     made, matrix = {}, None
     if results:
-        matrix = publish_matrix(results, site)
+        dates = {pinned[one.name].peer: one.date for one in endings if one.name in pinned and one.name.startswith("judge-")}
+        matrix = publish_matrix(results, dates, site)
         made["protocol", "The protocol explorer"] = (site / "protocol/index.html").is_file()
     if rows := [file for file in interop if file.is_file()]:
         made["interop", "Clients against brokers"] = merges(rows, site / "interop")
@@ -79,7 +83,7 @@ def about_release(shard: Shard, judged: list[runs.Run], folder: Path) -> list[re
     return releases.compare(newest, latest) + releases.unknown_versions(latest.peer, folder / shard.name / "offered") + skipped
 
 
-def publish_matrix(results: list[Path], site: Path) -> str | None:
+def publish_matrix(results: list[Path], dates: dict[str, str], site: Path) -> str | None:
     """Returns the page of the matrix, and puts the files beside it into the site."""
     with tempfile.TemporaryDirectory() as private:
         report = Path(private, "matrix")
@@ -90,9 +94,20 @@ def publish_matrix(results: list[Path], site: Path) -> str | None:
         (site / "matrix/index.html").write_text(page.MOVED)
         for name in PUBLIC:
             shutil.copy(report / name, site / "matrix")
-        if (report / "evidence").is_dir():
-            shutil.copytree(report / "evidence", site / "evidence")
-        return (report / "index.html").read_text()
+        with (site / "matrix/matrix.md").open("a") as markdown:
+            markdown.write(table.render(json.loads((report / "matrix.json").read_text()), dates))
+        matrix = (report / "index.html").read_text()
+        # The files of all deviations would not fit into the 1 GB of GitHub Pages.
+        for path in evidence_of(matrix):
+            (site / "evidence").mkdir(exist_ok=True)
+            shutil.copy(report / path, site / path)
+        return matrix
+
+
+def evidence_of(matrix: str) -> set[str]:
+    """The files that the page links to, also from its packed parts."""
+    parts = [gzip.decompress(base64.b64decode(one)).decode() for one in re.findall(r'data-packed="([^"]+)"', matrix)]
+    return set(re.findall(r'href="(evidence/[^"/]+)"', "".join([matrix, *parts])))
 
 
 def merges(files: list[Path], out: Path) -> bool:

@@ -8,8 +8,9 @@ import unittest
 import zlib
 from datetime import date
 from pathlib import Path
+from unittest import mock
 
-from . import memory, page, releases, runs, shards
+from . import crew, memory, page, releases, runs, shards
 from .runs import Finding
 from .shards import Ending, Shard
 from .suite import ROOT
@@ -64,7 +65,7 @@ class Shards(unittest.TestCase):
 
         peers = [peer("b@1", "broker", has_latest=True), peer("b@2", "broker", has_latest=True), peer("c@1", "client")]
         names = list(shards.expanded(tomllib.loads(shards.LIST.read_text())["shard"], peers))
-        for name in ("judge-b@1", "judge-c@1", "interop-b@1", "interop-b@2", "stress-b@2", "latest-b"):
+        for name in ("judge-b@1", "judge-c@1", "interop-b@1", "interop-b@2", "stress-b@2", "load-b@2", "latest-b"):
             self.assertEqual(names.count(name), 1, name)
         self.assertFalse({"latest-c", "interop-c@1", "proofs-c@1"} & set(names))
         targets = {f"fuzz-{file.stem}" for file in (ROOT / "fuzz/fuzz_targets").glob("*.rs")}
@@ -81,6 +82,36 @@ class Shards(unittest.TestCase):
             self.assertEqual(shards.run(slow, day, folder, limit=0.5).result, "stopped")
             self.assertFalse((folder / "one/said").exists())
             self.assertEqual(shards.ending_of("other", folder).result, "missing")
+
+    def test_shards_run_side_by_side_only_while_the_cores_have_time(self):
+        def results(idle, most):
+            """The first shard passes only if the second starts before its end."""
+            waits = Shard("a", ["for _ in {1..20}; do test -d $OUT/../b && exit; sleep 0.1; done; false"], {})
+
+            def share_during(pause):
+                pause()
+                return idle
+
+            with tempfile.TemporaryDirectory() as name, mock.patch.multiple(crew, idle_share_during=share_during, LOOK_SECONDS=0.05):
+                endings = crew.run([waits, Shard("b", ["true"], {})], date(2027, 1, 2), most, Path(name))
+                self.assertEqual(Path(name, "b/log.txt").is_file(), most > 1)
+                return [one.result for one in endings]
+
+        self.assertEqual(results(idle=0.9, most=2), ["passed", "passed"])
+        self.assertEqual(results(idle=0.1, most=2), ["failed", "passed"])
+        self.assertEqual(results(idle=0.9, most=1), ["failed", "passed"])
+
+    def test_ctrl_c_stops_each_shard_and_leaves_no_result(self):
+        with tempfile.TemporaryDirectory() as name:
+
+            def queue():
+                yield Shard("a", ["sleep 600", "touch $OUT/said"], {})
+                raise KeyboardInterrupt
+
+            with mock.patch.object(crew, "idle_share_during", return_value=1), self.assertRaises(KeyboardInterrupt):
+                crew.run(queue(), date(2027, 1, 2), 2, Path(name))
+            self.assertEqual(shards.ending_of("a", Path(name)).result, "missing")
+            self.assertFalse(Path(name, "a/said").exists())
 
 
 class Releases(unittest.TestCase):

@@ -12,7 +12,7 @@ from dataclasses import asdict
 from datetime import date
 from pathlib import Path
 
-from . import inputs, site, turns
+from . import inputs, site, table, turns
 from .shards import Ending, Shard
 from .suite import ROOT
 
@@ -27,9 +27,13 @@ def shard(name, peer="c@1", role="client", **more):
 
 
 class Turns(unittest.TestCase):
-    def chosen(self, *endings):
-        shards = [shard(one.name, inputs="now") for one in endings]
-        return [one.name for one in turns.of_night(shards, {one.name: one for one in endings}, NIGHT)]
+    def chosen(self, *endings, minutes=55):
+        """Each shard takes as long as it did before."""
+        shards = [shard(one.name, inputs="now", is_by_turns=one.name.startswith("interop-")) for one in endings]
+        by_name, ran = {one.name: one for one in endings}, []
+        for one in turns.of_night(shards, by_name, NIGHT, lambda: 60 * minutes - sum(by_name[name].seconds for name in ran)):
+            ran.append(one.name)
+        return ran
 
     def test_what_can_have_changed_runs_however_long_it_takes(self):
         endings = [
@@ -40,12 +44,22 @@ class Turns(unittest.TestCase):
         ]
         self.assertEqual(self.chosen(*endings), ["changed", "red", "new"])
 
-    def test_the_others_take_turns_and_a_resumed_night_does_not_grow(self):
+    def test_the_others_take_turns_and_none_runs_twice_in_a_night(self):
         def passed(name, day):
             return Ending(name, "passed", 25 * 60, "", f"2027-01-0{day}", "now")
 
         self.assertEqual(self.chosen(passed("a", 8), passed("b", 2), passed("c", 5), passed("latest-c", 1)), ["b", "c"])
-        self.assertEqual(self.chosen(passed("a", 8), passed("b", 9), passed("c", 5)), ["c"])
+        self.assertEqual(self.chosen(passed("a", 9), passed("b", 9), passed("c", 5)), ["c"])
+
+    def test_a_shard_by_turns_waits_for_time_unless_it_is_red(self):
+        endings = [
+            Ending("same", "passed", 60, "", "2027-01-01", "now"),
+            Ending("interop-changed", "passed", 60, "", "2027-01-08", "then"),
+            Ending("interop-new", "missing"),
+            Ending("interop-red", "failed", 60, "", "2027-01-08", "now"),
+        ]
+        self.assertEqual(self.chosen(*endings, minutes=0), ["interop-red"])
+        self.assertEqual(self.chosen(*endings), ["interop-red", "interop-new", "interop-changed", "same"])
 
     def test_a_peer_depends_on_its_adapter_its_cases_and_its_judge(self):
         def changes(path):
@@ -66,6 +80,32 @@ class Turns(unittest.TestCase):
         self.assertEqual(found("1.11.0"), (["true"], []))
         self.assertEqual(found("1.10.0"), ([], []))
         self.assertEqual(found("2.0 needs a newer Python\n1.9.5"), ([], ["2.0 needs a newer Python"]))
+
+
+class Table(unittest.TestCase):
+    def test_each_bundled_peer_has_a_dated_line_and_each_product_one_in_the_head(self):
+        def peer(name, title, core, nearness, **others):
+            results = {"core": (core, nearness)} | {profile: (result, "") for profile, result in others.items()}
+            profiles = [{"name": key, "edition": "2027.2", "result": one, "nearness": near} for key, (one, near) in results.items()]
+            summary = {"title": title, "about": name.partition("@")[2], "faults": 2, "profiles": profiles}
+            return {"peer": name, "role": "broker", "summary": summary}
+
+        peers = [
+            peer("a@1", "A", "not conformant", "3 of 10 rules"),
+            peer("b@1.9", "B", "conformant", "10 of 10 rules", acls="conformant", quotas="not offered", topics="not conformant"),
+            peer("b@1.10", "B", "not conformant", "9 of 10 rules"),
+            peer("submitted@1", "<b>", "conformant", "10 of 10 rules"),
+        ]
+        text = table.render({"peers": peers}, {"a@1": "2027-01-02", "b@1.9": "2027-01-09", "b@1.10": "2027-01-09"})
+        head, _, whole = text.partition("<!-- matrix -->")
+        self.assertEqual(re.findall(r"^\| ([AB]) \| (.*?) \|", head, re.MULTILINE), [("B", "✗ 9/10"), ("A", "✗ 3/10")])
+        self.assertIn("from 2027-01-02 to 2027-01-09", head)
+        self.assertIn("| B | 1.9 | ✓ 10 of 10 rules | 1 of 2: acls | 2027-01-09 |\n| B | 1.10 |", whole)
+        self.assertNotIn("<b>", text)
+
+    def test_the_readme_has_the_head_of_the_page_in_the_docs(self):
+        readme, page = ((ROOT / path).read_text().split("matrix-head -->")[1] for path in ("README.md", "docs/matrix.md"))
+        self.assertTrue(readme == page and "| ✓ " in page)
 
 
 class Site(unittest.TestCase):

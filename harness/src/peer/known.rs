@@ -519,6 +519,51 @@ mod tests {
     }
 
     #[test]
+    fn a_known_race_is_excused_wherever_its_check_also_passes() {
+        let verdict = |entry: &Known, class, detail, faults| {
+            let about = json!({ "api": "M", "version": 0, "rate": { "faults": faults, "attempts": 3 } });
+            let about = serde_json::from_value(about).unwrap();
+            let mut run = results(vec![Outcome { about, ..failed("codec/elsewhere", class, detail) }]);
+            mark_known(&mut run, "peer", std::slice::from_ref(entry), true);
+            run.outcomes[0].verdict
+        };
+        let steady = caused(known(&["codec/a"], 1, "lossy", "never"), "it loses *");
+        let race = Known { varies: true, ..steady.clone() };
+        assert_eq!(verdict(&race, Class::Lossy, "it loses one", 1), Verdict::Known);
+        for (entry, class, detail, faults) in [
+            (race.clone(), Class::Lossy, "it loses one", 3),
+            (race.clone(), Class::Lossy, "it invents one", 1),
+            (steady, Class::Lossy, "it loses one", 1),
+            (Known { cause: Vec::new(), ..race.clone() }, Class::Lossy, "it loses one", 1),
+            (Known { severe: true, ..race.clone() }, Class::Lossy, "it loses one", 1),
+            (Known { class: Class::Crash, ..race }, Class::Crash, "it loses its life", 1),
+        ] {
+            assert_eq!(verdict(&entry, class, detail, faults), Verdict::Fail, "{entry:?} {detail} {faults}");
+        }
+    }
+
+    #[test]
+    fn a_lucky_session_is_no_unexpected_pass_while_another_has_the_fault() {
+        use Verdict::*;
+        let entry = [known(&["client/*"], 2, "lossy", "never")];
+        let lucky = || outcome("client/fetch/v4/session-b", Pass, None);
+        let mut run = results(vec![failed("client/fetch/v4/session-a", Class::Lossy, ""), lucky()]);
+        mark_known(&mut run, "peer", &entry, true);
+        assert_eq!(verdicts(&run), [Known, Pass]);
+        let mut mended = results(vec![lucky()]);
+        mark_known(&mut mended, "peer", &entry, true);
+        assert_eq!(verdicts(&mended), [UnexpectedPass]);
+    }
+
+    #[test]
+    fn a_sample_shows_that_an_entry_is_gone_only_if_it_has_all_its_cases() {
+        let entries = ["codec/a", "codec/b"].map(|case| known(&[case], 1, "lossy", "never"));
+        let mut run = results(["codec/a", "codec/b"].map(|case| outcome(case, Verdict::Pass, None)).into());
+        mark_entries(&mut run, "peer", &entries, &|entry| entry.cases == ["codec/b"]);
+        assert_eq!(verdicts(&run), [Verdict::Pass, Verdict::UnexpectedPass]);
+    }
+
+    #[test]
     fn a_count_goes_to_the_strictest_level_first() {
         let must = failed("codec/b", Class::Lossy, "");
         let mut run = results(vec![Outcome { level: crate::rows::Level::Should, ..must.clone() }, must]);

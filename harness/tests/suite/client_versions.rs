@@ -57,6 +57,18 @@ fn a_client_meets_derived_cases_at_its_highest_plain_and_flexible_version() {
 }
 
 #[test]
+fn a_correct_client_meets_the_profiles_that_have_derived_cases_unless_it_skips_a_version() {
+    let exit = |options: &str| {
+        let out = tempfile::tempdir().unwrap();
+        let mut command = Command::new(binary());
+        command.args(["certify", "client", "--out"]).arg(out.path()).args(options.split(' '));
+        command.args(["--", &binary(), "fake", "client"]).output().unwrap().status.code()
+    };
+    assert_eq!(exit("--profile admin --profile robustness"), Some(0));
+    assert_eq!(exit("--profile admin --skip client/describe-configs/v4/answer-*"), Some(3));
+}
+
+#[test]
 fn derived_cases_run_at_the_versions_that_the_user_names() {
     let run = certify("", &["client/describe-configs/v{0,2}/answer-cut-at-4-of-8"]);
     assert_eq!((run.passed("DescribeConfigs"), run.exit), (vec![0, 2], Some(0)));

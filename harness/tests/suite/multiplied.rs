@@ -45,6 +45,15 @@ fn a_fault_of_the_plain_case_fails_none_of_its_rows() {
 }
 
 #[test]
+fn a_setting_that_has_stalled_two_cases_is_not_tried_in_a_third() {
+    let cases = "broker/produce/v8/setting-6-{timestamps-are-kept,headers-are-kept,null-is-not-empty}";
+    let (code, printed, outcomes) = certify("stalls-above-1-mib", cases);
+    let mut verdicts = Vec::from_iter(outcomes.iter().map(|row| row["verdict"].as_str().unwrap()));
+    verdicts.sort_unstable();
+    assert_eq!((code, verdicts), (Some(1), vec!["fail", "fail", "not-run"]), "{printed}");
+}
+
+#[test]
 fn wrong_data_fails_a_case_that_is_only_a_should() {
     let (code, printed, outcomes) =
         certify("committed-epoch-plus-one", "broker/offset-commit/v8/limits-at-longest-metadata");

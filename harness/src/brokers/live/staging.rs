@@ -1,7 +1,7 @@
 //! Carries the steps of a case over the wire through its stage, and writes the traffic down.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use codec::{ApiKey, ErrorCode};
@@ -64,6 +64,8 @@ pub(crate) struct Staging {
     is_surveyed: Cell<bool>,
     /// An entry for each setup of a setting that failed.
     pub(super) refusals: RefCell<Vec<Setting>>,
+    /// The slugs of the cases that have stalled with one setting alone.
+    pub(super) stalls: RefCell<BTreeMap<Setting, BTreeSet<String>>>,
 }
 
 impl Staging {

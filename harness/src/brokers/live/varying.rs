@@ -12,10 +12,12 @@ use crate::brokers::traffic::Traffic;
 use crate::brokers::transcript::{Stopped, Transcript};
 use crate::interrupt::interrupted;
 use crate::judge::Judgement;
-use crate::rows::{Level, Reason, Verdict};
+use crate::rows::{Class, Level, Reason, Verdict};
 
 /// A broker that has refused the setup of a setting so often is not asked for it again.
 const REFUSALS: usize = 3;
+/// After so many cases have stalled with one setting alone, its other checks do not run. They would use up all timeouts.
+const STALLS: usize = 2;
 
 /// One attempt at a case.
 pub(crate) struct Conversed {
@@ -38,6 +40,10 @@ impl LiveBroker<'_> {
             return self.converse_in(case, version, BTreeSet::new());
         }
         let mut settings = BTreeSet::from_iter(case.settings.iter().copied().filter(|setting| self.offers(*setting)));
+        if let Some(setting) = settings.iter().find(|setting| self.stalls_others(case, **setting)) {
+            let why = format!("the broker has stalled in other cases with the setting {}", crate::rows::word(setting));
+            return self.skip(case, version, (Verdict::NotRun, why), None);
+        }
         while !settings.is_empty() {
             let earlier = self.staging.refusals.borrow().len();
             let conversed = self.converse_in(case, version, settings.clone());
@@ -48,7 +54,14 @@ impl LiveBroker<'_> {
             };
         }
         let names = Vec::from_iter(case.settings.iter().map(crate::rows::word));
-        self.skip(case, version, format!("the broker cannot provide the settings {}", names.join(", ")), None)
+        let why = format!("the broker cannot provide the settings {}", names.join(", "));
+        self.skip(case, version, (Verdict::Unsupported, why), None)
+    }
+
+    /// A case that has stalled may run again, or chance could not be told from a fault.
+    fn stalls_others(&self, case: &Case, setting: Setting) -> bool {
+        let stalls = self.staging.stalls.borrow();
+        stalls.get(&setting).is_some_and(|slugs| slugs.len() >= STALLS && !slugs.contains(&case.head.slug))
     }
 
     fn offers(&self, setting: Setting) -> bool {
@@ -81,7 +94,7 @@ impl LiveBroker<'_> {
                 true => plain,
                 false => {
                     let why = "the broker deviates in this case also without its settings".to_owned();
-                    self.skip(case, version, why, Some(Reason::BaseFailed))
+                    self.skip(case, version, (Verdict::Unsupported, why), Some(Reason::BaseFailed))
                 }
             };
         }
@@ -92,11 +105,21 @@ impl LiveBroker<'_> {
                 shown = deviates(fewer).unwrap_or(shown);
             }
         }
+        let stalls = level == Level::Must && shown.judgement.class == Some(Class::NoAnswer);
+        if let (true, [setting]) = (stalls, &Vec::from_iter(shown.traffic.settings.iter().copied())[..]) {
+            self.staging.stalls.borrow_mut().entry(*setting).or_default().insert(case.head.slug.clone());
+        }
         shown
     }
 
-    fn skip(&self, case: &Case, version: ApiVersion, why: String, reason: Option<Reason>) -> Conversed {
-        let stopped = Some(Stopped::Unasked(Verdict::Unsupported, why));
+    fn skip(
+        &self,
+        case: &Case,
+        version: ApiVersion,
+        (verdict, why): (Verdict, String),
+        reason: Option<Reason>,
+    ) -> Conversed {
+        let stopped = Some(Stopped::Unasked(verdict, why));
         let transcript = Transcript { stopped, reason, ..Transcript::default() };
         let judgement =
             crate::brokers::judge::judge(self.protocol, &self.facts, &self.secrets(), case, version, &transcript);

@@ -1,5 +1,6 @@
 """Writes the news of the nightly site. Peers write some of its text, so all of it is escaped."""
 
+import re
 from collections.abc import Iterable
 from html import escape
 from typing import Any
@@ -40,6 +41,8 @@ MOVED = """<!doctype html>
 def front(matrix: str, tonight: dict[str, Any], links: dict[str, str]) -> str:
     """The page of the matrix, with links to the other parts of the site."""
     links = {NEWS: f"News of {tonight['date']}: {changes(tonight)}"} | links
+    # One peer's incomplete run is no headline for all. Its own line says why it is incomplete.
+    matrix = re.sub(r'<p class="notice"><strong>Result:</strong>.*?</p>', "", matrix, count=1)
     return matrix.replace("</nav>", f"<br>{anchors(links)}</nav>", 1)
 
 

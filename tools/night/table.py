@@ -44,12 +44,21 @@ class Line:
     def others(self) -> str:
         if all(result == "not run" for name, (result, _) in self.profiles.items() if name != "core"):
             return "not run"
-        tested = {name: result for name, (result, _) in self.profiles.items() if name != "core" and result in (*SIGNS, "incomplete")}
-        met = [name for name, result in tested.items() if result == "conformant"]
-        if len(met) > len(tested) / 2 and len(tested) > 3:
-            missed = [name for name in tested if name not in met]
-            return f"{len(met)} of {len(tested)}" + (f": not {', '.join(missed)}" if missed else "")
-        return f"{len(met)} of {len(tested)}" + (f": {', '.join(met)}" if met else "")
+        met, missed, undecided = map(self.others_with, ("conformant", "not conformant", "incomplete"))
+        text = f"{len(met)} of {len(met) + len(missed)}"
+        # The shorter list names them.
+        if met and len(met) <= len(missed):
+            text += f": {', '.join(met)}"
+        elif met and missed:
+            text += f": not {', '.join(missed)}"
+        return text + (f"; incomplete in {', '.join(undecided)}" if undecided else "")
+
+    def others_with(self, wanted: str) -> list[str]:
+        return [name for name, (result, _) in self.profiles.items() if name != "core" and result == wanted]
+
+    def can_stand_for_product(self) -> bool:
+        name = self.peer.partition("@")[0]
+        return self.count is not None and name != "reference" and not name.endswith("-cluster")
 
 
 def lines_of(matrix: dict[str, Any], dates: dict[str, str]) -> list[Line]:
@@ -82,8 +91,9 @@ def head(by_role: dict[str, list[Line]]) -> str:
     """Each product has one line: that of its newest version."""
     columns = []
     for lines in by_role.values():
-        newest = {line.title: line for line in sorted(lines, key=lambda line: (version_order(line.peer), -len(line.peer)))}
-        columns.append([[line.title, line.brief()] for line in lines if line is newest[line.title]][:HEAD])
+        standing = sorted(filter(Line.can_stand_for_product, lines), key=lambda line: version_order(line.peer))
+        newest = {line.title: line for line in standing}
+        columns.append([[line.title, line.brief()] for line in lines if line is newest.get(line.title)][:HEAD])
     rows = [[cell for pair in pairs for cell in pair] for pairs in zip_longest(*columns, fillvalue=["", ""])]
     return table([cell for role in by_role for cell in (role, "`core`")], rows)
 

@@ -208,6 +208,11 @@ class Memory(unittest.TestCase):
         self.assertEqual(memory.often_flaky(nights), [("c@1", "client/a/v1/x", ["2027-01-01", "2027-01-02"])])
         self.assertEqual(nights[-1]["news"], [])
 
+    def test_the_first_page_leaves_an_incomplete_run_to_the_line_of_its_peer(self):
+        matrix = '<p class="notice"><strong>Result:</strong> incomplete: c@1</p><nav></nav><p>Incomplete: c@1</p>'
+        front = page.front(matrix, night([], 1)[-1], {})
+        self.assertTrue("Result:" not in front and "Incomplete: c@1" in front)
+
     def test_the_page_escapes_what_a_peer_says(self):
         text = page.render(night([], 1, [run("c@1")], run("c@2", STALLS)), [Ending("x<", "failed", 1, "<i>")], {})
         self.assertTrue("It stalls &lt;b&gt;" in text and "x&lt;" in text and "<b>" not in text and "<i>" not in text)

@@ -10,7 +10,7 @@ from pathlib import Path
 from . import shards
 from .shards import Ending, Shard
 
-# So long must the cores have had time to spare. A broker under test is often idle for a moment.
+# How long the load is measured. A broker under test is often idle for a moment.
 LOOK_SECONDS = 6
 # The share of the cores' time that counts as spare.
 SPARE = 0.3

@@ -87,7 +87,7 @@ class Table(unittest.TestCase):
         def peer(name, title, core, nearness, **others):
             results = {"core": (core, nearness)} | {profile: (result, "") for profile, result in others.items()}
             profiles = [{"name": key, "edition": "2027.2", "result": one, "nearness": near} for key, (one, near) in results.items()]
-            summary = {"title": title, "about": name.partition("@")[2], "faults": 2, "profiles": profiles}
+            summary = {"title": title, "about": name.partition("@")[2], "profiles": profiles}
             return {"peer": name, "role": "broker", "summary": summary}
 
         peers = [
@@ -158,6 +158,11 @@ class Site(unittest.TestCase):
         self.assertNotIn("c@2", texts["news.html"])
         shutil.rmtree(self.root / "site")
         self.assertEqual(len(json.loads(self.published(date(2027, 1, 10))["nights.json"])["nights"]), 2)
+
+    def test_the_site_has_the_evidence_that_a_plain_or_a_packed_part_links_to(self):
+        packed = base64.b64encode(gzip.compress(b'<a href="evidence/b.pcap">')).decode()
+        matrix = f'<a href="evidence/a.txt"></a><a href="evidence/../c"></a><div data-packed="{packed}"></div>'
+        self.assertEqual(site.evidence_of(matrix), {"evidence/a.txt", "evidence/b.pcap"})
 
     def test_a_bundle_cannot_take_the_place_of_another_peer(self):
         for name in "a.zip", "b.zip":

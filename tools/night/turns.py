@@ -5,7 +5,7 @@ from datetime import date
 
 from .shards import Ending, Shard
 
-# Shards take turns until the night is so old. The build and the site need the rest of an hour.
+# All turns must end within this time. The build and the site need the rest of an hour.
 NIGHT_MINUTES = 50
 # The guess for a shard that has never run.
 UNKNOWN_SECONDS = 10 * 60

@@ -61,6 +61,9 @@ pub struct ApiFacts {
     /// Pairs lists of the request with the lists of the response that hold their results.
     #[serde(default)]
     pub answers: BTreeMap<Nesting, Nesting>,
+    /// Whether clients accept several results for one resource.
+    #[serde(default)]
+    pub(crate) may_repeat_results: bool,
     #[serde(default, deserialize_with = "ranges")]
     alike: Vec<codec::VersionRange>,
     #[serde(default)]

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use super::checks::{BROKER, TOPIC};
 use super::message::{Answer, Request};
 use super::mismatch::{ERROR_CODE, Mismatch};
-use crate::api::{self, List, NO_ID};
+use crate::api::{self, ApiFacts, List, NO_ID};
 use crate::case::expect::Datum;
 use crate::rows::{Class, Kind};
 
@@ -22,7 +22,7 @@ pub(super) fn answers_its_request(protocol: &Protocol, request: &Request, answer
     let Some(sent) = as_sent().filter(|sent| !facts.lists_others(sent.into())) else { return Ok(()) };
     let compared = facts.answers.iter().try_for_each(|(requested, returned)| {
         let lists: Vec<(&List, &List)> = requested.0.iter().zip(&returned.0).collect();
-        compare(&lists, &[&sent], &[answer.body()], "")
+        compare(facts, &lists, &[&sent], &[answer.body()], "")
     });
     compared.map_err(|what| {
         Mismatch::at_case_level(
@@ -40,7 +40,13 @@ struct Resource<'v> {
 
 /// Compares the outermost of `lists` in all `requests` and `responses`, which are about one resource. A broker may split
 /// or merge the entries of a resource.
-fn compare(lists: &[(&List, &List)], requests: &[&Json], responses: &[Datum], place: &str) -> anyhow::Result<()> {
+fn compare(
+    facts: &ApiFacts,
+    lists: &[(&List, &List)],
+    requests: &[&Json],
+    responses: &[Datum],
+    place: &str,
+) -> anyhow::Result<()> {
     let Some(((requested, returned), inner)) = lists.split_first() else { return Ok(()) };
     // A null list asks for everything, and a version may lack either list.
     let elements: Option<Vec<&Vec<Json>>> = requests.iter().map(|one| one[&requested.field].as_array()).collect();
@@ -62,7 +68,7 @@ fn compare(lists: &[(&List, &List)], requests: &[&Json], responses: &[Datum], pl
             bail!("{place} has a result that was not requested");
         };
         resource.results.push(result);
-        if inner.is_empty() && resource.results.len() > resource.requested.len() {
+        if inner.is_empty() && resource.results.len() > resource.requested.len() && !facts.may_repeat_results {
             bail!("{place} has too many results for one resource");
         }
     }
@@ -79,7 +85,7 @@ fn compare(lists: &[(&List, &List)], requests: &[&Json], responses: &[Datum], pl
             bail!("{place} lacks a result");
         }
         if !results.is_empty() {
-            compare(inner, &elements, &results, &format!("{place}[]."))?;
+            compare(facts, inner, &elements, &results, &format!("{place}[]."))?;
         }
     }
     Ok(())
@@ -178,6 +184,17 @@ mod tests {
         ] {
             assert_eq!(judged(topics).as_deref(), Some(what));
         }
+    }
+
+    #[test]
+    fn offset_delete_may_repeat_a_result_but_not_in_place_of_another() {
+        let topics = |partitions: &[i32]| {
+            let partitions: Json = partitions.iter().map(|index| json!({ "PartitionIndex": index })).collect();
+            json!({ "Topics": [{ "Name": "a", "Partitions": partitions }] })
+        };
+        let judged = |returned| fault("OffsetDelete", 0, &topics(&[0, 1]), &topics(returned));
+        assert_eq!(judged(&[0, 1, 0, 1]), None);
+        assert_eq!(judged(&[0, 0]).as_deref(), Some("Topics[].Partitions lacks a result"));
     }
 
     #[test]

@@ -133,6 +133,8 @@ export class Inbox {
   // Each element has a `rebalance`, or `records` with the `sources` that the library gave for them and their callbacks.
   #held = []
   #errors = []
+  // The error with which the library has stopped consuming.
+  #end
   #owned = []
   #wake = () => {}
   // For each partition, the last record that a poll has returned since the last commit, and its source.
@@ -156,6 +158,11 @@ export class Inbox {
   fail(failed) {
     this.#errors.push(failed)
     this.#wake()
+  }
+
+  // Once the held records and errors are taken, each poll fails with this error of the library.
+  end(error) {
+    this.#end = error
   }
 
   // The libraries tell a member's whole assignment, which replaces the one before.
@@ -192,6 +199,7 @@ export class Inbox {
       }
     }
     const Errors = this.#errors.splice(0)
+    if (this.#end && !Records.length && !Rebalances.length && !Errors.length) throw this.#end
     return { Records, ...(Rebalances.length && { Rebalances }), ...(Errors.length && { Errors }) }
   }
 

@@ -110,6 +110,7 @@ const openConsumer = async (library, asked) => {
   consumer.on(consumer.events.CRASH, ({ payload: { error, restart } }) => {
     inbox.gaveUp('lost')
     inbox.fail(given({ ...failure(error), retriable: restart || undefined }))
+    if (!restart) inbox.end(error)
   })
 
   const eachBatch = async ({ batch: { topic, partition, messages }, resolveOffset, heartbeat, isRunning, isStale }) => {

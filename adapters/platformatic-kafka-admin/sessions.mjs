@@ -98,7 +98,10 @@ const openConsumer = ({ Consumer, COOPERATIVE_STICKY_ASSIGNOR }, asked) => {
         if (!isClosed) await inbox.hold([record], [message], () => (lastMessage = message))
       }
     }
-    run().catch(error => inbox.fail(failure(error)))
+    run().catch(error => {
+      inbox.fail(failure(error))
+      inbox.end(error)
+    })
   }
 
   return {

@@ -183,6 +183,9 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
         is_aborted = event.is_done("abort_transaction") || is_aborted && !event.is_done("begin");
         let may_fail = Some(at) >= strike && Some(at) < aborts;
         let (op, error, code) = match event {
+            Event::Stalled(_) if let Some(reported) = stall::failing_poll(ran, at) => {
+                ("poll", &reported.error, reported.code)
+            }
             Event::Stalled(what) => {
                 return Err(Wrong::new(Class::NoAnswer, stall::symptom(plan, ran, at, what), at));
             }
@@ -214,7 +217,7 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
             _ => continue,
         };
         let what = match op {
-            "poll" => Kind::ErrorInPoll.into(),
+            "poll" if !matches!(event, Event::Stalled(_)) => Kind::ErrorInPoll.into(),
             _ => Kind::GivesUp.saying(format!("the client gives up in {op}")).in_call(op),
         };
         let what = what.quoting(error.lines().next().unwrap_or_default()).passing_on(code);

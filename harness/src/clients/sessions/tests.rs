@@ -248,6 +248,22 @@ fn a_client_that_asks_for_a_retry_has_not_given_up() {
     assert_eq!(details, ["subscribe still asks for a retry after 15 s", "the client gives up in subscribe: closed"]);
 }
 
+#[test]
+fn a_consumer_whose_polls_keep_failing_has_given_up_and_is_not_stuck() {
+    let case = all().iter().find(|case| case.head.api == "Metadata" && case.head.slug == "session-group-closed");
+    let judged = |failed_at: u64| {
+        let failure = value_of::<()>(Answer::Line(json!({ "error": "the stream has ended" }))).err();
+        let poll = Event::Call { who: Who::Consumer, op: "poll".to_owned(), failure };
+        let (events, stuck) =
+            (vec![strike(), poll, Event::Stalled("it stalls".to_owned())], Some("it stalls".to_owned()));
+        let ran = Ran { events, times: vec![0, failed_at, 15_000], stuck, ..Ran::default() };
+        let judgement = judge(case.unwrap(), ApiVersion(13), &Record::Ran(ran));
+        (judgement.level, judgement.detail.unwrap())
+    };
+    assert_eq!(judged(14_900), (Some(Level::Should), "the client gives up in poll: the stream has ended".to_owned()));
+    assert_eq!(judged(100), (None, "stuck for 60 s on a healthy cluster: it stalls".to_owned()));
+}
+
 /// Runs a check with a client that `reply` plays, and returns its verdict and detail at the default level.
 fn judged_with(id: &str, reply: &mut dyn FnMut(&serde_json::Value) -> serde_json::Value) -> (Verdict, String) {
     let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();

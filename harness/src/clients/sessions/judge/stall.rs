@@ -9,6 +9,7 @@ use messages::owned::{
 
 use crate::clients::sessions::plan::Plan;
 use crate::clients::sessions::record::{Event, Ran};
+use crate::peer::session::{NoValue, Reported};
 use crate::rows::{Kind, Stall, Symptom};
 use crate::timeouts::STUCK;
 
@@ -44,6 +45,16 @@ pub(super) fn for_good(plan: &Plan, ran: &Ran, at: usize, what: &str) -> Symptom
         stall: Some(Stall { stuck: true, ..last_requests(plan, ran, at) }),
         ..symptom(plan, ran, at, what)
     }
+}
+
+/// The error of a poll that still fails near the end of the wait. That consumer has told its application that it has ended.
+pub(super) fn failing_poll(ran: &Ran, at: usize) -> Option<&Reported> {
+    let since = ran.times.get(at)?.saturating_sub(LAST_MS);
+    let mut late = ran.events.iter().zip(&ran.times).take(at).filter(|(_, time)| **time >= since);
+    late.find_map(|(event, _)| match event {
+        Event::Call { op, failure: Some(NoValue::Failed(reported)), .. } if op == "poll" => Some(reported),
+        _ => None,
+    })
 }
 
 fn last_requests(plan: &Plan, ran: &Ran, at: usize) -> Stall {

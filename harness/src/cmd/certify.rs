@@ -12,7 +12,7 @@ use crate::brokers::{Case, Consent};
 use crate::codecs::Vector;
 use crate::format::{self, Format};
 use crate::pattern::name_and_version;
-use crate::peer::{Handshake, Known, Launch, check_name, longest_line, mark_known};
+use crate::peer::{Handshake, Known, Launch, check_name, longest_line, mark_entries, mark_known};
 use crate::profile::Claim;
 use crate::report::certificate::{self, Product};
 use crate::report::matrix::Matrix;
@@ -522,10 +522,8 @@ fn end(
     let more =
         cases.vectors.cases.iter().filter(|case| !is_default(case)).map(|case| &case.id).collect::<BTreeSet<_>>();
     let has_more = results.outcomes.iter().any(|outcome| more.contains(&outcome.case));
-    for entry in &terms.known {
-        let whole = terms.has_all_cases(select) && !results.run.partial && !(has_more && entry.count_all.is_some());
-        mark_known(&mut results, name, std::slice::from_ref(entry), whole);
-    }
+    let has_all = terms.has_all_cases(select) && !results.run.partial;
+    mark_entries(&mut results, name, &terms.known, &|entry| has_all && !(has_more && entry.count_all.is_some()));
     let others = terms.known.iter().filter(|entry| !entry.is_for(version)).count();
     if others > 0 {
         output::tell(format_args!(

@@ -1,6 +1,5 @@
 """Writes the dated table of all implementations as Markdown. `tools/copy-table` brings it into the docs and the README."""
 
-import re
 from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
@@ -21,13 +20,9 @@ class Line:
     about: str
     # The result in each profile with its nearness, such as "118 of 120 rules". `core` is the first.
     profiles: dict[str, tuple[str, str]]
+    # How many rules of `core` it keeps, and of how many.
+    count: list[int] | None
     date: str
-
-    @property
-    def count(self) -> tuple[int, int] | None:
-        """The rules of `core` that it keeps, and all of them."""
-        found = re.match(r"(\d+) of (\d+)", self.profiles["core"][1])
-        return (int(found[1]), int(found[2])) if found else None
 
     def distance(self) -> tuple[bool, float]:
         kept, every = self.count or (0, 1)
@@ -69,7 +64,7 @@ def lines_of(matrix: dict[str, Any], dates: dict[str, str]) -> list[Line]:
         if peer["peer"] in dates and summary.get("profiles"):
             profiles = {one["name"]: (one["result"], one["nearness"]) for one in summary["profiles"]}
             words = peer["peer"], peer["role"], summary["title"], summary["about"]
-            lines.append(Line(*words, profiles, dates[peer["peer"]]))
+            lines.append(Line(*words, profiles, summary["profiles"][0].get("count"), dates[peer["peer"]]))
     lines.sort(key=lambda line: version_order(line.peer), reverse=True)
     return sorted(lines, key=lambda line: (line.distance(), line.title.lower()))
 

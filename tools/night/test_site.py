@@ -87,6 +87,7 @@ class Table(unittest.TestCase):
         def peer(name, title, core, nearness, **others):
             results = {"core": (core, nearness)} | {profile: (result, "") for profile, result in others.items()}
             profiles = [{"name": key, "edition": "2027.2", "result": one, "nearness": near} for key, (one, near) in results.items()]
+            profiles[0]["count"] = [int(word) for word in nearness.split() if word.isdigit()]
             summary = {"title": title, "about": name.partition("@")[2], "profiles": profiles}
             return {"peer": name, "role": "broker", "summary": summary}
 

@@ -119,6 +119,11 @@ impl<'o> Standing<'o> {
             let withheld = || first_of_withheld(&outcomes).filter(|_| profile.needs_setup);
             standing.absence = standing.absence.or(most_telling_of_unsupported(&outcomes)).or_else(withheld);
         }
+        // An adapter without any of the essential messages is for another part of the product, such as its record batches.
+        if profile.role == Role::Codec {
+            let essential = of_checks(&|id| profile.essential().any(|glob| matches(glob, id))).unwrap_or_default();
+            standing.absence = standing.absence.or(most_telling_of_unsupported(&essential));
+        }
         for glob in profile.essential() {
             let name = glob.rsplit('/').next().unwrap_or(glob);
             standing.require(of_checks(&|id| matches(glob, id)), |why| format!("the essential case {name} ({why})"));
@@ -303,10 +308,10 @@ mod tests {
     }
 
     fn judged<T>(peer: &Peer, name: &str, change: impl Fn(&mut Outcome) -> bool, ask: fn(&Standing) -> T) -> T {
-        let (profile, _) = Claim::parse(Role::Broker, &[name.to_owned()]).unwrap().profiles[0];
+        let (profile, _) = Claim::parse(peer.role, &[name.to_owned()]).unwrap().profiles[0];
         let outcome = |check: &Check| {
             let version: i16 = check.id.split('/').nth(2).unwrap()[1..].parse().unwrap();
-            let row = json!({ "peer": "p@1", "role": "broker", "message": "", "api": check.id.split('/').nth(1),
+            let row = json!({ "peer": "p@1", "role": peer.role, "message": "", "api": check.id.split('/').nth(1),
                 "version": version, "case": check.id, "op": "exchange", "level": "must", "verdict": "pass", "class": null,
                 "severity": null, "elapsed_ms": 0 });
             serde_json::from_value(row).unwrap()
@@ -360,6 +365,17 @@ mod tests {
         assert_eq!(lacks("broker/find-coordinator/v{0,1,3}/*"), Conformance::Conformant);
         assert_eq!(lacks("broker/find-coordinator/v{0,1,2}/*"), Conformance::NotConformant);
         assert_eq!(lacks("broker/**"), Conformance::NotConformant);
+    }
+
+    #[test]
+    fn a_codec_without_any_essential_message_is_not_tested() {
+        let codec = Peer::that_ran("p@1".to_owned(), Role::Codec);
+        let without =
+            |name, glob| conformance_of(&codec, name, with(glob, Verdict::Unsupported, Some(Reason::OtherVersions)));
+        for name in ["core@2027.2", "robustness@2027.2"] {
+            assert_eq!(without(name, "codec/*-{request,response}/**"), Conformance::NotTested);
+            assert_eq!(without(name, "codec/fetch-response/**"), Conformance::NotConformant);
+        }
     }
 
     #[test]

@@ -62,6 +62,8 @@ pub(super) fn render_dated(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>, 
     let bodies = roles.iter_mut().flat_map(|role| &mut role.peers).map(|peer| &mut peer.body);
     packed::pack(bodies.chain([&mut catalogue]).chain(&mut rules).collect());
     let date_of = |row: &Row| dates.get(&row.peer.in_role()).map(String::as_str);
+    let mut rows = Vec::from_iter(matrix.rows());
+    rows.sort_by_key(|row| overview::place_of(row.peer.role));
     let page = Page {
         run: matrix.run,
         started: matrix.run.started.as_deref().filter(|_| dates.is_empty()),
@@ -77,7 +79,7 @@ pub(super) fn render_dated(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>, 
         unselected: success::unselected_messages(matrix),
         legend: legend(&matrix.counts()),
         profiles: profiles::of(matrix),
-        peers: matrix.rows().map(|row| overview::Line::of(row, &evident, date_of(row))).collect(),
+        peers: rows.into_iter().map(|row| overview::Line::of(row, &evident, date_of(row))).collect(),
         faults: faults(matrix),
         timelines: matrix.rows().filter_map(timeline::Drawing::of).collect(),
         kip569: super::kip569::lines(matrix),

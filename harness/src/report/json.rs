@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::matrix::{Counts, Matrix, Row};
+use super::rules::Nearness;
 use super::success::{self, Success};
 use super::{findings, names, profiles, rules, shut_out, words};
 use crate::case::bundled;
@@ -27,16 +28,23 @@ struct InProfile {
     edition: &'static str,
     result: &'static str,
     nearness: String,
+    /// The numbers in `nearness`: what is kept, and of how many.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    count: Option<[usize; 2]>,
 }
 
 impl<'a> Summary<'a> {
     fn of(row: &'a Row) -> Summary<'a> {
         let (title, about) = names::heading(&row.peer);
-        let in_profile = |standing: &Standing| InProfile {
-            name: &standing.profile.name,
-            edition: standing.profile.edition,
-            result: profiles::result(standing).1,
-            nearness: rules::nearness(standing).to_string(),
+        let in_profile = |standing: &Standing| {
+            let nearness = rules::nearness(standing);
+            InProfile {
+                name: &standing.profile.name,
+                edition: standing.profile.edition,
+                result: profiles::result(standing).1,
+                nearness: nearness.to_string(),
+                count: if let Nearness::Keeps { kept, all, .. } = nearness { Some([kept, all]) } else { None },
+            }
         };
         let faults = findings::of(row).iter().filter(|finding| finding.is_violation()).count();
         Summary { title, about, faults, profiles: profiles::of(row).iter().map(in_profile).collect() }

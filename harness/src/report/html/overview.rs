@@ -7,6 +7,12 @@ use crate::report::findings::{self, Finding};
 use crate::report::matrix::Row;
 use crate::report::words::word;
 use crate::report::{names, success};
+use crate::rows::Role;
+
+/// Most visitors look for a broker or a client, so the first page has the codecs last.
+pub(super) fn place_of(role: Role) -> impl Ord {
+    (role == Role::Codec, role)
+}
 
 pub(super) struct Line<'a> {
     pub id: String,

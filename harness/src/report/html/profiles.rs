@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::evident::Evident;
+use super::overview::place_of;
 use super::places::{peer_id, profile_id};
 use crate::peer::is_withheld;
 use crate::profile::{Profile, Standing};
@@ -73,7 +74,9 @@ pub(super) fn of<'a>(matrix: &'a Matrix<'a>) -> Vec<Table<'a>> {
             lines: table.rows.iter().map(|(row, standings)| line(row, standings)).collect(),
         }
     };
-    profiles::tables(matrix).into_iter().map(table).collect()
+    let mut tables = profiles::tables(matrix);
+    tables.sort_by_key(|table| place_of(table.rows[0].0.peer.role));
+    tables.into_iter().map(table).collect()
 }
 
 fn line<'a>(row: &'a Row<'a>, standings: &[Standing]) -> Line<'a> {

@@ -5,6 +5,7 @@ import hashlib
 import re
 import subprocess
 import tomllib
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -26,6 +27,7 @@ OF_ROLE = {
     "client": ("harness/src/clients/", "vectors/client/", "vectors/client-errors.toml"),
 }
 LOOKUP_SECONDS = 5 * 60
+LOOKUPS_AT_ONCE = 4
 
 
 @functools.cache
@@ -77,3 +79,10 @@ def prepared(shard: Shard) -> Shard:
         manifest = manifests_of(shard.variables["NAME"])[0]
         shard = with_release(shard, tomllib.loads(manifest.read_text()), manifest.parent)
     return replace(shard, inputs=digest_of(shard, digests())) if shard.is_nightly else shard
+
+
+def all_prepared(shards: list[Shard]) -> list[Shard]:
+    if any(shard.is_latest for shard in shards):
+        print("Looking up the latest releases", flush=True)
+    with ThreadPoolExecutor(LOOKUPS_AT_ONCE) as pool:
+        return list(pool.map(prepared, shards))

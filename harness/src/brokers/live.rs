@@ -530,6 +530,9 @@ impl<'p> LiveBroker<'p> {
         // No input may crash or hang a broker, at any level. Hostile input can do so even if the case passed.
         // A crash also closes connections, which must not pass for the close that a case expects.
         let was_closed = run.transcript.steps.iter().any(|step| matches!(step.received, Received::Closed));
+        if case.consent == Consent::Hostile && was_closed {
+            self.health.let_settle();
+        }
         if case.consent == Consent::Hostile || was_closed || !judgement.verdict.is_expected() {
             let mut presence = presence.or(run.presence).unwrap_or_else(|| self.presence());
             if was_closed && matches!(presence, Presence::There) && self.has_stopped_serving() {

@@ -1,7 +1,7 @@
 //! How a broker is doing: whether it is up, how often it timed out, and how its memory grows.
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::brokers::transcript::MEMORY_BOUND;
 use crate::peer::time_limit::{WaitsLeft, pause};
@@ -21,6 +21,16 @@ impl Health {
     /// Memory is measured only if the broker is the process `pid` on this machine.
     pub fn new(pid: Option<u32>) -> Health {
         Health { memory: Memory { pid, ..Memory::default() }, ..Health::default() }
+    }
+
+    /// Waits until the broker's process has nothing left to do, if it is on this machine. A thread that crashes closes its
+    /// connection first. On a busy machine the others may still serve the next one, and the next case would get the blame.
+    pub fn let_settle(&self) {
+        const LONGEST: Duration = Duration::from_millis(250);
+        let deadline = Instant::now() + LONGEST;
+        while self.memory.pid.is_some_and(|pid| crate::procfs::busy_threads(pid) > 0) && Instant::now() < deadline {
+            pause(Duration::from_millis(2));
+        }
     }
 }
 
@@ -92,4 +102,25 @@ impl Memory {
 /// The peak resident memory of a process in bytes, or `None` without `/proc`.
 fn peak_memory(pid: u32) -> Option<u64> {
     crate::procfs::size(&format!("{pid}/status"), "VmHWM")
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+    use std::io::Read as _;
+    use std::process::{Command, Stdio};
+
+    #[test]
+    fn a_process_that_still_works_after_it_has_closed_gets_time_to_end() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "exec >&-; while :; do :; done"]);
+        let mut shell = command.stdout(Stdio::piped()).spawn().unwrap();
+        shell.stdout.take().unwrap().read_to_end(&mut Vec::new()).unwrap();
+        let started = Instant::now();
+        Health::new(Some(shell.id())).let_settle();
+        let waited = started.elapsed();
+        shell.kill().unwrap();
+        shell.wait().unwrap();
+        assert!(waited >= Duration::from_millis(250), "{waited:?}");
+    }
 }

@@ -1,6 +1,6 @@
 """Replays a broker case on a bundled broker and on Apache Kafka, and prints how their responses differ.
 
-It shares no code with the suite. docs/known-deviations.md describes it.
+It shares no code with the suite. docs/maintainers/proofs.md describes it.
 """
 
 import argparse

@@ -106,7 +106,8 @@ def update_peers(state: State, tonight: Tonight) -> list[News]:
     for shard, run in tonight.runs.items():
         before = state.peers.get(shard) or retired.get(shard.partition("@")[0]) or {}
         if run.trouble and not before.get("trouble"):
-            news.append(News("no run", run.peer, shortened(run.trouble)))
+            part = "Only the run under load: " if shard.startswith("load-") else ""
+            news.append(News("no run", run.peer, part + shortened(run.trouble)))
         state.peers[shard] = {"findings": None, **before, "peer": run.peer, "trouble": bool(run.trouble)}
         if not run.trouble:
             if before.get("findings") is not None:

@@ -200,6 +200,12 @@ class Memory(unittest.TestCase):
         nights = night(nights, 4, [run("c@1")])
         self.assertEqual([kinds(one["news"]) for one in nights], [[], [], ["no run"], ["fixed"]])
 
+    def test_an_incomplete_load_is_told_apart_from_a_peer_that_did_not_run(self):
+        runs = {f"{kind}-b@1": run("b@1", trouble="it is slow") for kind in ("judge", "load")}
+        tonight = memory.Tonight("2027-01-01", "abc", [Ending(name, "passed") for name in runs], runs, {})
+        texts = [one["text"] for one in memory.with_tonight([], tonight)[-1]["news"]]
+        self.assertEqual(texts, ["it is slow", "Only the run under load: it is slow"])
+
     def test_a_check_is_listed_if_it_is_flaky_on_several_nights(self):
         def flaky(*cases):
             return [run("c@1", Finding("flaky", "It is late", list(cases)))]

@@ -15,11 +15,11 @@ from .shards import Shard
 from .suite import ROOT
 
 # The code and data that run and judge the cases of all roles.
-JUDGE = ("harness/src/", "codec/", "schemas/", "vectors/", "apis.toml", "Cargo.lock", "tools/stress-broker")
-# The site is made anew each night, so what only shows or groups results is no input.
+JUDGE = ("harness/src/", "codec/", "schemas/", "vectors/", "apis.toml", "Cargo.lock")
+# The site is made anew each night, so what only shows or groups results is no input. Proofs run weekly.
 NOT_JUDGE = (
     "harness/src/report/", "harness/src/tester/", "harness/src/explorer.rs", "harness/src/cmd/decode", "codec/tests/",
-    "vectors/profiles/", "vectors/advice.toml", "vectors/ids.txt", "vectors/corrected.txt",
+    "vectors/profiles/", "vectors/advice.toml", "vectors/ids.txt", "vectors/corrected.txt", "adapters/proof/",
 )
 OF_ROLE = {
     "codec": ("harness/src/codecs/", "vectors/codec/"),
@@ -53,7 +53,8 @@ def adapter_folders(name: str) -> tuple[str, ...]:
 
 def digest_of(shard: Shard, files: dict[str, bytes]) -> str:
     of_others = tuple(path for role, paths in OF_ROLE.items() if role != shard.variables["ROLE"] for path in paths)
-    wanted, unwanted = JUDGE + adapter_folders(shard.variables["NAME"]), NOT_JUDGE + of_others
+    tools = tuple(re.findall(r"tools/[\w-]+", " ".join(shard.steps)))
+    wanted, unwanted = JUDGE + tools + adapter_folders(shard.variables["NAME"]), NOT_JUDGE + of_others
     digest = hashlib.sha256(repr((shard.steps, shard.variables.get("RELEASE"), shard.notes)).encode())
     for path, content in files.items():
         if path.startswith(wanted) and not path.startswith(unwanted) and not path.endswith(".md"):

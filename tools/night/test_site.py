@@ -8,7 +8,7 @@ import shutil
 import sys
 import tempfile
 import unittest
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from datetime import date
 from pathlib import Path
 
@@ -70,6 +70,14 @@ class Turns(unittest.TestCase):
             self.assertTrue(changes(path), path)
         for path in "adapters/sarama/go.mod", "vectors/broker/a.json", "harness/src/report/html.rs", "docs/ci.md":
             self.assertFalse(changes(path), path)
+        self.assertFalse(changes("adapters/proof/replay.py"))
+
+    def test_a_tool_is_an_input_only_of_the_shards_that_run_it(self):
+        def changes(step):
+            one = replace(shard("load", "kfake@1", "broker"), steps=[step])
+            return len({inputs.digest_of(one, {"tools/stress-broker": content}) for content in (b"old", b"new")}) == 2
+
+        self.assertEqual([changes("tools/stress-broker $PEER"), changes("kafka-conform matrix")], [True, False])
 
     def test_only_a_release_above_the_pin_is_judged(self):
         def found(said):

@@ -78,3 +78,26 @@ fn cells_rules_and_releases_lead_to_the_evidence() {
     assert_eq!(ids.len(), values(" id=\"").count());
     assert_eq!(values("href=\"#").find(|link| !ids.contains(link)), None);
 }
+
+#[test]
+fn the_first_page_has_brokers_first_and_codecs_last() {
+    let folder = tempfile::tempdir().unwrap();
+    for (role, op) in [("codec", "decode"), ("client", "drive"), ("broker", "exchange")] {
+        let (_, listed, _) = suite(Path::new("."), &["list", "--profile", "core", &format!("{role}/**")]);
+        let case = listed.split(' ').next().unwrap();
+        let rows = [
+            json!({ "type": "run", "suite": "0.4.0", "cases_sha256": "", "seed": 1, "level": "must" }),
+            json!({ "type": "peer", "peer": "acme@1", "role": role, "language": "c", "status": "ran", "why": null }),
+            json!({ "type": "outcome", "peer": "acme@1", "role": role, "message": "M", "api": "Produce", "version": 9,
+                "case": case, "op": op, "level": "must", "verdict": "pass", "class": null, "elapsed_ms": 0 }),
+        ];
+        std::fs::write(folder.path().join(role), String::from_iter(rows.map(|row| format!("{row}\n")))).unwrap();
+    }
+    let (code, _, said) = suite(folder.path(), &["report", "merge", "--out", "out", "codec", "client", "broker"]);
+    assert_eq!(code, Some(0), "{said}");
+    let page = std::fs::read_to_string(folder.path().join("out/index.html")).unwrap();
+    for start in ["aria-label=\"Profiles of each ", "<tr data-role=\""] {
+        let places = ["broker", "client", "codec"].map(|role| page.find(&format!("{start}{role}")));
+        assert!(places[0].is_some() && places.is_sorted(), "{start} {places:?}");
+    }
+}

@@ -17,7 +17,7 @@ use crate::driver::group::Member;
 use crate::driver::{Driver, Node, admin, consumer};
 use crate::judge::outcome_of;
 use crate::peer::Answer;
-use crate::peer::session::{Feature, value_of};
+use crate::peer::session::{Feature, Polled, value_of};
 use crate::rows::{Class, Level, Op, Verdict};
 use crate::server::Hook as _;
 use crate::server::model::{Call, Model, Standing, Stored};
@@ -251,17 +251,32 @@ fn a_client_that_asks_for_a_retry_has_not_given_up() {
 #[test]
 fn a_consumer_whose_polls_keep_failing_has_given_up_and_is_not_stuck() {
     let case = all().iter().find(|case| case.head.api == "Metadata" && case.head.slug == "session-group-closed");
-    let judged = |failed_at: u64| {
+    let failed = |who: Who| {
         let failure = value_of::<()>(Answer::Line(json!({ "error": "the stream has ended" }))).err();
-        let poll = Event::Call { who: Who::Consumer, op: "poll".to_owned(), failure };
-        let (events, stuck) =
-            (vec![strike(), poll, Event::Stalled("it stalls".to_owned())], Some("it stalls".to_owned()));
-        let ran = Ran { events, times: vec![0, failed_at, 15_000], stuck, ..Ran::default() };
+        Event::Call { who, op: "poll".to_owned(), failure }
+    };
+    let judged = |polls: Vec<(u64, Event)>| {
+        let stall = (15_000, Event::Stalled("it stalls".to_owned()));
+        let (times, events) = [(0, strike())].into_iter().chain(polls).chain([stall]).unzip();
+        let ran = Ran { events, times, stuck: Some("it stalls".to_owned()), ..Ran::default() };
         let judgement = judge(case.unwrap(), ApiVersion(13), &Record::Ran(ran));
         (judgement.level, judgement.detail.unwrap())
     };
-    assert_eq!(judged(14_900), (Some(Level::Should), "the client gives up in poll: the stream has ended".to_owned()));
-    assert_eq!(judged(100), (None, "stuck for 60 s on a healthy cluster: it stalls".to_owned()));
+    let failing = |who: Who, times: &[u64]| Vec::from_iter(times.iter().map(|time| (*time, failed(who))));
+    let gives_up = (Some(Level::Should), "the client gives up in poll: the stream has ended".to_owned());
+    for who in [Who::Consumer, Who::Second, Who::Third] {
+        assert_eq!(judged(failing(who, &[14_700, 14_900])), gives_up);
+    }
+
+    let stuck = (None, "stuck for 60 s on a healthy cluster: it stalls".to_owned());
+    // One failure, failures that stop, and failures with empty polls between them.
+    for times in [&[14_900][..], &[100, 300], &[9_000, 9_200], &[9_000, 14_900]] {
+        assert_eq!(judged(failing(Who::Consumer, times)), stuck, "{times:?}");
+    }
+    assert_eq!(judged(vec![(14_700, failed(Who::Consumer)), (14_900, failed(Who::Second))]), stuck);
+    let mut recovers = failing(Who::Consumer, &[14_500, 14_700]);
+    recovers.push((14_900, Event::Polled(Who::Consumer, Polled::default())));
+    assert_eq!(judged(recovers), stuck);
 }
 
 /// Runs a check with a client that `reply` plays, and returns its verdict and detail at the default level.

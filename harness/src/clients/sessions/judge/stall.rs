@@ -7,7 +7,7 @@ use messages::owned::{
     LeaveGroupRequest, MetadataRequest, Request as _, SaslAuthenticateRequest, SaslHandshakeRequest, SyncGroupRequest,
 };
 
-use crate::clients::sessions::plan::Plan;
+use crate::clients::sessions::plan::{Plan, Who};
 use crate::clients::sessions::record::{Event, Ran};
 use crate::peer::session::{NoValue, Reported};
 use crate::rows::{Kind, Stall, Symptom};
@@ -47,13 +47,26 @@ pub(super) fn for_good(plan: &Plan, ran: &Ran, at: usize, what: &str) -> Symptom
     }
 }
 
-/// The error of a poll that still fails near the end of the wait. That consumer has told its application that it has ended.
+/// The error of a consumer whose polls keep failing up to the stall at this event. It has told its application that it has ended.
 pub(super) fn failing_poll(ran: &Ran, at: usize) -> Option<&Reported> {
-    let since = ran.times.get(at)?.saturating_sub(LAST_MS);
-    let mut late = ran.events.iter().zip(&ran.times).take(at).filter(|(_, time)| **time >= since);
-    late.find_map(|(event, _)| match event {
-        Event::Call { op, failure: Some(NoValue::Failed(reported)), .. } if op == "poll" => Some(reported),
-        _ => None,
+    /// An empty poll leaves no event, so failures must be this near to count as unbroken. A poll takes a tenth of it.
+    const NEAR_MS: u64 = 2_000;
+    let polls_of = |consumer: Who| {
+        let latest_first = ran.events.iter().zip(&ran.times).take(at).rev();
+        latest_first.filter_map(move |(event, time)| match event {
+            Event::Call { who, op, failure: Some(NoValue::Failed(reported)) } if *who == consumer && op == "poll" => {
+                Some((Some(reported), *time))
+            }
+            Event::Polled(who, _) if *who == consumer => Some((None, *time)),
+            _ => None,
+        })
+    };
+    let end = *ran.times.get(at)?;
+    [Who::Consumer, Who::Second, Who::Third].into_iter().find_map(|consumer| {
+        let mut polls = polls_of(consumer);
+        let ((last_error, last_time), (error_before, time_before)) = (polls.next()?, polls.next()?);
+        let is_unbroken = end <= last_time + NEAR_MS && last_time <= time_before + NEAR_MS;
+        last_error.filter(|_| error_before.is_some() && is_unbroken)
     })
 }
 

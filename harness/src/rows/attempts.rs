@@ -69,6 +69,11 @@ impl Attempt {
         self.ran == Ran::InParallel && self.is_lost && self.outcome.blames() && self.outcome.always_must
     }
 
+    /// Whether it shows what the case does to the peer without other cases.
+    pub fn was_judged_alone(&self) -> bool {
+        self.ran != Ran::InParallel && (self.passes() || self.outcome.blames())
+    }
+
     fn passes(&self) -> bool {
         self.outcome.verdict.is_expected()
     }
@@ -230,7 +235,7 @@ fn settle_without_pass(all: &[Attempt], last: &Attempt) -> Outcome {
         return last.outcome.clone();
     }
     let outcome = as_reported(fault).with_rate(Rate::UNCONFIRMED);
-    if is_parallel && !last.is_lost { outcome.into_flaky() } else { outcome }
+    if is_parallel && !last.is_lost && !fault.circumstances.death_recurs { outcome.into_flaky() } else { outcome }
 }
 
 /// A timeout on a starving machine may hide the peer's own fault, so the attempt that starved least stands for it.

@@ -1,7 +1,7 @@
 //! Gives a verdict to a broker that dies while cases run in parallel, and that the suite starts again.
 //!
-//! The cases that were open run again alone. If one ends the broker there, it gets the blame. Otherwise the death needs
-//! load or a history, and it fails those cases only if the run has a second such death.
+//! The cases that were open run again alone. If one ends the broker there, it gets the blame. Otherwise the death is
+//! unexplained, and it fails its suspects only if the run has a second such death.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::finished::Finished;
 use crate::parallel::locked;
-use crate::rows::attempts;
+use crate::rows::attempts::{self, Attempt};
 
 #[derive(Default)]
 pub(super) struct Deaths<'c> {
@@ -42,11 +42,63 @@ impl<'c> Deaths<'c> {
         let explained = locked(&self.explained);
         let unexplained = Vec::from_iter(survivors.iter_mut().filter(|(death, _)| !explained.contains(death)));
         if unexplained.len() > 1 {
-            for check in unexplained.into_iter().flat_map(|(_, checks)| checks) {
+            for check in unexplained.into_iter().flat_map(|(_, checks)| suspects(checks)) {
                 check.attempts[0].circumstances.death_recurs = true;
                 check.outcome = attempts::settle(&check.attempts);
             }
         }
         survivors.into_values().flatten().collect()
+    }
+}
+
+/// Those that could not be tried alone. If all were, the death needs load or a history, and any may be its cause.
+fn suspects<'a, 'c>(open: &'a mut [Finished<'c>]) -> impl Iterator<Item = &'a mut Finished<'c>> {
+    let was_tried = |check: &Finished| check.attempts.iter().any(Attempt::was_judged_alone);
+    let all_were_tried = open.iter().all(was_tried);
+    open.iter_mut().filter(move |check| all_were_tried || !was_tried(check))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::all_cases::Cases;
+    use crate::rows::Verdict::{self, Fail, Flaky, HarnessError, NotRun, Pass};
+    use crate::rows::attempts::Ran;
+    use crate::rows::tests::outcome;
+    use crate::rows::{Class, Outcome, Role};
+
+    /// A check that was open at a death, and then got this verdict alone.
+    fn open_check(alone: Verdict) -> Finished<'static> {
+        let plain = Outcome { role: Role::Broker, ..outcome("the broker is gone".into(), String::new()) };
+        let crash = Outcome { class: Some(Class::Crash), severity: Some(1), always_must: true, ..plain.clone() };
+        let attempts = vec![
+            Attempt { is_lost: true, ..Attempt::new(crash, Ran::InParallel) },
+            Attempt::new(Outcome { verdict: alone, class: None, got: None, ..plain }, Ran::Alone),
+        ];
+        let (case, outcome) = (&Cases::shared().brokers[0], attempts::settle(&attempts));
+        Finished { case, facts: Default::default(), outcome, attempts, transcripts: Vec::new() }
+    }
+
+    fn verdicts(alone_by_death: &[&[Verdict]]) -> Vec<Verdict> {
+        let deaths = Deaths::default();
+        for open in alone_by_death {
+            let death = deaths.next_number();
+            for alone in *open {
+                assert!(deaths.pass_on(open_check(*alone), Some(death)).is_none());
+            }
+        }
+        deaths.settle().iter().map(|check| check.outcome.verdict).collect()
+    }
+
+    #[test]
+    fn a_case_that_passes_alone_is_not_blamed_while_another_was_never_tried() {
+        assert_eq!(verdicts(&[&[Pass, NotRun]]), [Flaky, Flaky], "one death fails nothing");
+        assert_eq!(verdicts(&[&[Pass, NotRun], &[HarnessError, Pass]]), [Flaky, Fail, Fail, Flaky]);
+        assert_eq!(verdicts(&[&[Pass, Pass], &[Pass, NotRun]]), [Fail, Fail, Flaky, Fail]);
+    }
+
+    #[test]
+    fn two_deaths_fail_even_if_no_case_could_be_tried_alone() {
+        assert_eq!(verdicts(&[&[NotRun], &[NotRun]]), [Fail, Fail]);
     }
 }

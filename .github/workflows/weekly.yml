@@ -1,4 +1,4 @@
-# Runs the slow checks of the suite itself, and the searches. docs/nightly.md describes them.
+# Runs the slow checks of the suite itself, and the searches. docs/maintainers/weekly.md describes them.
 name: Weekly
 on:
   schedule: [{ cron: '47 5 * * 6' }]

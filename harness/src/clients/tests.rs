@@ -744,11 +744,11 @@ fn every_operation_is_documented() {
         include_str!("../../../docs/adapter-protocol.schema.json"),
         include_str!("../../../vectors/client.schema.json"),
     );
-    let pages = [include_str!("../../../docs/client-operations.md"), include_str!("../../../docs/test-your-client.md")];
+    let page = include_str!("../../../docs/client-operations.md");
     for (operation, _) in operations() {
         let quoted = format!("\"{operation}\"");
         assert!(protocol.contains(&quoted) && cases.contains(&quoted), "{operation} is in both schemas");
-        assert!(pages.iter().all(|page| page.contains(&format!("`{operation}`"))), "{operation} is on both pages");
+        assert!(page.contains(&format!("`{operation}`")), "{operation} is in the manual");
     }
 }
 

@@ -47,7 +47,7 @@ fn files_obey_their_published_schemas() {
     }
 }
 
-/// The schema and the loader must agree on which keys docs/codec-cases.md makes optional in a codec case.
+/// The schema and the loader must agree on which keys the manual makes optional in a codec case.
 #[test]
 fn schema_and_lint_take_the_same_codec_cases() {
     let schema: Json = serde_json::from_str(kafka_conform::case::bundled::text("codec.schema.json")).unwrap();

@@ -12,8 +12,6 @@ from .mutants import Exchange, Mutant
 
 HOST = "127.0.0.1"
 API_VERSIONS, PRODUCE = 18, 0
-# The APIs whose responses tell a client where the node is. One node gives no hints at other leaders.
-WITH_ADDRESSES = {named(api, is_request=False).key for api in ("Metadata", "FindCoordinator", "DescribeCluster")}
 # A connection with more requests in one second is slowed down, so that a client that spins cannot starve other trials.
 MOST_REQUESTS = 500
 Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
@@ -108,7 +106,8 @@ class Relay:
             while waiting[0].key == PRODUCE and waiting[0].correlation_id != content[:4]:
                 waiting.popleft()
             request = waiting.popleft()
-            for pair in self.ports.items() if request.key in WITH_ADDRESSES or len(self.ports) > 1 else []:
+            # Many APIs can name a node. Even a single node names itself when it does not lead a new partition yet (KIP-951).
+            for pair in self.ports.items():
                 of_broker, of_relay = (HOST.encode() + port.to_bytes(4) for port in pair)
                 content = content.replace(of_broker, of_relay)
             target.write(framed(self.changed(request, content, is_request=False)))

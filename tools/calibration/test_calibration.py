@@ -4,7 +4,9 @@ import json
 import struct
 import tempfile
 import unittest
+from collections import deque
 from pathlib import Path
+from unittest import mock
 
 from calibration import certify, mutants
 from calibration.adapter import Harm
@@ -13,7 +15,7 @@ from calibration.certify import Standing
 from calibration.definitions import ROOT, all_definitions, named
 from calibration.findings import DOUBT, HARMLESS, HOLE, REFUSED_LEGAL, STATED, UNDECIDED, Ledger, kind_of, settled_doubts
 from calibration.mutants import Exchange
-from calibration.relay import Relay, Request
+from calibration.relay import Relay, Request, framed
 from calibration.trials import Variant
 from calibration.troubles import troubles_in
 
@@ -72,6 +74,21 @@ class Mutants(unittest.TestCase):
     def test_no_mutant_names_another_address(self):
         for api in "Metadata", "FindCoordinator", "Produce", "Fetch", "DescribeCluster":
             self.assertFalse([one.name for one in mutants.of_api(api) if one.path[-1].name in ("Host", "Port")])
+
+
+class Addresses(unittest.IsolatedAsyncioTestCase):
+    async def test_no_hint_at_a_leader_leads_a_client_past_the_relay(self):
+        for api, version in ("Produce", 10), ("Fetch", 16), ("ShareFetch", 1), ("ShareAcknowledge", 1):
+            definition = named(api, is_request=False)
+            body = definition.encode(version, {"NodeEndpoints": [{"NodeId": 1, "Host": b"127.0.0.1", "Port": 9092}]})
+            node, client = asyncio.StreamReader(), mock.Mock(asyncio.StreamWriter)
+            node.feed_data(framed(bytes(5) + body))
+            node.feed_eof()
+            waiting = deque([Request(definition.key, version, bytes(4), 0)])
+            with self.assertRaises(EOFError):
+                await Relay(9092, ports={9092: 19092}).pass_responses(node, client, waiting)
+            passed = definition.decode(version, client.write.call_args.args[0][9:])
+            self.assertEqual(passed["NodeEndpoints"][0]["Port"], 19092, api)
 
 
 class Witness(unittest.TestCase):

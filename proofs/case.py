@@ -242,6 +242,9 @@ class Case:
             settings["LOGIN_PAUSE_MS"] = "500"
         if self.has_pause_at_expiry:
             settings["LAST_GAP_MS"] = "600"
+        if self.harm == "shares":
+            # A fetch has to stay open during a handover, which takes several heartbeats.
+            settings["FETCH_WAIT_MS"] = "5000"
         if self.event == "readdress":
             # A second AddPartitionsToTxn would make up for a lost first one.
             settings["RECORD_GAP_MS"] = "0"

@@ -26,7 +26,8 @@ const consume = async () => {
   const consumer = new Consumer({ ...shared, groupId: NAME, clientRack: process.env.RACK, ...group })
   consumer.on('error', error => report('poll', error))
   consumer.on('consumer:heartbeat:error', ({ error }) => report('poll', error))
-  const settings = { topics: [NAME], mode: 'committed', fallbackMode: 'earliest', autocommit: false, maxWaitTime: 500 }
+  const maxWaitTime = Number(process.env.FETCH_WAIT_MS ?? 500)
+  const settings = { topics: [NAME], mode: 'committed', fallbackMode: 'earliest', autocommit: false, maxWaitTime }
   for await (const message of await insist(() => consumer.consume(settings))) {
     console.log(`record ${message.partition} ${message.value}`)
     if (producer) await commitInTransaction(producer, consumer, message)

@@ -211,9 +211,14 @@ class Case:
         return expires and (self.error, self.harm) == ("REQUEST_TIMED_OUT", "duplicates")
 
     @property
+    def reuses_sequences(self) -> bool:
+        """Whether the harm is a batch that the broker takes for a repeat of one in an aborted transaction."""
+        return (self.work, self.harm) == ("abort", "loses") and "transact-unflushed" in self.variations
+
+    @property
     def has_retry_queued_at_abort(self) -> bool:
         """Whether a batch that was written still waits for a new connection when the application aborts."""
-        return (self.work, self.harm) == ("abort", "loses") and "transact-unflushed" in self.variations and self.only_closes
+        return self.reuses_sequences and self.only_closes
 
     @property
     def has_fetch_under_way(self) -> bool:
@@ -235,8 +240,9 @@ class Case:
         if self.is_long:
             settings["METADATA_MS"] = "25000"
         settings |= {VARIABLES[key]: str(value) for key, value in self.options if key in VARIABLES}
-        if self.has_retry_queued_at_abort:
-            # After a batch that it drops as a duplicate, Apache Kafka rejects the partition's next one in the same transaction.
+        if self.reuses_sequences:
+            # Each partition needs exactly one batch of the same size. Apache Kafka rejects a batch of another size, and
+            # one that follows a repeat in the same transaction.
             settings["RECORDS"] = "2"
         if self.has_pause_in_login:
             settings["LOGIN_PAUSE_MS"] = "500"

@@ -1,5 +1,7 @@
 """Decides whether the symptoms of an application and its controls prove a claim."""
 
+from dataclasses import replace
+
 from case import Case
 from kit import manifests
 from report import Claim
@@ -17,7 +19,13 @@ def with_controls(peer: str, case: Case) -> list[Check]:
     is_java = peer.partition("@")[0] == CONTROL.partition("@")[0]
     is_shared = case.api in HIDDEN_BY_JAVA and case.error == "UNKNOWN_SERVER_ERROR" and case.lasts_until_reported
     # A relay can stall any client. For harm, the broker's log is the witness, and Java may do the same harm.
-    return [(peer, case), (peer, case.calm()), *([] if is_java or is_shared or case.harm else [(CONTROL, case)])]
+    return [(peer, case), (peer, case.calm()), *([] if is_java or is_shared or case.harm else [(CONTROL, for_java(case))])]
+
+
+def for_java(case: Case) -> Case:
+    """Only its KIP-848 member names the topics of offsets by their ids, so a classic one would never meet this trouble."""
+    needs_ids = case.api in ("offset-commit", "offset-fetch") and case.error == "UNKNOWN_TOPIC_ID"
+    return replace(case, work="new-group") if needs_ids and case.work == "group" else case
 
 
 def lacks_control(case: Case) -> bool:

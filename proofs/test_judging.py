@@ -13,7 +13,7 @@ import harm
 import report
 import untyped
 from case import ROOT, Case, Fault
-from judge import CONTROL, cases_of, result
+from judge import CONTROL, cases_of, result, with_controls
 from report import SLOW_REBALANCE, SLOW_REBALANCES, Claim
 from symptom import Seen, Symptom
 
@@ -179,3 +179,9 @@ class Results(unittest.TestCase):
         self.assertEqual(word, "proved")
         self.assertIn("slow SyncGroup", detail)
         self.assertEqual(result(claim, 2, self.symptoms(WORKS) | self.symptoms(WORKS, case=SLOW_REBALANCE))[0], "NOT SEEN")
+
+    def test_the_control_of_a_trouble_with_topic_ids_is_a_member_that_sends_them(self):
+        for api in "offset-commit", "offset-fetch":
+            case = Case.load(f"client/{api}/v10/session-group-retries-unknown-topic-id")
+            peer, control = with_controls("p@1", case)[-1]
+            self.assertEqual((peer, control.work, control.faults), (CONTROL, "new-group", case.faults))

@@ -1,7 +1,9 @@
 """The Apache Kafka behind the relays: it starts as a witness needs it, and is tidied after each trial."""
 
+import asyncio
 import contextlib
 import tempfile
+import time
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -10,8 +12,8 @@ from setups import cluster
 from setups.kit import launch, manifests
 from setups.settings import NAMED, parsed
 
-from .adapter import Json
-from .admin import BROKER
+from .adapter import PATIENCE, Json
+from .admin import BROKER, DELETE, PAUSE
 from .mutants import Exchange, Mutant
 from .relay import Relay, ask
 from .witnesses import Witness
@@ -24,6 +26,10 @@ SETTINGS = parsed(
 )
 # In a filter of ACLs, this value of each enum matches all.
 ANY = 1
+# The ConfigSource of the dynamic configs of the node and of the cluster, by the name of their resource.
+SOURCES = {b"1": 2, b"": 3}
+# Apache Kafka 4 sets this for the cluster, and refuses each request that would remove it.
+KEPT = b"min.insync.replicas"
 
 
 @dataclass
@@ -53,7 +59,23 @@ class Kafka:
         quotas = (await ask(self.open_port, "DescribeClientQuotas", 0, {}))["Entries"]
         removals = [{"Entity": one["Entity"], "Ops": [{"Key": value["Key"], "Remove": True} for value in one["Values"]]} for one in quotas]
         await ask(self.open_port, "AlterClientQuotas", 0, {"Entries": removals})
-        await ask(self.open_port, "AlterConfigs", 1, {"Resources": [{"ResourceType": BROKER, "ResourceName": name} for name in (b"", b"1")]})
+        for name in SOURCES:
+            await self.remove_configs(name)
+
+    async def remove_configs(self, name: bytes) -> None:
+        """It waits until they are gone, because the suite leaves a config alone that somebody has set."""
+        resource = {"ResourceType": BROKER, "ResourceName": name}
+        deadline = time.monotonic() + PATIENCE
+        while True:
+            [result] = (await ask(self.open_port, "DescribeConfigs", 1, {"Resources": [resource | {"ConfigurationKeys": None}]}))["Results"]
+            keys = [one["Name"] for one in result["Configs"] if one["ConfigSource"] == SOURCES[name] and one["Name"] != KEPT]
+            if not keys:
+                return
+            if time.monotonic() > deadline:
+                raise OSError(f"Apache Kafka keeps these configs of a trial: {b', '.join(keys).decode()}")
+            removals = [{"Name": key, "ConfigOperation": DELETE, "Value": None} for key in keys]
+            await ask(self.open_port, "IncrementalAlterConfigs", 0, {"Resources": [resource | {"Configs": removals}]})
+            await asyncio.sleep(PAUSE)
 
 
 def login_of(witness: Witness) -> Json | None:

@@ -916,7 +916,7 @@ fn starters_pass(role: &str) {
         if role == "client" {
             // Three of ListGroups, and the sessions of a producer and of a consumer.
             assert!(said.contains("3 APIs judged, all 5 checks pass"), "{}: {said}", starter.language);
-            assert!(said.contains("asks for a certificate"), "{}: {said}", starter.language);
+            assert!(said.contains("fuzz client --"), "{}: {said}", starter.language);
         }
     }
 }

@@ -996,7 +996,7 @@ fn an_id_of_a_broker_or_client_case_ignores_only_wording_and_versions() {
 #[ignore = "loads every case, which takes a debug build long"]
 fn every_id_is_recorded() {
     let ids = Ids::parse(Cases::bundled_ids()).unwrap();
-    let (_, contents) = Texts::bundled().lint(definitions::bundled()).unwrap_or_else(|lints| panic!("{lints:?}"));
+    let (all, contents) = Texts::bundled().lint(definitions::bundled()).unwrap_or_else(|lints| panic!("{lints:?}"));
     assert_eq!(ids.lints(&contents), Vec::new());
     assert_eq!(ids.to_text(), Cases::bundled_ids());
     let mut of_files: BTreeSet<&str> = contents.keys().map(|id| id.split('/').next().unwrap()).collect();
@@ -1005,7 +1005,7 @@ fn every_id_is_recorded() {
     // Cases without a file are derived from the definitions.
     let of_files_in =
         |heads: &mut dyn Iterator<Item = &Head>| heads.filter(|head| head.file.ends_with(".json")).count();
-    let cells = Cases::shared().brokers.iter().filter(|case| case.head.file == case.head.api).count();
+    let cells = all.brokers.iter().filter(|case| case.head.file == case.head.api).count();
     let exchanges = cells + of_files_in(&mut Cases::shared().brokers.iter().map(|case| &case.head));
     let clients = of_files_in(&mut Cases::shared().clients.iter().map(|case| &case.head));
     let catalogue = Cases::shared().catalogue();

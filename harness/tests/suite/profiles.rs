@@ -193,7 +193,7 @@ fn the_first_edition_says_that_it_is_superseded_and_what_it_misses() {
 #[test]
 fn core_refuses_a_broker_that_loses_most_records() {
     let folder = tempfile::tempdir().unwrap();
-    for fault in ["only-partition-0-stores", "large-batches-dropped"] {
+    for fault in ["only-partition-0-stores", "large-batches-dropped", "one-topic-for-a-large-write"] {
         let address = broker(Some(fault), json!({}));
         let (code, said) = certify(folder.path(), &address, "--profile core --case */produce/*/*offsets-follow*");
         assert!(code == 1 && said.contains("core 2027.2: not conformant"), "{fault}: {said}");

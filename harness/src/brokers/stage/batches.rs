@@ -1,8 +1,12 @@
 //! Changes the record batches in a message.
 
 use std::collections::BTreeMap;
+use std::io::Write;
+use std::ops::Range;
 
-use records::{Budget, OwnedBatch};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use records::{Budget, Codec, OwnedBatch};
 use serde_json::{Value as Json, json};
 
 use super::Turn;
@@ -25,10 +29,43 @@ pub(super) fn change(partition: &mut Json, change: impl FnOnce(&mut Vec<OwnedBat
     let mut batches = before.clone();
     change(&mut batches);
     if batches != before {
-        let encoded: Result<Vec<Vec<u8>>, _> = batches.iter().map(OwnedBatch::encode).collect();
-        partition["Records"] = json!({ "hex": codec::hex(&encoded.ok()?.concat()) });
+        let encoded: Option<Vec<Vec<u8>>> = batches.iter().map(encode).collect();
+        partition["Records"] = json!({ "hex": codec::hex(&encoded?.concat()) });
     }
     Some(())
+}
+
+fn encode(batch: &OwnedBatch) -> Option<Vec<u8>> {
+    let is_padded =
+        batch.records.iter().filter_map(|record| record.value.as_deref()).any(|value| padding_in(value).is_some());
+    if is_padded && batch.codec == Codec::Gzip && batch.magic == 2 {
+        in_stored_blocks(batch)
+    } else {
+        batch.encode().ok()
+    }
+}
+
+/// Encodes a batch as gzip does with values that it cannot shrink, so that padding stays large on the wire.
+/// Random padding would do that too, but recordings can only shorten a run of one byte.
+fn in_stored_blocks(batch: &OwnedBatch) -> Option<Vec<u8>> {
+    const LENGTH: Range<usize> = 8..12;
+    const CRC: Range<usize> = 17..21;
+    const RECORDS_AT: usize = 61;
+    let plain = OwnedBatch { codec: Codec::None, ..batch.clone() }.encode().ok()?;
+    let header = batch.encode().ok()?.get(..RECORDS_AT)?.to_vec();
+    let mut gzip = GzEncoder::new(header, Compression::none());
+    gzip.write_all(&plain[RECORDS_AT..]).ok()?;
+    let mut bytes = gzip.finish().ok()?;
+    let length = i32::try_from(bytes.len() - LENGTH.end).ok()?;
+    bytes[LENGTH].copy_from_slice(&length.to_be_bytes());
+    let crc = records::crc32c(&bytes[CRC.end..]);
+    bytes[CRC].copy_from_slice(&crc.to_be_bytes());
+    Some(bytes)
+}
+
+/// Where the padding of a value starts.
+fn padding_in(value: &[u8]) -> Option<usize> {
+    value.windows(MARK.len()).position(|bytes| bytes == MARK)
 }
 
 /// Lengthens the values of a batch by so many bytes in all.
@@ -43,7 +80,7 @@ pub(super) fn pad(batch: &mut OwnedBatch, bytes: usize) {
 
 pub(super) fn remove_padding(batch: &mut OwnedBatch) {
     for value in batch.records.iter_mut().filter_map(|record| record.value.as_mut()) {
-        if let Some(start) = value.windows(MARK.len()).position(|bytes| bytes == MARK) {
+        if let Some(start) = padding_in(value) {
             value.truncate(start);
         }
     }

@@ -100,6 +100,26 @@ fn a_retry_keeps_its_sequence_number_and_a_reader_loses_the_padding() {
 }
 
 #[test]
+fn each_large_batch_stays_large_in_gzip() {
+    let stage = &mut stage(&[Setting::Large, Setting::Compressed, Setting::Busy]);
+    let (protocol, named) = (definitions::bundled(), Named { api: "Produce", version: ApiVersion(8) });
+    let layout = protocol.layout("ProduceRequest", named.version).unwrap();
+    let batch = records::write(&json!([{ "Records": [{ "Value": "a" }, { "Value": "b" }] }])).unwrap();
+    let partitions = json!([{ "Records": { "hex": codec::hex(&batch) } }]);
+    let request = json!({ "TopicData": [{ "Name": "own", "PartitionData": partitions }] });
+    let body = codec::encode(&layout, &Value::from_json(&layout, &request, AbsentFields::Keep).unwrap()).unwrap();
+    let sent = stage.request(protocol, named, Turn::Step(0), &body).unwrap();
+    let sent = codec::decode(&layout, &sent).unwrap().view().root().value().to_json();
+    let partitions = column(&sent, "TopicData[].PartitionData[]");
+    assert_eq!(partitions.as_array().unwrap().len(), 3);
+    for partition in partitions.as_array().unwrap() {
+        assert!(partition["Records"]["hex"].as_str().unwrap().len() / 2 > 16 << 10);
+        let [batch] = &batches::read(partition).unwrap()[..] else { panic!("not one batch") };
+        assert_eq!((batch.codec, batch.records.len()), (records::Codec::Gzip, 2));
+    }
+}
+
+#[test]
 fn the_start_of_a_transaction_does_not_count_but_its_end_does() {
     let batch = |offset: i64, control: Option<u8>| {
         let record = OwnedRecord { offset, key: control.map(|kind| vec![0, 0, 0, kind]), ..OwnedRecord::default() };

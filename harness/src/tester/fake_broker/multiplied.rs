@@ -49,6 +49,14 @@ pub(super) const BY_SETTINGS: &[Fault] = faults! {
             => "fetch/setting-2-records-in-order", Instead(|model, call, asked| dropping(model, call, asked, |index, _| index > 0));
         "large-batches-dropped": "batches above 16 KiB are acknowledged and dropped", []
             => "produce/setting-1-timestamps-are-kept", Instead(|model, call, asked| dropping(model, call, asked, |_, size| size > 16 << 10));
+        "one-topic-for-a-large-write": "a write with a batch above 16 KiB gets only the results of its first topic", []
+            => "produce/setting-3-timestamps-are-kept", Instead(|model, call, asked| {
+                let mut answer = asked.answer(model, call);
+                if batches(asked).any(|bytes| bytes.len() > 16 << 10) {
+                    answer.responses.truncate(1);
+                }
+                answer
+            });
         "stalls-above-1-mib": "a batch above 1 MiB gets no response, also in a topic that allows it", []
             => "produce/setting-6-timestamps-are-kept", Instead(|model, call, asked| {
                 let answer = asked.answer(model, call);

@@ -963,6 +963,19 @@ mod tests {
     }
 
     #[test]
+    fn the_baseline_of_memory_ends_when_the_broker_is_gone() {
+        use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+        static REQUESTS: AtomicUsize = AtomicUsize::new(0);
+        /// The broker closes the connection at these requests. It answers later ones, so that a failing test ends.
+        const CLOSES: std::ops::Range<usize> = 10..40;
+        let reply = |frame: &[u8]| honest(frame).filter(|_| !CLOSES.contains(&REQUESTS.fetch_add(1, SeqCst)));
+        let settings = Settings { seed: 1, consents: BTreeSet::new(), level: Level::Must };
+        let broker = LiveBroker::connect(target(vec![broker(reply)]), definitions::bundled(), settings).unwrap();
+        broker.grow_anyway();
+        assert!(CLOSES.contains(&REQUESTS.load(SeqCst)), "{REQUESTS:?}");
+    }
+
+    #[test]
     fn requests_share_a_connection_only_during_setup() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let address = listener.local_addr().unwrap();

@@ -94,11 +94,14 @@ impl LiveBroker<'_> {
         self.quirks.probes.has_bad_network(|| (0..PROBES).any(|_| probe().is_err_and(|failed| failed.why.is_lost())))
     }
 
-    /// Measures the baseline memory growth under well-formed requests, each on a new connection.
+    /// Measures the baseline memory growth under well-formed requests, each on a new connection. It stops if the broker
+    /// is gone, because each further request would wait for it.
     pub(super) fn grow_anyway(&self) {
         self.health.memory.watch();
         for _ in 0..WELL_FORMED {
-            self.presence();
+            if matches!(self.presence(), Presence::Gone(_)) {
+                break;
+            }
         }
         self.health.memory.grows_anyway.set(self.health.memory.growth());
     }

@@ -47,7 +47,7 @@ NAMED = {
         parsed(
             "message.max.bytes=100000 group.min.session.timeout.ms=10000 group.max.session.timeout.ms=60000 "
             "transaction.max.timeout.ms=30000 offset.metadata.max.bytes=16384 "
-            "max.incremental.fetch.session.cache.slots=0"
+            "max.incremental.fetch.session.cache.slots=0 fetch.max.bytes=1024 log.segment.bytes=1048576"
         )
     ),
     "quota": Setup(owner="quota", passes=1000),

@@ -19,6 +19,9 @@ use crate::wire::header::Header;
 const ALL: i32 = 1 << 20;
 /// The maximum number of follow-up requests.
 const TIMES: usize = 32;
+/// The positions of two fields in a batch.
+const LENGTH_AT: usize = 8;
+const LAST_OFFSET_DELTA_AT: usize = 23;
 
 /// Each requested partition with its result. `None` if one has none.
 fn results<'a>(
@@ -64,7 +67,9 @@ fn append(asked: &mut FetchRequest, whole: &mut FetchResponse, mut more: FetchRe
             continue;
         }
         has_grown = true;
-        all.records.as_mut()?.append(more.records.as_mut()?);
+        let records = all.records.as_mut()?;
+        records.truncate(whole_batches(records).map(<[u8]>::len).sum());
+        records.append(more.records.as_mut()?);
         for aborted in more.aborted_transactions.take().into_iter().flatten() {
             let listed = all.aborted_transactions.get_or_insert_default();
             if !listed.contains(&aborted) {
@@ -75,15 +80,23 @@ fn append(asked: &mut FetchRequest, whole: &mut FetchResponse, mut more: FetchRe
     has_grown.then_some(())
 }
 
-/// The offset after the last of these batches.
-fn behind(mut records: &[u8]) -> Option<i64> {
-    let mut next = None;
-    while let Some(header) = records.first_chunk::<27>() {
-        let number = |at: usize| header[at..at + 4].iter().fold(0, |number, byte| number << 8 | i64::from(*byte));
-        next = Some((number(0) << 32 | number(4)) + number(23) + 1);
-        records = records.get(12 + usize::try_from(number(8)).ok()?..)?;
-    }
-    next
+/// The batches before a truncated one. A broker may cut its response at a byte limit of its own, and a consumer then
+/// fetches that batch again.
+fn whole_batches(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let length = i32::from_be_bytes(*records.get(LENGTH_AT..)?.first_chunk()?);
+        let (batch, rest) = records.split_at_checked(LENGTH_AT + 4 + usize::try_from(length).ok()?)?;
+        records = rest;
+        Some(batch)
+    })
+}
+
+/// The offset after the last whole one of these batches.
+fn behind(records: &[u8]) -> Option<i64> {
+    let last = whole_batches(records).last()?;
+    let base_offset = i64::from_be_bytes(*last.first_chunk()?);
+    let last_offset_delta = u32::from_be_bytes(*last.get(LAST_OFFSET_DELTA_AT..)?.first_chunk()?);
+    base_offset.checked_add(i64::from(last_offset_delta) + 1)
 }
 
 impl CaseRun<'_, '_> {
@@ -128,5 +141,61 @@ impl CaseRun<'_, '_> {
         }
         let body_start = frame.len() - header.response_body(frame).ok()?.1.len();
         Some(sized(&[&frame[4..body_start], &whole.encode(version).ok()?]))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use messages::owned::fetch_request::FetchTopic;
+    use messages::owned::fetch_response::FetchableTopicResponse;
+
+    use super::*;
+
+    /// A batch of 100 bytes with two offsets.
+    fn batch(offset: i64) -> Vec<u8> {
+        let mut bytes = [&offset.to_be_bytes()[..], &88_i32.to_be_bytes(), &[0; 11], &1_i32.to_be_bytes()].concat();
+        bytes.resize(100, 0);
+        bytes
+    }
+
+    fn response(records: &[u8]) -> FetchResponse {
+        let mut partition = PartitionData::default();
+        (partition.high_watermark, partition.records) = (6, Some(records.to_vec()));
+        let mut topic = FetchableTopicResponse::default();
+        topic.partitions.push(partition);
+        let mut response = FetchResponse::default();
+        response.responses.push(topic);
+        response
+    }
+
+    fn request() -> FetchRequest {
+        let mut topic = FetchTopic::default();
+        topic.partitions.push(FetchPartition::default());
+        let mut request = FetchRequest::default();
+        request.topics.push(topic);
+        request
+    }
+
+    #[test]
+    fn a_batch_that_is_cut_at_any_byte_is_fetched_again() {
+        let log = [0, 2, 4].map(batch).concat();
+        for cut in 0..100 {
+            let (mut asked, mut whole) = (request(), response(&log[..100 + cut]));
+            for (offset, start) in [(2, 100), (4, 200)] {
+                assert_eq!(moves_on(&mut asked, &mut whole), Some(true), "{cut}");
+                assert_eq!(asked.topics[0].partitions[0].fetch_offset, offset);
+                append(&mut asked, &mut whole, response(&log[start..log.len().min(start + 100 + cut)])).unwrap();
+            }
+            assert_eq!(moves_on(&mut asked, &mut whole), Some(false));
+            assert_eq!(whole.responses[0].partitions[0].records.as_ref(), Some(&log), "{cut}");
+        }
+    }
+
+    #[test]
+    fn a_batch_that_never_comes_whole_ends_the_reading() {
+        let log = [0, 2].map(batch).concat();
+        let (mut asked, mut whole) = (request(), response(&log[..199]));
+        assert_eq!(moves_on(&mut asked, &mut whole), Some(true));
+        assert_eq!(append(&mut asked, &mut whole, response(&log[100..199])), None);
     }
 }

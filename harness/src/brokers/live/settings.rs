@@ -7,6 +7,7 @@ use super::conversation::CaseRun;
 use super::own_request::{CREATE_TOPICS, DELETE_TOPICS};
 use crate::brokers::checks;
 use crate::brokers::settings::{Need, limits_of};
+use crate::brokers::stage::Setting;
 use crate::brokers::{Send, Step};
 use crate::driver::admin;
 
@@ -18,7 +19,7 @@ const DELETION: &str = "delete.topic.enable";
 const ANY_TIME: &str = "9223372036854775807";
 /// The topic configs with which a broker accepts our records, and stores and keeps them unchanged. A case sets its own
 /// value where it tests another.
-const PLAIN_LOG: [(&str, &str); 12] = [
+const PLAIN_LOG: [(&str, &str); 13] = [
     ("cleanup.policy", "delete"),
     ("compression.type", "producer"),
     ("delete.retention.ms", "86400000"),
@@ -30,11 +31,14 @@ const PLAIN_LOG: [(&str, &str); 12] = [
     ("min.compaction.lag.ms", "0"),
     ("min.insync.replicas", "1"),
     ("retention.bytes", "-1"),
+    // A batch must fit into one segment.
+    ("segment.bytes", "1073741824"),
     // The timestamps of a case must not start a segment that the case does not ask for.
     ("segment.ms", "604800000"),
 ];
 /// A value of at least this size needs no change.
-const ENOUGH: [(&str, i64); 2] = [("max.message.bytes", 1_000_000), ("segment.ms", 600_000)];
+const ENOUGH: [(&str, i64); 3] =
+    [("max.message.bytes", 1_000_000), ("segment.bytes", 2_000_000), ("segment.ms", 600_000)];
 
 impl LiveBroker<'_> {
     /// Returns the visible configs of a resource by name, or `None` if the broker does not describe it.
@@ -85,6 +89,8 @@ impl CaseRun<'_, '_> {
             "min.insync.replicas" | "retention.bytes" => false,
             // A new segment changes an answer only through a fault of the broker.
             "segment.ms" => false,
+            // Apache Kafka allows no segment below 1 MiB.
+            "segment.bytes" => self.stage.borrow().has(Setting::Huge),
             "delete.retention.ms" | "max.compaction.lag.ms" | "min.compaction.lag.ms" => self.case.mentions("compact"),
             "retention.ms" | "message.timestamp.before.max.ms" | "message.timestamp.difference.max.ms" => {
                 self.transcript.variables.time_shift.is_none()

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -39,21 +40,38 @@ fn peer(name: &str, version: &str) -> PeerVersion {
     peer
 }
 
+/// After any malformed request, these releases can drop the requests of other clients on the same listener (KAFKA-10029).
+/// `--allow-hostile` consents to that, so their owner has a listener of its own.
+const DROPS_OTHER_REQUESTS: [&str; 1] = ["2.5.0"];
+
+/// Returns the port of the new listener.
+fn add_listener(manifest: &mut Manifest) -> u16 {
+    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let usual = "PLAINTEXT://127.0.0.1:{port},LOGIN://127.0.0.1:{sasl_port},TLS://127.0.0.1:{tls_port}";
+    let protocols = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT,TLS:SSL,OWNER:PLAINTEXT";
+    for setting in [&format!("listeners={usual},OWNER://127.0.0.1:{port}"), protocols] {
+        manifest.run.extend(["--override", setting].map(str::to_owned));
+    }
+    port
+}
+
 /// Returns the harm that the owner saw.
 fn harm_on(name: &str, version: &str) -> Vec<String> {
     let mut manifest = Manifest::clone(&peer(&format!("backtest-{name}"), version).manifest);
     for setting in ["log.retention.hours=8760", "log.retention.check.interval.ms=500"] {
         manifest.run.extend(["--override", setting].map(str::to_owned));
     }
+    let own_port = DROPS_OTHER_REQUESTS.contains(&version).then(|| add_listener(&mut manifest));
     let broker = Broker::start(&PeerVersion { manifest: manifest.into(), version: version.to_owned() }).unwrap();
     let address = broker.address().to_string();
+    let owners_address = own_port.map_or(address.clone(), |port| format!("127.0.0.1:{port}"));
     let model = kafka_conform::tester::fake_broker::start(0, None).unwrap().0.to_string();
 
     let mut owner = Command::new("java");
     owner
         .args(["-XX:TieredStopAtLevel=1", "-cp"])
         .arg(peer("apache-kafka", "4.4.0").build_folder().unwrap().join("jars/*"));
-    owner.arg(format!("{ROOT}/tools/setups/Owner.java")).args([&address, "records"]);
+    owner.arg(format!("{ROOT}/tools/setups/Owner.java")).args([&owners_address, "records"]);
     let mut owner = owner.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(owner.stdout.take().unwrap()).lines().map(Result::unwrap);
     assert!(lines.any(|line| line == "ready"), "{version}: the owner did not start");

@@ -78,8 +78,8 @@ pub(super) const BY_SETTINGS: &[Fault] = faults! {
             => "offset-commit/setting-4-group-without-members", Asked(|asked| each!(asked.topics.partitions, |one| one.committed_offset &= 0xffff_ffff));
         "one-topic-for-a-commit": "all offsets of a commit are those of its first partition", []
             => "offset-commit/setting-2-offset-goes-back", Asked(|asked| {
-                let first = asked.topics[0].partitions[0].committed_offset;
-                each!(asked.topics.partitions, |one| one.committed_offset = first);
+                let mut first = None;
+                each!(asked.topics.partitions, |one| one.committed_offset = *first.get_or_insert(one.committed_offset));
             });
     }
     FetchRequest {

@@ -39,6 +39,9 @@ const SETTINGS: [(&str, &str); 9] = [
     ("no.such.config", "1"),
 ];
 
+const IMPOSSIBLE_COUNTS: [(&str, i16); 3] =
+    [("NumPartitions", 0), ("ReplicationFactor", 0), ("ReplicationFactor", 999)];
+
 fn new_topic(name: &str, partitions: usize, configs: &[(&str, &str)]) -> Json {
     let configs = Json::from_iter(configs.iter().map(|(name, value)| json!({ "Name": name, "Value": value })));
     json!({ "Name": name, "NumPartitions": partitions, "ReplicationFactor": 1, "Assignments": [], "Configs": configs })
@@ -125,6 +128,10 @@ fn plain_topic(scene: &mut Scene) -> Option<()> {
         let (partitions, configs) =
             (1 + scene.choose(3), Vec::from_iter((0..scene.choose(3)).map(|_| scene.pick(&SETTINGS))));
         let mut topic = new_topic(name, partitions, &configs);
+        if scene.one_in(5) {
+            let (field, count) = scene.pick(&IMPOSSIBLE_COUNTS);
+            topic[field] = count.into();
+        }
         if scene.one_in(4) {
             let indexes = scene.pick(&[&[0][..], &[0, 1], &[1, 0], &[0, 2]]);
             let assignments =

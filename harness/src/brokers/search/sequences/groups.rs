@@ -10,6 +10,7 @@ pub(super) const NAMES: [&str; 2] = ["$group", "$other_group"];
 pub(super) const ACTS: Acts = &[
     (6, join),
     (2, rejoin),
+    (3, commit_late),
     (3, heartbeat),
     (4, zombie),
     (3, leave),
@@ -50,12 +51,25 @@ fn follow(scene: &mut Scene, group: usize, member: usize) -> Option<()> {
     ask_to_join(scene, group, version, (&id, instance))
 }
 
-/// A new member joins, or the only one restarts under its instance id.
+#[derive(Clone, Copy, PartialEq)]
+enum Joiner {
+    Dynamic,
+    Static,
+    /// The only member restarts under its instance id. Without such a member, this is a new static one.
+    Restarted,
+}
+
 fn join(scene: &mut Scene) -> Option<()> {
-    let (group, version) = (group(scene), scene.version::<JoinGroupRequest>(..)?);
-    let (members, is_static) = (&mut scene.state.groups[group].members.clone(), version >= 5 && scene.one_in(3));
+    let group = group(scene);
+    let joiner = if scene.one_in(4) { scene.pick(&[Joiner::Static, Joiner::Restarted]) } else { Joiner::Dynamic };
+    join_as(scene, group, joiner)
+}
+
+fn join_as(scene: &mut Scene, group: usize, joiner: Joiner) -> Option<()> {
+    let (members, is_static) = (&mut scene.state.groups[group].members.clone(), joiner != Joiner::Dynamic);
+    let version = scene.version::<JoinGroupRequest>(if is_static { 5 } else { 0 }..)?;
     let free = INSTANCES.into_iter().find(|name| members.iter().all(|(_, instance)| *instance != Some(name)));
-    let restarts = is_static && members.len() == 1 && scene.one_in(2);
+    let restarts = joiner == Joiner::Restarted && members.len() == 1;
     let instance =
         members.pop_if(|(_, instance)| restarts && instance.is_some()).map_or(free, |(_, instance)| instance);
     let instance = instance.filter(|_| is_static);
@@ -89,6 +103,10 @@ fn zombie(scene: &mut Scene) -> Option<()> {
 
 fn rejoin(scene: &mut Scene) -> Option<()> {
     let group = group(scene);
+    rejoin_leader(scene, group)
+}
+
+fn rejoin_leader(scene: &mut Scene, group: usize) -> Option<()> {
     let (id, instance) = scene.state.groups[group].members.first()?.clone();
     let version = scene.version::<JoinGroupRequest>(if instance.is_some() { 5 } else { 0 }..)?;
     ask_to_join(scene, group, version, (&id, instance))?;
@@ -142,7 +160,8 @@ fn leave(scene: &mut Scene) -> Option<()> {
 /// The body of a commit by a member, or by a consumer that has not joined.
 pub(super) fn commit_of(scene: &mut Scene, group: usize) -> Json {
     let topics = scene.some_topics(["Name", "Partitions"], |scene, place| {
-        let (offset, note) = (scene.moves.len(), scene.pick(&[json!(""), json!("note"), Json::Null]));
+        let offset = scene.moves.len() as i64 + scene.pick(&[0, 0, 0, 1 << 32]);
+        let note = scene.pick(&[json!(""), json!("note"), Json::Null]);
         json!({ "PartitionIndex": place.1, "CommittedOffset": offset, "CommittedMetadata": note })
     });
     let Group { members, generation, consumers } = scene.state.groups[group].clone();
@@ -160,6 +179,28 @@ fn commit(scene: &mut Scene) -> Option<()> {
     let body = commit_of(scene, group);
     scene.say::<OffsetCommitRequest>(2.., body)?;
     if scene.one_in(2) { offsets_of(scene, group) } else { Some(()) }
+}
+
+/// Returns the body of a commit that a rebalance, or a restart of its member, has overtaken.
+pub(super) fn overtaken_commit(scene: &mut Scene, group: usize) -> Option<Json> {
+    if scene.state.groups[group].members.is_empty() {
+        let joiner = scene.pick(&[Joiner::Dynamic, Joiner::Static]);
+        join_as(scene, group, joiner)?;
+    }
+    let body = commit_of(scene, group);
+    match scene.state.groups[group].members.clone()[..] {
+        [(_, Some(_))] if !scene.one_in(3) => join_as(scene, group, Joiner::Restarted),
+        [_] if scene.one_in(2) => join_as(scene, group, Joiner::Dynamic),
+        _ => rejoin_leader(scene, group),
+    }?;
+    Some(body)
+}
+
+fn commit_late(scene: &mut Scene) -> Option<()> {
+    let group = group(scene);
+    let body = overtaken_commit(scene, group)?;
+    scene.say::<OffsetCommitRequest>(2.., body)?;
+    offsets_of(scene, group)
 }
 
 fn fetch_offsets(scene: &mut Scene) -> Option<()> {

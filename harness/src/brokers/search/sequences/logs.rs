@@ -62,7 +62,9 @@ fn record(scene: &mut Scene) -> Json {
     scene.state.times.push(time);
     let key = scene.pick(&[json!("a"), json!("b"), json!("c"), json!(""), Json::Null]);
     let number = json!(format!("v{}", scene.state.times.len()));
-    let value = if scene.one_in(4) { scene.pick(&[json!(""), Json::Null, json!("x".repeat(300))]) } else { number };
+    // The last is more than a producer's default `batch.size`.
+    let unusual = [json!(""), Json::Null, json!("x".repeat(300)), json!({ "text": "x", "repeat": 20_000 })];
+    let value = if scene.one_in(4) { scene.pick(&unusual) } else { number };
     let mut record = json!({ "Key": key, "Value": value, "Timestamp": time });
     if scene.one_in(6) {
         record["Headers"] = json!([{ "Key": "h", "Value": scene.pick(&[json!("1"), json!(""), Json::Null]) }, { "Key": scene.pick(&["g", "h"]), "Value": "2" }]);

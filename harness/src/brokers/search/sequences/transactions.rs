@@ -3,15 +3,16 @@
 use messages::owned::*;
 use serde_json::{Value as Json, json};
 
-use super::scene::{Acts, Producer, Scene};
+use super::scene::{Acts, Place, Producer, Scene};
 use super::{Move, Sequence, Timing, groups, logs};
 
 pub(super) const NAMES: [&str; 2] = ["$transaction", "$other_transaction"];
 pub(super) const ACTS: Acts = &[
     (1, restart),
+    (2, go_on_when_fenced),
     (10, write),
     (2, |scene| logs::pipelined(scene, |scene| write_as(scene, IDEMPOTENT))),
-    (2, commit_offsets),
+    (3, commit_offsets),
     (6, end),
     (4, describe),
 ];
@@ -48,6 +49,28 @@ fn restart(scene: &mut Scene) -> Option<()> {
     Some(())
 }
 
+/// A new producer takes over a transactional id, and the old one tries to begin or to commit a transaction.
+fn go_on_when_fenced(scene: &mut Scene) -> Option<()> {
+    let (number, place) = (scene.choose(2), scene.place());
+    let old = take(scene, number)?;
+    scene.state.producers[number] = Some(old.clone());
+    scene.state.producers[number] = Some(start(scene, number)?);
+    if scene.one_in(4) {
+        let body = of_producer(&old, json!({ "Committed": true }))?;
+        return scene.say::<EndTxnRequest>(..MODERN.2, body).map(drop);
+    }
+    add_partition(scene, &old, place)
+}
+
+fn add_partition(scene: &mut Scene, producer: &Producer, place: Place) -> Option<()> {
+    let topics = json!([{ "Name": scene.state.topics[place.0].name, "Partitions": [place.1] }]);
+    let body = json!({
+        "V3AndBelowTransactionalId": producer.transaction, "V3AndBelowProducerId": producer.id,
+        "V3AndBelowProducerEpoch": producer.epoch, "V3AndBelowTopics": topics,
+    });
+    scene.say::<AddPartitionsToTxnRequest>(..=3, body).map(drop)
+}
+
 /// Takes a producer out of the state, or starts it.
 fn take(scene: &mut Scene, number: usize) -> Option<Producer> {
     scene.state.producers[number].take().or_else(|| start(scene, number))
@@ -63,12 +86,7 @@ fn write_as(scene: &mut Scene, number: usize) -> Option<()> {
     let mut producer = take(scene, number)?;
     let Producer { id, epoch, transaction, .. } = producer.clone();
     if transaction.is_some() && producer.added.insert(place) && !producer.is_modern {
-        let topics = json!([{ "Name": scene.state.topics[place.0].name, "Partitions": [place.1] }]);
-        let body = json!({
-            "V3AndBelowTransactionalId": transaction, "V3AndBelowProducerId": id, "V3AndBelowProducerEpoch": epoch,
-            "V3AndBelowTopics": topics,
-        });
-        scene.say::<AddPartitionsToTxnRequest>(..=3, body)?;
+        add_partition(scene, &producer, place)?;
     }
     producer.is_open = transaction.is_some();
     let ((mut batch, count), sequence) = (logs::batch(scene), producer.sequences.entry(place).or_default());
@@ -104,7 +122,9 @@ fn commit_offsets(scene: &mut Scene) -> Option<()> {
     if !producer.is_modern {
         scene.say::<AddOffsetsToTxnRequest>(.., of_producer(&producer, json!({ "GroupId": groups::NAMES[group] }))?)?;
     }
-    let body = of_producer(&producer, groups::commit_of(scene, group))?;
+    let commit =
+        if scene.one_in(3) { groups::overtaken_commit(scene, group)? } else { groups::commit_of(scene, group) };
+    let body = of_producer(&producer, commit)?;
     scene.say::<TxnOffsetCommitRequest>(versions(&producer, 0, MODERN.1), body)?;
     producer.is_open = true;
     scene.state.producers[number] = Some(producer);

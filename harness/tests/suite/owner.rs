@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -88,6 +88,12 @@ fn harm_on(name: &str, version: &str) -> Vec<String> {
         if !screen.contains(words) {
             harm.push(format!("{version}: {command} did not print {words:?}: {screen}"));
         }
+    }
+    if TcpStream::connect(broker.address()).is_err() {
+        // The owner's clients would wait for it for ever.
+        owner.kill().unwrap();
+        owner.wait().unwrap();
+        return vec![format!("{version}: the broker has ended")];
     }
     drop(owner.stdin.take());
     let lines = Vec::from_iter(lines);

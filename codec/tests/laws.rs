@@ -773,6 +773,21 @@ fn what_was_read_before_an_error_is_in_the_tree() {
 }
 
 #[test]
+fn a_cut_message_shows_the_first_elements_of_an_array_that_does_not_fit() {
+    let definition = r#"{ "name": "Names", "type": "data", "validVersions": "0", "flexibleVersions": "none", "fields": [
+        { "name": "Names", "type": "[]string", "versions": "0+" }]}"#;
+    let layout = Layout::new(&Arc::new(MessageSpec::parse(definition).unwrap()), ApiVersion(0)).unwrap();
+    let place = |error: codec::DecodeError| (error.path, error.offset);
+    let tree = &mut Tree::default();
+    // The array claims 100 names, and only the name "a" follows.
+    let cut = [0, 0, 0, 100, 0, 1, b'a'];
+    assert_eq!(codec::decode_prefix_into(&layout, &cut, 0, tree).map_err(place), Err(("Names".to_owned(), 0)));
+    assert_eq!(codec::decode_cut_into(&layout, &cut, 0, tree).map_err(place), Err(("Names[1]".to_owned(), 7)));
+    let whole = [0, 0, 0, 1, 0, 1, b'a'];
+    assert_eq!(codec::decode_cut_into(&layout, &whole, 0, tree).map_err(place), Ok(7));
+}
+
+#[test]
 fn the_null_of_one_form_is_none_in_the_other() {
     let definition = r#"{ "name": "Texts", "type": "data", "validVersions": "0-1", "flexibleVersions": "1+", "fields": [
         { "name": "Text", "type": "string", "versions": "0+", "nullableVersions": "0+" },

@@ -231,6 +231,11 @@ class Case:
         return self.has_fetch_under_way and "mechanism" in self.variations
 
     @property
+    def has_late_reset(self) -> bool:
+        """Whether the harm is a reset by a ListOffsets response that comes after a rebalance of a classic group."""
+        return (self.api, self.work, self.harm) == ("list-offsets", "group", "rereads")
+
+    @property
     def may_end(self) -> bool:
         """Whether it is enough that the client reports an error."""
         return self.expect in ("report", "either")

@@ -10,7 +10,8 @@ import harm
 import wire
 from broker import HOST
 from case import PRODUCERS, Case
-from relay import Forward
+from kio.schema.errors import ErrorCode
+from relay import Forward, refuse
 from symptom import Seen, Symptom
 from trial import Over, Trial
 from wire import Message
@@ -19,6 +20,8 @@ from wire import Message
 PACE = 0.15
 # How long the trial waits for a request that a fault is about.
 FAULT_WAIT = 10
+# How long a member gets to act on a late ListOffsets response.
+RESET = 2
 CHANGES = ("move-leaders", "move-coordinators", "disconnect", "add-topic", "readdress", "stop-node", "evict", "fence")
 
 
@@ -45,6 +48,7 @@ class TrafficTrial(Trial):
         # The lowest offset of each partition that the coordinator had when a member asked, after the first record.
         self.given: dict[int, int] = {}
         self.changed = asyncio.Lock()
+        self.owes_rebalance = False
 
     def has_met_trouble(self) -> bool:
         return bool(self.relay.requests) and self.fault.has_injected_all()
@@ -54,6 +58,9 @@ class TrafficTrial(Trial):
             committed = await self.broker.committed(self.name)
             for partition in {int(line.split()[1]) for line in self.records()}:
                 self.given[partition] = min(committed.get(partition, 0), self.given.get(partition, 2**31))
+        if asked.api == "heartbeat" and self.owes_rebalance:
+            self.owes_rebalance = False
+            return await refuse(asked, forward, ErrorCode.rebalance_in_progress, False)
         return await self.fault(node, asked, forward)
 
     def records(self) -> list[str]:
@@ -66,6 +73,8 @@ class TrafficTrial(Trial):
 
     async def take(self, name: str, value: Any) -> None:
         if name in ("open", "join") and value not in self.members:
+            if self.members and self.case.has_late_reset:
+                await self.rebalance_alone()
             seen = self.members[value] = Seen() if self.members else self.seen
             await self.held.enter_async_context(seen.watching(self.command, self.settings))
         elif name == "append":
@@ -80,6 +89,17 @@ class TrafficTrial(Trial):
             await self.work(self.fault.ends - time.monotonic())
             await self.until(self.is_at_work_now, self.feed)
             await self.work(value / 1000)
+
+    async def rebalance_alone(self) -> None:
+        """Lets the first member join again while its request is held. Another member could take that request's partition."""
+
+        def has_read() -> bool:
+            """One partition has moved to the node whose connection is held."""
+            return len({line.split()[1] for line in self.records()}) >= self.partitions - 1
+
+        await self.work(self.fault.ends - time.monotonic(), has_read)
+        self.owes_rebalance = True
+        await self.work(self.fault.ends + RESET - time.monotonic())
 
     def is_at_work_now(self) -> bool:
         """Whether each process has begun its work."""

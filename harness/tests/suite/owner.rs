@@ -93,7 +93,8 @@ fn harm_on(name: &str, version: &str) -> Vec<String> {
         // The owner's clients would wait for it for ever.
         owner.kill().unwrap();
         owner.wait().unwrap();
-        return vec![format!("{version}: the broker has ended")];
+        harm.push(format!("{version}: the broker has ended"));
+        return harm;
     }
     drop(owner.stdin.take());
     let lines = Vec::from_iter(lines);

@@ -39,6 +39,21 @@ const PLAIN_LOG: [(&str, &str); 13] = [
 /// A value of at least this size needs no change.
 const ENOUGH: [(&str, i64); 3] =
     [("max.message.bytes", 1_000_000), ("segment.bytes", 2_000_000), ("segment.ms", 600_000)];
+/// How long the files of a removed segment stay. The folder of a deleted topic stays for the broker's default of this
+/// config, and Apache Kafka can shut down if both go at the same time (KAFKA-13403). So a topic gets half of the default.
+const FILE_DELAY: &str = "file.delete.delay.ms";
+
+/// The configs that a topic needs for the suite's records, if it has these by default.
+fn lacks(defaults: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let number = |name: &str| defaults.get(name)?.parse::<i64>().ok();
+    let is_enough = |name: &str| ENOUGH.iter().any(|(key, least)| *key == name && number(name) >= Some(*least));
+    // The broker may reject a config that it does not list or whose value it hides.
+    let differs =
+        |(name, value): &(&str, &str)| defaults.get(*name).is_some_and(|own| own != value && !is_enough(name));
+    let plain = PLAIN_LOG.into_iter().filter(differs).map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let file_delay = number(FILE_DELAY).filter(|delay| *delay > 0);
+    plain.chain(file_delay.map(|delay| (FILE_DELAY.to_owned(), (delay / 2).to_string()))).collect()
+}
 
 impl LiveBroker<'_> {
     /// Returns the visible configs of a resource by name, or `None` if the broker does not describe it.
@@ -70,14 +85,7 @@ impl LiveBroker<'_> {
     /// Returns the configs that a topic with the broker's defaults needs to accept and store records unchanged.
     /// `None` if the broker does not describe the topic, which may only be late.
     pub(super) fn lacks_of_plain_log(&self, topic: &str) -> Option<BTreeMap<String, String>> {
-        let configs = self.configs_of(TOPIC, topic)?;
-        let is_enough = |name: &str, own: &str| {
-            ENOUGH.iter().any(|(key, least)| *key == name && own.parse().is_ok_and(|own: i64| own >= *least))
-        };
-        // The broker may reject a config that it does not list or whose value it hides.
-        let differs =
-            |(name, value): &(&str, &str)| configs.get(*name).is_some_and(|own| own != value && !is_enough(name, own));
-        Some(PLAIN_LOG.into_iter().filter(differs).map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+        self.configs_of(TOPIC, topic).as_ref().map(lacks)
     }
 }
 
@@ -87,9 +95,9 @@ impl CaseRun<'_, '_> {
         match config {
             // Too few replicas get an error that blocks the case, and only closed segments go by size.
             "min.insync.replicas" | "retention.bytes" => false,
-            // A new segment changes an answer only through a fault of the broker.
-            "segment.ms" => false,
-            // Apache Kafka allows no segment below 1 MiB.
+            // These change an answer only through a fault of the broker.
+            "segment.ms" | FILE_DELAY => false,
+            // No other batch exceeds 1 MiB, the smallest segment of Apache Kafka 4.
             "segment.bytes" => self.stage.borrow().has(Setting::Huge),
             "delete.retention.ms" | "max.compaction.lag.ms" | "min.compaction.lag.ms" => self.case.mentions("compact"),
             "retention.ms" | "message.timestamp.before.max.ms" | "message.timestamp.difference.max.ms" => {
@@ -127,5 +135,31 @@ impl CaseRun<'_, '_> {
         limited
             .try_for_each(|(index, _, body)| self.judge(&self.broker.secrets.borrow()).fitted(index, body).map(drop))
             .map_err(anyhow::Error::from)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn map(configs: &[(&str, &str)]) -> BTreeMap<String, String> {
+        configs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect()
+    }
+
+    #[test]
+    fn the_files_of_a_segment_go_before_the_folder_of_a_deleted_topic() {
+        for (default, own) in [("60000", "30000"), ("1001", "500"), ("1", "0")] {
+            assert_eq!(lacks(&map(&[(FILE_DELAY, default)])), map(&[(FILE_DELAY, own)]));
+        }
+        for default in ["0", "-1", "soon"] {
+            assert_eq!(lacks(&map(&[(FILE_DELAY, default)])), map(&[]));
+        }
+    }
+
+    #[test]
+    fn only_a_config_that_the_broker_lists_is_set() {
+        let defaults = [("cleanup.policy", "compact"), ("segment.bytes", "2000000"), ("segment.ms", "often")];
+        assert_eq!(lacks(&map(&defaults)), map(&[("cleanup.policy", "delete"), ("segment.ms", "604800000")]));
+        assert_eq!(lacks(&map(&[])), map(&[]));
     }
 }

@@ -19,8 +19,9 @@ use crate::wire::header::Header;
 const ALL: i32 = 1 << 20;
 /// The maximum number of follow-up requests.
 const TIMES: usize = 32;
-/// The positions of two fields in a batch.
+/// The positions of fields in a batch.
 const LENGTH_AT: usize = 8;
+const MAGIC_AT: usize = 16;
 const LAST_OFFSET_DELTA_AT: usize = 23;
 
 /// Each requested partition with its result. `None` if one has none.
@@ -95,6 +96,10 @@ fn whole_batches(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
 fn behind(records: &[u8]) -> Option<i64> {
     let last = whole_batches(records).last()?;
     let base_offset = i64::from_be_bytes(*last.first_chunk()?);
+    if *last.get(MAGIC_AT)? < 2 {
+        // In the old formats, a compressed message has the offset of its last record.
+        return base_offset.checked_add(1);
+    }
     let last_offset_delta = u32::from_be_bytes(*last.get(LAST_OFFSET_DELTA_AT..)?.first_chunk()?);
     base_offset.checked_add(i64::from(last_offset_delta) + 1)
 }
@@ -154,6 +159,7 @@ mod tests {
     /// A batch of 100 bytes with two offsets.
     fn batch(offset: i64) -> Vec<u8> {
         let mut bytes = [&offset.to_be_bytes()[..], &88_i32.to_be_bytes(), &[0; 11], &1_i32.to_be_bytes()].concat();
+        bytes[MAGIC_AT] = 2;
         bytes.resize(100, 0);
         bytes
     }
@@ -188,6 +194,15 @@ mod tests {
             }
             assert_eq!(moves_on(&mut asked, &mut whole), Some(false));
             assert_eq!(whole.responses[0].partitions[0].records.as_ref(), Some(&log), "{cut}");
+        }
+    }
+
+    #[test]
+    fn a_message_of_an_old_format_has_one_offset() {
+        for magic in [0, 1] {
+            let mut message = batch(4);
+            message[MAGIC_AT] = magic;
+            assert_eq!(behind(&message), Some(5));
         }
     }
 

@@ -28,11 +28,11 @@ fn versions(producer: &Producer, lowest: i16, first_modern: i16) -> std::ops::Ra
 }
 
 /// Starts a producer. With a transactional id, that fences the last one and aborts its transaction.
-fn start(scene: &mut Scene, number: usize) -> Option<Producer> {
-    let (transaction, old) = (NAMES.get(number).copied(), scene.state.producers[number].take());
+fn start(scene: &mut Scene, number: usize, old: Option<&Producer>) -> Option<Producer> {
+    let transaction = NAMES.get(number).copied();
     let mut body = json!({ "TransactionalId": transaction, "TransactionTimeoutMs": 60_000 });
     // A producer may name itself to get its next epoch (KIP-360).
-    if let Some(old) = old.as_ref().filter(|_| scene.one_in(2)) {
+    if let Some(old) = old.filter(|_| scene.one_in(2)) {
         body.as_object_mut()?
             .extend([("ProducerId", json!(old.id)), ("ProducerEpoch", json!(old.epoch))].map(super::owned));
     }
@@ -45,7 +45,8 @@ fn start(scene: &mut Scene, number: usize) -> Option<Producer> {
 
 fn restart(scene: &mut Scene) -> Option<()> {
     let number = scene.choose(3);
-    scene.state.producers[number] = Some(start(scene, number)?);
+    let old = scene.state.producers[number].take();
+    scene.state.producers[number] = Some(start(scene, number, old.as_ref())?);
     Some(())
 }
 
@@ -53,8 +54,7 @@ fn restart(scene: &mut Scene) -> Option<()> {
 fn go_on_when_fenced(scene: &mut Scene) -> Option<()> {
     let (number, place) = (scene.choose(2), scene.place());
     let old = take(scene, number)?;
-    scene.state.producers[number] = Some(old.clone());
-    scene.state.producers[number] = Some(start(scene, number)?);
+    scene.state.producers[number] = Some(start(scene, number, Some(&old))?);
     if scene.one_in(4) {
         let body = of_producer(&old, json!({ "Committed": true }))?;
         return scene.say::<EndTxnRequest>(..MODERN.2, body).map(drop);
@@ -73,7 +73,7 @@ fn add_partition(scene: &mut Scene, producer: &Producer, place: Place) -> Option
 
 /// Takes a producer out of the state, or starts it.
 fn take(scene: &mut Scene, number: usize) -> Option<Producer> {
-    scene.state.producers[number].take().or_else(|| start(scene, number))
+    scene.state.producers[number].take().or_else(|| start(scene, number, None))
 }
 
 fn write(scene: &mut Scene) -> Option<()> {

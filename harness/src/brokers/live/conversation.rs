@@ -75,7 +75,7 @@ pub struct CaseRun<'r, 'p> {
     /// The configs of an external broker that the case may change.
     pub(super) changes: Vec<Change>,
     /// For each connection that the broker throttles: when it reads from it again.
-    pub(super) muted: BTreeMap<usize, Instant>,
+    pub(super) muted: RefCell<BTreeMap<usize, Instant>>,
     pub added_groups: AddedGroups,
     /// The first wrong answer while the suite waited for a join.
     pub(super) wrong_heartbeat: Option<FailedRequest>,
@@ -116,7 +116,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             conversed: false,
             fits_limits: true,
             changes: Vec::new(),
-            muted: BTreeMap::new(),
+            muted: RefCell::default(),
             added_groups: AddedGroups::default(),
             wrong_heartbeat: None,
             login: None,

@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use codec::{ApiKey, ErrorCode};
 use messages::owned::{Request as _, *};
@@ -213,7 +213,7 @@ impl CaseRun<'_, '_> {
     pub(super) fn receive(&self, connection: &mut Connection, posted: &Posted, timeout: Duration) -> Received {
         let mut own = Received::Silent;
         for (number, (request, sent)) in posted.frames.iter().enumerate() {
-            let received = connection.receive(timeout);
+            let received = connection.receive(self.wait_on(posted.connection, timeout));
             let Received::Frame(frame) = &received else { return received };
             let is_to = |request: &[u8]| frame.get(4..8) == request.get(8..12);
             if posted.frames[number + 1..].iter().any(|(later, _)| is_to(later)) {
@@ -221,7 +221,7 @@ impl CaseRun<'_, '_> {
             }
             if let Some(sent) = sent {
                 self.broker.staging.tape.borrow_mut().receive(*sent, frame);
-                self.note_throttle(request, frame);
+                self.note_throttle(posted.connection, request, frame);
             }
             if number == posted.frames.len() / 2 || !is_to(request) {
                 let is_in_step = is_to(request);
@@ -235,13 +235,15 @@ impl CaseRun<'_, '_> {
     }
 
     /// After a throttled response, a broker mutes the connection. That holds up the requests that a setting adds.
-    fn note_throttle(&self, request: &[u8], frame: &[u8]) {
+    fn note_throttle(&self, connection: Option<usize>, request: &[u8], frame: &[u8]) {
         if !self.stage.borrow().settings.is_empty()
             && !self.case.tests_throttling()
             && let Some(request) = Request::named_by(self.broker.protocol, request)
-            && Answer::read(self.broker.protocol, &request, frame).is_ok_and(|answer| throttle_of(&answer).is_some())
+            && let Ok(answer) = Answer::read(self.broker.protocol, &request, frame)
+            && let Some(throttle) = throttle_of(&answer)
         {
             self.broker.quirks.throttles.note();
+            self.muted.borrow_mut().extend(connection.map(|number| (number, Instant::now() + throttle)));
         }
     }
 

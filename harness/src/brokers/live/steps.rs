@@ -200,7 +200,8 @@ impl CaseRun<'_, '_> {
             numbered.chunk_by(|((_, one), _), ((_, next), _)| one.connection == next.connection && next.after_ms == 0)
         {
             let ((first, &Step { connection, after_ms, .. }), _) = piece[0];
-            let muted = self.muted.remove(&connection).map(|until| until.saturating_duration_since(Instant::now()));
+            let muted =
+                self.muted.get_mut().remove(&connection).map(|until| until.saturating_duration_since(Instant::now()));
             ensure!(muted <= Some(LONGEST_THROTTLE), THROTTLED);
             pause(muted.unwrap_or_default());
             if !group.has_paused {
@@ -287,9 +288,20 @@ impl CaseRun<'_, '_> {
             requests.iter().any(|request| request.api == FETCH && (throttles > before || may_hide_it(request)));
         let timed_out =
             unexpected.is_some() && self.transcript.steps.last().is_some_and(|last| last.received == Received::Silent);
-        let moves_records = self.case.steps.iter().any(|step| [PRODUCE, FETCH].contains(&&*step.api));
-        (is_emptied || timed_out && throttles > 0 && moves_records)
+        (is_emptied || timed_out && throttles > 0 && self.moves_records())
             && !unexpected.is_some_and(Deviation::is_always_must)
+    }
+
+    fn moves_records(&self) -> bool {
+        self.case.steps.iter().any(|step| [PRODUCE, FETCH].contains(&&*step.api))
+    }
+
+    /// How long to wait for a response. If a throttle mutes the connection beyond the timeout, the case will be `not-run`.
+    /// The short wait is for a broker that does not mute it.
+    pub(super) fn wait_on(&self, connection: Option<usize>, timeout: Duration) -> Duration {
+        let muted_until = connection.and_then(|number| self.muted.borrow().get(&number).copied());
+        let stays_muted = muted_until > Some(Instant::now() + timeout);
+        if stays_muted && self.moves_records() { timeout.min(LONGEST_THROTTLE) } else { timeout }
     }
 
     /// Returns the next token of the login in progress, or the first token of a new login.
@@ -407,7 +419,7 @@ impl CaseRun<'_, '_> {
                     self.broker.secrets.borrow_mut().shown_in(&answer);
                     if let Some(throttle) = throttle_of(&answer).filter(|_| !self.case.tests_throttling()) {
                         self.broker.quirks.throttles.note();
-                        self.muted.insert(step.connection, Instant::now() + throttle);
+                        self.muted.get_mut().insert(step.connection, Instant::now() + throttle);
                     }
                 }
                 Err(what) => {

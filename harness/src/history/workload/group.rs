@@ -54,8 +54,9 @@ pub fn copy(worker: &mut Worker) {
     while worker.goes_on() {
         producer = producer.or_else(|| worker.start_producer(Some(id.clone())));
         let Some((mut positions, node)) = producer.as_ref().and_then(|_| seat.positions(worker)) else { continue };
-        // An application asks for its offsets again whenever it starts, aborts or rebalances.
-        while worker.goes_on() && seat.is_kept(worker) && worker.choose(8) > 0 {
+        // An application asks for its offsets again whenever it starts, aborts or rebalances. This one starts often,
+        // because a wrong offset shows only if it is read before the next commit.
+        while worker.goes_on() && seat.is_kept(worker) && worker.choose(3) > 0 {
             let next = worker.choose(positions.len() as u64) as usize;
             match positions.get_mut(next).map(|position| copy_once(worker, &mut seat, &mut producer, position, node)) {
                 Some(true) => {}

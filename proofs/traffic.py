@@ -60,7 +60,7 @@ class TrafficTrial(Trial):
                 self.given[partition] = min(committed.get(partition, 0), self.given.get(partition, 2**31))
         if asked.api == "heartbeat" and self.owes_rebalance:
             self.owes_rebalance = False
-            return await refuse(asked, forward, ErrorCode.rebalance_in_progress, False)
+            return await refuse(asked, forward, ErrorCode.rebalance_in_progress)
         return await self.fault(node, asked, forward)
 
     def records(self) -> list[str]:
@@ -94,7 +94,7 @@ class TrafficTrial(Trial):
         """Lets the first member join again while its request is held. Another member could take that request's partition."""
 
         def has_read() -> bool:
-            """One partition has moved to the node whose connection is held."""
+            """The member cannot read one partition, because the held request blocks the connection to its new leader."""
             return len({line.split()[1] for line in self.records()}) >= self.partitions - 1
 
         await self.work(self.fault.ends - time.monotonic(), has_read)

@@ -296,8 +296,8 @@ impl CaseRun<'_, '_> {
         self.case.steps.iter().any(|step| [PRODUCE, FETCH].contains(&&*step.api))
     }
 
-    /// How long to wait for a response. If a throttle mutes the connection beyond the timeout, the case will be `not-run`.
-    /// The short wait is for a broker that does not mute it.
+    /// How long to wait for a response. A full wait is useless if a throttle mutes the connection beyond the timeout.
+    /// The suite still waits briefly, because a broker may report a throttle time and answer anyway.
     pub(super) fn wait_on(&self, connection: Option<usize>, timeout: Duration) -> Duration {
         let muted_until = connection.and_then(|number| self.muted.borrow().get(&number).copied());
         let stays_muted = muted_until > Some(Instant::now() + timeout);

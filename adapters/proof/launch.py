@@ -25,12 +25,18 @@ class StartError(RuntimeError):
 
 @contextmanager
 def reserved_ports(count: int) -> Iterator[list[int]]:
-    """A broker can listen on these ports, but the system does not hand them to other programs."""
+    """A broker can listen on these ports, but the system does not hand them to other programs.
+
+    Each is one end of a connection. On macOS, a port that is only bound would neither refuse connections nor allow a listener.
+    """
     with ExitStack() as held:
         sockets = [held.enter_context(socket.socket()) for _ in range(count)]
-        for one in sockets:
-            one.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            one.bind((HOST, 0))
+        with socket.create_server((HOST, 0)) as far:
+            for one in sockets:
+                one.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                one.bind((HOST, 0))
+                one.connect(far.getsockname())
+                held.enter_context(far.accept()[0])
         yield [one.getsockname()[1] for one in sockets]
 
 

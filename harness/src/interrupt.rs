@@ -53,8 +53,8 @@ pub fn catch_interrupts() -> io::Result<()> {
 
 /// Returns whether the process was started with SIGHUP ignored, as under `nohup`.
 fn ignores_hangup() -> bool {
-    let ignored = crate::procfs::field("self/status", "SigIgn").and_then(|mask| u64::from_str_radix(&mask, 16).ok());
-    ignored.is_some_and(|signals| signals >> (SIGHUP - 1) & 1 == 1)
+    // A child inherits that, and then survives the signal. Only Linux could tell it without one.
+    std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status().is_ok_and(|status| status.success())
 }
 
 static HOLDS: AtomicUsize = AtomicUsize::new(0);

@@ -1,6 +1,11 @@
 //! Helpers for threads and shared state.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::process::{Command, Stdio};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// How often `ps` counts, on a system without `/proc/loadavg`.
+const COUNT_AGAIN: Duration = Duration::from_millis(500);
 
 /// Locks a mutex, ignoring poisoning.
 pub fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -19,7 +24,32 @@ pub fn has_idle_core() -> bool {
 
 /// How many threads of the machine can run at this moment, this one included.
 pub(crate) fn runnable_threads() -> Option<usize> {
-    runnable(&std::fs::read_to_string("/proc/loadavg").ok()?)
+    runnable_according_to("/proc/loadavg")
+}
+
+fn runnable_according_to(file: &str) -> Option<usize> {
+    // It has a thread of its own, because a caller that waited for `ps` would take that for starvation.
+    static COUNTED: LazyLock<Mutex<Option<usize>>> = LazyLock::new(|| {
+        std::thread::spawn(|| {
+            loop {
+                let count = runnable_processes();
+                *locked(&COUNTED) = count;
+                std::thread::sleep(COUNT_AGAIN);
+            }
+        });
+        Mutex::new(None)
+    });
+    match std::fs::read_to_string(file) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => *locked(&COUNTED),
+        load => runnable(&load.ok()?),
+    }
+}
+
+/// Asks `ps`, which counts itself. Its options for threads differ between systems, so a process counts once.
+fn runnable_processes() -> Option<usize> {
+    let listed = Command::new("ps").args(["-A", "-o", "state="]).stdin(Stdio::null()).output().ok()?;
+    let states = String::from_utf8_lossy(&listed.stdout);
+    listed.status.success().then(|| states.split_whitespace().filter(|state| state.starts_with('R')).count())
 }
 
 /// Reads from a line of `/proc/loadavg` how many threads can run at this moment.
@@ -50,5 +80,24 @@ mod tests {
     fn the_load_is_that_of_the_moment() {
         assert_eq!(super::runnable("9.20 4.18 3.12 3/812 11206\n"), Some(3));
         assert_eq!(super::runnable(""), None);
+    }
+
+    #[test]
+    fn busy_processes_count_without_proc() {
+        use std::time::{Duration, Instant};
+
+        let spin = || std::process::Command::new("sh").args(["-c", "while :; do :; done"]).spawn().unwrap();
+        let busy = [spin(), spin(), spin()];
+        let sees_them = || super::runnable_according_to("/no/such/file") > Some(3);
+        let deadline = Instant::now() + Duration::from_secs(30);
+        let mut is_seen = false;
+        while !is_seen && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(10));
+            is_seen = sees_them();
+        }
+        for mut process in busy {
+            process.kill().and_then(|()| process.wait()).unwrap();
+        }
+        assert!(is_seen);
     }
 }

@@ -103,7 +103,7 @@ fn a_request_without_consent_is_not_sent() {
 #[test]
 fn a_bootstrap_node_that_is_down_is_passed_over() {
     let taken = crate::wire::port::refusing(0).unwrap();
-    let down = SocketAddr::try_from(rustix::net::getsockname(&taken).unwrap()).unwrap();
+    let down = taken.address;
     let error = admin::metadata(&mut driver(&[down], &[]), None).unwrap_err();
     assert!(!error.is_in_doubt() && error.to_string() == "no connection: connection refused", "{error}");
     assert_eq!(admin::metadata(&mut driver(&[down, broker(None).0], &[]), None).unwrap().brokers.len(), 1);

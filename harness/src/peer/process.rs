@@ -40,6 +40,7 @@ pub fn supervise_if_asked() -> Option<ExitCode> {
     if arguments.next().is_some_and(|word| word == supervisor::WORD) {
         return Some(supervisor::run(arguments).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS));
     }
+    allow_open_files();
     // This link stays valid even if the program is rebuilt while it runs.
     let link = PathBuf::from("/proc/self/exe");
     if let Some(program) = if link.exists() { Some(link) } else { std::env::current_exe().ok() } {
@@ -258,6 +259,17 @@ fn supervisors() -> MutexGuard<'static, BTreeSet<i32>> {
 
 fn id(child: &Child) -> Pid {
     Pid::from_child(child)
+}
+
+/// Lets the suite and its peers open as many files as on Linux. macOS allows 256, and connections beyond that would fail.
+fn allow_open_files() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    const AS_ON_LINUX: u64 = 1024;
+    let limit = getrlimit(Resource::Nofile);
+    let wanted = limit.maximum.map_or(AS_ON_LINUX, |maximum| maximum.min(AS_ON_LINUX));
+    if limit.current.is_some_and(|current| current < wanted) {
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit });
+    }
 }
 
 /// Makes a write beyond the file size limit return an error, like a full disk, instead of killing the suite.

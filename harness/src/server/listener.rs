@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -22,7 +21,7 @@ use super::tls::{CLIENT, Certificate};
 use crate::output;
 use crate::parallel::locked;
 use crate::socket::unless_closed;
-use crate::wire::port::{close, listen_anew, refusing};
+use crate::wire::port::{Reserved, close, listen_anew, refusing};
 
 /// The maximum number of concurrent connections in a client case.
 const CONNECTION_LIMIT: usize = 64;
@@ -37,7 +36,7 @@ pub struct Server {
     shared: Arc<Shared>,
     acceptors: Vec<(SocketAddr, JoinHandle<()>)>,
     /// Holds the ports of nodes that are down, so that nothing else can listen on them.
-    reserved: Vec<OwnedFd>,
+    reserved: Vec<Reserved>,
 }
 
 impl Server {
@@ -102,9 +101,9 @@ impl Server {
         let (mut addresses, mut listeners, mut reserved) = (BTreeMap::new(), Vec::new(), Vec::new());
         for node in script.all_nodes() {
             if script.down.contains(&node) {
-                let socket = refusing(0)?;
-                addresses.insert(node, SocketAddr::try_from(net::getsockname(&socket)?)?);
-                reserved.push(socket);
+                let taken = refusing(0)?;
+                addresses.insert(node, taken.address);
+                reserved.push(taken);
             } else {
                 let listener = match std::mem::take(&mut port) {
                     0 => listen_anew()?,

@@ -2,8 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::os::fd::OwnedFd;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::sync::Mutex;
 
 use rustix::io::{FdFlags, fcntl_setfd};
@@ -46,17 +45,38 @@ pub fn close(listener: TcpListener) {
     drop(listener);
 }
 
-/// Binds a port without listening on it, so that connections are refused.
-pub fn refusing(port: u16) -> io::Result<OwnedFd> {
+/// A port that refuses connections, and that the system gives to nobody else.
+#[derive(Debug)]
+pub(crate) struct Reserved {
+    pub address: SocketAddr,
+    /// Both ends of the connection that holds the port.
+    _ends: [TcpStream; 2],
+}
+
+/// Reserves `port`, or a free port if that is 0.
+///
+/// It is not enough to bind it without listening: macOS hands a new connection to such a socket, which drops it in silence.
+/// A socket that is connected gets only the packets of its own connection, on every system.
+pub(crate) fn refusing(port: u16) -> io::Result<Reserved> {
+    let listener = listen_anew()?;
     let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
     fcntl_setfd(&socket, FdFlags::CLOEXEC)?;
     // A port that had a listener still has its connections.
     net::sockopt::set_socket_reuseaddr(&socket, port != 0)?;
     net::bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, port)))?;
-    Ok(socket)
+    net::connect(&socket, &listener.local_addr()?)?;
+    let near = TcpStream::from(socket);
+    let address = near.local_addr()?;
+    loop {
+        let (far, from) = listener.accept()?;
+        if from == address {
+            close(listener);
+            return Ok(Reserved { address, _ends: [near, far] });
+        }
+    }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod tests {
     use super::*;
 
@@ -67,9 +87,26 @@ mod tests {
     }
 
     #[test]
+    fn a_reserved_port_refuses_and_has_no_socket_without_a_peer() {
+        let stopped = listen_anew().unwrap();
+        let port = stopped.local_addr().unwrap().port();
+        close(stopped);
+        for port in [0, port] {
+            let reserved = refusing(port).unwrap();
+            assert!(port == 0 || reserved.address.port() == port);
+            assert_eq!(TcpStream::connect(reserved.address).unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
+            // Linux would refuse without this.
+            assert_eq!(reserved._ends[1].peer_addr().unwrap(), reserved.address);
+            let other = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None).unwrap();
+            assert_eq!(net::bind(&other, &reserved.address), Err(rustix::io::Errno::ADDRINUSE));
+        }
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
     fn a_child_does_not_keep_a_reserved_port() {
-        let socket = refusing(0).unwrap();
-        let name = format!("socket:[{}]", rustix::fs::fstat(&socket).unwrap().st_ino);
+        let reserved = refusing(0).unwrap();
+        let name = format!("socket:[{}]", rustix::fs::fstat(&reserved._ends[0]).unwrap().st_ino);
         let listed = std::process::Command::new("ls").args(["-l", "/proc/self/fd/"]).output().unwrap();
         let listed = String::from_utf8(listed.stdout).unwrap();
         assert!(listed.contains("pipe:[") && !listed.contains(&name), "{listed}");

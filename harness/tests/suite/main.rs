@@ -51,6 +51,7 @@ mod stored_files;
 mod stranger;
 mod stress;
 mod success;
+mod systems;
 mod trouble;
 
 /// The binary that tests start.

@@ -2,13 +2,14 @@
 
 Usage: find.py maven|pypi|npm|go|librdkafka PACKAGE VERSION|latest [PREFIX]
 With a prefix, such as `2.`, `latest` is the newest release on PyPI that starts with it.
-With the registry `librdkafka`, `latest` is the version of the library inside the newest Python package.
+With the registry `librdkafka`, the version is that of the library inside the Python package. A named one must be that of both.
 Each line before the last names a newer release that it has passed over.
 """
 
 import contextlib
 import os
 import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -52,8 +53,10 @@ def pypi(package: str, wanted: str, prefix: str = "") -> str:
     with own_python() as python:
         if wanted != "latest":
             # The list of versions lacks release candidates and yanked releases.
-            pip(python, "download", "--no-deps", "--dest", os.path.dirname(python), f"{package}=={wanted}")
-            return wanted
+            folder = os.path.join(os.path.dirname(python), "download")
+            pip(python, "download", "--no-deps", "--only-binary", ":all:", "--dest", folder, f"{package}=={wanted}")
+            # pip also takes 3.1 for 3.1.0. A wheel is named NAME-VERSION-TAGS.
+            return os.listdir(folder)[0].split("-")[1]
         usable, published = newest(), newest("--ignore-requires-python")
     if usable != published:
         print(f"{package} {published} needs a newer Python")
@@ -63,11 +66,14 @@ def pypi(package: str, wanted: str, prefix: str = "") -> str:
 def librdkafka(package: str, wanted: str) -> str:
     """The package has releases of its own between those of the library."""
     version = pypi(package, wanted)
-    if wanted != "latest":
-        return version
     with own_python() as python:
         pip(python, "install", "--no-deps", "--only-binary", ":all:", f"{package}=={version}")
-        return output(python, "-c", "import confluent_kafka; print(confluent_kafka.libversion()[0])")
+        inside = output(python, "-c", "import confluent_kafka; print(confluent_kafka.libversion()[0])")
+    # The build asks PyPI for this version, which spells 2.12.0-RC1 as 2.12.0rc1.
+    inside = inside.replace("-", "").lower()
+    if wanted != "latest" and inside != version:
+        sys.exit(f"{package} {version} holds librdkafka {inside}")
+    return inside
 
 
 def npm(package: str, wanted: str) -> str:
@@ -89,6 +95,8 @@ def go(package: str, wanted: str) -> str:
 
 
 if __name__ == "__main__":
+    for number in signal.SIGINT, signal.SIGTERM:
+        signal.signal(number, lambda caught, _: sys.exit(128 + caught))
     registry, name, version, *more = sys.argv[1:]
     others = {"maven": maven, "npm": npm, "go": go, "librdkafka": librdkafka}
     release = pypi(name, version, *more) if registry == "pypi" else others[registry](name, version)

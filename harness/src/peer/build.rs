@@ -128,6 +128,7 @@ impl PeerVersion {
             return Ok(());
         }
         self.build()?;
+        self.confirm_release()?;
         let stamped = std::fs::write(&place, &here).and_then(|()| std::fs::write(&stamp, &source));
         stamped.with_context(|| format!("writing {}", stamp.display()))
     }

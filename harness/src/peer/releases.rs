@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 
+use super::Adapter;
 use super::known::{Known, versions};
 use super::manifest::{Manifest, PeerVersion};
 use super::process::run;
+use crate::rows::Role;
 
 /// The word for the newest release.
 pub(crate) const LATEST: &str = "latest";
@@ -64,6 +66,33 @@ impl Manifest {
         let of_releases = self.releases.as_ref().and_then(|releases| releases.build.as_ref());
         of_releases.filter(|_| self.is_added(version)).unwrap_or(&self.build)
     }
+}
+
+impl PeerVersion {
+    /// Fails if a release that is not pinned has another version in its handshake. A package may hold another release of its
+    /// library. An adapter that gives another name than its manifest states the version of something else.
+    pub(super) fn confirm_release(&self) -> anyhow::Result<()> {
+        let has_adapter = self.manifest.role.iter().any(|role| *role != Role::Broker);
+        if !has_adapter || !self.manifest.is_added(&self.version) {
+            return Ok(());
+        }
+        let adapter = Adapter::start(self.launch()?)?;
+        let handshake = adapter.handshake().clone();
+        adapter.stop();
+        ensure!(
+            handshake.peer != self.manifest.name || is_same_version(&handshake.version, &self.version),
+            "the build of {} has version {}, as its adapter's handshake says",
+            self.name(),
+            handshake.version
+        );
+        Ok(())
+    }
+}
+
+/// Registries and libraries spell a release candidate differently: `2.12.0rc1` and `2.12.0-RC1`.
+fn is_same_version(one: &str, other: &str) -> bool {
+    let plain = |version: &str| version.trim_start_matches('v').replace('-', "");
+    plain(one).eq_ignore_ascii_case(&plain(other))
 }
 
 /// A version becomes the name of a folder and a word of commands, so it is neither a path nor an option.

@@ -79,3 +79,30 @@ fn a_release_that_is_not_there_or_does_not_build_has_its_exit_code() {
         assert!(code == Some(exit) && said.contains(says), "{peer}: {said}");
     }
 }
+
+#[test]
+fn a_release_is_not_judged_under_another_version_than_that_of_its_handshake() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let manifest = r#"name = "mine"
+        role = ["codec"]
+        language = "sh"
+        versions = ["1"]
+        run = ["sh", "{dir}/adapter"]
+        releases = { find = ["echo", "{version}"] }"#;
+    std::fs::write(folder.join("adapter.toml"), manifest).unwrap();
+    // The first line of the fake codec gets another name and version.
+    let adapter = format!(
+        r#"read -r start
+        echo "$start" | '{0}' fake codec | sed 's/"peer":"[^"]*"/"peer":"mine"/; s/"version":"[^"]*"/"version":"2.0-RC1"/'
+        exec '{0}' fake codec"#,
+        binary()
+    );
+    std::fs::write(folder.join("adapter"), adapter).unwrap();
+    let (code, said, _) = judge(folder, &["mine@2.0rc1"]);
+    assert_eq!(code, Some(0), "{said}");
+    for _ in 0..2 {
+        let (code, said, _) = judge(folder, &["mine@2.2"]);
+        assert!(code == Some(3) && said.contains("the build of mine@2.2 has version 2.0-RC1"), "{said}");
+    }
+}

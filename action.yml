@@ -23,13 +23,22 @@ outputs:
 runs:
   using: composite
   steps:
+    # The runner signals only the shell of a cancelled step.
     - shell: bash
-      run: '"$GITHUB_ACTION_PATH/tools/action"'
+      run: 'exec "$GITHUB_ACTION_PATH/tools/action"'
       env:
         RELEASES: ${{ github.server_url }}/${{ github.action_repository }}/releases/download
         TAG: ${{ github.action_ref }}
         ROLE: ${{ inputs.role }}
         TARGET: ${{ inputs.target }}
         PROFILE: ${{ inputs.profile }}
+        OPTIONS: ${{ inputs.options }}
+        KAFKA_CONFORM_PASSWORD: ${{ inputs.password }}
+    # The runner kills a cancelled step after ten seconds, and the next job may get a machine without the journal.
+    - if: ${{ always() && inputs.role == 'broker' }}
+      shell: bash
+      run: 'exec "$GITHUB_ACTION_PATH/tools/action" --clean-up'
+      env:
+        TARGET: ${{ inputs.target }}
         OPTIONS: ${{ inputs.options }}
         KAFKA_CONFORM_PASSWORD: ${{ inputs.password }}

@@ -10,6 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import signals
+
 from .runs import version_order
 from .shards import Shard
 from .suite import ROOT
@@ -66,7 +68,7 @@ def with_release(shard: Shard, manifest: dict[str, Any], folder: Path) -> Shard:
     """Asks the package manager. The shard loses its steps if no release is newer than the pinned one."""
     command = [word.format(dir=folder, version="latest") for word in manifest["releases"]["find"]]
     try:
-        said = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=LOOKUP_SECONDS).stdout
+        said = signals.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=LOOKUP_SECONDS).stdout
         *notes, version = said.splitlines()
     except (OSError, ValueError, subprocess.SubprocessError):
         return replace(shard, steps=["false # the latest release cannot be looked up"])

@@ -3,12 +3,12 @@
 import json
 import re
 import shutil
-import subprocess
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import signals
 from setups.cluster import ROOT, VERSION
 
 from .broker import running
@@ -66,7 +66,7 @@ class Search:
         for peer in REFERENCES if files else []:
             report = self.work / "references" / peer
             command = [str(self.suite.binary), "matrix", f"--peer={peer}", f"--vectors={found}", f"--out={report}"]
-            run = subprocess.run([*command, "--case=broker/*/*/sequence-*"], cwd=ROOT, check=False, capture_output=True, text=True)
+            run = signals.run([*command, "--case=broker/*/*/sequence-*"], cwd=ROOT, check=False, capture_output=True, text=True)
             if not (verdicts := read_verdicts(report)):
                 raise RuntimeError(f"no case ran on {peer}:\n{run.stderr[-2000:]}")
             files = {case: file for case, file in files.items() if verdicts.get(case) in STEADY}

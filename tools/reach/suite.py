@@ -13,6 +13,8 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from pathlib import Path
 
+import signals
+
 from . import client
 from .broker import GUEST, OWNER, Broker
 from .command import output_of
@@ -61,17 +63,17 @@ class Suite:
             try:
                 while not ends_within(process, POLL_SECONDS):
                     if stop_if and stop_if(verdicts := read_verdicts(out)):
-                        process.terminate()
-                        ends_within(process, CLEANUP_SECONDS)
                         return Run(verdicts, was_stopped=True, log=log)
             finally:
+                process.terminate()
+                ends_within(process, CLEANUP_SECONDS)
                 process.kill()
         return Run(read_verdicts(out), was_stopped=False, log=log)
 
     def compare(self, reference: Broker, other: Broker, options: list[str]) -> None:
         """Runs `diff-brokers`, which prints what it finds."""
         command = [str(self.binary), "diff-brokers", reference.address, other.address, "--allow-writes", *LOGIN, *options]
-        code = subprocess.run(command, env=environment_for(reference), check=False).returncode
+        code = signals.run(command, env=environment_for(reference), check=False).returncode
         # 1 means a difference.
         if code not in (0, 1):
             raise RuntimeError(f"diff-brokers exited with {code}")

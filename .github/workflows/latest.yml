@@ -14,9 +14,7 @@ jobs:
         with: { persist-credentials: false }
       - uses: ./.github/actions/peers
       # The log of a public repository is public.
-      - run: .ci/nightly 'latest-*' > "$RUNNER_TEMP/log" 2>&1
-      - if: always()
-        run: sed -n '/^== shards/,$p' "$RUNNER_TEMP/log"
+      - run: exec .ci/nightly 'latest-*' --log target/night/log.txt
       - uses: ./.github/actions/keep
         if: always()
         with: { name: latest, folders: target/night, recipient: "${{ vars.NIGHT_RECIPIENT }}" }

@@ -18,13 +18,10 @@ jobs:
         with: { persist-credentials: false }
       - uses: ./.github/actions/peers
       - uses: ./.github/actions/restore
-        with: { workflow: nightly.yml, name: night, key: "${{ secrets.NIGHT_KEY }}" }
+        with: { workflow: nightly.yml, name: night, folders: target/night, key: "${{ secrets.NIGHT_KEY }}" }
+      # Code that is not pinned may have written this archive.
       - uses: ./.github/actions/restore
-        with: { workflow: latest.yml, name: latest, into: "${{ runner.temp }}/latest", key: "${{ secrets.NIGHT_KEY }}" }
-      # Only plain files of the shards `latest-*` come from code that is not pinned.
-      - run: |
-          mkdir -p target/night "$RUNNER_TEMP/latest/target/night"
-          rsync --recursive --delete --include '/latest-*/***' --exclude '*' "$RUNNER_TEMP/latest/target/night/" target/night
+        with: { workflow: latest.yml, name: latest, folders: 'target/night/latest-*', limit: 2000, key: "${{ secrets.NIGHT_KEY }}" }
       - uses: actions/configure-pages@v6
         id: pages
       # The artifact and the published site each have the history.
@@ -34,11 +31,10 @@ jobs:
             [ -f target/night/nights.json ] || [ "$NEW_HISTORY" = true ]
         id: history
         env: { SITE: "${{ steps.pages.outputs.base_url }}", NEW_HISTORY: "${{ inputs.new_history }}" }
+      - run: rustup target add wasm32-unknown-unknown
       # The log of a public repository is public. If time runs out, the next night goes on.
-      - run: rustup target add wasm32-unknown-unknown && .ci/nightly --skip 'latest-*' > target/night/log.txt 2>&1
+      - run: exec .ci/nightly --skip 'latest-*' --log target/night/log.txt
         timeout-minutes: 330
-      - if: ${{ !cancelled() && steps.history.outcome == 'success' }}
-        run: sed -n '/^== shards/,$p' target/night/log.txt
       - uses: ./.github/actions/keep
         if: ${{ !cancelled() && steps.history.outcome == 'success' }}
         with: { name: night, folders: target/night, recipient: "${{ vars.NIGHT_RECIPIENT }}" }

@@ -1,9 +1,10 @@
 # Runs the slow checks of the suite itself, and the searches. docs/maintainers/weekly.md describes them.
+# Some shards install dependencies that are not pinned. So this workflow has no secret, and no other takes anything from it.
 name: Weekly
 on:
   schedule: [{ cron: '47 5 * * 6' }]
   workflow_dispatch:
-permissions: { contents: read, actions: read }
+permissions: { contents: read }
 jobs:
   part:
     runs-on: ubuntu-24.04
@@ -16,17 +17,9 @@ jobs:
         # The checks of the promises build earlier releases.
         with: { fetch-depth: 0, persist-credentials: false }
       - uses: ./.github/actions/peers
-      # The fuzzers go on from the inputs of earlier weeks.
-      - uses: ./.github/actions/restore
-        with: { workflow: weekly.yml, name: "corpus-${{ matrix.part }}", key: "${{ secrets.NIGHT_KEY }}" }
-      # The log of a public repository is public.
-      - run: mkdir -p target/night && .ci/nightly --weekly --part "$PART" > target/night/log.txt 2>&1
+      # The log of a public repository is public. fuzz.yml runs the fuzzers.
+      - run: exec .ci/nightly --weekly --skip 'fuzz-*' --part "$PART" --log target/night/log.txt
         env: { PART: "${{ matrix.part }}/${{ strategy.job-total }}" }
-      - if: always()
-        run: sed -n '/^== shards/,$p' target/night/log.txt
-      - uses: ./.github/actions/keep
-        if: always()
-        with: { name: "corpus-${{ matrix.part }}", folders: target/fuzz-corpus, recipient: "${{ vars.NIGHT_RECIPIENT }}" }
       - uses: ./.github/actions/keep
         if: failure()
         with: { name: "evidence-${{ matrix.part }}", folders: target/night fuzz/artifacts, recipient: "${{ vars.NIGHT_RECIPIENT }}" }

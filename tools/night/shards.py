@@ -25,6 +25,8 @@ FOLDER = ROOT / "target/night"
 BUDGET_SECONDS = 45 * 60
 # How long a step may take to clean up after Ctrl-C.
 GRACE_SECONDS = 60
+# How much of a failed step the site shows, in characters.
+LONGEST_STEP = 600
 
 
 @dataclass(frozen=True)
@@ -131,9 +133,13 @@ def exit_code(step: str, variables: dict[str, str], log: IO[str] | None, must_st
 
 
 def ending_of(name: str, folder: Path = FOLDER) -> Ending:
+    """A release that is not pinned may have written the file."""
     try:
         held = json.loads((folder / name / "shard.json").read_text())
-        when, inputs = str(held.get("date", "")), str(held.get("inputs", ""))
-        return Ending(name, str(held["result"]), int(held["seconds"]), str(held["step"]), when, inputs)
-    except (OSError, ValueError, KeyError, TypeError):
-        return Ending(name, "missing")
+        when = held.get("date", "") and date.fromisoformat(held["date"]).isoformat()
+        step = held["step"].encode(errors="replace").decode()[:LONGEST_STEP]
+        if held["result"] in ("passed", "failed", "stopped"):
+            return Ending(name, held["result"], int(held["seconds"]), step, when or "", str(held.get("inputs", "")))
+    except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
+        pass
+    return Ending(name, "missing")

@@ -23,6 +23,10 @@ SITE = ROOT / "target/site"
 NIGHTS = "nights.json"
 # The files of a report that name no case of a severe fault, apart from its page and its evidence.
 PUBLIC = ("matrix.json", "matrix.md", "badge.json")
+# These name such cases, so they go to a folder beside the site.
+PRIVATE = ("results.jsonl", "junit.xml")
+# The most lines of news about one release. The history keeps them for good.
+MOST_NEWS = 100
 
 
 def make(shards: dict[str, Shard], night: date, folder: Path = FOLDER, site: Path = SITE) -> bool:
@@ -35,11 +39,12 @@ def make(shards: dict[str, Shard], night: date, folder: Path = FOLDER, site: Pat
     ended = [shard for shard, ending in zip(nightly, endings) if ending.result != "missing"]
     pinned = {shard.name: run for shard in ended if not shard.is_latest and (run := own_run(shard, folder))}
     judged = [run for name, run in pinned.items() if name.startswith("judge-")]
-    news = {shard.name: about_release(shard, judged, folder) for shard in ended if shard.is_latest}
+    news = {shard.name: news_of(shard, judged, folder) for shard in ended if shard.is_latest}
     nights = memory.with_tonight(nights, memory.Tonight(night.isoformat(), commit(), endings, pinned, news))
 
     for part in ("matrix", "evidence", "interop", "protocol"):
         shutil.rmtree(site / part, ignore_errors=True)
+    shutil.rmtree(private_of(site), ignore_errors=True)
     site.mkdir(parents=True, exist_ok=True)
     bundled = {shard.variables["NAME"] for shard in nightly}
     results = [run.report for run in pinned.values()] + accepted_bundles(ROOT / "submitted", bundled)
@@ -59,7 +64,15 @@ def make(shards: dict[str, Shard], night: date, folder: Path = FOLDER, site: Pat
     (site / page.NEWS).write_text(news_page)
     (site / "index.html").write_text(page.front(matrix, nights[-1], links) if matrix else news_page)
     print(f"site: {site / 'index.html'}")
+    if matrix:
+        print(f"{' and '.join(PRIVATE)} of all peers, not to be published: {private_of(site)}")
+    if weekly := [name for name, shard in shards.items() if not shard.is_nightly and ending_of(name, folder).result != "missing"]:
+        print(f"The site leaves out the weekly shards, such as {weekly[0]}. Their results are in {folder}")
     return all(made.values())
+
+
+def private_of(site: Path) -> Path:
+    return site.with_name(f"{site.name}-private")
 
 
 def own_run(shard: Shard, folder: Path) -> runs.Run | None:
@@ -67,6 +80,15 @@ def own_run(shard: Shard, folder: Path) -> runs.Run | None:
     run = runs.read(folder / shard.name / ("latest" if shard.is_latest else "report"))
     is_own = run and (run.name == shard.variables["NAME"] if shard.is_latest else run.peer == shard.variables["PEER"])
     return run if is_own else None
+
+
+def news_of(shard: Shard, judged: list[runs.Run], folder: Path) -> list[releases.News]:
+    """No file of a release that is not pinned may stop the site, or fill it."""
+    try:
+        news = about_release(shard, judged, folder)[:MOST_NEWS]
+    except Exception as error:  # noqa: BLE001
+        return [releases.News("no run", shard.variables["NAME"], f"The files of its latest release are damaged ({type(error).__name__})")]
+    return [replace(one, text=one.text[: 2 * releases.SHOWN], cause=one.cause and one.cause[: 2 * releases.SHOWN]) for one in news]
 
 
 def about_release(shard: Shard, judged: list[runs.Run], folder: Path) -> list[releases.News]:
@@ -94,6 +116,9 @@ def publish_matrix(results: list[Path], dates: dict[str, str], site: Path) -> st
         (site / "matrix/index.html").write_text(page.MOVED)
         for name in PUBLIC:
             shutil.copy(report / name, site / "matrix")
+        private_of(site).mkdir()
+        for name in PRIVATE:
+            shutil.move(report / name, private_of(site))
         with (site / "matrix/matrix.md").open("a") as markdown:
             markdown.write(table.render(json.loads((report / "matrix.json").read_text()), dates))
         matrix = (report / "index.html").read_text()

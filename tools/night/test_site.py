@@ -168,6 +168,28 @@ class Site(unittest.TestCase):
         shutil.rmtree(self.root / "site")
         self.assertEqual(len(json.loads(self.published(date(2027, 1, 10))["nights.json"])["nights"]), 2)
 
+    def test_the_rows_of_all_peers_are_kept_beside_the_site(self):
+        self.ran(shard("judge-c@1"), "c@1", "2027-01-09")
+        self.ran(shard("judge-d@1", "d@1"), "d@1", "2027-01-09")
+        self.assertFalse([name for name in self.published() if name.endswith((".jsonl", ".xml"))])
+        for name in "results.jsonl", "junit.xml":
+            text = (self.root / "site-private" / name).read_text()
+            self.assertTrue("c@1" in text and "d@1" in text and PUBLIC in text, name)
+
+    def test_no_file_of_a_latest_release_stops_the_site_or_fills_it(self):
+        self.ran(shard("judge-c@1"), "c@1", "2027-01-09")
+        ending = '{"result": "failed", "seconds": %s, "step": "\\ud800"}'
+        for number, text in enumerate(["[]", ending % "1e999", ending % "1"]):
+            self.ran(shard(f"latest-{number}"), "c@2", "2027-01-09", part="latest")
+            (self.root / f"night/latest-{number}/shard.json").write_text(text)
+        (self.root / "night/latest-2/notes.txt").write_text("".join(f"note {number}\n" for number in range(100_000)))
+        self.ran(shard("latest-3"), "c@2", "2027-01-09", part="latest")
+        (self.root / "night/latest-3/offered").mkdir()
+        (self.root / "night/latest-3/offered/a.jsonl").write_text("[" * 100_000)
+        texts = self.published()
+        self.assertLess(len(texts["nights.json"]), 100_000)
+        self.assertIn("The files of its latest release are damaged", texts["news.html"])
+
     def test_the_site_has_the_evidence_that_a_plain_or_a_packed_part_links_to(self):
         packed = base64.b64encode(gzip.compress(b'<a href="evidence/b.pcap">')).decode()
         matrix = f'<a href="evidence/a.txt"></a><a href="evidence/../c"></a><div data-packed="{packed}"></div>'

@@ -10,8 +10,11 @@ runs:
   steps:
     - shell: bash
       run: |
+        if [ "$RUNNER_OS" = macOS ]; then brew install age; fi
         command -v age || { sudo apt-get update && sudo apt-get install --yes age; }
-        tar -cz --ignore-failed-read $FOLDERS | age --recipient "$RECIPIENT" --output "$RUNNER_TEMP/kept.age"
+        read -r -a folders <<<"$FOLDERS"
+        mkdir -p "${folders[@]}"
+        tar -czf - "${folders[@]}" | age --recipient "$RECIPIENT" --output "$RUNNER_TEMP/kept.age"
       env: { FOLDERS: "${{ inputs.folders }}", RECIPIENT: "${{ inputs.recipient }}" }
     - uses: actions/upload-artifact@v7
       with: { name: "${{ inputs.name }}", path: "${{ runner.temp }}/kept.age", overwrite: true }

@@ -33,6 +33,7 @@ pub mod rows;
 pub mod secrets;
 mod server;
 pub mod session;
+mod shell;
 mod socket;
 mod starvation;
 mod stress;

@@ -260,10 +260,10 @@ impl Recorder {
     /// Adds the row of a finished peer. `partial` is true if its cases were interrupted.
     pub(crate) fn peer(&self, peer: Peer, partial: bool) {
         // The command of an adapter is among its options.
-        let blanked = |text: String| Secrets::of_environment().blanked_text(&text);
+        let secrets = Secrets::of_environment();
         let here = std::env::current_dir().unwrap_or_default();
-        let options = peer.options.into_iter().map(|option| paths::option(blanked(option), &here)).collect();
-        let why = peer.why.map(blanked);
+        let options = peer.options.iter().map(|option| paths::option(secrets.blanked_command(option), &here)).collect();
+        let why = peer.why.map(|why| secrets.blanked_text(&why));
         let peer = Peer { why, options, ..peer };
         let mut gathered = self.rows();
         gathered.keep(|kept| kept.write(peer.role, &peer.peer, &Line::Peer { peer: peer.clone(), partial }));

@@ -7,6 +7,7 @@ mod blocked_by;
 mod cause;
 mod circumstances;
 mod kind;
+mod loss;
 mod rate;
 mod reason;
 mod repeats;
@@ -19,9 +20,10 @@ pub(crate) use self::aspect::CaseKind;
 pub use self::aspect::{About, Aspect};
 pub use self::attempts::with_retries;
 pub use self::basis::Basis;
-pub(crate) use self::cause::{Cause, WrongField};
+pub(crate) use self::cause::{Cause, WrongField, without_amounts};
 pub(crate) use self::circumstances::Circumstances;
 pub(crate) use self::kind::Kind;
+pub(crate) use self::loss::is_data_field;
 pub(crate) use self::rate::Rate;
 pub use self::reason::Reason;
 pub(crate) use self::repeats::{Named, Repeats};
@@ -119,7 +121,7 @@ impl Run {
     pub fn program(&self) -> String {
         let called = self.command.as_ref().and_then(|command| shell_words::split(command).ok()?.into_iter().next());
         let called = called.filter(|program| Path::new(program).file_name().is_some_and(|name| name == PROGRAM));
-        called.map_or_else(|| PROGRAM.to_owned(), |program| shell_words::quote(&program).into_owned())
+        called.map_or_else(|| PROGRAM.to_owned(), |program| crate::shell::quote(&program))
     }
 }
 

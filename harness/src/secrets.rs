@@ -175,6 +175,14 @@ impl Secrets {
         String::from_utf8_lossy(&self.blanked(text.as_bytes().to_vec())).into_owned()
     }
 
+    /// Redacts a stored command word by word, because quoting can break up a secret.
+    pub(crate) fn blanked_command(&self, command: &str) -> String {
+        let words = crate::shell::words(command);
+        let blanked = Vec::from_iter(words.iter().map(|word| self.blanked_text(word)));
+        // A secret may also span several words.
+        self.blanked_text(&if blanked == words { command.to_owned() } else { shell_words::join(blanked) })
+    }
+
     /// Redacts the keys and values of JSON. Returns a string if the result is no longer valid JSON.
     pub fn blanked_json(&self, json: Json) -> Json {
         let text = json.to_string();

@@ -72,7 +72,7 @@ impl Plan {
             seed: self.seed,
             level: self.level,
             started: Some(STARTED.clone()),
-            command: Some(Secrets::of_environment().blanked_text(&command)),
+            command: Some(Secrets::of_environment().blanked_command(&command)),
             partial,
             ..Run::default()
         }

@@ -9,6 +9,7 @@ pub mod ids;
 pub(crate) mod input;
 pub mod repeated_keys;
 pub(crate) mod rule;
+pub(crate) mod severe;
 
 /// An error in a file of `vectors/`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -148,7 +148,7 @@ pub fn run(args: Args) -> CommandResult {
     let sessions = if role == "client" { SESSION_OPTIONS } else { "" };
     output::print(&format!(
         "cd {}\n{build}kafka-conform certify {role} --case '{cases}'{sessions} -- {}\n",
-        shell_words::quote(&folder),
+        crate::shell::quote(&folder),
         starter.run
     ))?;
     output::tell(format_args!(

@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use show::text::visible_line;
+use show::text::{counted, visible_line};
 
-use super::{Failure, saved_run};
-use crate::output;
+use super::{CommandResult, Exit, Failure, saved_run};
+use crate::all_cases::Cases;
 use crate::pattern::name_and_version;
-use crate::report::success::is_judged;
+use crate::report::matrix::Matrix;
+use crate::report::success::{self, State, is_judged};
 use crate::report::{diff, words};
-use crate::rows::{Results, Role};
+use crate::rows::{Outcome, Reason, Results, Role, Verdict};
+use crate::{output, report};
 
 /// Whether the baseline is about one peer, in this role. `certify` then compares with it under any name.
 pub(super) fn has_one_peer(baseline: &Results, role: Role) -> bool {
@@ -85,4 +87,38 @@ pub(super) fn compare_with(baseline: &Results, results: &mut Results) {
     for change in diff.weakened() {
         output::tell(format_args!("  no longer passes: {change}"));
     }
+}
+
+/// Decides the exit code and `junit.xml` as in a run without a profile. `results` must be compared with `baseline` already.
+/// The run is incomplete if it left out a `guarded` check that the baseline passes.
+pub(super) fn decide_alone(
+    baseline: &Results,
+    mut results: Results,
+    guarded: &BTreeSet<&str>,
+    cases: &Cases,
+    folder: &Path,
+) -> CommandResult {
+    results.run.profiles.clear();
+    let skipped = skipped_since(baseline, &results, guarded);
+    if let (Some(first), Some(peer)) = (skipped.first(), results.peers.first_mut()) {
+        let checks = counted(skipped.len(), "check");
+        peer.why.get_or_insert(format!("{checks} that the baseline passes did not run; the first is {first}"));
+    }
+    let matrix = Matrix::of(&results);
+    report::replace_junit(folder, &matrix, &cases.infos())?;
+    let success = success::of(&matrix);
+    let news = match success.state {
+        State::Passed => ", no failure is new",
+        State::Failed | State::Incomplete => "",
+    };
+    output::print(&format!("result by the baseline: {success}{news}\n"))?;
+    Ok(Exit::from(&success))
+}
+
+fn skipped_since<'b>(baseline: &'b Results, results: &Results, guarded: &BTreeSet<&str>) -> BTreeSet<&'b str> {
+    // A client's check does not run if the case that it varies fails, and then that case counts.
+    let has_run = |one: &&Outcome| one.verdict != Verdict::NotRun || one.reason() == Some(Reason::BaseFailed);
+    let ran = BTreeSet::from_iter(results.outcomes.iter().filter(has_run).map(|one| &*one.case));
+    let passed = baseline.outcomes.iter().filter(|one| one.verdict == Verdict::Pass).map(|one| &*one.case);
+    passed.filter(|case| guarded.contains(case) && !ran.contains(case)).collect()
 }

@@ -1,7 +1,7 @@
 //! `certify`: judges the user's own codec, client or broker.
 
 use super::access::{AccessArgs, resolved};
-use super::baseline::{check_peers, compare_with, has_one_peer};
+use super::baseline::{check_peers, compare_with, decide_alone, has_one_peer};
 use super::matrix::{Select, finish, judged, select_cases};
 use super::options::warn_unused;
 use super::selection::cases_like;
@@ -125,6 +125,9 @@ struct FileArgs {
     /// `all` demands `core` and whatever else the peer offers. NAME@EDITION chooses an edition (see docs/profiles.md)
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     profile: Vec<String>,
+    /// Exit with 0 if no failure is new since --baseline, even if the peer is not conformant. The certificate stays the same
+    #[arg(long, requires_all = ["profile", "baseline"])]
+    exit_by_baseline: bool,
     #[command(flatten)]
     statement: Statement,
     /// Read known deviations from this file of [[known]] entries, in the same format as in a manifest. Reports
@@ -569,7 +572,13 @@ fn end(
         };
         output::print(&format!("{note}\nverdict: {}\nnext: {next}\n", verdict::sentence(row)))?;
     }
-    Ok(exit)
+    match terms.baseline.as_ref().zip(terms.claim.as_ref()).filter(|_| files.exit_by_baseline) {
+        Some((baseline, claim)) => {
+            let guarded = claim.ids().filter(|_| select.has_all_cases()).collect();
+            decide_alone(baseline, results, &guarded, cases, folder)
+        }
+        None => Ok(exit),
+    }
 }
 
 #[cfg(test)]
@@ -584,6 +593,7 @@ mod tests {
         let files = FileArgs {
             is_sample: false,
             profile: Vec::new(),
+            exit_by_baseline: false,
             statement: Statement::default(),
             known: None,
             write_known: Some(file.clone()),

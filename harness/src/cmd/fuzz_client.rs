@@ -146,11 +146,11 @@ fn report(Finding { case, outcome, rate }: Finding, folder: &Path, peer: &Fuzzed
     }
     let outcome = outcome.without(Secrets::of_environment());
     let (command, folder) = (if peer.is_named { "matrix" } else { "certify client" }, folder.to_string_lossy());
-    let selection = format!("--vectors {} --case {}", shell_words::quote(&folder), outcome.case);
+    let selection = format!("--vectors {} --case {}", crate::shell::quote(&folder), outcome.case);
     let evidence = failure::text(
         &outcome,
         Some(&case.head.info()),
-        &format!("kafka-conform {command} {selection} {}", peer.again),
+        &format!("kafka-conform {command} {selection} {}", crate::shell::requote(&peer.again)),
     );
     let verdict = if outcome.verdict == Verdict::Fail { "fails" } else { "differs" };
     let text = format!("{evidence}  it {verdict} {rate}; the case is in {}\n\n", path.display());

@@ -260,7 +260,7 @@ pub(super) fn launch(args: &Args, role: Role) -> Result<Fuzzed, Failure> {
         let (command, longest_line) = (args.command.clone(), longest_line(&[role]));
         let launch = Launch { command, env: BTreeMap::new(), reserves: None, longest_line };
         let again = format!("-- {}", shell_words::join(&args.command));
-        return Ok(Fuzzed { launch, again: Secrets::of_environment().blanked_text(&again), is_named: false });
+        return Ok(Fuzzed { launch, again: Secrets::of_environment().blanked_command(&again), is_named: false });
     };
     let mut names = [name.clone()];
     let mut peers = args.adapters.candidates_with(&mut names)?;
@@ -271,7 +271,11 @@ pub(super) fn launch(args: &Args, role: Role) -> Result<Fuzzed, Failure> {
         return Err(Failure::usage("the reference codec is this fuzzer's oracle: fuzz it with `cargo fuzz run laws`"));
     };
     build_one(peer)?;
-    Ok(Fuzzed { launch: peer.launch()?, again: format!("--peer {}", candidate.name()), is_named: true })
+    Ok(Fuzzed {
+        launch: peer.launch()?,
+        again: format!("--peer {}", shell_words::quote(&candidate.name())),
+        is_named: true,
+    })
 }
 
 impl Found {
@@ -292,7 +296,7 @@ impl Found {
 /// Formats a fault with its evidence and the command that reproduces it.
 fn described(fault: &Fault, role: Role, again: &str) -> String {
     let ((name, version), bytes) = (message_of(&fault.input), hex(&fault.input.bytes));
-    let role = role.name();
+    let (role, again) = (role.name(), crate::shell::requote(again));
     let again = format!("kafka-conform fuzz {role} --api {name} --version {version} --bytes '{bytes}' {again}");
     failure::text(&fault.outcome, Some(&fault.info), &again) + "\n"
 }

@@ -73,7 +73,7 @@ pub fn run(args: Args) -> CommandResult {
 fn site(args: &Args) -> CommandResult {
     let Some(out) = &args.out else { return Err(Failure::usage("--all needs --out DIR")) };
     let results =
-        args.report.as_deref().map(|run| super::saved_run::load_counting(run, &mut Default::default())).transpose()?;
+        args.report.as_deref().map(|run| super::saved_run::load_for_pages(run, &mut Default::default())).transpose()?;
     let decoder = explorer::decoder();
     if let Err(why) = &decoder {
         output::tell(format_args!("skipping the page that decodes pasted bytes: {why:#}"));

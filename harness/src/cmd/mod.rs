@@ -52,6 +52,7 @@ mod selection;
 mod short_help;
 mod side;
 mod stress;
+mod submitted;
 pub mod vectors;
 pub mod verify;
 

@@ -1,19 +1,17 @@
 //! `report`: compare, merge and render runs.
 
-use super::audit::audit;
 use super::options::warn_unmatched;
-use super::saved_run::{is_bundle, load_counting, load_verdicts};
+use super::saved_run::{is_bundle, load_counting, load_for_pages, load_verdicts};
 use super::selection::{cases_of, infos_of, tell_changes};
-use super::{CommandResult, Exit, Failure, globs};
-use crate::peer::{Manifest, manifests, withhold_all};
+use super::{CommandResult, Exit, Failure, globs, submitted};
+use crate::peer::{Manifest, is_severe, manifests};
 use crate::report::Dates;
 use crate::report::history::{self, Past};
 use crate::report::interop;
 use crate::report::matrix::Matrix;
 use crate::report::success::{self, Success};
-use crate::rows::{Level, Peer, Repeats, Results, Run, Verdict};
+use crate::rows::{Repeats, Results};
 use crate::{files, output, report};
-use anyhow::anyhow;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -66,7 +64,7 @@ enum What {
         /// Include only these peers, by name, name@version or glob; repeatable
         #[arg(long, value_name = "NAME|GLOB")]
         peer: Vec<String>,
-        /// Include the details of crashes and resource exhaustion. Do not publish this output: tell the peer's
+        /// Include the details of severe faults, such as a crash or a way past a login. Do not publish this output: tell the peer's
         /// maintainers first
         #[arg(long)]
         private: bool,
@@ -84,28 +82,6 @@ enum What {
         /// The report folder, its results.jsonl or a bundle
         file: PathBuf,
     },
-}
-
-/// Returns what the transcripts of a bundle give today. Nothing that its author chose can excuse a fault or affect another peer.
-fn submitted(file: &Path) -> Result<Results, Failure> {
-    let refused = |why: &str| Failure { exit: Exit::Failed, error: anyhow!("{}: {why}", file.display()) };
-    let mut results =
-        audit(file)?.judged.ok_or_else(|| refused("it has no transcripts that this release can judge"))?;
-    if results.run.partial {
-        return Err(refused("its run was interrupted: ask for a whole run"));
-    }
-    for peer in &mut results.peers {
-        // The options name the author's hosts and programs.
-        *peer =
-            Peer { certified: true, apache: false, named: false, required: false, options: Vec::new(), ..peer.clone() };
-    }
-    for outcome in results.outcomes.iter_mut().filter(|one| one.verdict == Verdict::Fail && one.level > Level::Must) {
-        outcome.verdict = Verdict::Differs;
-    }
-    withhold_all(&mut results);
-    let submitted = results.peers.iter().map(Peer::in_role).collect();
-    results.run = Run { level: Level::Must, command: None, profiles: Vec::new(), submitted, ..results.run };
-    Ok(results)
 }
 
 /// Writes the report. It marks the cases that changed since the run.
@@ -202,8 +178,9 @@ pub fn run(args: Args) -> CommandResult {
                 return Ok(Exit::Expected);
             }
             let mut repeats = Repeats::default();
-            let read =
-                |file: &PathBuf| if is_bundle(file) { submitted(file) } else { load_counting(file, &mut repeats) };
+            let read = |file: &PathBuf| {
+                if is_bundle(file) { submitted::load(file) } else { load_for_pages(file, &mut repeats) }
+            };
             let mut runs = files.iter().map(read).collect::<Result<Vec<_>, _>>()?;
             if any_cases && runs.iter().any(|one| one.run.cases_sha256 != runs[0].run.cases_sha256) {
                 runs.iter_mut().for_each(|one| "of several builds".clone_into(&mut one.run.cases_sha256));
@@ -255,9 +232,11 @@ pub fn run(args: Args) -> CommandResult {
             output::result(&text, || {
                 let finding = |row, finding: report::findings::Finding| {
                     let one = finding.one();
-                    // The rest of an outcome, and the case of a fault that ends a peer, could be an exploit.
+                    // The rest of an outcome, and the case of a severe fault, could be an exploit.
                     let is_withheld = finding.is_withheld() && !private;
-                    let cases = finding.outcomes.iter().map(|outcome| &outcome.case).filter(|_| !is_withheld);
+                    let named =
+                        finding.outcomes.iter().filter(|outcome| private || !is_withheld && !is_severe(outcome));
+                    let cases = named.map(|outcome| &outcome.case);
                     json!({ "peer": one.peer, "role": one.role, "verdict": one.verdict, "class": one.class, "known": one.known,
                         "api": one.api, "checks": finding.outcomes.len(), "outcome": private.then_some(one),
                         "title": (!is_withheld).then(|| finding.title()), "cases": BTreeSet::from_iter(cases),
@@ -271,7 +250,7 @@ pub fn run(args: Args) -> CommandResult {
         }
         What::Render { out, file } => {
             let mut repeats = Repeats::default();
-            write(&out, load_counting(&file, &mut repeats)?, repeats, &Dates::new())
+            write(&out, load_for_pages(&file, &mut repeats)?, repeats, &Dates::new())
         }
     }
 }

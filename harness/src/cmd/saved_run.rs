@@ -1,12 +1,17 @@
 //! Opens the results of an earlier run: its report folder, its results.jsonl or its bundle.
 
 use super::Failure;
+use crate::case::history::Release;
+use crate::peer::withhold_breaches;
 use crate::report::ROWS;
 use crate::report::bundle::{self, Archive};
 use crate::rows::{Outcome, Repeats, Results, Row};
 use std::fs::File;
 use std::io::{BufReader, Read as _};
 use std::path::{Path, PathBuf};
+
+/// The first release whose `matrix` withholds the failures of `vectors/severe.toml`.
+const WITHHOLDS_BREACHES_SINCE: &str = "0.5.0";
 
 /// Loads a run. Only `verify` and `report merge` compare the rows of a bundle with its transcripts.
 pub(super) fn load(path: &Path) -> Result<Results, Failure> {
@@ -16,6 +21,15 @@ pub(super) fn load(path: &Path) -> Result<Results, Failure> {
 /// Like [`load`], but leaves the outcomes that repeat earlier ones to `repeats`.
 pub(super) fn load_counting(path: &Path, repeats: &mut Repeats) -> Result<Results, Failure> {
     open(path, |rows| Results::from_jsonl_counting(rows, repeats))
+}
+
+/// Like [`load_counting`], for pages that may be published.
+pub(super) fn load_for_pages(path: &Path, repeats: &mut Repeats) -> Result<Results, Failure> {
+    let mut results = load_counting(path, repeats)?;
+    if Release::of(&results.run) < Release::named(WITHHOLDS_BREACHES_SINCE) {
+        withhold_breaches(&mut results)?;
+    }
+    Ok(results)
 }
 
 /// Like [`load_counting`], and drops the evidence and the times as it reads.

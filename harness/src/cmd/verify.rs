@@ -131,7 +131,7 @@ fn what_was_checked(file: &Path, audit: &Audit) -> String {
         text += &format!("  not checked: {} ({})\n", named.join(", "), visible_line(why));
     }
     if audit.judged.is_some() {
-        let file = shell_words::quote(&name.to_string()).into_owned();
+        let file = crate::shell::quote(&name.to_string());
         text += &format!("  To read a report that follows from the transcripts alone, run: {PROGRAM} rejudge {file}\n");
     }
     text
@@ -190,7 +190,7 @@ fn run_again(mut before: Results, peer: &Peer, wanted: usize, args: &Args) -> Re
     // The run prints the path of its report, so the folder has to stay.
     let out = tempfile::Builder::new().prefix("kafka-conform-verify-").tempdir()?.keep();
     let command = [PROGRAM, "certify", peer.role.name()].map(str::to_owned);
-    let shown = shell_words::join(command.iter().chain(&options));
+    let shown = crate::shell::join(command.iter().chain(&options));
     output::tell(format_args!("judging {} again: {}", counted(chosen.len(), "case"), visible_line(&shown)));
     // Each id is one word with its option, so a crafted id cannot add options.
     let select = patterns(&chosen, peer.role).into_iter().map(|case| format!("--case={case}"));
@@ -257,7 +257,7 @@ fn confirmed(peer: &Peer) -> Result<Vec<String>, Failure> {
         let mut answer = String::new();
         std::io::stdin().read_line(&mut answer)?;
         if answer.trim() == "yes" {
-            return Ok(shell_words::split(&command)?.split_off(3));
+            return Ok(peer.options.iter().flat_map(|option| crate::shell::words(option)).collect());
         }
     }
     Err(Failure::usage(format!("nothing was run: give the peer yourself, as in `verify FILE --run N -- {how}`")))

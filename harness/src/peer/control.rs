@@ -130,7 +130,7 @@ impl Control for ByCommand {
     }
 
     fn remedy(&self, outage: Outage, node: &NodeAddress) -> Option<String> {
-        self.words(outage.words()[1], node).ok().map(shell_words::join)
+        self.words(outage.words()[1], node).ok().map(crate::shell::join)
     }
 }
 

@@ -10,8 +10,9 @@ pub use cause::cause_of;
 pub(crate) use cause::symptom_pattern;
 
 use super::{Manifest, PeerVersion};
+use crate::case::severe;
 use crate::pattern::Globs;
-use crate::rows::{Class, Outcome, Results, Role, Verdict};
+use crate::rows::{Class, Kind, Outcome, Peer, Results, Role, Verdict};
 use cause::{Sentence, can_end_peer, sentences};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -113,10 +114,12 @@ impl Known {
         self.is_of(outcome.class) && (is_other_resource || has_symptom() || self.has_cause_of(&sentences(outcome)))
     }
 
-    /// Whether it is a race that has struck this outcome, in whichever case. Two severe faults may have the same words.
+    /// Whether it is a race that has struck this outcome, in whichever case. Two severe faults may have the same words,
+    /// and so may two losses of data.
     fn is_race_in(&self, outcome: &Outcome) -> bool {
         let is_race = self.varies && !self.cause.is_empty() && !self.severe && !is_severe(outcome);
-        is_race && outcome.class == Some(self.class) && outcome.is_unsteady() && self.explains(outcome)
+        let is_chance = outcome.is_unsteady() && !outcome.keeps_harming_data();
+        is_race && outcome.class == Some(self.class) && is_chance && self.explains(outcome)
     }
 
     fn excuse(&self, outcome: &mut Outcome) {
@@ -291,8 +294,8 @@ fn mark_listed_cases(results: &mut Results, name: &str, known: &[Known], is_whol
 /// The detail of an outcome whose bytes were left out.
 const WITHHELD: &str = "The report omits the bytes until the maintainers have them. `replay` shows them.";
 
-/// Leaves out the bytes of faults that can end a peer (crash, hang, memory, panic, and those listed as severe), unless its
-/// manifest says that they were reported.
+/// Leaves out the bytes of severe faults, unless the peer's manifest says that they were reported. A fault is severe if it can
+/// end the peer, or if its case or a known deviation says so.
 pub fn withhold(results: &mut Results, manifest: &Manifest) {
     for outcome in &mut results.outcomes {
         if crate::pattern::name_and_version(&outcome.peer).0 == manifest.name {
@@ -316,10 +319,40 @@ pub(crate) fn withhold_all(results: &mut Results) {
     withhold_in_reasons(results);
 }
 
-/// Whether the bytes of an outcome may end the peer, as far as its row shows. A known deviation may say so of others.
+/// Like [`withhold`], for the results of an earlier release that publish a breach. Such a release withheld only the other kinds.
+pub(crate) fn withhold_breaches(results: &mut Results) -> anyhow::Result<()> {
+    let is_public = |peer: &&Peer| !peer.certified || results.run.submitted.contains(&peer.in_role());
+    let public = Vec::from_iter(results.peers.iter().filter(is_public).map(|peer| peer.peer.clone()));
+    let breaches =
+        Vec::from_iter(results.outcomes.iter_mut().filter(|one| is_breach(one) && public.contains(&one.peer)));
+    let manifests = if breaches.is_empty() { Vec::new() } else { super::manifests(&[])? };
+    for outcome in breaches {
+        let name = crate::pattern::name_and_version(&outcome.peer).0;
+        let manifest = manifests.iter().find(|manifest| manifest.name == name);
+        withhold_one(outcome, manifest.map_or(&[], |manifest| &manifest.known));
+    }
+    withhold_in_reasons(results);
+    Ok(())
+}
+
+/// Whether the bytes of an outcome may be an exploit, as far as its row shows. A known deviation may say so of others.
 pub(crate) fn is_severe(outcome: &Outcome) -> bool {
     let can_end_it = outcome.severity == Some(1) || classes(outcome).into_iter().flatten().any(can_end_peer);
-    can_end_it || is_withheld(outcome)
+    can_end_it || is_withheld(outcome) || is_breach(outcome)
+}
+
+/// Whether an outcome may show a way past a login or an ACL, a leaked secret, or a client that trusts an impostor.
+pub(crate) fn is_breach(outcome: &Outcome) -> bool {
+    // A closed connection lets nobody in.
+    let may_let_in = classes(outcome).into_iter().flatten().any(|class| class != Class::Closed);
+    // Rows of every format have this sentence.
+    let shows_secret = || outcome.detail.as_ref().is_some_and(|detail| detail.contains(Kind::SecretShown.sentence()));
+    may_let_in && outcome.role != Role::Codec && (shows_secret() || severe::lists(&outcome.case))
+}
+
+/// The class that a public page may name. `error-hidden` beside the API of a login would tell the whole fault.
+pub(crate) fn public_class(outcome: &Outcome) -> Option<Class> {
+    outcome.class.filter(|class| can_end_peer(*class) || !is_withheld(outcome))
 }
 
 pub(crate) fn is_withheld(outcome: &Outcome) -> bool {
@@ -540,6 +573,39 @@ mod tests {
         ] {
             assert_eq!(verdict(&entry, class, detail, faults), Verdict::Fail, "{entry:?} {detail} {faults}");
         }
+    }
+
+    #[test]
+    fn a_known_race_excuses_no_loss_that_recurs_outside_its_cases() {
+        let entry = caused(known(&["client/produce/v9/session-a"], 0, "error-hidden", "never"), "it loses *");
+        let race = [Known { varies: true, ..entry }];
+        let loss = |(slug, faults)| {
+            let about = json!({ "api": "M", "version": 0, "rate": { "faults": faults, "attempts": 5 } });
+            let row = failed(&format!("client/produce/v9/session-{slug}"), Class::ErrorHidden, "it loses one");
+            Outcome { role: Role::Client, about: serde_json::from_value(about).unwrap(), ..row }
+        };
+        let mut run = results([("a", 2), ("b", 1), ("c", 2)].map(loss).into());
+        mark_known(&mut run, "peer", &race, true);
+        assert_eq!(verdicts(&run), [Verdict::Known, Verdict::Known, Verdict::Fail]);
+    }
+
+    #[test]
+    fn a_breach_is_withheld_until_an_entry_says_that_it_was_reported() {
+        let wrong_password = "broker/sasl-authenticate/v2/plain-with-wrong-password";
+        let is_hidden = |role, case: &str, class, detail: &str, entries| {
+            let mut run = results(vec![Outcome { role, ..failed(case, class, detail) }]);
+            withhold(&mut run, &manifest(entries));
+            run.outcomes[0].frames.is_empty()
+        };
+        let listed = |reported| vec![known(&[wrong_password], 1, "error-hidden", reported)];
+        assert!(is_hidden(Role::Broker, wrong_password, Class::ErrorHidden, "", Vec::new()));
+        assert!(is_hidden(Role::Broker, wrong_password, Class::ErrorHidden, "", listed("never")));
+        assert!(!is_hidden(Role::Broker, wrong_password, Class::ErrorHidden, "", listed("2026-11-30")));
+        assert!(!is_hidden(Role::Broker, wrong_password, Class::Closed, "", Vec::new()));
+        assert!(!is_hidden(Role::Broker, "broker/sasl-authenticate/v2/plain", Class::WrongAnswer, "", Vec::new()));
+        assert!(is_hidden(Role::Client, "client/api-versions/v3/tls-expired", Class::ErrorHidden, "", Vec::new()));
+        let leak = "step 1 (Metadata version 1): the response contains a secret in plaintext";
+        assert!(is_hidden(Role::Broker, "broker/metadata/v1/answered", Class::WrongValue, leak, Vec::new()));
     }
 
     #[test]

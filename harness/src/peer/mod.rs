@@ -24,7 +24,7 @@ pub use known::{Known, cause_of, known_failure, known_of, mark_known, withhold};
 pub(crate) use known::{
     entries,
     gaps::{Gap, fail_unlisted_gaps},
-    is_severe, is_withheld, symptom_pattern, withhold_all,
+    is_breach, is_severe, is_withheld, public_class, symptom_pattern, withhold_all, withhold_breaches,
 };
 pub use line::{LINE_LIMIT, Said, VALUES_LIMIT, longest_line};
 pub(crate) use manifest::Application;

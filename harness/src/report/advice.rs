@@ -7,6 +7,7 @@ use serde::Deserialize;
 use super::words::deviates;
 use crate::case::bundled;
 use crate::pattern::matches;
+use crate::peer::is_withheld;
 use crate::rows::{Class, Kind, Outcome, Role};
 
 #[derive(Deserialize)]
@@ -66,6 +67,9 @@ pub(super) fn advice(outcome: &Outcome) -> Option<String> {
     // These two may come at any step, and then say nothing about the subject of the case.
     let (who, remedy) = if class.severity() == 1 {
         ("every user of the broker", "Let only trusted clients connect, and tell the vendor privately.")
+    } else if is_withheld(outcome) {
+        // The advice of its case would tell the fault.
+        return None;
     } else if class == Class::WrongBytes {
         (
             "clients that receive this response, because they may fail to decode it",

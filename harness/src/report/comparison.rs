@@ -12,7 +12,7 @@ use super::state::is_judged;
 use super::words::rank;
 use crate::case::history::{self, Release};
 use crate::peer::{is_severe, is_withheld};
-use crate::rows::{Cause, Kind, Level, Named, Op, Outcome, Reason, Repeats, Results, Role, Verdict};
+use crate::rows::{Cause, Kind, Level, Named, Op, Outcome, Reason, Repeats, Results, Role, Verdict, without_amounts};
 
 /// Earlier releases had other sentences for the same faults.
 const SAME_WORDS_SINCE: &str = "0.3.0";
@@ -67,11 +67,22 @@ struct Spread<'r> {
     /// Its strictest level in the earlier run, if that has it.
     earlier_level: Option<Level>,
     /// The APIs in which the earlier run has it, each with the peer's own words there.
-    earlier_apis: BTreeMap<&'r str, BTreeSet<Option<&'r str>>>,
+    earlier_apis: BTreeMap<&'r str, BTreeSet<Option<String>>>,
+    /// For each of its stalls in the earlier run, the requests that the client sent last.
+    earlier_stalls: BTreeSet<Vec<&'r String>>,
     /// The checks in which it comes and goes: between attempts, or from the earlier run to the later.
     unsteady: usize,
     /// The checks that lacked it, and now have it in each attempt.
     newly_steady: usize,
+}
+
+impl Spread<'_> {
+    /// Whether an earlier stall has a last request in common with this one. Without such requests, nothing tells two apart.
+    fn has_stall_like(&self, outcome: &Outcome) -> bool {
+        let now = last_requests(outcome);
+        let is_like = |then: &Vec<&String>| then.is_empty() || then.iter().any(|api| now.contains(api));
+        now.is_empty() || self.earlier_stalls.iter().any(is_like)
+    }
 }
 
 impl<'r> Comparison<'r> {
@@ -116,7 +127,10 @@ impl<'r> Comparison<'r> {
             Some(then) if self.has_other_words || is_withheld(then) || is_withheld(now) => {
                 Cause::of_class(then) == Cause::of_class(now)
             }
-            Some(then) => self.cause(key, then) == self.cause(key, now),
+            Some(then) => {
+                let stops_elsewhere = silent_after(then).zip(silent_after(now)).is_some_and(|(then, now)| then != now);
+                self.cause(key, then) == self.cause(key, now) && !stops_elsewhere
+            }
         }
     }
 
@@ -130,7 +144,11 @@ impl<'r> Comparison<'r> {
         let is_race = now.is_unsteady() || spread.newly_steady <= spread.unsteady + usize::from(gets_one_more);
         // The suite has gained a case, or the peer a version.
         let is_new_check = !self.before.get(key).is_some_and(|then| passes(then.verdict) || has_fault(then));
+        // Two bugs that lose data look alike, so a race excuses only a loss that does not recur.
+        let is_further_loss = now.keeps_harming_data() && !is_new_check;
         spread.earlier_level.is_some_and(|level| level <= now.level)
+            && !is_further_loss
+            && (now.is_unsteady() || spread.has_stall_like(now))
             && (is_race || is_new_check && words_in_api.is_some() && !is_severe(now))
     }
 
@@ -140,6 +158,7 @@ impl<'r> Comparison<'r> {
             let spread = spreads.entry(self.cause(key, then)).or_default();
             spread.earlier_level = spread.earlier_level.into_iter().chain([then.level]).min();
             spread.earlier_apis.entry(&then.api).or_default().insert(message(then));
+            spread.earlier_stalls.insert(last_requests(then));
             // Elsewhere a check that passes now is more likely to be mended.
             let has_left = then.is_of_session() && self.after.get(key).is_some_and(|now| passes(now.verdict));
             spread.unsteady += usize::from(then.is_unsteady() || has_left);
@@ -182,8 +201,18 @@ fn has_few_attempts(outcome: &Outcome) -> bool {
     outcome.symptom().is_some_and(|symptom| symptom.stall.is_some() || symptom.kind == Kind::GivesUp)
 }
 
-fn message(outcome: &Outcome) -> Option<&str> {
-    outcome.symptom()?.message.as_deref()
+fn message(outcome: &Outcome) -> Option<String> {
+    outcome.symptom()?.message.as_deref().map(without_amounts)
+}
+
+fn last_requests(outcome: &Outcome) -> Vec<&String> {
+    let stall = outcome.symptom().and_then(|symptom| symptom.stall.as_ref());
+    stall.into_iter().flat_map(|stall| stall.repeats.iter().chain(&stall.after)).collect()
+}
+
+/// The request after which a client fell silent for good. Where a slow one was at the end of the wait is chance.
+fn silent_after(outcome: &Outcome) -> Option<&String> {
+    outcome.symptom()?.stall.as_ref().filter(|stall| stall.stuck)?.after.as_ref()
 }
 
 pub(super) fn checks<'r>(outcomes: Vec<Named<'r>>, upgraded: &Upgraded<'r>) -> Checks<'r> {

@@ -8,7 +8,7 @@ use super::matrix::Row;
 use super::words::{self, deviates, rank};
 use super::{advice, title};
 use crate::case::input::Input;
-use crate::peer::is_withheld;
+use crate::peer::{is_severe, is_withheld};
 use crate::rows::{CaseKind, Class, Op, Outcome, Rate, Reason, Role, UNREADABLE, Verdict, kept};
 use cases::kebab;
 use show::text::{counted, visible_line};
@@ -205,6 +205,8 @@ impl<'a> Finding<'a> {
             );
             (
                 is_mild,
+                // A fault that also shows in an ordinary case can be public.
+                is_severe(outcome),
                 self.cause == UNREADABLE && outcome.reason() != Some(Reason::MalformedOutput),
                 is_aside,
                 outcome.op != Op::Encode,
@@ -231,9 +233,9 @@ impl<'a> Finding<'a> {
         self.outcomes[0].in_baseline && !self.is_new()
     }
 
-    /// Whether its bytes may end the peer, so that a public page must not lead to them.
+    /// Whether its bytes may be an exploit, so that a public page must not lead to them.
     pub(crate) fn is_withheld(&self) -> bool {
-        self.outcomes.iter().any(|outcome| crate::peer::is_severe(outcome))
+        is_severe(self.one())
     }
 
     /// Whether it fails the run.

@@ -2,7 +2,7 @@
 
 use messages::owned::{FetchRequest, ProduceRequest, Request as _};
 
-use crate::rows::{Class, Outcome, Role};
+use crate::rows::{Class, Outcome, Role, is_data_field};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Harm {
@@ -11,10 +11,6 @@ pub(super) enum Harm {
     Stall,
     Answer,
 }
-
-/// The parts of a broker's responses that hold records, or decide which of them a consumer gets.
-const DATA: [&str; 7] =
-    ["Records", "AbortedTransactions", "Offset", "BaseOffset", "CommittedOffset", "HighWatermark", "LastStableOffset"];
 
 impl Harm {
     pub fn of(outcome: &Outcome) -> Harm {
@@ -47,8 +43,6 @@ fn is_about_data(outcome: &Outcome) -> bool {
             (has_records || outcome.is_of_session()) && (!is_about_form || outcome.at.is_some())
         }
         Role::Broker if outcome.broken_invariant().is_some() => outcome.class == Some(Class::WrongValue),
-        Role::Broker => {
-            outcome.wrong_field().is_some_and(|field| field.path.split(['.', '[']).any(|name| DATA.contains(&name)))
-        }
+        Role::Broker => outcome.wrong_field().is_some_and(|field| is_data_field(field.path)),
     }
 }

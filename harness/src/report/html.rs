@@ -31,7 +31,7 @@ use super::words::{self, deviates, id_text, plural, sign, word};
 use super::{Dates, NON_AFFILIATION, areas, basis, shut_out};
 use crate::case::expect::Path;
 use crate::case::input::Input;
-use crate::peer::is_withheld;
+use crate::peer::{is_withheld, public_class};
 use crate::profile::Rule;
 use crate::rows::{CaseInfo, Class, Operation, Outcome, Role, Run, Verdict};
 use evident::{Evident, gravity, slug};
@@ -380,7 +380,7 @@ fn faults<'a>(matrix: &'a Matrix) -> Vec<FaultLine<'a>> {
     let mut classes: BTreeMap<Class, (Vec<&Outcome>, BTreeMap<String, &'a str>)> = BTreeMap::new();
     for row in matrix.rows() {
         for outcome in row.outcomes().filter(|outcome| deviates(outcome.verdict)) {
-            let Some(class) = outcome.class else { continue };
+            let Some(class) = public_class(outcome) else { continue };
             let (outcomes, peers) = classes.entry(class).or_default();
             outcomes.push(outcome);
             peers.insert(peer_id(row), &row.peer.peer);
@@ -486,7 +486,7 @@ fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut 
             Verdict::Pass if is_brief => {}
             Verdict::Pass => passing.entry(&outcome.message).or_default().push(outcome),
             verdict if is_withheld(outcome) => {
-                notes.entry((words::rank(verdict), outcome.class, findings::SEVERE)).or_default().push(outcome);
+                notes.entry((words::rank(verdict), public_class(outcome), findings::SEVERE)).or_default().push(outcome);
             }
             _ if evident.has(outcome) => {
                 deviating.entry(&outcome.case).or_default().push(outcome);

@@ -10,11 +10,11 @@ use super::matrix::{Matrix, Row};
 use super::success;
 use super::words::{class_meaning, word};
 use super::{basis, captures, evidence};
-use crate::peer::{Known, Manifest};
+use crate::peer::{Known, Manifest, is_breach};
 use crate::rows::{CaseInfo, Class, Results};
 use show::text::{counted, visible, visible_line};
 
-/// Renders each fault of a run as a Markdown section, worst first. If an unreported fault can bring a peer down, the
+/// Renders each fault of a run as a Markdown section, worst first. If an unreported fault is severe, the
 /// steps to reproduce it are for the maintainers only, and appear only if `told` is true.
 pub fn render(results: &Results, manifests: &[&Manifest], told: bool) -> String {
     render_with_cases(results, &BTreeMap::new(), manifests, told)
@@ -65,14 +65,17 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
         .filter(|entry| Some(&entry.why) == one.known.as_ref())
         .collect();
     let here = listed.iter().find(|entry| entry.is_for(version));
-    let may_end_it = finding.is_withheld() || here.is_some_and(|entry| entry.severe);
+    let is_severe = finding.is_withheld() || here.is_some_and(|entry| entry.severe);
+    let is_withheld = is_severe && !told && here.is_none_or(|entry| entry.reported == "never");
+    // To say that a broker takes any password is to give the proof.
+    let is_told_by_name = is_withheld && is_breach(one);
     // A title may quote the input.
-    let plain = one.known.as_ref().or(one.detail.as_ref().filter(|_| may_end_it));
-    let what = &plain.cloned().unwrap_or_else(|| finding.title());
+    let plain = one.known.as_ref().or(one.detail.as_ref().filter(|_| is_severe));
+    let what = if is_told_by_name { findings::SEVERE } else { &plain.cloned().unwrap_or_else(|| finding.title()) };
     let mut text =
         format!("## {} {} ({}): {}\n\n", escaped(name), escaped(version), word(row.peer.role), escaped(what));
     let mut line = |name: &str, value: String| _ = writeln!(text, "- {name}: {value}");
-    if let Some(class) = one.class {
+    if let Some(class) = one.class.filter(|_| !is_told_by_name) {
         line("Impact", format!("{} ({}, severity {})", class_meaning(class), word(class), class.severity()));
     }
     let mut apis: BTreeMap<&str, BTreeSet<i16>> = BTreeMap::new();
@@ -88,9 +91,9 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
         line("Also in", escaped(&others.join(", ")));
     }
     line("Reported", here.map_or_else(|| "never".to_owned(), |entry| entry.reported.clone()));
-    let basis = basis::of_outcome(one, case);
+    let basis = basis::of_outcome(one, case).filter(|_| !is_told_by_name);
     basis.into_iter().for_each(|basis| line("Basis", escaped(&basis)));
-    if may_end_it && !told && here.is_none_or(|entry| entry.reported == "never") {
+    if is_withheld {
         line("Proof", "withheld until the maintainers have it (SECURITY.md); `--private` adds it".to_owned());
         return text + "\n";
     }
@@ -99,7 +102,7 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
     } else if let Some(case) = case {
         line("Required", escaped(&format!("{} ({})", case.requires, case.cite.join("; "))));
     }
-    line("Bytes", format!("`{}`", code(&row.replay(one))));
+    line("Bytes", code(&row.replay(one)));
     if let Some(proof) = here.and_then(|entry| entry.proof.as_ref()) {
         // Use the paths that a checkout has after the peer is built.
         let fill = |word: &String| {
@@ -107,8 +110,8 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
                 .replace("{build}", &format!("target/peers/{name}/{version}"))
                 .replace("{version}", version)
         };
-        let command = shell_words::join(proof.run.iter().map(fill));
-        line("Without this suite", format!("`{command}` prints `{}`", proof.shows));
+        let command = crate::shell::join(proof.run.iter().map(fill));
+        line("Without this suite", format!("{} prints {}", code(&command), code(&proof.shows)));
     }
     if let Some(stem) = captures::stem(one) {
         line("Capture", format!("`{stem}.pcap` in the report"));

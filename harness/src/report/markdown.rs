@@ -24,7 +24,7 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
     let _ = write!(
         page,
         "# Kafka protocol conformance\n\n\
-         Suite {}, cases `{}`, level {}. Peers: {ran} ran, {not_run} not run. Outcomes: {}.\n\n",
+         Suite {}, cases {}, level {}. Peers: {ran} ran, {not_run} not run. Outcomes: {}.\n\n",
         text(&run.suite),
         code(&run.cases_sha256),
         word(run.level),
@@ -175,7 +175,7 @@ fn deviations(page: &mut String, row: &Row, cases: &BTreeMap<String, CaseInfo>) 
         by_case.entry(&outcome.case).or_default().push(outcome);
     }
     for (case, outcomes) in by_case {
-        let _ = writeln!(page, "- `{}` ({})", code(case), word(outcomes[0].level));
+        let _ = writeln!(page, "- {} ({})", code(case), word(outcomes[0].level));
         if let Some(info) = cases.get(case) {
             let cite: Vec<_> = info.cite.iter().map(|cite| text(cite)).collect();
             let _ = writeln!(page, "  - requires: {} ({})", text(&info.requires), cite.join("; "));
@@ -195,17 +195,25 @@ fn deviations(page: &mut String, row: &Row, cases: &BTreeMap<String, CaseInfo>) 
                 let _ = write!(page, ", {} (severity {})", word(class), class.severity());
             }
             if let Some(place) = place(outcome) {
-                let _ = write!(page, ", `{}`", code(&place));
+                let _ = write!(page, ", {}", code(&place));
             }
             let _ = writeln!(page, ": {}", text(outcome.detail.as_deref().unwrap_or("no detail")));
         }
-        let _ = writeln!(page, "  - `{}`", code(&row.replay(outcomes[0])));
+        let _ = writeln!(page, "  - {}", code(&row.replay(outcomes[0])));
     }
 }
 
-/// Makes text safe for a code span.
+/// A code span that keeps the backticks of its text, which may be a quoted command.
 pub(super) fn code(raw: &str) -> String {
-    visible_line(raw).replace('`', "'")
+    let text = visible_line(raw);
+    match text.split(|letter| letter != '`').map(str::len).max().unwrap_or_default() {
+        0 => format!("`{text}`"),
+        longest => {
+            // Somebody may paste the fence too. To a shell, pairs of backticks are empty.
+            let fence = "``".repeat(longest / 2 + 1);
+            format!("{fence} {text} {fence}")
+        }
+    }
 }
 
 /// Formats a cell as `34/34 v0-4`. A second line has the count and versions of the worst verdict: `✗ 5 fail v3-4`.

@@ -116,7 +116,10 @@ impl<'a> Row<'a> {
 
     /// The command that repeats the case of one of its outcomes.
     pub fn replay(&self, outcome: &Outcome) -> String {
-        words::replay(&self.run.program(), outcome, &self.peer)
+        match self.is_submitted() {
+            true => words::replay_submitted(outcome, &self.peer),
+            false => words::replay(&self.run.program(), outcome, &self.peer),
+        }
     }
 
     /// Whether the peer was judged.

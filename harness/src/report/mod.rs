@@ -61,7 +61,8 @@ pub const NON_AFFILIATION: &str = "Apache Kafka is a trademark of the Apache Sof
 pub(crate) const ROWS: &str = "results.jsonl";
 
 /// The generated reports.
-const PAGES: [&str; 5] = ["matrix.json", "matrix.md", "junit.xml", "index.html", BADGE];
+const PAGES: [&str; 5] = ["matrix.json", "matrix.md", JUNIT, "index.html", BADGE];
+const JUNIT: &str = "junit.xml";
 pub(crate) const BADGE: &str = "badge.json";
 /// The files that only a run with a certificate has.
 const OF_CERTIFICATE: [&str; 2] = [certificate::JSON, certificate::PAGE];
@@ -151,6 +152,12 @@ pub(crate) fn write_with(
         }
     }
     written.map(|()| success)
+}
+
+/// Replaces `junit.xml` in a report. CI systems decide by it, so it has to agree with the exit code.
+pub(crate) fn replace_junit(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
+    let (path, text) = (out.join(JUNIT), junit::render_with_cases(matrix, cases));
+    files::create(&path).and_then(|mut file| file.write_all(text.as_bytes())).map_err(|error| explain(&path, error))
 }
 
 /// What renders each of [`PAGES`].

@@ -95,7 +95,7 @@ pub(crate) fn next_when_conformant(row: &Row, bundle: Option<&std::path::Path>) 
             (again("--bundle report.zip") + " --name NAME --broker-version VERSION", "gives a certificate")
         }
         Some(bundle) => (
-            format!("{program} verify {}", shell_words::quote(&bundle.to_string_lossy())),
+            format!("{program} verify {}", crate::shell::quote(&bundle.to_string_lossy())),
             "checks it as a reader will",
         ),
         None => (again("--bundle report.zip"), "keeps the evidence that readers need"),

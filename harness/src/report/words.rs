@@ -3,7 +3,8 @@
 use shell_words::quote;
 
 pub use crate::rows::word;
-use crate::rows::{Class, Outcome, Peer, Role, Verdict};
+use crate::rows::{Class, Outcome, PROGRAM, Peer, Role, Verdict};
+use crate::shell;
 use show::text::{counted, visible_line};
 
 /// Every verdict, worst first. `unsupported` is last because a missing feature is not a fault. A cell shows it only if
@@ -122,7 +123,7 @@ pub fn replay(program: &str, outcome: &Outcome, peer: &Peer) -> String {
         }
         true => certify(program, peer, &format!("--case {}", quote(&outcome.case))),
         false => {
-            let [case, name] = [&outcome.case, &outcome.peer].map(|text| quote(text));
+            let [case, name] = [&outcome.case, &outcome.peer].map(|text| shell::quote(text));
             format!("{program} replay {case} --peer {name}{}", options(&peer.options))
         }
     }
@@ -135,14 +136,22 @@ pub fn certify(program: &str, peer: &Peer, more: &str) -> String {
 
 /// A command that takes the role and the options of a certified peer.
 pub(super) fn command(program: &str, name: &str, peer: &Peer, more: &str) -> String {
-    let more = if more.is_empty() { String::new() } else { format!(" {more}") };
+    let more = if more.is_empty() { String::new() } else { format!(" {}", shell::requote(more)) };
     format!("{program} {name} {}{more}{}", word(peer.role), options(&peer.options))
 }
 
 /// Quotes the options again, because results may be untrusted and people paste these commands into a shell.
 fn options(options: &[String]) -> String {
-    let quoted = |option: &String| shell_words::split(option).map_or_else(|_| quote(option).into(), shell_words::join);
-    options.iter().map(|option| format!(" {}", quoted(option))).collect()
+    options.iter().map(|option| format!(" {}", shell::requote(option))).collect()
+}
+
+/// Like [`replay`], for a peer from somebody's bundle. The reader fills in its own, so no word comes from the bundle.
+pub(super) fn replay_submitted(outcome: &Outcome, peer: &Peer) -> String {
+    let own = if peer.role == Role::Broker { "HOST:PORT" } else { "-- COMMAND" };
+    match outcome.story {
+        Some(_) => format!("{PROGRAM} stress --allow-writes {own}"),
+        None => replay(PROGRAM, outcome, &Peer { certified: true, options: vec![own.to_owned()], ..peer.clone() }),
+    }
 }
 
 /// Replaces spaces and all characters that a link would escape, for use in an HTML id or a file name.

@@ -23,9 +23,11 @@ const TIMEOUT_MARGIN_MS: u64 = 250;
 const TIMER_MARGIN_MS: u64 = 1000;
 /// The maximum number of attempts after faults that are quick to retry. A long timeout gets two attempts.
 const RUNS: usize = 4;
-/// The number of attempts after which a session's lost or wrong data counts as steady, and the longest that is repeated.
+/// The number of attempts after which a session's lost or wrong data counts as steady, unless they are slower than this.
 const LOOKS: usize = 3;
 const LOOK_MS: u64 = 12_000;
+/// How often such a session is repeated to see whether its fault recurs.
+const REPEATS_OF_LOSS: usize = 4;
 
 /// How an attempt runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,10 +91,10 @@ impl Attempt {
         self.outcome.blames() && !self.shares_a_death() && (is_last || !self.outcome.may_be_chance())
     }
 
-    /// Whether a session has lost or wrong data. That stands, but a baseline has to know whether it needs a race.
+    /// Whether a session has lost or wrong data. That stands, but a baseline has to know whether it recurs.
     fn may_be_proven_race(&self) -> bool {
         let outcome = &self.outcome;
-        self.is_conclusive() && outcome.is_of_session() && outcome.severity == Some(2) && outcome.elapsed_ms < LOOK_MS
+        self.is_conclusive() && outcome.is_of_session() && outcome.severity == Some(2)
     }
 
     /// Whether our own machine can explain its fault.
@@ -129,8 +131,7 @@ pub(crate) fn next(so_far: &[Attempt]) -> Option<Ran> {
         return (!last.passes() && !last.is_conclusive()).then_some(Ran::Alone);
     }
     if let Some(harm) = so_far.iter().position(Attempt::may_be_proven_race) {
-        let is_settled = last.is_lost || so_far.iter().any(Attempt::passes) || so_far.len() - harm >= LOOKS;
-        return (!is_settled).then_some(Ran::Alone);
+        return (!last.is_lost && is_loss_in_doubt(so_far, harm)).then_some(Ran::Alone);
     }
     let has_verdict = last.passes() || last.outcome.blames();
     if last.is_lost || last.is_conclusive() || !has_verdict {
@@ -140,6 +141,15 @@ pub(crate) fn next(so_far: &[Attempt]) -> Option<Ran> {
     } else {
         next_retry(so_far, last)
     }
+}
+
+/// Whether it is still open if the lost or wrong data of this attempt recurs, or if it needs a race.
+fn is_loss_in_doubt(so_far: &[Attempt], first: usize) -> bool {
+    let (loss, repeats) = (&so_far[first].outcome, &so_far[first + 1..]);
+    if repeats.iter().any(Attempt::may_be_proven_race) {
+        return !so_far.iter().any(Attempt::passes) && 1 + repeats.len() < LOOKS && loss.elapsed_ms < LOOK_MS;
+    }
+    repeats.len() < REPEATS_OF_LOSS && repeats.iter().map(|attempt| attempt.outcome.elapsed_ms).sum::<u64>() < SEARCH_MS
 }
 
 /// Retries a fault that may be transient.
@@ -201,8 +211,10 @@ fn settle_race(all: &[Attempt], pass: &Attempt) -> Outcome {
             None => pass.outcome.clone(),
         };
     };
+    // One race may lose a record in one attempt, and reorder records in the next.
+    let has_fault = |one: &Outcome| one.has_fault_of(&fault.outcome) || one.harms_data() && fault.outcome.harms_data();
     let rate = Rate {
-        faults: counted.clone().filter(|attempt| attempt.outcome.has_fault_of(&fault.outcome)).count(),
+        faults: counted.clone().filter(|attempt| has_fault(&attempt.outcome)).count(),
         attempts: counted.filter(|attempt| attempt.passes() || attempt.outcome.blames()).count(),
         unconfirmed: false,
     };

@@ -23,15 +23,16 @@ impl Cause {
                 Cause::new(outcome, format!("gives up at an error of {}", outcome.api))
             }
             // Timing decides in which call a client reports an error, and whether it has sent its request by then.
-            Some(Symptom { message: Some(message), .. }) => Cause::new(outcome, general(message)),
-            Some(symptom) => Cause::new(outcome, symptom.to_string()),
+            Some(Symptom { message: Some(message), .. }) => Cause::new(outcome, without_amounts(message)),
+            // Which requests a stalled client repeats is a count within a time.
+            Some(symptom) => Cause::new(outcome, Symptom { stall: None, ..symptom.clone() }.to_string()),
         }
     }
 
     /// The cause by which any outcome can be compared with one that has no symptom.
     pub fn of_words(outcome: &Outcome) -> Cause {
         let api = if outcome.role == Role::Broker { untyped::api_and_text(outcome).0 } else { "" };
-        Cause::new(outcome, format!("{api} {}", general(untyped::gist(outcome))))
+        Cause::new(outcome, format!("{api} {}", without_amounts(untyped::gist(outcome))))
     }
 
     /// The cause as far as a row shows it without its words.
@@ -233,6 +234,22 @@ fn gist_of(symptom: &Symptom, role: Role) -> String {
         gist += &format!(": {}", general(message));
     }
     gist
+}
+
+/// The words of a message that no count and no time can change. It drops numbers, units of time, plurals and repeated words.
+pub(crate) fn without_amounts(text: &str) -> String {
+    /// Messages are cut at a length, so the digits of a number decide where a long one ends.
+    const WORDS: usize = 24;
+    const UNITS: [&str; 12] =
+        ["", "n", "u", "µ", "m", "sec", "second", "milli", "millisecond", "min", "minute", "hour"];
+    let general = general(text);
+    let mut words = Vec::new();
+    for word in general.split(|letter: char| !letter.is_alphanumeric()).map(|word| word.trim_end_matches('s')) {
+        if !UNITS.contains(&word) && !words.contains(&word) && words.len() < WORDS {
+            words.push(word);
+        }
+    }
+    words.join(" ")
 }
 
 /// Replaces what is quoted or in brackets, and each word that has a digit or is a checksum, with `#`.

@@ -47,7 +47,7 @@ fn code_in(folder: &str) -> impl Iterator<Item = (String, String)> {
 
 #[test]
 fn a_module_uses_only_the_modules_before_it() {
-    const ORDER: &str = "as_hex files format parallel pattern procfs socket starvation timeouts secrets capture output progress interrupt wire rows judge case api profile \
+    const ORDER: &str = "as_hex files format parallel pattern procfs shell socket starvation timeouts secrets capture output progress interrupt wire rows judge case api profile \
                          peer mutation driver server history codecs clients brokers all_cases proxy interop report record session stress explorer \
                          tester cmd compat lib main";
     let rank = |name: &str| ORDER.split(' ').position(|module| module == name);

@@ -312,7 +312,9 @@ fn findings_quote_a_peer_as_text() {
     let results = Results::from_jsonl(lines([run_row(), outcome_row(MARKUP, hostile)]).as_bytes()).unwrap();
     assert_eq!(results.outcomes[0].verdict, Verdict::Fail);
     let text = report::issues::render(&results, &[], false);
-    let outside_code: String = text.replace("\\`", "").split('`').step_by(2).collect();
+    // The fence of a code span is longer than each run of backticks in it.
+    assert!(text.matches("````").count() == 2 && !text.contains("`````"), "{text}");
+    let outside_code: String = text.split("````").step_by(2).collect();
     assert!(outside_code.contains("&lt;img"), "{text}");
     assert!(!["<img", "[link]", "https://", "www."].iter().any(|markup| outside_code.contains(markup)), "{text}");
 }

@@ -81,7 +81,7 @@ pub(super) fn run(
         counted(tally.unsteady, "other difference"),
     );
     if saved > 0 {
-        let folder = shell_words::quote(&out.display().to_string()).into_owned();
+        let folder = crate::shell::quote(&out.display().to_string());
         let options = "--case 'broker/*/*/sequence-*' --level observed --allow-writes";
         writeln!(
             text,

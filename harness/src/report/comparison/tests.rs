@@ -43,14 +43,14 @@ fn new_checks(before: &[&Json], after: &[&Json]) -> Vec<usize> {
 
 #[test]
 fn a_race_may_move_but_a_steady_fault_may_not_spread() {
-    let (pass, loss) = (&json!({}), &fault(json!({ "kind": "lost-record" })));
-    let race = &as_race(loss);
-    assert!(new_checks(&[loss, pass], &[pass, loss]).is_empty());
-    assert!(new_checks(&[loss, pass], &[loss, race]).is_empty());
-    assert!(new_checks(&[race, pass], &[loss, loss]).is_empty());
-    assert_eq!(new_checks(&[loss, pass], &[loss, loss]), [1]);
+    let (pass, steady) = (&json!({}), &fault(json!({ "kind": "needless-rebalance" })));
+    let race = &as_race(steady);
+    assert!(new_checks(&[steady, pass], &[pass, steady]).is_empty());
+    assert!(new_checks(&[steady, pass], &[steady, race]).is_empty());
+    assert!(new_checks(&[race, pass], &[steady, steady]).is_empty());
+    assert_eq!(new_checks(&[steady, pass], &[steady, steady]), [1]);
     assert_eq!(new_checks(&[pass, pass], &[pass, race]), [1]);
-    assert_eq!(new_checks(&[race, pass, pass], &[loss, loss, loss]), [1, 2]);
+    assert_eq!(new_checks(&[race, pass, pass], &[steady, steady, steady]), [1, 2]);
 
     let stall = &stall_after("Produce");
     assert!(new_checks(&[stall, pass], &[stall, stall]).is_empty());
@@ -119,4 +119,56 @@ fn a_check_that_the_peer_keeps_from_being_judged_is_new() {
     }
     let (pass, skipped) = (&json!({}), &json!({ "verdict": "unsupported", "reason": "lacks-fault" }));
     assert!(new_checks(&[pass, pass], &[pass, skipped]).is_empty());
+}
+
+#[test]
+fn lost_data_in_a_further_check_is_new_if_it_recurs() {
+    let of_client = with(fault(json!({ "kind": "lost-record" })), json!({ "class": "error-hidden" }));
+    let mut of_broker = fault(json!({ "kind": "wrong-value", "fields": ["Responses[0].Partitions[0].Records"] }));
+    of_broker = with(of_broker, json!({ "role": "broker", "class": "wrong-answer" }));
+    of_broker["about"]["case_kind"] = Json::Null;
+    for loss in [&of_client, &of_broker] {
+        let (pass, twice, mut once) =
+            (&json!({ "role": loss.get("role").unwrap_or(&json!("client")) }), &as_race(loss), as_race(loss));
+        once["about"]["rate"]["faults"] = json!(1);
+        assert_eq!(new_checks(&[twice, twice, pass, pass], &[twice, twice, loss, twice]), [2, 3]);
+        assert_eq!(new_checks(&[loss, pass], &[pass, loss]), [1]);
+        assert!(new_checks(&[twice, pass], &[loss, &once]).is_empty());
+        // The baseline lacks the second check.
+        assert!(new_checks(&[twice], &[twice, loss]).is_empty());
+    }
+}
+
+#[test]
+fn what_a_stalled_client_repeats_is_no_part_of_its_cause() {
+    let stall = |stuck: bool, repeats: &[&str], after: Option<&str>| {
+        fault(json!({ "kind": "records-stall", "stall": { "stuck": stuck, "repeats": repeats, "after": after } }))
+    };
+    let (pass, fetches) = (&json!({}), &stall(true, &["Fetch"], None));
+    let (commits, beats) = (&stall(true, &["Fetch", "OffsetCommit"], None), &stall(true, &["Heartbeat"], None));
+    let flaky = json!({ "verdict": "flaky", "class": null, "first": { "verdict": "fail", "class": "no-answer" } });
+    for now in [commits, beats, &stall_after("Fetch")] {
+        assert!(new_checks(&[&with(fetches.clone(), flaky.clone())], &[now]).is_empty(), "{now}");
+        assert!(new_checks(&[fetches, pass], &[fetches, &as_race(now)]).is_empty(), "{now}");
+    }
+    assert!(new_checks(&[&stall(false, &[], Some("Fetch"))], &[&stall(false, &[], Some("ListOffsets"))]).is_empty());
+    // A race does not excuse a steady stall in a further check that has nothing in common with it.
+    assert!(new_checks(&[&as_race(fetches), pass], &[pass, commits]).is_empty());
+    assert_eq!(new_checks(&[&as_race(fetches), pass], &[pass, beats]), [1]);
+}
+
+#[test]
+fn no_count_or_time_in_a_message_is_part_of_its_cause() {
+    let gives_up = |message| fault(json!({ "kind": "gives-up", "call": "send", "message": message }));
+    for (then, now) in [
+        ("timed out after 2s", "timed out after 1.5s"),
+        ("timed out after 900 ms", "timed out after 2 seconds"),
+        ("1 record expired", "12 records expired"),
+        ("no leader for 0", "no leader for 0, 1, 2"),
+        ("failed: node 1 is down", "failed: node 1 is down; node 2 is down"),
+    ] {
+        let (pass, then, now) = (&json!({}), &gives_up(then), &gives_up(now));
+        assert!(new_checks(&[then], &[now]).is_empty(), "{now}");
+        assert!(new_checks(&[then, pass], &[then, now]).is_empty(), "{now}");
+    }
 }

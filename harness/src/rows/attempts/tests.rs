@@ -227,11 +227,19 @@ fn repeats_end_with_the_time_of_the_check_or_of_the_peer() {
 }
 
 #[test]
-fn a_pass_does_not_forgive_a_session_that_lost_data() {
-    for (letters, attempts, rate) in [("l.", 2, Some((1, 2))), ("ll.", 3, Some((2, 3))), ("lll.", 3, None)] {
+fn a_session_that_lost_data_is_repeated_and_no_pass_forgives_it() {
+    for (letters, elapsed_ms, attempts, rate) in [
+        ("l.", 0, 5, Some((1, 5))),
+        ("l..l", 0, 4, Some((2, 4))),
+        ("ll.", 0, 3, Some((2, 3))),
+        ("lll.", 0, 3, None),
+        ("l.", 20_000, 3, Some((1, 3))),
+        ("ll.", 20_000, 2, None),
+    ] {
         let (mut rest, mut all) = (letters.chars(), Vec::new());
         let settled = run(&mut all, &RepeatTime::for_jobs(1), &mut |ran| {
-            let pass = Outcome { case: "client/produce/v9/session-commit".to_owned(), ..of_letter('.', ran).outcome };
+            let case = "client/produce/v9/session-commit".to_owned();
+            let pass = Outcome { case, elapsed_ms, ..of_letter('.', ran).outcome };
             let class = Some(Class::ErrorHidden);
             let loss = Outcome { verdict: Verdict::Fail, class, severity: class.map(Class::severity), ..pass.clone() };
             Attempt::new(if rest.next() == Some('l') { loss } else { pass }, ran)

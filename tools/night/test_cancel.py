@@ -89,7 +89,7 @@ class Wrappers(unittest.TestCase):
         texts = {file.name: file.read_text() for file in files if os.access(file, os.X_OK)}
         ways = "signals.handle(", "KeyboardInterrupt", "signal.SIGINT"
         lacking = {name for name, text in texts.items() if "python3" in text[:30] and not any(map(text.count, ways))}
-        self.assertEqual(lacking - {"old-examples"}, set())
+        self.assertEqual(lacking, set())
 
     def test_a_reserved_port_refuses_and_takes_a_listener_on_every_system(self):
         sys.path.append(str(ROOT / "adapters/proof"))

@@ -158,8 +158,14 @@ fn a_certificate_of_format_10_verifies_with_its_context() {
 #[test]
 fn the_histories_and_the_client_recordings_of_releases_pass_again() {
     let folder = tempfile::tempdir().unwrap();
-    for name in ["2d8ad440/history.jsonl", "2d8ad440/client-record", "1b67da34/history.jsonl", "1b67da34/client-record"]
-    {
+    for name in [
+        "2d8ad440/history.jsonl",
+        "2d8ad440/client-record",
+        "1b67da34/history.jsonl",
+        "1b67da34/client-record",
+        "4101b4d0/history.jsonl",
+        "4101b4d0/client-record",
+    ] {
         let (code, printed, said) = suite(folder.path(), &["rejudge", &format!("{RELEASES}/{name}")]);
         assert_eq!(code, Some(0), "{name}: {printed}{said}");
     }

@@ -4,9 +4,11 @@ mod addresses;
 mod batches;
 mod conversation;
 mod faults;
+mod limits;
+mod probe;
 pub(crate) mod text;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{IpAddr, Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -24,29 +26,19 @@ use crate::interrupt::interrupted;
 use crate::parallel::locked;
 use crate::secrets::Secrets;
 use conversation::{Advertised, Conversation, Heard};
+use limits::{BROKERS, HELD, LAST_WORDS, READ};
+use probe::Unreachable;
 
 pub use conversation::Remark;
 pub(crate) use faults::Fate;
+pub(crate) use limits::raise_file_limit;
 
-/// Larger frames are forwarded without being decoded.
-const READ: usize = 16 << 20;
-/// If all connections together buffer more bytes than this, incomplete frames are also forwarded undecoded.
-const HELD: usize = 128 << 20;
 /// Size of the read buffer, in bytes.
 const PIECE: usize = 64 << 10;
-/// Maximum number of concurrent connections. Each uses two threads and two sockets.
-const CONNECTIONS: usize = 256;
-/// Maximum number of broker addresses that the proxy serves.
-const BROKERS: usize = 100;
 /// Timeout of one attempt to connect to a broker.
 const CONNECT: Duration = Duration::from_secs(5);
-/// How long a broker may keep sending after the client has closed its side.
-const LAST_WORDS: Duration = Duration::from_secs(30);
 /// Polling interval.
 const POLL: Duration = Duration::from_millis(20);
-
-/// A broker that closes a connection is not shutting down if it keeps a new connection open for this long.
-const STAYS_UP: Duration = Duration::from_secs(1);
 
 /// Number of bytes left unredacted at a decode error. It covers the longest length prefix, which may be the cause.
 const LENGTH: usize = 5;
@@ -133,6 +125,11 @@ struct Shared {
     /// All open connections.
     sockets: Mutex<BTreeMap<usize, [Arc<TcpStream>; 2]>>,
     connections: AtomicUsize,
+    /// The number of connections that the proxy serves now, and that of those it has refused.
+    served: AtomicUsize,
+    refused: AtomicUsize,
+    /// The brokers that were down when a client needed them.
+    missed: Mutex<BTreeSet<(String, u16)>>,
     /// Held for reading while the proxy checks whether a broker is shutting down.
     probing: RwLock<()>,
     /// Total buffered bytes of incomplete frames.
@@ -176,6 +173,9 @@ impl Proxy {
             brokers: Mutex::default(),
             sockets: Mutex::default(),
             connections: AtomicUsize::new(0),
+            served: AtomicUsize::new(0),
+            refused: AtomicUsize::new(0),
+            missed: Mutex::default(),
             probing: RwLock::default(),
             held: AtomicUsize::new(0),
             secrets: Mutex::new(Secrets::of_environment().clone()),
@@ -207,6 +207,17 @@ impl Proxy {
     /// Lets `tamper` decide the fate of each request from now on.
     pub(crate) fn tamper(&self, tamper: faults::Tamper) {
         let _ = self.shared.tamper.set(tamper);
+    }
+
+    /// The number of connections that it closed at once, because of its own limits.
+    pub(crate) fn refused(&self) -> usize {
+        self.shared.refused.load(Ordering::Relaxed)
+    }
+
+    /// Returns a broker that was down when a client needed it, and still is.
+    pub(crate) fn stopped_broker(&self) -> Option<(String, u16)> {
+        let missed = locked(&self.shared.missed).clone();
+        missed.into_iter().find(|broker| self.shared.why_unreachable(broker) == Some(Unreachable::Stopped))
     }
 
     /// Waits for the events of the connections that a broker has just closed.
@@ -245,43 +256,63 @@ impl Shared {
                     thread::sleep(POLL);
                     continue;
                 };
-                if locked(&shared.sockets).len() >= CONNECTIONS {
-                    continue;
-                }
-                let (shared, broker, advertised) = (shared.clone(), broker.clone(), advertised.clone());
-                // Drop the client if no thread can be created. `thread::spawn` would panic and end the listener.
-                if thread::Builder::new().spawn(move || shared.serve(client, &broker, advertised)).is_err() {
-                    thread::sleep(POLL);
-                }
+                shared.admit(client, address, &broker, &advertised);
             }
         })?;
         Ok(address)
     }
 
-    /// Returns the proxy port for a broker, and opens a listener if needed.
-    fn port_of(self: &Arc<Shared>, host: &str, port: u16) -> Option<u16> {
+    /// Serves a client in a thread of its own, or refuses it and says so.
+    fn admit(self: &Arc<Shared>, client: TcpStream, own: SocketAddr, broker: &(String, u16), advertised: &Advertised) {
+        let Ok(client_address) = client.peer_addr() else { return };
+        let (number, most) = (self.connections.fetch_add(1, Ordering::Relaxed) + 1, limits::connections());
+        let (shared, broker, advertised) = (self.clone(), broker.clone(), advertised.clone());
+        let serve = move || {
+            shared.serve(number, client, &broker, advertised);
+            shared.served.fetch_sub(1, Ordering::Relaxed);
+        };
+        let why = if self.served.fetch_add(1, Ordering::Relaxed) >= most {
+            format!("it serves at most {most} at a time")
+        } else if let Err(error) = thread::Builder::new().spawn(serve) {
+            format!("it cannot start a thread: {error}")
+        } else {
+            return;
+        };
+        self.served.fetch_sub(1, Ordering::Relaxed);
+        let remarks = vec![self.refusal(why)];
+        (self.listener)(Event { connection: number, client: client_address, broker: own, what: What::Closed, remarks });
+    }
+
+    /// Counts a connection that the proxy cannot serve.
+    fn refusal(&self, why: String) -> Remark {
+        self.refused.fetch_add(1, Ordering::Relaxed);
+        Remark { detail: why, ..Remark::unchecked("the proxy refused it") }
+    }
+
+    /// Returns the proxy port for a broker, and opens a listener if needed. The error says why there is none.
+    fn port_of(self: &Arc<Shared>, host: &str, port: u16) -> Result<u16, String> {
         let broker = (host.to_owned(), port);
         let mut brokers = locked(&self.brokers);
         // A broker may be configured to advertise the proxy's address. Opening a listener for that address would build
         // a growing chain of listeners.
         let is_here = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip == self.ip || ip.is_loopback());
         if is_here && brokers.values().any(|own| *own == port) {
-            return Some(port);
+            return Ok(port);
         }
         if let Some(port) = brokers.get(&broker) {
-            return Some(*port);
+            return Ok(*port);
         }
         if brokers.len() >= BROKERS {
-            return None;
+            return Err(format!("it serves at most {BROKERS} nodes"));
         }
-        let address = self.listen(SocketAddr::new(self.ip, 0), broker.clone()).ok()?;
+        let address = self.listen(SocketAddr::new(self.ip, 0), broker.clone());
+        let address = address.map_err(|error| format!("it cannot listen: {error}"))?;
         brokers.insert(broker, address.port());
-        Some(address.port())
+        Ok(address.port())
     }
 
     /// Serves one client until the connection closes.
-    fn serve(self: &Arc<Shared>, client: TcpStream, upstream @ (host, port): &(String, u16), advertised: Advertised) {
-        let number = self.connections.fetch_add(1, Ordering::Relaxed) + 1;
+    fn serve(self: &Arc<Shared>, number: usize, client: TcpStream, upstream: &(String, u16), advertised: Advertised) {
         let (Ok(client_address), Ok(own)) = (client.peer_addr(), client.local_addr()) else { return };
         let event = |broker, what, remarks| {
             // After an interrupt, redaction may have missed secrets.
@@ -289,11 +320,13 @@ impl Shared {
                 (self.listener)(Event { connection: number, client: client_address, broker, what, remarks });
             }
         };
+        let (host, port) = upstream;
         let broker =
             if self.access.is_open() { connected(host, *port) } else { self.access.tunnel(self.protocol, host, *port) };
         let (broker, broker_address) = match broker {
             Ok(broker) => broker,
             Err(error) => {
+                locked(&self.missed).insert(upstream.clone());
                 let remark = Remark::unchecked(&format!("cannot connect to {host}:{port}: {error}"));
                 return event(own, What::Closed, vec![remark]);
             }
@@ -307,7 +340,7 @@ impl Shared {
             shared: self,
             own: own.ip(),
             upstream,
-            conversation: Mutex::new(Conversation::new(advertised, self.watcher.clone())),
+            conversation: Mutex::new(Conversation::new(advertised, self.watcher.clone(), number, broker_address)),
             is_lost: AtomicBool::new(false),
             client_ended_first: OnceLock::new(),
             event,
@@ -326,10 +359,18 @@ impl Shared {
                         thread::sleep(POLL);
                         waited += POLL;
                     }
+                    if !is_over.load(Ordering::Relaxed) {
+                        let what = "the client has left, and the proxy no longer waits for the broker";
+                        event(What::Unread { by_client: false, count: 0 }, vec![Remark::unchecked(what)]);
+                    }
                 }
                 let _ = broker.shutdown(Shutdown::Both);
             });
-            if passing.is_err() {
+            if let Err(error) = passing {
+                event(
+                    What::Unread { by_client: true, count: 0 },
+                    vec![self.refusal(format!("it cannot start a thread: {error}"))],
+                );
                 let _ = connection.client_ended_first.set(true);
                 let _ = broker.shutdown(Shutdown::Both);
             }
@@ -347,7 +388,8 @@ impl Shared {
             let (unanswered, mut excuse) = (conversation.unanswered(), conversation.reason_to_close());
             drop(conversation);
             if (cut > 0 || unanswered.is_some()) && excuse.is_none() {
-                excuse = self.why_unreachable(upstream, broker_address);
+                excuse = self.why_unreachable(upstream).map(Unreachable::text);
+                locked(&self.missed).extend(excuse.map(|_| upstream.clone()));
             }
             let judged = |remark: Remark| excuse.into_iter().fold(remark, Remark::excused);
             if cut > 0 {
@@ -361,15 +403,6 @@ impl Shared {
             };
             event(What::Closed, unanswered.map(remark).map(judged).into_iter().collect());
         });
-    }
-
-    /// Says why a new connection would not get through either. A closed connection is then no fault of the broker.
-    fn why_unreachable(&self, (host, port): &(String, u16), address: SocketAddr) -> Option<&'static str> {
-        if !stays_up(address) {
-            return Some("the broker has stopped");
-        }
-        let is_locked_out = !self.access.is_open() && self.access.tunnel(self.protocol, host, *port).is_err();
-        is_locked_out.then_some("the proxy can no longer log in")
     }
 
     /// Returns the bytes of a frame with secrets redacted.
@@ -437,14 +470,6 @@ fn connected(host: &str, port: u16) -> io::Result<(TcpStream, SocketAddr)> {
         }
     }
     Err(last)
-}
-
-/// Whether a broker accepts a connection and keeps it open. A load balancer also accepts one if its broker is down, but
-/// then closes it.
-fn stays_up(broker: SocketAddr) -> bool {
-    let wait = |mut probe: TcpStream| probe.set_read_timeout(Some(STAYS_UP)).and_then(|()| probe.read(&mut [0]));
-    let waited = TcpStream::connect_timeout(&broker, CONNECT).map(wait);
-    matches!(waited, Ok(Err(error)) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut))
 }
 
 struct Connection<'c> {
@@ -537,7 +562,10 @@ impl Connection<'_> {
                         false => conversation.large_answer(rest),
                     };
                     drop(conversation);
-                    let remark = Remark::unchecked("too large to decode");
+                    let remark = match size > READ {
+                        true => Remark::unchecked("too large to decode"),
+                        false => Remark::unchecked("the proxy holds too many incomplete frames to decode this one"),
+                    };
                     (self.event)(What::Frame { by_client, api, bytes: Vec::new() }, vec![remark]);
                     *unread = 4 + size;
                 }
@@ -573,9 +601,16 @@ impl Connection<'_> {
             (self.event)(What::Unread { by_client, count: 0 }, vec![remark]);
             return None;
         };
-        let mut replace = |host: &str, port| Some(SocketAddr::new(self.own, self.shared.port_of(host, port)?));
+        let mut unserved = None;
+        let mut replace = |host: &str, port| {
+            let own =
+                self.shared.port_of(host, port).map_err(|why| unserved = Some(format!("{host}:{port}, because {why}")));
+            Some(SocketAddr::new(self.own, own.ok()?))
+        };
         let answer = heard.message.as_ref().filter(|_| !by_client);
         let other = answer.and_then(|message| addresses::replaced(message, &mut replace));
+        let bypass = |detail| Remark { detail, ..Remark::unchecked("clients reach a node without the proxy") };
+        heard.remarks.extend(unserved.map(bypass));
         let bytes = if self.shared.keeps_frames { self.shared.without_secrets(&heard, frame) } else { Vec::new() };
         drop(at_work);
         (self.event)(What::Frame { by_client, api: heard.api, bytes }, std::mem::take(&mut heard.remarks));

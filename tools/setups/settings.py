@@ -50,6 +50,14 @@ NAMED = {
             "max.incremental.fetch.session.cache.slots=0 fetch.max.bytes=1024 log.segment.bytes=1048576"
         )
     ),
+    # Apache Kafka 4 ignores most of these.
+    "deprecated": Setup(
+        parsed(
+            "log.message.timestamp.difference.max.ms=86400000 log.message.format.version=2.8 log.message.downconversion.enable=true "
+            "log.retention.ms=-5 log.flush.scheduler.interval.ms=60000 log.roll.hours=24 offsets.commit.required.acks=1 "
+            "auto.include.jmx.reporter=false"
+        )
+    ),
     "quota": Setup(owner="quota", passes=1000),
     # The suite creates no topic that it cannot delete.
     "no-deletion": Setup(parsed("delete.topic.enable=false"), passes=700),

@@ -20,8 +20,10 @@ pub(super) const BROKER_LOGGER: i64 = 8;
 
 /// The source of a config that is set on the topic itself.
 pub(super) const DYNAMIC_TOPIC_CONFIG: i64 = 1;
+const DEFAULT_CONFIG: i64 = 5;
 /// Apache Kafka up to 3.9 overrides the value of this config if it is too old.
 const OVERRULED: &str = "message.format.version";
+const OTHER_VALUE: &str = "has a different value than its first synonym";
 
 /// If a DescribeConfigs result lists a config twice, both entries must have the same value.
 pub(super) fn has_one_value_each(answer: &Answer) -> Result<(), Mismatch> {
@@ -55,7 +57,7 @@ pub(super) fn has_one_range_each(answer: &Answer) -> Result<(), Mismatch> {
 }
 
 /// A DescribeConfigs entry must agree with its synonyms, which are listed in order of precedence (KIP-226). The entry
-/// must have the first synonym's source and, unless it is sensitive, its value. A synonym that is set on the topic
+/// must have the first synonym's source, and the value that somebody has set there. A synonym that is set on the topic
 /// itself must have the entry's name.
 pub(super) fn agrees_with_synonyms(answer: &Answer) -> Result<(), Mismatch> {
     for (number, result) in answer.body().elements_of("Results").enumerate() {
@@ -81,12 +83,42 @@ fn contradiction(resource_type: Option<i64>, entry: Datum<'_>) -> Option<&'stati
     if entry.number_of("ConfigSource") != first.number_of("Source") {
         return Some("has a different source than its first synonym");
     }
-    let comparable = is_same_setting(resource_type, name?, first.text_of("Name")?);
-    let shown = entry.field("IsSensitive").is_some_and(|sensitive| sensitive.is(&false.into()));
-    if comparable && shown && !is_same_value(entry.text_of("Value"), first.text_of("Value")) {
-        return Some("has a different value than its first synonym");
+    (has_other_value(resource_type, entry) && !may_be_derived(entry)).then_some(OTHER_VALUE)
+}
+
+/// Describes the first entry whose value is right although its first synonym has another. That misleads only a person
+/// who wants to know where the value comes from.
+pub(super) fn stale_synonym(answer: &Answer) -> Option<String> {
+    answer.body().elements_of("Results").enumerate().find_map(|(number, result)| {
+        let is_stale =
+            |entry: &Datum| has_other_value(result.number_of("ResourceType"), *entry) && may_be_derived(*entry);
+        let name = result.elements_of("Configs").find(is_stale)?.text_of("Name")?;
+        Some(format!("Results[{number}].Configs[Name={name}] {OTHER_VALUE}"))
+    })
+}
+
+fn has_other_value(resource_type: Option<i64>, entry: Datum<'_>) -> bool {
+    let Some(first) = entry.elements_of("Synonyms").next() else { return false };
+    let names = entry.text_of("Name").zip(first.text_of("Name"));
+    let is_shown = entry.field("IsSensitive").is_some_and(|sensitive| sensitive.is(&false.into()));
+    names.is_some_and(|(name, synonym)| is_same_setting(resource_type, name, synonym))
+        && is_shown
+        && !is_same_value(entry.text_of("Value"), first.text_of("Value"))
+}
+
+/// Whether a broker may have derived the value from another config, or normalized it. Apache Kafka does so in
+/// `KafkaConfig.extractLogConfigMap`, and lists its synonyms as they were written.
+fn may_be_derived(entry: Datum<'_>) -> bool {
+    let Some(first) = entry.elements_of("Synonyms").next() else { return false };
+    let written = first.text_of("Value").and_then(|value| value.trim().parse::<i64>().ok());
+    match (first.number_of("Source"), entry.text_of("Name")) {
+        (Some(DEFAULT_CONFIG), _) => true,
+        (Some(DYNAMIC_TOPIC_CONFIG), _) => false,
+        // At their default, these give way to the deprecated log.message.timestamp.difference.max.ms (KIP-937).
+        (_, Some("message.timestamp.before.max.ms" | "message.timestamp.after.max.ms")) => written == Some(i64::MAX),
+        (_, Some("retention.ms")) => written.is_some_and(i64::is_negative) && entry.text_of("Value") == Some("-1"),
+        _ => false,
     }
-    None
 }
 
 /// Whether a synonym must have the entry's value. For a broker config the names must be equal: log.retention.ms is
@@ -176,8 +208,24 @@ mod tests {
         assert!(says(TOPIC, ("segment.ms", json!("6"), 1), &synonyms).unwrap().contains("another config"));
         // After a DELETE, and with the broker's value changed by one digit.
         assert_eq!(says(TOPIC, ("retention.ms", json!("7"), 5), std::slice::from_ref(&inherited)), None);
-        assert!(says(TOPIC, ("retention.ms", json!("71"), 5), &[inherited]).is_some());
+        assert!(says(TOPIC, ("retention.ms", json!("71"), 4), &[("log.retention.ms", json!("7"), 4)]).is_some());
         assert_eq!(says(TOPIC, ("flush.ms", json!("9"), 5), &[]), None);
+    }
+
+    /// Apache Kafka 3.9.2 gives the first three answers.
+    #[test]
+    fn a_derived_value_is_no_contradiction() {
+        let (before, longest) = ("message.timestamp.before.max.ms", json!(i64::MAX.to_string()));
+        for (name, value, written, source, is_legal) in [
+            (before, "86400000", longest.clone(), 5, true),
+            (before, "86400000", longest, 4, true),
+            ("retention.ms", "-1", json!("-5"), 4, true),
+            (before, "86400000", json!("1000"), 4, false),
+            ("retention.ms", "1000", json!("-5"), 4, false),
+        ] {
+            let said = says(TOPIC, (name, json!(value), source), &[(&format!("log.{name}"), written, source)]);
+            assert_eq!(said.is_none(), is_legal, "{name} = {value} from source {source}");
+        }
     }
 
     #[test]

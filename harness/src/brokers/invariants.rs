@@ -2,6 +2,7 @@
 //! has no clock. `vectors/invariants.toml` lists the rules, and docs/invariants.md explains them.
 
 mod commits;
+mod doubts;
 mod ends;
 mod fields;
 mod generations;
@@ -16,10 +17,13 @@ mod topics;
 mod transactions;
 mod watcher;
 
+use std::net::SocketAddr;
+
 use codec::{MessageKind, Protocol};
 use records::{Budget, OwnedBatch};
 
 use self::commits::Commits;
+use self::doubts::Doubts;
 use self::ends::Ends;
 use self::generations::Generations;
 pub(crate) use self::rules::Rule;
@@ -37,6 +41,9 @@ const METADATA_FIELD: &str = "Metadata";
 
 /// Microseconds since any start.
 pub(crate) type Micros = u64;
+
+/// The address of the node that answers. `None` if that is always the node under test.
+pub(crate) type Node = Option<SocketAddr>;
 
 /// A message with more values is not judged, because a faulty peer may send millions.
 const MOST_VALUES: usize = 200_000;
@@ -60,21 +67,67 @@ pub(crate) struct Violation {
     pub what: String,
     /// Whether a broker that is only behind would answer so too.
     pub may_be_lag: bool,
+    /// When the request was sent, if the wrong response is an earlier one than that which proves it.
+    pub of_earlier_request: Option<Micros>,
 }
 
-/// The violations of one response.
+impl Violation {
+    fn new(rule: &str, field: &str, what: String) -> Violation {
+        Violation {
+            rule: Rule::named(rule),
+            field: field.to_owned(),
+            what,
+            may_be_lag: false,
+            of_earlier_request: None,
+        }
+    }
+}
+
+/// How a request reached its broker.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Way {
+    pub node: Node,
+    /// The number of its connection, if the checker gets the other exchanges of that connection too.
+    pub connection: Option<usize>,
+    /// When the previous response on the connection arrived. A broker serves a connection's requests one at a time.
+    pub previous_response: Micros,
+    /// Whether the connection has had a request without a response. A quota mutes such a connection without notice.
+    pub may_be_muted: bool,
+}
+
+/// What one response shows.
 #[derive(Default)]
-struct Found(Vec<Violation>);
+pub(crate) struct Found {
+    /// The worst comes first.
+    pub violations: Vec<Violation>,
+    /// The limit of the checker that kept it from applying all rules.
+    pub limit: Option<&'static str>,
+    doubts: Vec<Violation>,
+}
 
 impl Found {
     fn add(&mut self, rule: &str, field: &str, what: String) {
         self.add_unless_lag(false, rule, field, what);
     }
 
-    /// Keeps the first violation of each rule.
     fn add_unless_lag(&mut self, may_be_lag: bool, rule: &str, field: &str, what: String) {
-        if self.0.iter().all(|earlier| earlier.rule.name != rule || earlier.may_be_lag && !may_be_lag) {
-            self.0.push(Violation { rule: Rule::named(rule), field: field.to_owned(), what, may_be_lag });
+        self.keep(Violation { may_be_lag, ..Violation::new(rule, field, what) });
+    }
+
+    /// Notes that two fields disagree. See [`Doubts`].
+    fn doubt(&mut self, rule: &str, field: &str, what: String) {
+        if self.doubts.iter().all(|earlier| earlier.rule.name != rule || earlier.field != field) {
+            self.doubts.push(Violation::new(rule, field, what));
+        }
+    }
+
+    /// Keeps the first violation of each rule.
+    fn keep(&mut self, violation: Violation) {
+        let is_news = |earlier: &Violation| {
+            earlier.rule.name != violation.rule.name || earlier.may_be_lag && !violation.may_be_lag
+        };
+        if self.violations.iter().all(is_news) {
+            self.violations.push(violation);
         }
     }
 }
@@ -92,6 +145,7 @@ struct Sent<'m> {
 #[derive(Clone, Copy)]
 struct Answered<'m> {
     request: Sent<'m>,
+    way: Way,
     body: Datum<'m>,
     at: Micros,
 }
@@ -101,6 +155,7 @@ pub(crate) struct Checker<'p> {
     protocol: &'p Protocol,
     timing: Timing,
     ends: Ends,
+    doubts: Doubts,
     /// `None` if it may have missed a request.
     memory: Option<Memory>,
 }
@@ -121,6 +176,7 @@ impl<'p> Checker<'p> {
             protocol,
             timing: Timing::default(),
             ends: Ends::default(),
+            doubts: Doubts::default(),
             memory: (scope == Scope::Whole).then(Memory::default),
         }
     }
@@ -128,7 +184,8 @@ impl<'p> Checker<'p> {
     /// Notes a request, which may take effect from now on. No two requests may have the same time.
     pub fn send(&mut self, frame: &[u8], at: Micros) {
         let Some(memory) = &mut self.memory else { return };
-        let Some((request, body)) = decoded(self.protocol, frame) else {
+        let Some((request, body)) = decoded(self.protocol, frame).filter(|(_, body)| body.values() <= MOST_VALUES)
+        else {
             self.memory = None;
             return;
         };
@@ -141,16 +198,18 @@ impl<'p> Checker<'p> {
     }
 
     /// Judges the response to a request. Other checks report one that does not decode.
-    pub fn receive(&mut self, (frame, sent): (&[u8], Micros), (response, at): (&[u8], Micros)) -> Vec<Violation> {
-        let Some((request, body)) = decoded(self.protocol, frame) else { return Vec::new() };
-        let is_usable = |answer: &Answer| {
-            answer.correlation_id == request.correlation_id && answer.left.is_none() && answer.values() <= MOST_VALUES
-        };
+    pub fn receive(&mut self, (frame, sent): (&[u8], Micros), (response, at): (&[u8], Micros), way: Way) -> Found {
+        let mut found = Found::default();
+        let Some((request, body)) = decoded(self.protocol, frame) else { return found };
+        let is_usable = |answer: &Answer| answer.correlation_id == request.correlation_id && answer.left.is_none();
         let Some(answer) = Answer::read(self.protocol, &request, response).ok().filter(is_usable) else {
-            return Vec::new();
+            return found;
         };
+        if body.values().max(answer.values()) > MOST_VALUES {
+            return Found { limit: Some("the message has too many values"), ..found };
+        }
         let sent = Sent { api: &request.api, version: request.version.0, body: body.body(), at: sent };
-        let (answered, mut found) = (Answered { request: sent, body: answer.body(), at }, Found::default());
+        let answered = Answered { request: sent, way, body: answer.body(), at };
         if let Some(memory) = &mut self.memory {
             memory.transactions.receive(answered, &mut found);
             memory.topics.receive(answered, &mut found);
@@ -163,8 +222,13 @@ impl<'p> Checker<'p> {
         fields::check_as_cases_do(self.protocol, &request, &body, &answer, &mut found);
         self.ends.receive(answered, &mut found);
         self.timing.receive(answered, &mut found);
-        found.0.sort_by_key(|violation| violation.rule.level);
-        found.0
+        match self.memory {
+            // Nobody else changes what these requests are about.
+            Some(_) => std::mem::take(&mut found.doubts).into_iter().for_each(|violation| found.keep(violation)),
+            None => self.doubts.settle(answered, &mut found),
+        }
+        found.violations.sort_by_key(|violation| violation.rule.level);
+        found
     }
 }
 
@@ -173,7 +237,7 @@ fn decoded<'f>(protocol: &Protocol, frame: &'f [u8]) -> Option<(Request, Answer<
     let request = Request::named_by(protocol, frame)?;
     let spec = protocol.api(&request.api, MessageKind::Request)?;
     let body = Answer::decode(protocol.frame_layout(spec, request.version).ok()?, frame).ok()?;
-    (body.values() <= MOST_VALUES).then_some((request, body))
+    Some((request, body))
 }
 
 /// The error code of a response or of one of its results.

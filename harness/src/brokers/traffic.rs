@@ -1,13 +1,13 @@
 //! The requests and responses of one attempt at a case, as they were on the wire and in the order of time. A transcript has
 //! only the last response to each step, and that in the terms of the case.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use codec::Protocol;
 use serde::{Deserialize, Serialize};
 
-use super::invariants::{Checker, Micros, Scope, Violation};
+use super::invariants::{Checker, Micros, Scope, Violation, Way};
 use super::stage::Setting;
 use super::transcript::{Received, Transcript};
 use super::{Case, Send};
@@ -28,6 +28,9 @@ pub(crate) struct Traffic {
     /// Whether the log had offsets without a record or a marker, which the transcript does not count.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_offsets: bool,
+    /// Whether the times of the exchanges give only their order.
+    #[serde(skip)]
+    lacks_times: bool,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -83,7 +86,7 @@ impl Traffic {
                 response: response.clone(),
             })
         });
-        Traffic { exchanges: exchanges.collect(), is_partial: true, ..Traffic::default() }
+        Traffic { exchanges: exchanges.collect(), is_partial: true, lacks_times: true, ..Traffic::default() }
     }
 
     /// Each violation of an invariant in the order of time, with the place of its exchange.
@@ -97,13 +100,19 @@ impl Traffic {
         }
         events.sort_unstable();
         let (mut checker, mut violations) = (Checker::new(protocol, scope), Vec::new());
+        let mut last_responses = BTreeMap::new();
         for (time, is_response, number) in events {
-            let Exchange { request, sent_us, response, .. } = &self.exchanges[number];
-            if is_response {
-                let found = checker.receive((request, *sent_us), (response, time));
-                violations.extend(found.into_iter().map(|violation| (number, violation)));
-            } else {
+            let Exchange { request, sent_us, response, connection, .. } = &self.exchanges[number];
+            if !is_response {
                 checker.send(request, time);
+                continue;
+            }
+            let connection = connection.filter(|_| !self.lacks_times);
+            let previous_response = connection.and_then(|connection| last_responses.insert(connection, time));
+            let way = Way { connection, previous_response: previous_response.unwrap_or(0), ..Way::default() };
+            for violation in checker.receive((request, *sent_us), (response, time), way).violations {
+                let is_blamed = |exchange: &Exchange| Some(exchange.sent_us) == violation.of_earlier_request;
+                violations.push((self.exchanges.iter().position(is_blamed).unwrap_or(number), violation));
             }
         }
         violations

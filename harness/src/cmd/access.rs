@@ -16,8 +16,9 @@ use anyhow::{Context as _, anyhow, bail};
 use config::{CHECKS_CERTIFICATE, CHECKS_NAME, Config};
 use show::text::visible_line;
 use std::io::ErrorKind;
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// The sources of a password: an environment variable, and the option that names a password file.
 const PASSWORD: [&str; 2] = ["KAFKA_CONFORM_PASSWORD", "--password-file"];
@@ -239,9 +240,8 @@ fn secret(file: Option<&Path>, [variable, option]: [&str; 2], mechanism: &str, u
 }
 
 /// Resolves `HOST:PORT`, or a bootstrap list of them with commas. Returns the host name and all addresses of the first
-/// that accepts a connection.
+/// that keeps a connection open.
 pub fn resolved(list: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
-    const PATIENCE: std::time::Duration = std::time::Duration::from_secs(3);
     let entries: Vec<&str> = list.split(',').map(str::trim).filter(|entry| !entry.is_empty()).collect();
     if entries.len() <= 1 {
         return resolved_one(entries.first().unwrap_or(&list));
@@ -254,7 +254,7 @@ pub fn resolved(list: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
     for (entry, one) in entries.iter().zip(all) {
         let trouble = match one {
             Ok((host, addresses)) => {
-                let mut tried = addresses.iter().map(|address| std::net::TcpStream::connect_timeout(address, PATIENCE));
+                let mut tried = addresses.iter().map(keeps_a_connection);
                 let mut last = ErrorKind::AddrNotAvailable;
                 if tried.any(|tried| tried.map_err(|error| last = error.kind()).is_ok()) {
                     troubles.iter().for_each(|trouble| crate::output::tell(format_args!("skipped {trouble}")));
@@ -267,6 +267,19 @@ pub fn resolved(list: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
         troubles.push(trouble);
     }
     Err(anyhow!("no node of the list is up: {}", troubles.join("; ")).into())
+}
+
+/// A proxy or a container's port also accepts a connection for a dead broker, but closes it at once.
+fn keeps_a_connection(address: &SocketAddr) -> std::io::Result<()> {
+    const PATIENCE: Duration = Duration::from_secs(3);
+    const AT_ONCE: Duration = Duration::from_millis(200);
+    let probe = TcpStream::connect_timeout(address, PATIENCE)?;
+    probe.set_read_timeout(Some(AT_ONCE))?;
+    match probe.peek(&mut [0]) {
+        Ok(0) => Err(ErrorKind::ConnectionAborted.into()),
+        Err(error) if !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => Err(error),
+        _ => Ok(()),
+    }
 }
 
 fn resolved_one(address: &str) -> Result<(String, Vec<SocketAddr>), Failure> {

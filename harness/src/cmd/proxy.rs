@@ -6,10 +6,10 @@ use super::{CommandResult, Failure};
 use crate::brokers::live::Access;
 use crate::interrupt::{self, interrupted};
 use crate::proxy::text::{about, lines, name};
-use crate::proxy::{Event, Proxy, Remark, What};
+use crate::proxy::{Event, Proxy, Remark, What, raise_file_limit};
 use crate::{capture, files, output};
 use serde_json::json;
-use show::text::visible_line;
+use show::text::{counted, visible_line};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::net::SocketAddr;
@@ -24,7 +24,8 @@ use std::time::Duration;
 ///
 /// The proxy forwards bytes unchanged, with one exception: it rewrites broker addresses in responses, so that clients
 /// do not bypass it. It forwards TLS traffic but cannot inspect it. With the options for TLS and SASL, the proxy encrypts
-/// and logs in itself. Its clients then connect without either, and so can every user of this machine.
+/// and logs in itself. Its clients then connect without either, and so can every user of this machine. It prints a line
+/// whenever one of its limits changes or skips traffic. docs/probing.md lists them.
 #[derive(clap::Args)]
 #[command(
     after_help = "The proxy reports: bytes that do not decode, or that a decoder may reject; a malformed record \
@@ -40,8 +41,8 @@ Examples:
   kafka-conform proxy --upstream broker:9092 --listen 127.0.0.1:19092 --show --pcap trace.pcap
   kafka-conform decode @trace.pcap --format list
 
-Exit codes: 0 no deviation; 1 at least one; 2 usage error; 3 the proxy checked no response, lost its login, or cannot listen or \
-write its output."
+Exit codes: 0 no deviation; 1 at least one; 2 usage error; 3 the proxy checked no response, refused a connection, lost its \
+login or its broker, or cannot listen or write its output."
 )]
 pub struct Args {
     /// The broker's address, or a list with commas
@@ -86,6 +87,7 @@ pub fn run(args: Args) -> CommandResult {
     let file = args.pcap.as_deref().map(create).transpose();
     let file = file.map_err(|error| anyhow::anyhow!("cannot write the capture: {error}"))?;
     interrupt::catch_interrupts()?;
+    raise_file_limit();
     let (sender, events) = sync_channel(QUEUE);
     // Sending fails during shutdown, when the receiver is gone.
     let listener = Box::new(move |event| drop(sender.send(event)));
@@ -114,6 +116,7 @@ pub fn run(args: Args) -> CommandResult {
         }
     }
     drop(events);
+    let (refused, stopped) = (proxy.refused(), proxy.stopped_broker());
     drop(proxy);
     output::result(&log.summary(), || json!({ "type": "summary", "checked": log.checked, "requests": log.requests }))?;
     let mut ending = Ending::default();
@@ -121,6 +124,12 @@ pub fn run(args: Args) -> CommandResult {
     if let Some(why) = watch.failed_login() {
         ending.stop(why);
     }
+    if let Some((host, port)) = stopped {
+        ending.stop(format!("the broker at {host}:{port} was down when a client needed it, and still is"));
+    }
+    let refusal =
+        format!("the proxy refused {}: raise `ulimit -n`, or use several proxies", counted(refused, "connection"));
+    ending.require(refused == 0, &refusal);
     ending.require(log.checked > 0, "nothing was judged: the proxy checked no message; connect a client without TLS");
     ending.require(log.has_response, "the broker answered no request");
     ending.exit_after_ctrl_c()

@@ -100,7 +100,7 @@ impl Node {
         match self.checked(frame, received, limits.values) {
             Ok(response) => {
                 self.connection = Some(connection);
-                self.security.watch.observe(frame, self.last_sent, &response);
+                self.security.watch.observe(self.addresses.first().copied(), frame, self.last_sent, &response);
                 Ok(response)
             }
             Err(unknown) => {

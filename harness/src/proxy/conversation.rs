@@ -1,23 +1,21 @@
 //! Tracks a connection between a client and a broker: matches responses to requests and finds deviations in both.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use codec::{ApiKey, ApiVersion, MessageKind, MessageSpec, Protocol};
 
+use super::limits::{KEPT, WAITING};
 use crate::api;
-use crate::brokers::invariants::{Violation, Watcher};
+use crate::brokers::invariants::{Violation, Watcher, Way};
 use crate::case::expect::Datum;
 use crate::parallel::locked;
 use crate::rows::word;
 use crate::wire::header::start_of_header;
 use show::{Message, Parts};
 
-/// Maximum number of requests in flight.
-const WAITING: usize = 10_000;
-/// The most bytes of requests in flight that a connection keeps, for the invariants.
-const KEPT: usize = 4 << 20;
 const BAD_REQUEST: &str = "the client sent a request that the broker may reject";
 const LOGIN: &str = "the login may have failed or expired";
 
@@ -63,6 +61,10 @@ impl Remark {
 
     fn of_violation(Violation { rule, what, .. }: Violation) -> Remark {
         Remark::new(format!("breaks the invariant {}, a {}", rule.name, word(rule.level)), what)
+    }
+
+    fn without_invariants(why: &str) -> Remark {
+        Remark { detail: why.to_owned(), ..Remark::unchecked("some invariants were not applied") }
     }
 
     fn undefined(key: ApiKey, version: ApiVersion) -> Remark {
@@ -115,6 +117,7 @@ enum Tokens {
 pub struct Conversation {
     advertised: Advertised,
     watcher: Arc<Watcher>,
+    way: Way,
     waiting: VecDeque<Asked>,
     /// The bytes that `waiting` keeps.
     kept: usize,
@@ -124,10 +127,11 @@ pub struct Conversation {
 
 impl Conversation {
     /// A connection to a broker that advertised these versions.
-    pub fn new(advertised: Advertised, watcher: Arc<Watcher>) -> Conversation {
+    pub fn new(advertised: Advertised, watcher: Arc<Watcher>, number: usize, broker: SocketAddr) -> Conversation {
         Conversation {
             advertised,
             watcher,
+            way: Way { node: Some(broker), connection: Some(number), ..Way::default() },
             waiting: VecDeque::new(),
             kept: 0,
             tokens: Tokens::No,
@@ -186,15 +190,20 @@ impl Conversation {
             }
             None => heard.remarks.push(Remark::undefined(key, version)),
         }
+        let is_sound = heard.remarks.is_empty();
         if is_due {
-            let keeps = heard.remarks.is_empty() && self.kept + frame.len() <= KEPT;
+            let keeps = is_sound && self.kept + frame.len() <= KEPT;
+            if is_sound && !keeps {
+                heard.remarks.push(Remark::without_invariants("too many bytes are in flight"));
+            }
             self.kept += if keeps { frame.len() } else { 0 };
             let kept = keeps.then(|| (frame.to_vec(), Instant::now()));
             self.waiting.push_back(Asked { request: Some((key, version, correlation)), is_due, kept });
         } else {
+            self.way.may_be_muted = true;
             self.reason_to_close = Some("that is how a broker rejects an earlier request that has no response");
         }
-        if !heard.remarks.is_empty() {
+        if !is_sound {
             self.reason_to_close = Some(BAD_REQUEST);
         }
         Some(heard)
@@ -224,7 +233,7 @@ impl Conversation {
 
     /// Inspects a response.
     pub fn answer<'f>(&mut self, protocol: &Protocol, frame: &'f [u8]) -> Heard<'f> {
-        let mut heard = Heard::default();
+        let (mut heard, way) = (Heard::default(), self.note_response());
         let Some((asked, overtakes)) = self.asked(frame) else {
             let id = frame.get(4..).and_then(|rest| Some(i32::from_be_bytes(*rest.first_chunk()?)));
             let detail = id.map_or_else(|| "the frame is too short".to_owned(), |id| id.to_string());
@@ -244,9 +253,11 @@ impl Conversation {
                 let version = if spec.valid_versions.contains(version) { version } else { ApiVersion(0) };
                 heard.message = read(protocol, spec, version, frame, &mut heard.remarks);
                 self.learn(key, version, &heard);
-                let violations =
-                    asked.kept.iter().flat_map(|(request, sent)| self.watcher.judge(request, *sent, frame));
-                heard.remarks.extend(violations.map(Remark::of_violation));
+                if let Some((request, sent)) = &asked.kept {
+                    let found = self.watcher.judge(request, *sent, frame, way);
+                    heard.remarks.extend(found.violations.into_iter().map(Remark::of_violation));
+                    heard.remarks.extend(found.limit.map(Remark::without_invariants));
+                }
             }
             None => heard.remarks.push(Remark::undefined(key, version)),
         }
@@ -255,8 +266,16 @@ impl Conversation {
 
     /// Registers a response that is too large to decode, given its first bytes.
     pub fn large_answer(&mut self, start: &[u8]) -> Option<(ApiKey, ApiVersion)> {
+        self.note_response();
         let (key, version, _) = self.asked(start)?.0.request?;
         Some((key, version))
+    }
+
+    /// Notes that a response arrives now. Returns the way of its request.
+    fn note_response(&mut self) -> Way {
+        let way = self.way;
+        self.way.previous_response = self.watcher.micros(Instant::now());
+        way
     }
 
     /// Returns the oldest request that still requires a response, and the number of such requests.

@@ -1,7 +1,7 @@
 //! Finds out whether a broker has died or hangs.
 
 use std::io::ErrorKind;
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
+use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::time::{Duration, Instant};
 
 use messages::owned::ApiVersionsRequest;
@@ -23,7 +23,8 @@ impl Entry {
     /// broken network looks the same.
     pub(super) fn lost_node(&self) -> Option<(Option<i32>, Loss)> {
         // ApiVersions needs no login, and a failed one would hide the answer.
-        let security = Security { tls: self.security.tls.clone(), ..Security::default() };
+        let watch = self.security.watch.for_probes();
+        let security = Security { tls: self.security.tls.clone(), watch, ..Security::default() };
         let first = || Node::new(self.first.clone(), security.clone(), [Consent::Describe].into());
         if self.nodes.len() <= 1 {
             return Some((None, loss_of(&self.first, Driver::new(vec![first()]))?));
@@ -40,28 +41,29 @@ fn loss_of(addresses: &[SocketAddr], mut driver: Driver) -> Option<Loss> {
     if !addresses.iter().all(|address| address.ip().is_loopback()) {
         return None;
     }
-    let first = probe(addresses, &mut driver)?;
+    let first = probe(&mut driver)?;
     let recurs = (1..PROBES).all(|_| {
         pause(Duration::from_secs(1));
-        probe(addresses, &mut driver) == Some(first)
+        probe(&mut driver) == Some(first)
     });
     (recurs && !interrupted()).then_some(first)
 }
 
-fn probe(addresses: &[SocketAddr], driver: &mut Driver) -> Option<Loss> {
-    let refuses = |address| {
-        TcpStream::connect_timeout(address, ANSWER).is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
-    };
+fn probe(driver: &mut Driver) -> Option<Loss> {
     driver.deadline = Some(Instant::now() + ANSWER);
     let error = (driver as &mut dyn Caller).call_up_to(0, Route::Any, &ApiVersionsRequest::default()).err()?;
     match error.origin() {
         Error::Call(CallError::Unknown(.., Unknown::NoFrame(Received::Silent))) => Some(Loss::Hang),
-        // A process that accepts no connection has a full backlog.
-        Error::Call(CallError::NotSent(NotSent::NoConnection(why)))
-            if why.kind() == ErrorKind::TimedOut || why.to_string() == crate::wire::tls::SILENT =>
-        {
-            Some(Loss::Hang)
-        }
-        _ => addresses.iter().all(refuses).then_some(Loss::Crash),
+        // A proxy or a container's port accepts a connection for a dead broker, and then closes it.
+        Error::Call(CallError::Unknown(.., Unknown::NoFrame(Received::Closed))) => Some(Loss::Crash),
+        Error::Call(CallError::NotSent(NotSent::NoConnection(why))) => match why.kind() {
+            // A process that accepts no connection has a full backlog.
+            ErrorKind::TimedOut => Some(Loss::Hang),
+            ErrorKind::ConnectionRefused | ErrorKind::ConnectionAborted | ErrorKind::ConnectionReset => {
+                Some(Loss::Crash)
+            }
+            _ => None,
+        },
+        _ => None,
     }
 }

@@ -3,6 +3,7 @@
 pub mod connection;
 pub mod frame;
 pub mod header;
+mod no_greeting;
 pub mod port;
 pub mod response;
 pub mod sasl;

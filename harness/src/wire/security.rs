@@ -4,7 +4,10 @@ use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use super::connection::Connection;
+use messages::owned::{ApiVersionsRequest, Request as _};
+
+use super::connection::{Connection, Received};
+use super::no_greeting::NoGreeting;
 use super::sasl::{self, Login, LoginError};
 use super::stream::Stream;
 use super::tls::Tls;
@@ -61,7 +64,10 @@ impl Security {
 
     /// Like [`Security::connect`], but logs in only once. Also returns how long the login lasts if the broker limits it.
     pub fn session(&self, address: SocketAddr, urgency: Urgency) -> io::Result<Session> {
-        let session = self.open(address, urgency);
+        let session = self.open(address, urgency).map_err(|error| self.with_blame(address, error));
+        if session.is_ok() {
+            self.watch.note_opened(address);
+        }
         if !interrupted() {
             self.watch.note_connection(session.as_ref().err());
         }
@@ -74,6 +80,15 @@ impl Security {
             (Err(error), _) => verbose(format_args!("{address}: no connection: {error}")),
         }
         session
+    }
+
+    /// Behind a proxy, a load balancer or a container's port, a dead broker still accepts connections. So if a listener that
+    /// has worked no longer answers the first bytes, neither TLS nor the login is to blame.
+    fn with_blame(&self, address: SocketAddr, error: io::Error) -> io::Error {
+        match error.get_ref().and_then(|inner| inner.downcast_ref::<NoGreeting>()) {
+            Some(cause) if self.watch.has_opened(address) => cause.kind.into(),
+            _ => error,
+        }
     }
 
     fn open(&self, address: SocketAddr, urgency: Urgency) -> io::Result<Session> {
@@ -92,7 +107,13 @@ impl Security {
         };
         let mut connection = Connection::over(stream, urgency);
         let Some(login) = &self.login else { return Ok((connection, None)) };
-        let lifetime = sasl::log_in(login, &mut connection).map_err(|error| denied(login, &error))?;
+        let lifetime = sasl::log_in(login, &mut connection).map_err(|error| match &error {
+            LoginError::Closed(ApiVersionsRequest::API) => NoGreeting::closed(denied(login, &error)),
+            LoginError::Unanswered(ApiVersionsRequest::API, Received::Silent) => {
+                NoGreeting::silent(denied(login, &error))
+            }
+            _ => denied(login, &error),
+        })?;
         Ok((connection, lifetime))
     }
 }

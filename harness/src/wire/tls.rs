@@ -12,6 +12,7 @@ use anyhow::anyhow;
 use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ClientConfig, ClientConnection, StreamOwned};
 
+use super::no_greeting::NoGreeting;
 use super::sasl::Login;
 use super::stream::{Stream, Timed, is_pause};
 use crate::files;
@@ -90,7 +91,7 @@ impl Tls {
         while stream.conn.is_handshaking() {
             let left = urgency.left(deadline);
             if left.is_zero() {
-                return failed(SILENT);
+                return Err(NoGreeting::silent(SILENT));
             }
             stream.sock.limit(left.min(HEARD))?;
             match stream.conn.complete_io(&mut stream.sock) {
@@ -99,7 +100,12 @@ impl Tls {
                 Err(error) if matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => {
                     let what = "the broker closed the connection in the TLS handshake: does this listener use TLS? \
                                 Try without --tls";
-                    return failed(what);
+                    // After its hello, a broker may close to refuse the client's certificate.
+                    return if stream.conn.protocol_version().is_none() {
+                        Err(NoGreeting::closed(what))
+                    } else {
+                        failed(what)
+                    };
                 }
                 Err(error) => return failed(&format!("the TLS handshake failed: {}", tls_error(&error))),
             }

@@ -1,7 +1,8 @@
 //! What all connections to one broker have seen. Code that retries cannot hide anything from it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
@@ -24,12 +25,14 @@ struct Seen {
     cuts: usize,
     has_answered: bool,
     failed_login: Option<String>,
+    /// The listeners at which the TLS handshake and the login have worked.
+    opened: BTreeSet<SocketAddr>,
     observer: Option<Arc<dyn Observer>>,
 }
 
 /// Sees each well-formed response to the driver, with its request and the time at which that was sent.
 pub(crate) trait Observer: std::fmt::Debug + Send + Sync {
-    fn observe(&self, request: &[u8], sent: Instant, response: &[u8]);
+    fn observe(&self, node: Option<SocketAddr>, request: &[u8], sent: Instant, response: &[u8]);
 }
 
 /// A response that breaks the protocol.
@@ -75,9 +78,9 @@ impl Watch {
         locked(&self.0).observer = observer;
     }
 
-    pub(crate) fn observe(&self, request: &[u8], sent: Instant, response: &[u8]) {
+    pub(crate) fn observe(&self, node: Option<SocketAddr>, request: &[u8], sent: Instant, response: &[u8]) {
         let observer = locked(&self.0).observer.clone();
-        observer.inspect(|observer| observer.observe(request, sent, response));
+        observer.inspect(|observer| observer.observe(node, request, sent, response));
     }
 
     pub fn breaches(&self) -> Vec<Witnessed> {
@@ -87,6 +90,20 @@ impl Watch {
     /// Whether the broker has answered anything but ApiVersions.
     pub fn has_answered(&self) -> bool {
         locked(&self.0).has_answered
+    }
+
+    /// Notes that a connection to a listener is ready for requests.
+    pub(super) fn note_opened(&self, address: SocketAddr) {
+        locked(&self.0).opened.insert(address);
+    }
+
+    pub(super) fn has_opened(&self, address: SocketAddr) -> bool {
+        locked(&self.0).opened.contains(&address)
+    }
+
+    /// A watch that knows only which listeners have worked.
+    pub(crate) fn for_probes(&self) -> Watch {
+        Watch(Arc::new(Mutex::new(Seen { opened: locked(&self.0).opened.clone(), ..Seen::default() })))
     }
 
     /// Notes how an attempt to connect or log in ended.

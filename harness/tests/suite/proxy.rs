@@ -1,5 +1,9 @@
 //! The recording proxy between raw sockets and brokers of the tester.
 
+mod healthy;
+mod limits;
+mod running;
+
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};

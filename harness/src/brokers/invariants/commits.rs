@@ -84,7 +84,7 @@ impl Commits {
         }
     }
 
-    fn confirm(&mut self, Answered { request, body, at }: Answered, topics: &Topics) {
+    fn confirm(&mut self, Answered { request, body, at, .. }: Answered, topics: &Topics) {
         let asked = items(request.body);
         for result in items(body).iter().filter(|result| result.among(&asked).is_some()) {
             let Some(commits) = key(request.body, result, topics).and_then(|key| self.by_partition.get_mut(&key))

@@ -1,22 +1,22 @@
 //! The rule that a consumer gets no record from beyond the end of a log.
 //!
 //! Apache Kafka notes the end before it reads the records, so a write in between shows beyond that end. Only a later response
-//! can tell whether the end had really moved.
+//! of the same node can tell whether the end had really moved. That of a new leader may be behind.
 
 use std::collections::BTreeMap;
 
 use messages::owned::{FetchRequest, Request as _};
 use records::{Batches, Budget};
 
-use super::{Answered, Found, Item, Micros, Sent, bytes_of, error_of, items};
+use super::{Answered, Found, Item, Micros, Node, Sent, bytes_of, error_of, items};
 
 /// The most partitions that wait for a later response.
 const PARTITIONS: usize = 10_000;
 
 #[derive(Default)]
 pub(super) struct Ends {
-    /// An offset that a response has returned from beyond an end, and when. The key is its topic, its partition and that field.
-    passed: BTreeMap<(String, i64, &'static str), (i64, Micros)>,
+    /// An offset that a response has returned from beyond an end, and when. The key is its node, topic, partition and field.
+    passed: BTreeMap<(Node, String, i64, &'static str), (i64, Micros)>,
 }
 
 impl Ends {
@@ -29,7 +29,7 @@ impl Ends {
             let last = last_offset(result);
             for field in fields {
                 let Some(end @ 0..) = result.body.number_of(field) else { continue };
-                let key = (result.topic_key(), result.index, *field);
+                let key = (answered.way.node, result.topic_key(), result.index, *field);
                 let is_settled = self.passed.get(&key).is_some_and(|(_, at)| *at < answered.request.at);
                 if is_settled && let Some((offset, _)) = self.passed.remove(&key).filter(|(offset, _)| *offset >= end) {
                     found.add(

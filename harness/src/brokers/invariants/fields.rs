@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 
 use super::rules::{EXPECTATIONS, Expectation};
 use super::{Answered, Found, Item, bytes_of, error_of, is_true, items};
-use crate::brokers::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each, unlisted};
+use crate::brokers::checks::{agrees_with_synonyms, has_one_range_each, has_one_value_each, stale_synonym, unlisted};
 use crate::brokers::message::{Answer, Request};
 use crate::brokers::results::answers_its_request;
 use crate::case::expect::{Datum, Matcher};
@@ -59,10 +59,18 @@ pub(super) fn check_as_cases_do(
         if let Err(mismatch) = answers_its_request(protocol, &request, answer) {
             found.add("results-match", "", mismatch.symptom.sentence().to_owned());
         }
+    } else {
+        found.limit = Some("the message has too many resources to pair them with their results");
     }
-    if let Err(mismatch) = has_one_value_each(answer).and(has_one_range_each(answer)).and(agrees_with_synonyms(answer))
-    {
+    if let Err(mismatch) = has_one_value_each(answer).and(has_one_range_each(answer)) {
         found.add("one-value", "", mismatch.symptom.sentence().to_owned());
+    }
+    // While Apache Kafka applies a change, it shows the new source with the old value.
+    if let Err(mismatch) = agrees_with_synonyms(answer) {
+        found.doubt("one-value", "", mismatch.symptom.sentence().to_owned());
+    }
+    if let Some(what) = stale_synonym(answer) {
+        found.doubt("stale-synonym", "Synonyms", what);
     }
     if let Some((path, number)) = unlisted(&request.api, answer) {
         let field = path.rsplit('.').next().unwrap_or_default();
@@ -93,12 +101,16 @@ fn check_one(expectation: &Expectation, parent: Datum, found: &mut Found) {
                 Matcher::Among(others) => format!("has a value that is not in {others}"),
                 _ => format!("is {}", value.to_json()),
             };
-            found.add(rule, path.last_field(), format!("{} {what}", expectation.fields()[0]));
+            let what = format!("{} {what}", expectation.fields()[0]);
+            match matcher {
+                Matcher::Among(_) => found.doubt(rule, path.last_field(), what),
+                _ => found.add(rule, path.last_field(), what),
+            }
         }
         (None, Matcher::Ascending(names)) => {
             let values = Vec::from_iter(names.iter().filter_map(|name| Some((name, parent.number_of(name)?))));
             if let Some([(low, above), (high, below)]) = values.windows(2).find(|pair| pair[0].1 > pair[1].1) {
-                found.add(rule, low, format!("{low} is {above}, but {high} is only {below}"));
+                found.doubt(rule, low, format!("{low} is {above}, but {high} is only {below}"));
             }
         }
         _ => {}
@@ -117,7 +129,7 @@ fn check_partitions(metadata: Datum, found: &mut Found) {
             }
             let leader = partition.number_of("LeaderId").unwrap_or(-1);
             if error_of(partition) == 0 && leader >= 0 && !nodes.contains(&leader) {
-                found.add(RULE, "LeaderId", format!("the leader {leader} is not among the nodes"));
+                found.doubt(RULE, "LeaderId", format!("the leader {leader} is not among the nodes"));
             }
         }
     }

@@ -31,7 +31,7 @@ impl Shares {
                 .contains(&sent.api);
     }
 
-    pub fn receive(&mut self, Answered { request, body, at }: Answered, found: &mut Found) {
+    pub fn receive(&mut self, Answered { request, body, at, .. }: Answered, found: &mut Found) {
         if ![ShareFetchRequest::API, ShareAcknowledgeRequest::API].contains(&request.api)
             || self.may_have_rewound
             || error_of(body) != 0

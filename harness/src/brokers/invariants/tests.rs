@@ -14,11 +14,22 @@ use crate::wire::frame::sized;
 /// An API, its version, a request and its response.
 type Exchange = (&'static str, i16, Json, Json);
 
+/// An exchange, the milliseconds at which its request is sent and its response arrives, and its way.
+type Timed = (Exchange, [u64; 2], Way);
+
 /// The rules that a conversation breaks. Each response takes so many milliseconds.
 fn broken_in(scope: Scope, milliseconds: u64, exchanges: &[Exchange]) -> Vec<&'static str> {
+    let timed = |(exchange, number): (&Exchange, u64)| {
+        let sent = number * (milliseconds + 1);
+        (exchange.clone(), [sent, sent + milliseconds], Way { connection: Some(0), ..Way::default() })
+    };
+    broken_over_time(scope, &Vec::from_iter(exchanges.iter().zip(0..).map(timed)))
+}
+
+fn broken_over_time(scope: Scope, exchanges: &[Timed]) -> Vec<&'static str> {
     let protocol = definitions::bundled();
-    let (mut checker, mut names, mut now) = (Checker::new(protocol, scope), Vec::new(), 0);
-    for (api, version, request, response) in exchanges {
+    let (mut checker, mut names) = (Checker::new(protocol, scope), Vec::new());
+    for ((api, version, request, response), times, way) in exchanges {
         let (version, spec) = (ApiVersion(*version), |kind| protocol.api(api, kind).unwrap());
         let body = records::packed(spec(MessageKind::Request), request.clone()).unwrap();
         let request = Request::new(protocol, api, version, 9, &body).unwrap().frame;
@@ -26,12 +37,29 @@ fn broken_in(scope: Scope, milliseconds: u64, exchanges: &[Exchange]) -> Vec<&'s
         let header =
             encode_json(protocol, "ResponseHeader", header_version(spec, version), &json!({ "CorrelationId": 9 }));
         let body = encode_json(protocol, &spec.name, version, &records::packed(spec, response.clone()).unwrap());
-        let (response, sent) = (sized(&[&header.unwrap(), &body.unwrap()]), now + 1);
-        now = sent + 1000 * milliseconds;
+        let (response, [sent, received]) = (sized(&[&header.unwrap(), &body.unwrap()]), times.map(|time| 1000 * time));
         checker.send(&request, sent);
-        names.extend(checker.receive((&request, sent), (&response, now)).iter().map(|one| one.rule.name.as_str()));
+        let found = checker.receive((&request, sent), (&response, received), *way);
+        names.extend(found.violations.iter().map(|one| one.rule.name.as_str()));
     }
     names
+}
+
+fn to_node(port: u16) -> Way {
+    Way { node: Some(([127, 0, 0, 1], port).into()), ..Way::default() }
+}
+
+fn heartbeat(error: i16, throttle: i32) -> Exchange {
+    ("Heartbeat", 3, json!({}), json!({ "ErrorCode": error, "ThrottleTimeMs": throttle }))
+}
+
+/// A topic's config has this value, and its first synonym is a default or was set in the broker's file.
+fn inherited(value: &str, source: i64) -> Exchange {
+    let resource = json!({ "ResourceType": 2, "ResourceName": "t" });
+    let synonym = json!({ "Name": "log.flush.interval.ms", "Value": "7", "Source": source });
+    let config = json!({ "Name": "flush.ms", "Value": value, "ConfigSource": source, "Synonyms": [synonym] });
+    let response = json!({ "Results": [with(resource.clone(), json!({ "Configs": [config] }))] });
+    ("DescribeConfigs", 2, json!({ "Resources": [resource] }), response)
 }
 
 fn broken(exchanges: &[Exchange]) -> Vec<&'static str> {
@@ -184,8 +212,6 @@ fn examples() -> Vec<(&'static str, Vec<Exchange>, Exchange, Exchange)> {
     };
     let answer = |api, version, response: Json| (api, version, json!({}), response);
     let init = |id: i64| answer("InitProducerId", 4, json!({ "ProducerId": id }));
-    let heartbeat =
-        |error: i16, throttle: i32| answer("Heartbeat", 3, json!({ "ErrorCode": error, "ThrottleTimeMs": throttle }));
     let acls = |acls: Json| answer("DescribeAcls", 1, json!({ "Resources": [{ "Acls": acls }] }));
     let groups = |groups: Json| answer("ListGroups", 4, json!({ "Groups": groups }));
     let group = |state: &str| json!({ "GroupId": "g", "GroupState": state });
@@ -201,6 +227,8 @@ fn examples() -> Vec<(&'static str, Vec<Exchange>, Exchange, Exchange)> {
         ("results-match", vec![], search(-1, json!({ "Offset": 0 })), no_result),
         ("known-code", vec![], heartbeat(25, 0), heartbeat(9999, 0)),
         ("one-value", vec![], configs(&["5", "5"]), configs(&["5", "five"])),
+        ("one-value", vec![], inherited("7", 4), inherited("8", 4)),
+        ("stale-synonym", vec![], inherited("7", 5), inherited("8", 5)),
         ("usable-address", vec![], coordinator(9), coordinator(-1)),
         ("one-of-each", vec![], right_listing(), partitions(json!([leader(), leader()]))),
         ("value-is-present", vec![], init(1), init(-1)),
@@ -234,7 +262,8 @@ fn examples() -> Vec<(&'static str, Vec<Exchange>, Exchange, Exchange)> {
             answer("EndTxn", 5, json!({})),
             answer("EndTxn", 5, json!({ "ProducerEpoch": -2 })),
         ),
-        ("needless-throttle", vec![], heartbeat(0, 100), heartbeat(14, 100)),
+        ("needless-throttle", vec![], heartbeat(14, 100), heartbeat(14, -1)),
+        ("needless-throttle", vec![heartbeat(14, 100)], heartbeat(0, 100), heartbeat(0, 0)),
         ("lost-write", two(), read(2, &[batch(0, "a")]), read(2, &[batch(1, "b")])),
         ("lost-write", two(), search(-2, json!({ "Offset": 0 })), search(-2, json!({ "Offset": 1 }))),
         ("lost-write", two(), both(), fetch(json!({}), -1, json!({ "ErrorCode": 1 }))),
@@ -312,6 +341,59 @@ fn a_fetch_is_late_only_if_it_often_returns_at_the_end_of_its_wait() {
 }
 
 #[test]
+fn the_wait_of_a_fetch_begins_when_its_connection_is_free() {
+    let waiting = || fetch(json!({ "MaxWaitMs": 500, "MinBytes": 1 }), 1, json!({ "Records": [batch(0, "a")] }));
+    // Each fetch is sent behind one that waits for 500 ms.
+    let after = |milliseconds: u64, way: Way| {
+        let behind = |round: u64| {
+            let (sent, free) = (2000 * round, 2000 * round + 500);
+            (waiting(), [sent, free + milliseconds], Way { previous_response: 1000 * free, ..way })
+        };
+        let write = (produce(batch(0, "a"), 0), [0, 1], to_node(1));
+        broken_over_time(Scope::Part, &[write, behind(1), behind(2), behind(3)])
+    };
+    assert_eq!(after(501, to_node(1)), ["late-fetch"]);
+    assert!(after(1, to_node(1)).is_empty());
+    // A follower learns of the write later, and a quota holds a connection up.
+    assert!(after(501, to_node(2)).is_empty() && after(501, Way { may_be_muted: true, ..to_node(1) }).is_empty());
+}
+
+#[test]
+fn a_quota_may_hit_only_the_errors() {
+    let on = |connection| Way { connection: Some(connection), ..Way::default() };
+    let with_next = |times, connection| {
+        let (first, refused) = ((heartbeat(0, 0), [0, 1], on(1)), (heartbeat(14, 100), [2, 3], on(1)));
+        broken_over_time(Scope::Part, &[first, refused, (heartbeat(0, 0), times, on(connection))])
+    };
+    assert_eq!(with_next([4, 5], 1), ["needless-throttle"]);
+    // The broker has muted the connection, or the success is another client's.
+    assert!(with_next([4, 104], 1).is_empty() && with_next([4, 5], 2).is_empty());
+}
+
+#[test]
+fn two_fields_may_disagree_in_one_response_of_a_cluster_that_others_change() {
+    let partition = |partition: Json| metadata(json!({ "Partitions": [partition] }));
+    for (rule, right, wrong) in [
+        ("partitions-from-zero", metadata(json!({})), partition(json!({ "LeaderId": 2 }))),
+        (
+            "replicas-agree",
+            metadata(json!({})),
+            partition(json!({ "LeaderId": 1, "ReplicaNodes": [1], "IsrNodes": [2] })),
+        ),
+        ("offsets-in-order", read(0, &[]), fetch(json!({}), 0, json!({ "LogStartOffset": 1 }))),
+        ("one-value", inherited("7", 4), inherited("8", 4)),
+    ] {
+        assert!(broken_in(Scope::Part, 1, &[wrong.clone(), right, wrong.clone()]).is_empty(), "{rule}");
+        assert_eq!(broken_in(Scope::Part, 1, &[wrong.clone(), wrong.clone()]), [rule]);
+        // One change can meet two requests that are in flight together, or two nodes.
+        for (times, node) in [([1, 6], 1), ([6, 7], 2)] {
+            let both = [(wrong.clone(), [0, 5], to_node(1)), (wrong.clone(), times, to_node(node))];
+            assert!(broken_over_time(Scope::Part, &both).is_empty(), "{rule}");
+        }
+    }
+}
+
+#[test]
 fn a_refused_write_counts_against_the_quota_of_bytes() {
     let (api, version, request, _) = produce(batch(0, "a"), 0);
     let results = json!([{ "Name": "t", "PartitionResponses": [{ "ErrorCode": 87, "BaseOffset": -1 }] }]);
@@ -323,6 +405,8 @@ fn a_write_may_overtake_the_high_watermark_of_one_response() {
     let overtaken = || read(46, &[batch(46, "a")]);
     assert!(broken_in(Scope::Part, 1, &[overtaken(), read(47, &[])]).is_empty());
     assert_eq!(broken_in(Scope::Part, 1, &[overtaken(), read(46, &[])]), ["beyond-the-end"]);
+    let on_a_new_leader = [(overtaken(), [0, 1], to_node(1)), (read(46, &[]), [2, 3], to_node(2))];
+    assert!(broken_over_time(Scope::Part, &on_a_new_leader).is_empty());
 }
 
 #[test]

@@ -36,7 +36,7 @@ impl Transactions {
         }
     }
 
-    pub fn receive(&mut self, Answered { request, body, at }: Answered, found: &mut Found) {
+    pub fn receive(&mut self, Answered { request, body, at, .. }: Answered, found: &mut Found) {
         match (request.api, error_of(body)) {
             (EndTxnRequest::API, 0) => {
                 self.ends.iter_mut().filter(|end| end.sent == request.at).for_each(|end| end.confirmed = Some(at))

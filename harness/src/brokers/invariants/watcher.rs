@@ -1,9 +1,10 @@
 //! Applies the rules to live traffic that is only a part of what a broker gets, as in `stress` and `proxy`.
 
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use super::{Checker, Micros, Scope, Violation};
+use super::{Checker, Found, Micros, Scope, Violation, Way};
 use crate::api;
 use crate::history::Log;
 use crate::history::event::{Op, Part, TroubleKind};
@@ -33,10 +34,13 @@ impl std::fmt::Debug for Watcher {
 
 impl Watcher {
     /// Judges a response that has just arrived.
-    pub fn judge(&self, request: &[u8], sent: Instant, response: &[u8]) -> Vec<Violation> {
-        let micros = |time: Instant| time.saturating_duration_since(self.began).as_micros() as Micros;
-        let (sent, received) = (micros(sent), micros(Instant::now()));
-        locked(&self.checker).receive((request, sent), (response, received))
+    pub fn judge(&self, request: &[u8], sent: Instant, response: &[u8], way: Way) -> Found {
+        let (sent, received) = (self.micros(sent), self.micros(Instant::now()));
+        locked(&self.checker).receive((request, sent), (response, received), way)
+    }
+
+    pub fn micros(&self, time: Instant) -> Micros {
+        time.saturating_duration_since(self.began).as_micros() as Micros
     }
 }
 
@@ -48,9 +52,9 @@ struct Collector {
 }
 
 impl Observer for Collector {
-    fn observe(&self, request: &[u8], sent: Instant, response: &[u8]) {
+    fn observe(&self, node: Option<SocketAddr>, request: &[u8], sent: Instant, response: &[u8]) {
         const OF_A_RULE: usize = 20;
-        for violation in self.watcher.judge(request, sent, response) {
+        for violation in self.watcher.judge(request, sent, response, Way { node, ..Way::default() }).violations {
             let mut found = locked(&self.found);
             let name = start_of_header(request).and_then(|(key, ..)| api::with_key(key.0)).map_or("", |api| &api.name);
             if found.iter().filter(|(earlier, _)| earlier.rule.name == violation.rule.name).count() < OF_A_RULE {

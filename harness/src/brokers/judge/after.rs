@@ -63,8 +63,9 @@ impl After {
                 // The network or the suite's own resource limits may be the cause.
                 _ => (None, format!("the broker is no longer reachable from this machine ({kind})")),
             },
+            // So does a proxy or a container's port whose broker has died.
             Presence::Gone(Why::Closed) => {
-                (Some(Class::Closed), "the broker closes every new connection without answering ApiVersions".to_owned())
+                (Some(Class::Crash), "the broker closes every new connection without answering ApiVersions".to_owned())
             }
             Presence::Gone(Why::Silent) => {
                 (Some(Class::Hang), "the broker no longer answers ApiVersions on a new connection".to_owned())

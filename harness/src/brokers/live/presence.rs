@@ -18,6 +18,8 @@ use crate::timeouts::UNRESPONSIVE;
 
 /// The minimum number of attempts for an unresponsive broker.
 const ATTEMPTS: usize = 3;
+/// A proxy or a container's port closes each connection while its broker restarts. So many probes take 350 ms.
+const CLOSED_IN_A_ROW: u32 = 4;
 /// The number of requests for the memory baseline: about as many as the largest case sends.
 const WELL_FORMED: usize = 500;
 
@@ -35,13 +37,16 @@ impl LiveBroker<'_> {
         let request =
             || self.encoded(API_VERSIONS, ApiVersion(0), &json!({})).expect("ApiVersions version 0 is defined");
         let deadline = Instant::now() + UNRESPONSIVE;
-        let (mut between, mut refused) = (Duration::from_millis(50), 0);
+        let (mut between, mut refused, mut closed) = (Duration::from_millis(50), 0, 0);
         for attempt in 1.. {
             match self.round_trip(request()) {
                 // Do not blame the broker after an interrupt.
                 _ if interrupted() => return Presence::There,
                 // A load balancer may cause a single refused connection.
                 Ok(_) if refused > 1 => return Presence::CameBack,
+                Ok(_) if closed >= CLOSED_IN_A_ROW && self.is_external() && !self.has_bad_network() => {
+                    return Presence::CameBack;
+                }
                 Ok(_) => return Presence::There,
                 // The response was already faulty at the start of the run.
                 Err(FailedRequest { why, .. }) if why.answers_api_versions() && self.api_versions_fault.is_some() => {
@@ -49,6 +54,7 @@ impl LiveBroker<'_> {
                 }
                 Err(FailedRequest { why, .. }) => {
                     refused += u32::from(why == Why::NoConnection(ErrorKind::ConnectionRefused));
+                    closed += u32::from(matches!(why, Why::Closed | Why::NoConnection(ErrorKind::ConnectionAborted)));
                     if attempt >= ATTEMPTS && Instant::now() + between > deadline {
                         return Presence::Gone(why);
                     }

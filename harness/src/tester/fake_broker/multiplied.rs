@@ -10,9 +10,9 @@ use crate::server::model::{Api as _, Call, Model};
 pub(super) const BY_INVARIANTS: &[Fault] = faults! {
     AddPartitionsToTxnRequest {
         "errors-are-throttled": "a response with an error has a throttle time, without a quota", ["streamnative/kop#1991"]
-            => "add-partitions-to-txn/unknown-partition", Answer(|answer| {
+            => "add-partitions-to-txn/setting-1-unknown-partition", Answer(|answer| {
                 let mut results = answer.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
-                answer.throttle_time_ms = i32::from(results.any(|one| one.partition_error_code != ErrorCode::NONE));
+                answer.throttle_time_ms = 1000 * i32::from(results.any(|one| one.partition_error_code != ErrorCode::NONE));
             });
     }
     DescribeAclsRequest {

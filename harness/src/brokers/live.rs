@@ -36,6 +36,7 @@ mod sound_version;
 mod staging;
 mod static_join;
 mod steps;
+mod stray_members;
 mod traces;
 mod tunnel;
 mod varying;

@@ -1,13 +1,16 @@
 //! Breaks and heals the nodes of a cluster: those that the suite started, or the user's through a command.
 
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 
-use crate::files;
+use crate::parallel::locked;
+use crate::{files, output};
 
 /// How long the user's command may take.
 const COMMAND_DEADLINE: Duration = Duration::from_secs(120);
@@ -64,14 +67,18 @@ pub trait Control: Debug + Send + Sync + std::panic::RefUnwindSafe {
 
 /// The user's command. It gets four more arguments: the action, and the node's id, host and port.
 #[derive(Debug)]
-pub struct ByCommand(Vec<String>);
+pub struct ByCommand {
+    command: Vec<String>,
+    /// The remedies that the log has.
+    told: Mutex<BTreeSet<String>>,
+}
 
 impl ByCommand {
     /// Splits the command into words as a shell does.
     pub fn new(command: &str) -> anyhow::Result<ByCommand> {
         let words = shell_words::split(command)?;
         anyhow::ensure!(!words.is_empty(), "the command is empty");
-        Ok(ByCommand(words))
+        Ok(ByCommand { command: words, told: Mutex::default() })
     }
 
     fn words(&self, action: &str, node: &NodeAddress) -> anyhow::Result<Vec<String>> {
@@ -84,7 +91,7 @@ impl ByCommand {
             node.host
         );
         let more = [action.to_owned(), node.id.to_string(), node.host.clone(), node.port.to_string()];
-        Ok(self.0.iter().cloned().chain(more).collect())
+        Ok(self.command.iter().cloned().chain(more).collect())
     }
 
     /// Ctrl-C does not end the command, because a half-done action may not be reversible. The command has no supervisor,
@@ -122,6 +129,13 @@ impl Control for ByCommand {
     }
 
     fn cause(&self, outage: Outage, node: &NodeAddress) -> anyhow::Result<()> {
+        // A machine that vanishes takes its files with it, but not the log of its job.
+        if let Some(remedy) = self.remedy(outage, node).filter(|remedy| locked(&self.told).insert(remedy.clone())) {
+            output::tell(format_args!(
+                "if the suite is killed while node {} is out of service, run: {remedy}",
+                node.id
+            ));
+        }
         self.run(outage.words()[0], node)
     }
 

@@ -6,6 +6,8 @@ mod deaths;
 mod editor;
 mod idle;
 mod relay;
+mod relayed;
+mod traces;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -312,13 +314,17 @@ fn an_expired_login_is_no_fault_of_the_broker() {
     });
 }
 
-/// On loopback, `certify` and `fuzz` cannot tell this from a broker that their request has ended.
+/// On loopback, that is a dead broker behind a relay. No command blames the login.
 #[test]
 fn a_lost_network_is_no_lost_record_and_no_difference() {
-    cross(&external(), Trouble::LostNetwork, Often::Once, |row, ended| match row {
-        CERTIFY | FUZZ => [1, 3].contains(&ended.code) && (ended.left == 0 || ended.has_journal),
-        PROXY => (ended.code, ended.left) == (3, 0),
-        _ => ended.code == 3 && ended.has_journal,
+    cross(&external(), Trouble::LostNetwork, Often::Once, |row, ended| {
+        let is_right = match row {
+            CERTIFY | FUZZ => ended.code == 1 && (ended.left == 0 || ended.has_journal),
+            STRESS => ended.code == 1 && ended.output.contains("died") && ended.has_journal,
+            PROXY => (ended.code, ended.left) == (3, 0),
+            _ => ended.code == 3 && ended.has_journal,
+        };
+        is_right && !ended.output.contains("SASL") && !ended.output.contains("log in")
     });
 }
 

@@ -302,6 +302,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
     /// Undoes the case's changes. Uses new connections, because the case's may be closed or out of sync.
     pub fn clean_up(&self) {
         self.end_session();
+        self.remove_stray_members();
         for step in self.final_steps().filter(|_| self.conversed) {
             if let Some(names) = self.topics_deleted_by(step) {
                 self.broker.delete_topics(&names);

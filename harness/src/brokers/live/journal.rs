@@ -2,6 +2,7 @@
 //! broker configs, it records there how to restore them.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::unix::fs::MetadataExt as _;
@@ -74,7 +75,7 @@ impl Change {
         let bracketed = |value: &String| if value.contains(',') { format!("[{value}]") } else { value.clone() };
         let setting = self.before.as_ref().map(|value| format!("{}={}", self.name, bracketed(value)));
         words.extend(setting.as_ref().map_or(["--delete-config", &self.name], |setting| ["--add-config", setting]));
-        shell_words::join(words)
+        crate::shell::join(words)
     }
 }
 
@@ -131,6 +132,8 @@ pub(super) struct Journal {
     pub unconfirmed: RefCell<Vec<Change>>,
     /// Whether a change outlasted its undo. No further case may then alter the broker.
     pub is_stuck: Cell<bool>,
+    /// The commands that undo a change, as far as the log has them.
+    pub told: RefCell<BTreeSet<String>>,
 }
 
 impl Journal {
@@ -143,8 +146,8 @@ impl Journal {
         }
         let file = File::create_new(&path)?;
         file.lock()?;
-        let (last, unconfirmed, is_stuck) = Default::default();
-        let mut journal = Journal { path, file, broker, shared: false, last, unconfirmed, is_stuck };
+        let (last, unconfirmed, is_stuck, told) = Default::default();
+        let mut journal = Journal { path, file, broker, shared: false, last, unconfirmed, is_stuck, told };
         journal.write(&[])?;
         // Look only after writing the journal, so that two runs that start together cannot miss each other.
         let others = runs(folder, geteuid().as_raw()).into_iter().filter(|other| other.lives && other.id != run);

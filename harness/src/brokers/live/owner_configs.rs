@@ -10,13 +10,15 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use codec::ErrorCode;
 use serde_json::Value as Json;
+use show::text::visible_line;
 
 use super::LiveBroker;
-use super::journal::{Change, SET};
+use super::journal::{Change, Journal, SET};
 use super::own_request::INCREMENTAL_ALTER_CONFIGS;
 use crate::brokers::checks::{BROKER, BROKER_LOGGER, TOPIC};
 use crate::brokers::message::Request;
 use crate::driver::{Error, admin};
+use crate::output;
 use crate::timeouts::VISIBLE;
 
 /// The sources from which a broker inherits a config: the cluster-wide default, the file, and the built-in default.
@@ -122,7 +124,24 @@ impl LiveBroker<'_> {
         }
         journal.write(&changes).map_err(|error| anyhow!("cannot write the journal: {error}"))?;
         journal.last.replace(changes.clone());
+        self.tell_undo(journal, &changes);
         Ok(changes)
+    }
+
+    /// A machine that vanishes takes the journal with it, but not the log of its job. Each command is told once.
+    fn tell_undo(&self, journal: &Journal, changes: &[Change]) {
+        for change in changes {
+            let command = change.command(&self.address.to_string());
+            let mut told = journal.told.borrow_mut();
+            if told.is_empty() {
+                output::tell(
+                    "the suite changes configs of the broker, and restores each. If it is killed, these commands do that:",
+                );
+            }
+            if told.insert(command.clone()) {
+                output::tell(format_args!("  {}", visible_line(&command)));
+            }
+        }
     }
 
     /// Checks that a request cannot touch a config that the owner has set now. `ours` are the suite's own changes.

@@ -177,8 +177,8 @@ pub(super) fn summary(resources: &[Scratch]) -> String {
     Kind::ALL.into_iter().filter_map(of_kind).collect::<Vec<_>>().join(", ")
 }
 
-/// A rebalance also waits for a member that has only received its id (KIP-394). No response lists such a member, so the
-/// suite cannot remove it, and the group is not empty until the rebalance ends.
+/// A rebalance also waits for a member that has only received its id (KIP-394). No response lists such a member. So if a
+/// killed run has left one, the group is not empty until the rebalance ends.
 fn delete_group_after_rebalance(broker: &mut dyn Caller, group: &str, deadline: Instant) -> Result<(), Error> {
     loop {
         match admin::delete_group(broker, group) {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use codec::{ApiKey, ErrorCode};
-use messages::owned::{Request as _, *};
+use messages::owned::{Message as _, Request as _, *};
 use records::{Budget, OwnedBatch};
 use serde_json::json;
 
@@ -179,7 +179,10 @@ impl CaseRun<'_, '_> {
             if !(may_send && is_preliminary) {
                 match first.take() {
                     Some(first) => return Received::Frame(self.first_or_repeat(request, first, frame)),
-                    None if may_send && self.repeats(request) && self.first_error(request, &frame) == Some(0) => {
+                    None if may_send
+                        && self.repeats(request, posted.own())
+                        && self.first_error(request, &frame) == Some(0) =>
+                    {
                         first = Some(frame);
                     }
                     None => return Received::Frame(frame),
@@ -264,17 +267,11 @@ impl CaseRun<'_, '_> {
         heard.unwrap_or((frame, false))
     }
 
-    /// Whether the setting `repeated` sends this request twice.
-    fn repeats(&self, request: &Request) -> bool {
-        let is_idempotent = || {
-            let batches = |one: &serde_json::Value| codec::parse_hex(one["Records"]["hex"].as_str()?).ok();
-            let first = request.body.as_ref().and_then(|body| batches(&body["TopicData"][0]["PartitionData"][0]));
-            let first = first.and_then(|bytes| OwnedBatch::read_all(&bytes, &mut Budget::default()).ok());
-            self.has(Setting::Idempotent) || first.is_some_and(|all| all.iter().all(|batch| batch.producer_id >= 0))
-        };
+    /// Whether the setting `repeated` sends this request twice. `frame` is what went on the wire for it.
+    fn repeats(&self, request: &Request, frame: &[u8]) -> bool {
         self.has(Setting::Repeated)
             && match &*request.api {
-                PRODUCE => is_idempotent(),
+                PRODUCE => is_idempotent_write(frame).unwrap_or(false),
                 api => REPEATABLE.contains(&api) || self.broker.only_reads(&request.frame),
             }
     }
@@ -334,4 +331,16 @@ impl CaseRun<'_, '_> {
         staging.is_surveyed.set(offsets.shows_dense_transaction());
         staging.tape.borrow_mut().traffic.skips_offsets |= offsets.skips();
     }
+}
+
+/// Whether each batch in a Produce request has a producer id. The setting `idempotent` gives none to those of a further topic.
+fn is_idempotent_write(frame: &[u8]) -> Option<bool> {
+    let (key, version, correlation_id) = start_of_header(frame)?;
+    let request =
+        ProduceRequest::decode(version, Header { key, version, correlation_id }.request_body(frame).ok()?).ok()?;
+    let mut batches = Vec::new();
+    for partition in request.topic_data.iter().flat_map(|topic| &topic.partition_data) {
+        batches.extend(OwnedBatch::read_all(partition.records.as_deref()?, &mut Budget::default()).ok()?);
+    }
+    Some(batches.iter().all(|batch| batch.producer_id >= 0))
 }

@@ -1,7 +1,9 @@
 //! Loads the cases of all three roles, both bundled and from external folders.
 
+pub(crate) mod earlier;
 #[cfg(test)]
 mod next_release;
+mod sent;
 
 use crate::brokers::tables::Extent;
 use crate::brokers::{self, generated_cases, oracle, releases, tables};

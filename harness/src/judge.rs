@@ -1,6 +1,8 @@
 //! Turns a judgement into an outcome. Each role determines what a peer did, but only [`outcome_of`] applies the level.
 
-use crate::rows::{About, Aspect, At, CaseKind, Class, Frame, Level, Op, Outcome, Reason, Role, Symptom, Verdict};
+use crate::rows::{
+    About, Aspect, At, CaseKind, Class, Frame, Level, Op, Outcome, Reason, Role, Symptom, Underlying, Verdict,
+};
 use codec::ApiVersion;
 use serde_json::Value as Json;
 use std::time::Duration;
@@ -116,6 +118,20 @@ impl Judgement {
 
     pub(crate) fn symptom_mut(&mut self) -> Option<&mut Symptom> {
         self.about.as_mut()?.symptom.as_deref_mut()
+    }
+
+    /// Notes what a check that breaks a `must` of the invariants gives otherwise, at this version.
+    pub(crate) fn over(mut self, invariant: &str, otherwise: &Judgement, version: ApiVersion) -> Judgement {
+        let underlying = Underlying {
+            invariant: invariant.to_owned(),
+            verdict: if otherwise.verdict == Verdict::Fail { Verdict::Differs } else { otherwise.verdict },
+            version: version.0,
+            kind: otherwise.symptom().map(|symptom| symptom.kind),
+            reason: otherwise.reason,
+            blocked_by: otherwise.blocked_by,
+        };
+        self.symptom_mut().into_iter().for_each(|symptom| symptom.underlying = Some(Box::new(underlying.clone())));
+        self
     }
 
     /// Names the request that the judgement is about, if there is one.

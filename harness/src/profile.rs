@@ -1,5 +1,6 @@
 //! Profiles: frozen sets of checks that a peer can be conformant to. `vectors/profiles/` has them, and docs/profiles.md the rules.
 
+mod frozen;
 mod rules;
 mod standing;
 
@@ -10,6 +11,8 @@ use anyhow::{Context as _, bail, ensure};
 use codec::VersionRange;
 use serde::Deserialize;
 
+use self::frozen::Frozen;
+pub(crate) use self::frozen::tolerate_later_invariants;
 pub(crate) use self::rules::Rule;
 pub(crate) use self::standing::{Conformance, Standing, detail_of, is_by_choice, is_violation};
 use crate::case::bundled;
@@ -37,6 +40,8 @@ pub(crate) struct Edition {
     pub errata: Vec<Erratum>,
     #[serde(default)]
     outside: Vec<Outside>,
+    #[serde(skip)]
+    frozen: Frozen,
 }
 
 /// Says why `must` cases are in no profile.
@@ -60,6 +65,16 @@ pub(crate) struct Erratum {
     /// The profiles of brokers that show less than their sentence promises. [`ALL`] stands for those of each role.
     #[serde(default)]
     limits: Vec<String>,
+    /// Globs of the checks that stay, but do not send or demand the same in each release.
+    #[serde(default)]
+    changes: Vec<String>,
+    /// The invariants, and the symptoms of sessions, that the edition demands although it was frozen without them.
+    #[serde(default)]
+    adds: Vec<String>,
+    /// The invariants that are no longer a `must`, and the places at which one has a more lenient matcher.
+    #[serde(default)]
+    #[expect(dead_code, reason = "the test of frozen editions reads it")]
+    relaxes: Vec<String>,
     pub date: String,
     pub why: String,
 }
@@ -141,7 +156,7 @@ static BUNDLED: LazyLock<Vec<Edition>> = LazyLock::new(|| {
         let text = bundled::text(&format!("profiles/{name}.toml"));
         let mut edition: Edition = toml::from_str(text).unwrap_or_else(|error| unreachable!("it is tested: {error}"));
         edition.profiles.iter_mut().for_each(|profile| profile.edition = name);
-        Edition { name, ..edition }
+        Edition { name, frozen: Frozen::of(name), ..edition }
     };
     EDITIONS.map(read).into()
 });
@@ -260,7 +275,7 @@ pub(crate) struct Claim {
 }
 
 impl Claim {
-    /// Reads words of the form `NAME` or `NAME@EDITION`. The error lists what there is to choose from.
+    /// Reads words of the form `NAME` or `NAME@EDITION`, for every command. The error lists what there is to choose from.
     pub fn parse(role: Role, words: &[String]) -> anyhow::Result<Claim> {
         let mut editions = words.iter().filter_map(|word| Some(word.split_once('@')?.1));
         let chosen = editions.next().unwrap_or(Edition::latest().name);
@@ -308,6 +323,7 @@ impl Claim {
             erratum.cases.iter().any(|glob| glob.starts_with(profile.role.name()))
                 || profile.role == Role::Broker && erratum.needs_pid.contains(&profile.name)
                 || erratum.is_limit_of(profile)
+                || erratum.changes.iter().any(|glob| profile.checks().iter().any(|check| matches(glob, &check.id)))
         };
         self.edition
             .errata
@@ -360,6 +376,12 @@ mod tests {
         assert!(of("core@1999.1-draft").is_none() && of("core@2027.2-draft").is_none());
         assert_eq!(claim("core@2027.2-draft").unwrap().words, ["core@2027.2"]);
         assert!(of("core@1999.1").unwrap().is_err());
+    }
+
+    #[test]
+    fn a_name_without_an_edition_is_never_that_of_a_limited_profile() {
+        let limits = Edition::latest().errata.iter().flat_map(|erratum| &erratum.limits);
+        assert_eq!(Vec::from_iter(limits), [""; 0], "freeze an edition that closes the gap");
     }
 
     #[test]

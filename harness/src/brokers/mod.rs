@@ -20,6 +20,7 @@ mod negotiation;
 pub(crate) mod oracle;
 mod partition_fields;
 pub(crate) mod reach;
+pub(crate) mod rehearsal;
 pub mod releases;
 mod requisites;
 mod results;

@@ -33,7 +33,7 @@ use serde_json::Value as Json;
 
 use self::cell::Cell;
 pub(crate) use self::in_settings::Extent;
-pub(crate) use self::step::apis;
+pub(crate) use self::step::{apis, version_of};
 
 const TABLES: [fn() -> Vec<Cell>; 19] = [
     keys::cells,

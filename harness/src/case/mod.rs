@@ -8,6 +8,7 @@ pub mod history;
 pub mod ids;
 pub(crate) mod input;
 pub mod repeated_keys;
+pub(crate) mod requests;
 pub(crate) mod rule;
 pub(crate) mod severe;
 

@@ -16,7 +16,7 @@ use super::{Exit, Failure, rejudge, saved_run};
 use crate::all_cases::Cases;
 use crate::case::history::Release;
 use crate::codecs::judge::{is_asked, operations};
-use crate::profile::{Claim, Conformance};
+use crate::profile::{Claim, Conformance, tolerate_later_invariants};
 use crate::report::bundle::{self, Archive};
 use crate::report::certificate::{self, Certificate, Issued};
 use crate::report::matrix::Matrix;
@@ -34,8 +34,8 @@ pub(super) struct Audit {
     pub judged: Option<Results>,
     /// Whether it was made by this release and with its cases, so that each verdict had to be the same.
     pub has_same_rules: bool,
-    /// The number of stated verdicts that the transcripts do not confirm. Such a transcript had a secret, or its case has changed.
-    pub unconfirmed: usize,
+    /// The case of each stated verdict that the transcripts do not confirm. Such a transcript had a secret, or its case has changed.
+    pub unconfirmed: Vec<String>,
     pub certificate: Option<Certificate>,
     /// The files that could not be checked in full, by the reason.
     pub unchecked: BTreeMap<String, Vec<String>>,
@@ -78,14 +78,23 @@ pub(super) fn audit(file: &Path) -> Result<Audit, Failure> {
         }
         Err(_) => None,
     };
-    let mut audit =
-        Audit { stated, judged, has_same_rules, unconfirmed: 0, certificate: None, unchecked: BTreeMap::new() };
+    let mut audit = Audit {
+        stated,
+        judged,
+        has_same_rules,
+        unconfirmed: Vec::new(),
+        certificate: None,
+        unchecked: BTreeMap::new(),
+    };
     audit.check(&archive).map_err(refused)?;
     Ok(audit)
 }
 
 fn judged_again(stated: &Results, archive: &Archive, is_strict: bool) -> anyhow::Result<Results> {
-    let (cases, mut judged) = rejudge::of_bundle(archive, &[])?;
+    let (cases, mut judged, mut notes) = rejudge::of_bundle(archive, &[], rejudge::Keep::Nothing)?;
+    // A profile shows its own gaps, and does not need a case that an erratum has withdrawn since.
+    notes.unjudged.retain(|_, _| stated.run.profiles.is_empty());
+    notes.mark_incomplete(&mut judged);
     if is_strict {
         has_each_operation(&cases, &judged)?;
     }
@@ -96,6 +105,7 @@ fn judged_again(stated: &Results, archive: &Archive, is_strict: bool) -> anyhow:
     ensure!(judged.outcomes.iter().all(is_own), "they are about several peers");
     judged.run.profiles.clone_from(&stated.run.profiles);
     judged.run.partial |= stated.run.partial;
+    tolerate_later_invariants(&mut judged, &stated.run);
     Ok(judged)
 }
 
@@ -117,7 +127,7 @@ fn has_each_operation(cases: &Cases, results: &Results) -> anyhow::Result<()> {
 impl Audit {
     /// The results to show. A bundle's word is never taken for a profile, so there the transcripts overrule it.
     pub fn shown(&self) -> &Results {
-        let is_doubtful = !self.stated.run.profiles.is_empty() && self.unconfirmed > 0;
+        let is_doubtful = !self.stated.run.profiles.is_empty() && !self.unconfirmed.is_empty();
         self.judged.as_ref().filter(|_| is_doubtful).unwrap_or(&self.stated)
     }
 
@@ -136,7 +146,7 @@ impl Audit {
             for name in [ROWS].into_iter().chain(archive.transcripts()).chain(history) {
                 self.leave_unchecked(name, "the bundle has no transcripts that this release can judge");
             }
-        } else if self.unconfirmed > 0 {
+        } else if !self.unconfirmed.is_empty() {
             self.leave_unchecked(ROWS, "the transcripts do not confirm each verdict");
         }
         // The evidence takes much memory, so it is read only if there is something to compare it with.
@@ -163,7 +173,8 @@ impl Audit {
             let found = again.certificate.profiles.iter().find(|other| other.name == entry.name);
             let result = found.map_or(Conformance::NotOffered, |other| other.result);
             // An edition is frozen, so every release records each of its checks.
-            let is_undecided = result == Conformance::Incomplete && self.unconfirmed > 0 && again.is_whole(&entry.name);
+            let is_undecided =
+                result == Conformance::Incomplete && !self.unconfirmed.is_empty() && again.is_whole(&entry.name);
             ensure!(
                 result == Conformance::Conformant || is_undecided,
                 "its certificate says conformant to {}, but its transcripts give {}",

@@ -13,7 +13,7 @@ use crate::codecs::Vector;
 use crate::format::{self, Format};
 use crate::pattern::name_and_version;
 use crate::peer::{Handshake, Known, Launch, check_name, longest_line, mark_entries, mark_known};
-use crate::profile::Claim;
+use crate::profile::{Claim, tolerate_later_invariants};
 use crate::report::certificate::{self, Product};
 use crate::report::matrix::Matrix;
 use crate::report::success::{self, is_judged};
@@ -519,6 +519,8 @@ fn end(
     lacking: &[&str],
 ) -> CommandResult {
     results.run.profiles = terms.claim.iter().flat_map(|claim| claim.words.clone()).collect();
+    let run = results.run.clone();
+    tolerate_later_invariants(&mut results, &run);
     let peer = results.peers.first().map(|peer| peer.peer.clone()).unwrap_or_default();
     let (name, version) = name_and_version(&peer);
     // `count_all` is the number for a run with more than the default cases.

@@ -1,11 +1,14 @@
 //! `rejudge`: judge a recorded run again, without its peers.
 
+mod notes;
+
+pub(super) use self::notes::{FEW, Notes, some_of};
 use super::matrix::finish;
 use super::selection::cases_like;
 use super::{Adapters, CommandResult, Failure};
-use crate::all_cases::Cases;
+use crate::all_cases::{Cases, earlier};
 use crate::brokers::transcript::Facts;
-use crate::case::ids;
+use crate::case::{ids, requests};
 use crate::clients::sessions;
 use crate::codecs::{self, Vector, judge::Observation};
 use crate::judge::{Judgement, outcome_of};
@@ -14,15 +17,14 @@ use crate::report::bundle::{Archive, EVIDENCE_LIMIT};
 use crate::report::merge::add_load;
 use crate::rows::Done;
 use crate::rows::attempts::{self, Attempt, Ran};
-use crate::rows::{Peer, Results, Role, Run, Verdict};
+use crate::rows::{Outcome, Results, Role, Run, Verdict};
 use crate::secrets::Secrets;
 use crate::session::mark;
-use crate::{brokers, clients, history, output};
+use crate::{brokers, clients, history};
 use anyhow::Context as _;
 use codec::ApiVersion;
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
-use show::text::counted;
 use std::collections::{BTreeSet, HashMap};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,7 +32,7 @@ use std::time::Duration;
 
 /// Judge a run saved with --record, or the history of `stress`, again, using the current rules and without running its peers.
 ///
-/// If a case's input has changed since the recording, its verdict is not-run.
+/// A check whose case is gone or sends other requests keeps its recorded verdict. The command names each such check.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform matrix --peer kfake --record kept
@@ -57,13 +59,29 @@ const MOST_ATTEMPTS: usize = 64;
 const ATTEMPTS_MEMORY: usize = 640 << 20;
 /// The most APIs and messages that records may name. The protocol has far fewer.
 const MOST_FAMILIES: usize = 10_000;
+/// The most checks of one peer whose cases this release lacks, and the longest id of one, in bytes.
+const MOST_UNKNOWN: usize = 20_000;
+const LONGEST_ID: usize = 1000;
+
+/// Which checks keep their recorded outcome, if they cannot be judged again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Keep {
+    All,
+    /// The author of a bundle could otherwise pass any check, by making its transcript unreadable.
+    OfUnknownCases,
+    Nothing,
+}
 
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
     if super::saved_run::is_bundle(&args.record) {
-        let judged = Archive::open(&args.record).and_then(|archive| of_bundle(&archive, &args.vectors));
-        let (cases, results) = judged.with_context(|| args.record.display().to_string()).map_err(Failure::of_usage)?;
+        let judged =
+            Archive::open(&args.record).and_then(|archive| of_bundle(&archive, &args.vectors, Keep::OfUnknownCases));
+        let (cases, mut results, notes) =
+            judged.with_context(|| args.record.display().to_string()).map_err(Failure::of_usage)?;
+        notes.mark_incomplete(&mut results);
+        notes.tell();
         return finish(&results, &cases, &args.out, &[], None);
     }
     let history = if args.record.is_dir() { args.record.join(history::FILE) } else { args.record.clone() };
@@ -82,9 +100,11 @@ pub fn run(args: Args) -> CommandResult {
     files.retain(|path| path.extension().is_some_and(|extension| extension == "jsonl"));
     files.sort();
     let cases = cases_in(&files, &args.vectors)?;
-    let judged = judge(&cases, &files)?;
-    let (mut results, whole) =
+    let judged = judge(&cases, &files, Keep::All)?;
+    let (mut results, whole, notes) =
         judged.ok_or_else(|| unreadable("there is no record: give a folder written by --record".to_owned()))?;
+    notes.mark_incomplete(&mut results);
+    notes.tell();
     // Peers judged by `certify` have no manifest here.
     if !results.peers.iter().any(|peer| peer.certified) {
         let candidates = args.adapters.candidates_of_run(&results)?;
@@ -94,19 +114,19 @@ pub fn run(args: Args) -> CommandResult {
 }
 
 /// Judges the transcripts and the history of a bundle, without known deviations.
-pub(super) fn of_bundle(archive: &Archive, vectors: &[PathBuf]) -> anyhow::Result<(Cases, Results)> {
+pub(super) fn of_bundle(archive: &Archive, vectors: &[PathBuf], keep: Keep) -> anyhow::Result<(Cases, Results, Notes)> {
     let name = archive.transcripts().context("the bundle has no transcripts")?;
     let transcripts = archive.extract(name, EVIDENCE_LIMIT)?;
     let files = [transcripts.path().to_owned()];
     let in_bundle =
         |error: anyhow::Error| anyhow::anyhow!(format!("{error:#}").replace(&*files[0].to_string_lossy(), name));
     let cases = cases_in(&files, vectors).map_err(|failure| in_bundle(failure.error))?;
-    let (mut results, _) = judge(&cases, &files).map_err(in_bundle)?.context("there is no record")?;
+    let (mut results, _, notes) = judge(&cases, &files, keep).map_err(in_bundle)?.context("there is no record")?;
     if archive.has(history::FILE) {
         let file = archive.extract(history::FILE, EVIDENCE_LIMIT)?;
         add_load(&mut results, history::judge(file.path()).context(history::FILE)?.results)?;
     }
-    Ok((cases, results))
+    Ok((cases, results, notes))
 }
 
 /// Loads the cases that these records may name.
@@ -131,13 +151,14 @@ fn family(line: &str) -> Option<String> {
 }
 
 /// Judges the records of a run. Also returns whether the run covered all cases.
-fn judge(cases: &Cases, files: &[PathBuf]) -> anyhow::Result<Option<(Results, bool)>> {
-    let judge = Judge::new(cases);
+fn judge(cases: &Cases, files: &[PathBuf], keep: Keep) -> anyhow::Result<Option<(Results, bool, Notes)>> {
+    let (judge, mut notes) = (Judge::new(cases, keep), Notes::default());
     let recorder = Recorder::in_memory();
     let mut first = None;
     let mut is_partial = false;
     for path in files {
-        let (run, whole, ended) = judge.file(path, &recorder).with_context(|| path.display().to_string())?;
+        let (run, whole, ended) =
+            judge.file(path, &recorder, &mut notes).with_context(|| path.display().to_string())?;
         is_partial |= !ended;
         first.get_or_insert((run, whole));
     }
@@ -148,7 +169,7 @@ fn judge(cases: &Cases, files: &[PathBuf]) -> anyhow::Result<Option<(Results, bo
     let mut results = Results { run, peers: gathered.peers, outcomes: gathered.outcomes };
     results.sort();
     cases.add_aspects(&mut results.outcomes);
-    Ok(Some((results, whole && !is_partial)))
+    Ok(Some((results, whole && !is_partial, notes)))
 }
 
 /// The cases, indexed by id.
@@ -157,6 +178,7 @@ struct Judge<'c> {
     exchanges: HashMap<String, (&'c brokers::Case, ApiVersion)>,
     clients: HashMap<String, (&'c clients::ClientCase, ApiVersion)>,
     sessions: HashMap<String, (&'c sessions::SessionCase, ApiVersion)>,
+    keep: Keep,
 }
 
 fn by_id<'c, C: AsRef<crate::case::file::Head>>(
@@ -167,49 +189,39 @@ fn by_id<'c, C: AsRef<crate::case::file::Head>>(
 }
 
 impl<'c> Judge<'c> {
-    fn new(cases: &'c Cases) -> Judge<'c> {
+    fn new(cases: &'c Cases, keep: Keep) -> Judge<'c> {
         let vectors = cases.vectors.cases.iter().map(|case| (&*case.id, case)).collect();
         Judge {
             vectors,
             exchanges: by_id(&cases.brokers),
             clients: by_id(&cases.clients),
             sessions: by_id(cases.sessions()),
+            keep,
         }
     }
 
     /// Judges one peer's record. Returns the run, whether it selected all cases, and whether it finished.
-    fn file(&self, path: &Path, recorder: &Recorder) -> anyhow::Result<(Run, bool, bool)> {
+    fn file(&self, path: &Path, recorder: &Recorder, notes: &mut Notes) -> anyhow::Result<(Run, bool, bool)> {
         let mut lines = record::lines(path)?;
         let first = lines.next().context("the file is empty")??;
         let Line::Run { run, whole, role, peer } = crate::format::from_json(&first).map_err(anyhow::Error::msg)? else {
             anyhow::bail!("the first line is not of type \"run\"");
         };
         let (mut facts, mut secrets) = (Facts::default(), Secrets::of_broker());
-        let (mut repeated, mut gone, mut ended): (Vec<Done>, usize, bool) = (Vec::new(), 0, false);
-        let (mut row, mut stale) = (None, 0);
+        let (mut repeated, mut ended, mut row): (Vec<Done>, _, _) = (Vec::new(), false, None);
         let mut judge = |repeated: &mut Vec<Done>, facts: &Facts| {
-            let mut runs = repeated.drain(..).peekable();
-            let Some(subject) = runs.peek().and_then(|done| self.subject(role, done)) else {
-                gone += usize::from(runs.peek().is_some());
-                return;
-            };
-            let mut is_stale = false;
-            let mut all = Vec::new();
-            for mut done in runs {
+            let attempt = |mut done: Done| {
                 let circumstances = done.take_circumstances();
-                let judged = self.judge(role, &done, facts, &mut secrets);
-                is_stale |= judged.is_err();
-                let judgement = judged.unwrap_or_else(|why| Judgement::of(Verdict::NotRun, why.to_string()));
-                let elapsed = Duration::from_millis(done.elapsed_ms);
-                let mut outcome = outcome_of(subject.clone(), &peer, judgement, run.level, elapsed);
-                outcome.aspect.take_if(|_| is_stale);
+                let outcome = self.outcome((role, &peer, &run), &mut done, (facts, &mut secrets), notes)?;
                 let ran = if done.in_parallel { Ran::InParallel } else { Ran::Alone };
-                all.push(Attempt { outcome, ran, is_lost: done.lost, circumstances });
+                Some(Attempt { outcome, ran, is_lost: done.lost, circumstances })
+            };
+            let all = Vec::from_iter(repeated.drain(..).filter_map(attempt));
+            if !all.is_empty() {
+                recorder.outcome(attempts::settle(&all));
             }
-            recorder.outcome(attempts::settle(&all));
-            stale += usize::from(is_stale);
         };
-        let (mut seen, mut memory) = (BTreeSet::new(), 0);
+        let (mut seen, mut memory, mut unknown) = (BTreeSet::new(), 0, 0);
         for (number, text) in (2_u64..).zip(lines) {
             let text = text?;
             let line = match serde_json::from_str(&text) {
@@ -226,7 +238,11 @@ impl<'c> Judge<'c> {
                     }
                     if repeated.is_empty() {
                         memory = 0;
-                        let is_new = self.subject(role, &done).is_none() || seen.insert((done.case.clone(), done.op));
+                        let is_known = self.subject(role, &done).is_some();
+                        unknown += usize::from(!is_known);
+                        anyhow::ensure!(unknown <= MOST_UNKNOWN, "more than {MOST_UNKNOWN} checks have an unknown id");
+                        anyhow::ensure!(is_known || done.case.len() <= LONGEST_ID, "line {number}: the id is too long");
+                        let is_new = seen.insert((done.case.clone(), done.op));
                         anyhow::ensure!(is_new, "line {number}: {} is recorded twice", done.case);
                     }
                     memory += text.len() + 250 * cases::count_values(&text);
@@ -251,17 +267,35 @@ impl<'c> Judge<'c> {
             }
         }
         judge(&mut repeated, &facts);
-        if gone > 0 {
-            output::tell(format_args!("{}: {gone} cases are skipped because their ids are unknown", path.display()));
-        }
         if let Some((row, partial)) = row {
-            let lost = gone + stale;
-            let why = (lost > 0).then(|| {
-                format!("this suite cannot judge {} again: record a new run", counted(lost, "recorded check"))
-            });
-            recorder.peer(Peer { why: row.why.or(why), ..row }, partial);
+            recorder.peer(row, partial);
         }
         Ok((run, whole, ended))
+    }
+
+    /// The outcome of one attempt. `None` if its case is unknown, and no recorded outcome stands for it.
+    fn outcome(
+        &self,
+        (role, peer, run): (Role, &str, &Run),
+        done: &mut Done,
+        (facts, secrets): (&Facts, &mut Secrets),
+        notes: &mut Notes,
+    ) -> Option<Outcome> {
+        let (recorded, subject) = (done.take_outcome(), self.subject(role, done));
+        let elapsed = Duration::from_millis(done.elapsed_ms);
+        let why = match subject.clone().map(|subject| (subject, self.judge(role, done, facts, secrets, notes))) {
+            Some((subject, Ok(judgement))) => return Some(outcome_of(subject, peer, judgement, run.level, elapsed)),
+            Some((_, Err(why))) => Some(why.to_string()),
+            None => None,
+        };
+        let may_keep = self.keep == Keep::All || self.keep == Keep::OfUnknownCases && subject.is_none();
+        if let Some(recorded) = recorded.filter(|_| may_keep) {
+            notes.kept.insert(done.case.clone());
+            return Some(Outcome { role, peer: peer.to_owned(), ..recorded });
+        }
+        notes.unjudged.entry((role, peer.to_owned())).or_default().insert(done.case.clone());
+        let outcome = outcome_of(subject?, peer, Judgement::of(Verdict::NotRun, why?), run.level, elapsed);
+        Some(Outcome { aspect: None, ..outcome })
     }
 
     fn subject(&self, role: Role, done: &Done) -> Option<crate::judge::Subject> {
@@ -280,7 +314,14 @@ impl<'c> Judge<'c> {
     }
 
     /// Judges one recorded check. The case must exist. The error says why the record is of no use.
-    fn judge(&self, role: Role, done: &Done, facts: &Facts, secrets: &mut Secrets) -> anyhow::Result<Judgement> {
+    fn judge(
+        &self,
+        role: Role,
+        done: &Done,
+        facts: &Facts,
+        secrets: &mut Secrets,
+        notes: &mut Notes,
+    ) -> anyhow::Result<Judgement> {
         let protocol = definitions::bundled();
         match role {
             Role::Codec => {
@@ -291,17 +332,30 @@ impl<'c> Judge<'c> {
             }
             Role::Broker => {
                 let (case, version) = self.exchanges[&done.case];
+                let is_current = done.sends == case.head.sends || requests::is_unchanged(&done.case, &done.sends);
+                let earlier = (!is_current).then(|| earlier::of_broker(&done.case, version, &done.sends)).flatten();
+                notes.by_earlier_form.extend(earlier.map(|_| done.case.clone()));
+                let case = earlier.unwrap_or(case);
                 secrets.set_by(case);
-                read(done, &case.head.sends, |record: brokers::traffic::Record| {
-                    let variables = &record.transcript.variables;
-                    brokers::judge::Judge { protocol, case, version, facts, variables, secrets }.judge_record(&record)
-                })
+                read(
+                    done,
+                    if is_current { &done.sends } else { &case.head.sends },
+                    |record: brokers::traffic::Record| {
+                        let variables = &record.transcript.variables;
+                        brokers::judge::Judge { protocol, case, version, facts, variables, secrets }
+                            .judge_record(&record)
+                    },
+                )
             }
             Role::Client if let Some((case, version)) = self.sessions.get(&done.case) => {
                 read(done, &case.head.sends, |record| sessions::judge(case, *version, &record))
             }
             Role::Client => {
                 let (case, version) = self.clients[&done.case];
+                let is_current = done.sends == case.head.sends;
+                let earlier = (!is_current).then(|| earlier::of_client(&done.case, version, &done.sends)).flatten();
+                notes.by_earlier_form.extend(earlier.map(|_| done.case.clone()));
+                let case = earlier.unwrap_or(case);
                 read(done, &case.head.sends, |record| clients::judge(protocol, case, version, &record))
             }
         }

@@ -24,6 +24,10 @@ pub(super) fn load(file: &Path) -> Result<Results, Failure> {
     for outcome in results.outcomes.iter_mut().filter(|one| one.verdict == Verdict::Fail && one.level > Level::Must) {
         outcome.verdict = Verdict::Differs;
     }
+    // The author's edition may have tolerated a later invariant.
+    for outcome in results.outcomes.iter_mut().filter(|one| one.broken_must_invariant().is_some()) {
+        outcome.verdict = Verdict::Fail;
+    }
     withhold_all(&mut results);
     let addresses = addresses(&results.peers);
     results.outcomes = results.outcomes.into_iter().map(|outcome| without_setup(outcome, &addresses)).collect();

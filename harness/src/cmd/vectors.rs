@@ -6,6 +6,7 @@ use super::{CommandResult, Exit, Failure};
 use crate::all_cases::{Cases, Texts};
 use crate::case::bundled;
 use crate::case::ids::Ids;
+use crate::case::requests::{self, Requests};
 use crate::codecs::attest::{self, Attestation, Change};
 use crate::codecs::{Allowed, Expected, Files, LeftOut, Vector, Vectors, Why};
 use crate::interrupt;
@@ -47,11 +48,11 @@ enum What {
 /// Load every case and report errors with their file, case and location
 ///
 /// Also checks that each id still identifies the same case as when it was recorded in `vectors/ids.txt`. Authors,
-/// citations and wording may change.
+/// citations and wording may change. The requests of an id never change: `vectors/requests.txt` has them.
 #[derive(clap::Args)]
 #[command(after_help = "Exit codes: 0 no errors; 1 at least one error.")]
 struct Lint {
-    /// Add new ids to vectors/ids.txt in the checkout, and update vectors/coverage.json. Existing ids are not changed
+    /// Add new ids to vectors/ids.txt and vectors/requests.txt in the checkout, and update vectors/coverage.json. Existing ids are not changed
     #[arg(long)]
     record: bool,
 }
@@ -154,7 +155,9 @@ fn lint(args: Lint) -> CommandResult {
     };
     let coverage =
         (!is_covered).then(|| format!("{}: out of date: run `kafka-conform vectors lint --record`", bundled::COVERAGE));
-    let lints: Vec<String> = lints.into_iter().chain(stale(&cases.vectors)).chain(coverage).collect();
+    let of_requests = lint_requests(&cases, args.record)?;
+    let lints: Vec<String> =
+        lints.into_iter().chain(of_requests).chain(stale(&cases.vectors)).chain(coverage).collect();
     if !lints.is_empty() {
         return said(&lints);
     }
@@ -172,6 +175,25 @@ fn lint(args: Lint) -> CommandResult {
         cases.clients.len() + cases.sessions().count()
     ))?;
     Ok(Exit::Expected)
+}
+
+/// Returns a line for each case that does not send what the ledger says. With `record`, adds the new cases first.
+fn lint_requests(cases: &Cases, record: bool) -> anyhow::Result<Vec<String>> {
+    let path = peer::checkout().filter(|_| record).map(|checkout| checkout.join("vectors").join(requests::FILE));
+    let text = match &path {
+        Some(path) => std::fs::read_to_string(path).with_context(|| format!("reading {}", path.display()))?,
+        None => bundled::text(requests::FILE).to_owned(),
+    };
+    let (mut ledger, current) = match (Requests::parse(&text), Texts::bundled().requests(definitions::bundled(), cases))
+    {
+        (Ok(ledger), Ok(current)) => (ledger, current),
+        (Err(what), _) | (_, Err(what)) => return Ok(vec![format!("{}: {what}", requests::FILE)]),
+    };
+    if let Some(path) = path {
+        ledger.record(&current);
+        std::fs::write(&path, ledger.to_text()).with_context(|| format!("writing {}", path.display()))?;
+    }
+    Ok(ledger.lints(&current))
 }
 
 /// Prints lint errors and their count.

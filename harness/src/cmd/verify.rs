@@ -2,11 +2,12 @@
 
 use super::audit::{Audit, audit};
 use super::options::warn_unused;
+use super::rejudge::{FEW, some_of};
 use super::selection::{cases_like, infos_of, tell_changes};
 use super::{Cli, Command, CommandResult, Exit, Failure, certify};
 use crate::output;
 use crate::pattern::{is_glob, name_and_version};
-use crate::profile::{Claim, Standing};
+use crate::profile::{Claim, Standing, tolerate_later_invariants};
 use crate::report::certificate::SELF_CERTIFIED;
 use crate::report::matrix::Matrix;
 use crate::report::profiles::Claimed;
@@ -38,8 +39,8 @@ Exit codes: 0 the bundle is verified; 1 it was modified, it does not meet `--pro
 pub struct Args {
     /// The bundle
     file: PathBuf,
-    /// Exit with 0 only if the bundle certifies this profile, and its transcripts confirm that; repeatable. NAME@EDITION
-    /// also demands an edition
+    /// Exit with 0 only if the bundle certifies this profile, and its transcripts confirm that; repeatable. NAME
+    /// means the newest edition, as for `certify`. NAME@EDITION names another
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     profile: Vec<String>,
     /// Run N of the bundle's cases again, or `all`
@@ -84,7 +85,8 @@ pub fn run(args: Args) -> CommandResult {
     let summary = terminal::summary(results, &infos_of(results, &cases), None);
     let json = || {
         serde_json::json!({ "type": "bundle", "peers": results.peers, "result": success::of(&Matrix::of(results)),
-            "unconfirmed": audit.unconfirmed, "unchecked": BTreeSet::from_iter(audit.unchecked.values().flatten()),
+            "unconfirmed": audit.unconfirmed.len(), "unconfirmed_cases": BTreeSet::from_iter(&audit.unconfirmed),
+            "unchecked": BTreeSet::from_iter(audit.unchecked.values().flatten()),
             "certificate": audit.certificate })
     };
     output::result(&format!("{checked}{summary}{ending}"), json)?;
@@ -98,7 +100,7 @@ pub fn run(args: Args) -> CommandResult {
     match (peer, args.run) {
         (Some(peer), Some(wanted)) => Ok(run_again(before, &peer, wanted, &args)?.unwrap_or(exit)),
         (Some(peer), None) => {
-            let command = words::certify(PROGRAM, &peer, &report::selection::options(&before.run));
+            let command = words::certify(PROGRAM, &peer, &report::bundle::selection(&before.run));
             output::print(&format!("judged by: {}\n", visible_line(&command)))?;
             Ok(exit)
         }
@@ -110,7 +112,7 @@ pub fn run(args: Args) -> CommandResult {
 /// The first lines, which say how far the bundle's word was taken.
 fn what_was_checked(file: &Path, audit: &Audit) -> String {
     let (name, all) = (file.display(), audit.stated.outcomes.len());
-    let evidence = match (&audit.judged, audit.unconfirmed) {
+    let evidence = match (&audit.judged, audit.unconfirmed.len()) {
         (None, _) => {
             "It has no transcripts that this release can judge, so its results are its author's word.".to_owned()
         }
@@ -131,6 +133,9 @@ fn what_was_checked(file: &Path, audit: &Audit) -> String {
         text += &format!("  not checked: {} ({})\n", named.join(", "), visible_line(why));
     }
     if audit.judged.is_some() {
+        if !audit.unconfirmed.is_empty() {
+            text += &format!("  not confirmed: {}\n", some_of(&audit.unconfirmed, FEW));
+        }
         let file = crate::shell::quote(&name.to_string());
         text += &format!("  To read a report that follows from the transcripts alone, run: {PROGRAM} rejudge {file}\n");
     }
@@ -146,12 +151,14 @@ fn demand(audit: &Audit, words: &[String]) -> Result<(Exit, String), Failure> {
         audit.stated.peers.first().map(|peer| parse(peer.role, words)).transpose()?;
         return line(Exit::Failed, "not met, because the bundle has no certificate");
     };
-    let with_edition =
-        |word: &String| if word.contains('@') { word.clone() } else { format!("{word}@{}", certificate.edition) };
-    let claim = parse(certificate.role, &Vec::from_iter(words.iter().map(with_edition)))?;
-    let is_certified = |name: &str| {
-        claim.edition.name == certificate.edition && certificate.profiles.iter().any(|entry| entry.name == name)
-    };
+    let claim = parse(certificate.role, words)?;
+    if claim.edition.name != certificate.edition {
+        let (held, asked) = (&certificate.edition, claim.edition.name);
+        let why = format!("not met, because the certificate is for edition {held}, not {asked}");
+        let named = Vec::from_iter(words.iter().map(|word| format!("{}@{held}", name_and_version(word).0))).join(",");
+        return line(Exit::Failed, &format!("{why}. To accept that edition, name it: --profile {named}"));
+    }
+    let is_certified = |name: &str| certificate.profiles.iter().any(|entry| entry.name == name);
     if let Some((profile, _)) = claim.profiles.iter().find(|(profile, _)| !is_certified(&profile.name)) {
         return line(Exit::Failed, &format!("not met, because the certificate is not for {}", profile.title()));
     }
@@ -199,6 +206,7 @@ fn run_again(mut before: Results, peer: &Peer, wanted: usize, args: &Args) -> Re
     let Command::Certify(sample) = parsed.command else { unreachable!("the words start with `certify`") };
     certify::run_sample(sample)?;
     let mut after = super::saved_run::load(&out)?;
+    tolerate_later_invariants(&mut after, &before.run);
     let exit = Exit::of_reading(&success::of(&Matrix::of(&after)));
     // The user may have given less consent than the bundle's author.
     let skipped = after.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::NotRun);

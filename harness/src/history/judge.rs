@@ -12,7 +12,7 @@ use show::text::counted;
 use super::anomalies::{
     ANOMALIES, API, Anomaly, LATE_END, ODD_ANSWER, STOPPED_CONSUMER, TWO_OWNERS, WRONG_ANSWER, WRONG_COMMIT,
 };
-use super::checks::Tally;
+use super::checks::{Tally, responses};
 use super::event::{Head, Part, Phase, Place, SECOND, TroubleKind};
 use super::load::History;
 use super::view::{Fate, View};
@@ -142,6 +142,10 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
         };
         let detail = format!("{} ({}{records}){excuse}", proof.what, counted(tally.count, "time"));
         let found = Judgement::showing(anomaly.class, Kind::Anomaly.saying(detail).in_call(anomaly.slug));
+        let found = match responses::invariant_in(&proof.what).filter(|_| anomaly.slug == WRONG_ANSWER) {
+            Some(invariant) => found.over(invariant, &judgement(head, view, anomaly, &Tally::default()), ApiVersion(0)),
+            None => found,
+        };
         return Judgement { level: weakness.map(|_| Level::Observed), ..found.placed(API, ApiVersion(0), None) };
     }
     let is_replayed = view.faults.iter().any(|fault| fault.what == "replay");

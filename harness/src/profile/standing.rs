@@ -2,6 +2,7 @@
 //!
 //! Each frozen check has to be there and pass. So nothing that leaves a check out, or excuses its failure in a run, helps.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use codec::{ApiVersion, ErrorCode, VersionRange};
@@ -48,11 +49,13 @@ impl Conformance {
 pub(crate) struct Standing<'o> {
     pub profile: &'static Profile,
     /// The check that shows best why the run found no trace of the profile's feature.
-    pub absence: Option<&'o Outcome>,
+    pub absence: Option<Outcome>,
     /// Whether the process id belongs to the setup that the profile needs, and the run lacks it.
     is_unmeasured: bool,
     /// The checks that break a `must`.
     pub violations: Vec<&'o Outcome>,
+    /// The number of checks that break an invariant which is younger than the edition, by its name.
+    pub later: BTreeMap<&'o str, usize>,
     /// What the profile needs and the peer lacks.
     pub lacks: BTreeSet<String>,
     /// The ids of the checks that need an API among those.
@@ -95,6 +98,7 @@ impl<'o> Standing<'o> {
             absence: None,
             is_unmeasured: profile.needs_setup && profile.needs_pid() && !peer.has_pid(),
             violations: Vec::new(),
+            later: BTreeMap::new(),
             lacks: BTreeSet::new(),
             lacking: BTreeSet::new(),
             gaps: BTreeMap::new(),
@@ -103,27 +107,30 @@ impl<'o> Standing<'o> {
             tolerated: 0,
             inapplicable: 0,
         };
+        let mut counted: HashMap<&str, Vec<Cow<Outcome>>> = HashMap::new();
         for check in profile.checks() {
             match by_id.get(&*check.id) {
-                Some(outcomes) => outcomes.iter().for_each(|outcome| standing.count(check, outcome)),
+                Some(all) => _ = counted.insert(&check.id, all.iter().map(|one| standing.count(check, one)).collect()),
                 None => standing.add_gap(ABSENT, check),
             }
         }
-        let of_checks = |is_meant: &dyn Fn(&str) -> bool| -> Option<Vec<&'o Outcome>> {
+        let of_checks = |is_meant: &dyn Fn(&str) -> bool| -> Option<Vec<&Outcome>> {
             let checks = profile.checks().iter().filter(|check| is_meant(&check.id));
-            let found: Option<Vec<_>> = checks.map(|check| by_id.get(&*check.id)).collect();
-            Some(found?.into_iter().flatten().copied().collect())
+            let found: Option<Vec<_>> = checks.map(|check| counted.get(&*check.id)).collect();
+            Some(found?.into_iter().flatten().map(|outcome| &**outcome).collect())
         };
+        let mut absence = None;
         for glob in &profile.offered_if {
             let outcomes = of_checks(&|id| matches(glob, id)).unwrap_or_default();
             let withheld = || first_of_withheld(&outcomes).filter(|_| profile.needs_setup);
-            standing.absence = standing.absence.or(most_telling_of_unsupported(&outcomes)).or_else(withheld);
+            absence = absence.or(most_telling_of_unsupported(&outcomes)).or_else(withheld);
         }
         // An adapter without any of the essential messages is for another part of the product, such as its record batches.
         if profile.role == Role::Codec {
             let essential = of_checks(&|id| profile.essential().any(|glob| matches(glob, id))).unwrap_or_default();
-            standing.absence = standing.absence.or(most_telling_of_unsupported(&essential));
+            absence = absence.or(most_telling_of_unsupported(&essential));
         }
+        standing.absence = absence.cloned();
         for glob in profile.essential() {
             let name = glob.rsplit('/').next().unwrap_or(glob);
             standing.require(of_checks(&|id| matches(glob, id)), |why| format!("the essential case {name} ({why})"));
@@ -142,10 +149,31 @@ impl<'o> Standing<'o> {
         standing
     }
 
-    fn count(&mut self, check: &'static Check, outcome: &'o Outcome) {
+    /// Returns the outcome as it counts in the profile's edition.
+    fn count(&mut self, check: &'static Check, outcome: &'o Outcome) -> Cow<'o, Outcome> {
+        if let Some(invariant) = self.profile.own_edition().later_invariant(outcome) {
+            *self.later.entry(invariant).or_default() += 1;
+            let underlying = outcome.without_invariant();
+            if passes(&underlying) {
+                self.tolerated += 1;
+            } else {
+                self.count_undecisive(check, &underlying);
+            }
+            return Cow::Owned(underlying);
+        }
+        if passes(outcome) {
+            self.passed.push(outcome);
+        } else if is_violation(outcome) {
+            self.violations.push(outcome);
+        } else {
+            self.count_undecisive(check, outcome);
+        }
+        Cow::Borrowed(outcome)
+    }
+
+    /// Counts an outcome that neither passes nor breaks a `must`.
+    fn count_undecisive(&mut self, check: &'static Check, outcome: &Outcome) {
         match (outcome.verdict, outcome.reason()) {
-            _ if passes(outcome) => self.passed.push(outcome),
-            _ if is_violation(outcome) => self.violations.push(outcome),
             // A loss under load only differs if the topic's settings allow it, and those prove nothing.
             (Verdict::Fail | Verdict::Known | Verdict::Differs, _) if !outcome.is_of_load() => self.tolerated += 1,
             (Verdict::Unsupported, Some(Reason::LacksVersion | Reason::OtherVersions | Reason::LacksFault)) => {
@@ -170,7 +198,7 @@ impl<'o> Standing<'o> {
     }
 
     /// Demands that one of these checks passes. `None` if the run left some out, which are gaps already.
-    fn require(&mut self, outcomes: Option<Vec<&'o Outcome>>, lack: impl Fn(&str) -> String) {
+    fn require(&mut self, outcomes: Option<Vec<&Outcome>>, lack: impl Fn(&str) -> String) {
         let Some(outcomes) = outcomes else { return };
         let is_of_versions = |one: &&Outcome| {
             matches!(one.reason(), Some(Reason::LacksApi | Reason::LacksVersion | Reason::OtherVersions))
@@ -193,7 +221,7 @@ impl<'o> Standing<'o> {
     }
 
     pub fn conformance(&self) -> Conformance {
-        if let Some(absence) = self.absence {
+        if let Some(absence) = &self.absence {
             if is_answer_of_product(absence) { Conformance::NotOffered } else { Conformance::NotTested }
         } else if self.is_unmeasured {
             Conformance::NotTested
@@ -295,7 +323,7 @@ fn too_light(load: Load, peer: &Peer) -> Option<String> {
 mod tests {
     use super::*;
     use crate::profile::Claim;
-    use crate::rows::{About, Kind};
+    use crate::rows::{About, Kind, Symptom, Underlying};
     use serde_json::json;
 
     /// Judges a broker that passes each check of a profile, after `change` has had each outcome. `false` drops one.
@@ -463,6 +491,45 @@ mod tests {
         assert_eq!(because(Verdict::Unsupported, Kind::RuledOutByChoice), Conformance::Conformant);
         assert_eq!(because(Verdict::Differs, Kind::WrongValue), Conformance::Incomplete);
         assert_eq!(because(Verdict::Unsupported, Kind::WrongValue), Conformance::Incomplete);
+    }
+
+    #[test]
+    fn a_later_invariant_leaves_a_check_the_result_of_its_steps() {
+        let breaking = |profile, invariant: &'static str, steps: Option<Verdict>| {
+            conformance(profile, move |outcome| {
+                if outcome.case.ends_with("/records-in-order") {
+                    let underlying = steps.map(|verdict| Underlying {
+                        invariant: invariant.to_owned(),
+                        verdict,
+                        version: outcome.version,
+                        kind: None,
+                        reason: None,
+                        blocked_by: None,
+                    });
+                    let symptom = Symptom::from(Kind::BrokenInvariant).in_call(invariant);
+                    let symptom = Some(Box::new(Symptom { underlying: underlying.map(Box::new), ..symptom }));
+                    let about = About { symptom, ..About::new("Metadata", 0) };
+                    (outcome.verdict, outcome.about) = (Verdict::Fail, Some(about.into()));
+                }
+                true
+            })
+        };
+        use Conformance::*;
+        for (profile, invariant, steps, due) in [
+            ("core@2027.2", "value-is-present", Some(Verdict::Pass), NotConformant),
+            ("core@2027.2", "value-is-present", None, NotConformant),
+            ("core@2027.1", "value-is-present", Some(Verdict::Pass), Conformant),
+            ("core@2027.2", "not-written-yet", Some(Verdict::Pass), Conformant),
+            // It was only a `should` when the edition was frozen.
+            ("core@2027.2", "late-fetch", Some(Verdict::Pass), Conformant),
+            // The case is essential.
+            ("core@2027.1", "value-is-present", Some(Verdict::Differs), Incomplete),
+            ("core@2027.1", "value-is-present", Some(Verdict::NotRun), Incomplete),
+            ("core@2027.1", "value-is-present", Some(Verdict::Flaky), Incomplete),
+            ("core@2027.1", "value-is-present", None, Incomplete),
+        ] {
+            assert_eq!(breaking(profile, invariant, steps), due, "{profile} {invariant} {steps:?}");
+        }
     }
 
     #[test]

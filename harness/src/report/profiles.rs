@@ -94,10 +94,17 @@ pub(super) fn in_editions<'a>(
     }
 }
 
-/// A line for each thing that the profiles of a run miss. It says so if their edition is superseded.
+/// A line for each thing that the profiles of a run miss: a later invariant that the peer breaks, or a limit of their edition.
 pub(crate) fn limits(row: &Row) -> String {
-    let Some(Ok(claim)) = Claim::of_run(row.run, row.peer.role) else { return String::new() };
-    claim.limits().map(|limit| format!("note: {limit}\n")).collect()
+    let Some(Ok(Claimed { claim, standings })) = Claimed::of(row) else { return String::new() };
+    let later = standings.iter().flat_map(|standing| {
+        standing.later.iter().map(|(invariant, checks)| {
+            let (invariant, checks) = (kept(visible_line(invariant), SHOWN), counted(*checks, "check"));
+            let title = standing.profile.title();
+            format!("The broker breaks the invariant {invariant} in {checks}. That is newer than {title}, and does not decide it.")
+        })
+    });
+    later.chain(claim.limits().map(str::to_owned)).map(|limit| format!("note: {limit}\n")).collect()
 }
 
 /// What lies between a peer and a profile, worst first. It is empty only for a conformant peer.
@@ -117,7 +124,7 @@ pub(super) fn all_obstacles<'o>(
 ) -> Vec<(String, Option<&'o Outcome>)> {
     let shown = |text: &str| kept(visible_line(text), SHOWN);
     let such_as = |id: &str| if withheld.contains(id) { String::new() } else { format!(", such as {}", shown(id)) };
-    if let Some(absence) = standing.absence {
+    if let Some(absence) = &standing.absence {
         return vec![(shown(detail_of(absence)), None)];
     }
     let mut lines = Vec::from_iter(standing.lacks.iter().map(|lack| (format!("it lacks {}", shown(lack)), None)));

@@ -188,6 +188,7 @@ pub(crate) fn settle(all: &[Attempt]) -> Outcome {
         Some(pass) => settle_race(all, pass),
         None => settle_without_pass(all, last),
     };
+    let outcome = outcome.after_attempts(all.iter().map(|attempt| &attempt.outcome));
     // A check keeps a crash beside another fault, so that reports withhold the bytes.
     match all.iter().find(|attempt| attempt.outcome.ends_client()) {
         Some(crash) if outcome.blames() && !outcome.ends_client() => {
@@ -294,10 +295,11 @@ pub(crate) fn run(all: &mut Vec<Attempt>, time: &RepeatTime, attempt: &mut dyn F
     settle(all)
 }
 
-/// Adds the circumstances of each attempt to its record.
+/// Adds the circumstances and the outcome of each attempt to its record.
 pub(crate) fn recorded(all: &[Attempt], mut records: Vec<Done>) -> Vec<Done> {
     for (record, attempt) in records.iter_mut().zip(all) {
         record.set_circumstances(attempt.circumstances);
+        record.set_outcome(&attempt.outcome);
     }
     records
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::Kind;
+use super::{Kind, Underlying};
 
 /// The key `about.symptom` of a row. See docs/causes.md.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +39,9 @@ pub(crate) struct Symptom {
     /// The sentence, if the `detail` of the row has a place in front of it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
+    /// What the check gives otherwise, if it breaks a `must` of the invariants.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub underlying: Option<Box<Underlying>>,
 }
 
 /// What sets a request to a broker apart.
@@ -92,6 +95,7 @@ impl From<Kind> for Symptom {
             when: Vec::new(),
             only_in: Vec::new(),
             text: None,
+            underlying: None,
         }
     }
 }

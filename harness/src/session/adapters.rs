@@ -95,11 +95,14 @@ impl Session<'_> {
                     Err(format!("{peer} does not have {} version {}", case.spec.name, case.version))
                 };
                 let elapsed = started.elapsed();
-                if let Some(sends) = sends {
-                    self.recorder.case(Role::Codec, peer, Done::new(&case.id, op, sends, elapsed, false, &answer));
-                }
+                let done = sends.map(|sends| Done::new(&case.id, op, sends, elapsed, false, &answer));
                 let seen = Observation::from(answer);
-                self.recorder.outcome(judge::judge(case, op, &seen, peer, self.plan.level, elapsed));
+                let outcome = judge::judge(case, op, &seen, peer, self.plan.level, elapsed);
+                if let Some(mut done) = done {
+                    done.set_outcome(&outcome);
+                    self.recorder.case(Role::Codec, peer, done);
+                }
+                self.recorder.outcome(outcome);
                 decoded = decoded.or(Some(seen));
             }
         }

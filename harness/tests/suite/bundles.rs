@@ -150,10 +150,10 @@ fn verify_can_demand_a_profile() {
     pack(&folder.path().join("faulty.zip"), &FAULTY);
     std::fs::copy(format!("{RELEASE}/bundle.zip"), folder.path().join("plain.zip")).unwrap();
     for (words, exit, says) in [
-        ("sound.zip --profile core", 0, "--profile core: met"),
-        ("sound.zip --profile core,transactions", 1, "not for transactions"),
+        ("sound.zip --profile core@2027.1", 0, "--profile core@2027.1: met"),
+        ("sound.zip --profile core,transactions@2027.1", 1, "not for transactions"),
         ("sound.zip --profile kore", 2, "choose from core"),
-        ("faulty.zip --profile core", 1, "not met (not conformant to core)"),
+        ("faulty.zip --profile core@2027.1", 1, "not met (not conformant to core)"),
         ("plain.zip --profile core", 1, "has no certificate"),
     ] {
         let (code, said) = run(folder.path(), &format!("verify {words}"));

@@ -17,6 +17,7 @@ mod commands;
 mod corpus;
 mod definitions;
 mod driver;
+mod editions;
 mod evidence;
 mod fake;
 mod groups;

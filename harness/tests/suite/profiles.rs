@@ -490,6 +490,7 @@ fn digest_of_musts(name: &str) -> String {
     let mut files = Vec::from_iter(
         std::fs::read_dir(format!("{ROOT}/vectors/profiles/{name}")).unwrap().map(|file| file.unwrap().path()),
     );
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "txt"));
     files.sort();
     let listed = ids_of(&format!("all@{name}"), "**");
     let mut digest = Sha256::new();

@@ -1331,7 +1331,7 @@ fn a_corrected_rule_changes_the_verdict_of_a_recorded_run() {
     write("", 0);
     assert_eq!(verdict(), Verdict::Pass);
     write("00", 0);
-    assert_eq!(verdict(), Verdict::NotRun, "it sends something else");
+    assert_eq!(verdict(), Verdict::Fail, "it sends something else, so the recorded verdict stands");
     assert_eq!(server.received.lock().unwrap().len(), asked);
 }
 

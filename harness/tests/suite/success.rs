@@ -253,7 +253,13 @@ fn rejudge_is_incomplete_if_it_skips_a_recorded_check() {
     assert_eq!(suite(folder, &["matrix", "--peer", "reference", "--case", cases, "--record", "kept"]).0, 0);
     assert_eq!(suite(folder, &["rejudge", "kept"]).0, 0);
     let record = "kept/codec-reference.jsonl";
-    std::fs::write(folder.join(record), read(folder, record).replace("/smallest", "/retired")).unwrap();
+    let mut files = [(record.to_owned(), read(folder, record).replace("/smallest", "/retired"))].into();
+    // Formats before 11 have no outcomes.
+    crate::profiles::edit(&mut files, record, |line| {
+        line.get_mut("record").and_then(|record| record.as_object_mut()?.remove("outcome"));
+        true
+    });
+    std::fs::write(folder.join(record), &files[record]).unwrap();
     let (code, said) = suite(folder, &["rejudge", "kept"]);
     assert!(code == 3 && !said.contains('✓') && said.contains("record a new run"), "{said}");
 }

@@ -15,6 +15,7 @@ use crate::brokers::transcript::Transcript;
 use crate::brokers::{Send, Step};
 use crate::case::expect::Expect;
 use crate::judge::Judgement;
+use crate::profile::Edition;
 use crate::rows::{About, Class, EVIDENCE_KEPT, Frame, Kind, Level, Symptom, Verdict, When, word};
 
 /// The steps of a case have these rules already, each under a symptom of its own.
@@ -40,7 +41,11 @@ impl Judge<'_> {
             judgement.verdict == Verdict::Fail && judgement.level.unwrap_or(self.case.head.level) == Level::Must;
         let worst = (!fails).then(|| self.worst_violation(traffic)).flatten();
         let (mut judgement, shown) = match worst.filter(|(_, violation)| holds || violation.rule.level == Level::Must) {
-            Some((number, violation)) => (self.violated(&traffic.exchanges[number], violation), Some(number)),
+            Some((number, violation)) => {
+                let (rule, found) = (violation.rule, self.violated(&traffic.exchanges[number], violation));
+                let is_must = rule.level == Level::Must;
+                (if is_must { found.over(&rule.name, &judgement, self.real_version()) } else { found }, Some(number))
+            }
             None if holds && traffic.skips_offsets => {
                 (self.skips_offsets(traffic), traffic.exchanges.len().checked_sub(1))
             }
@@ -87,7 +92,10 @@ impl Judge<'_> {
             is_judged && !RULES_OF_STEPS.contains(&name) && !is_seen_by_steps
         };
         let violations = traffic.violations(self.protocol, self.case).into_iter();
-        violations.filter(counts).min_by_key(|(_, violation)| violation.rule.level)
+        let id = self.case.head.id(self.version);
+        let rank =
+            |(_, Violation { rule, .. }): &(usize, Violation)| (rule.level, Edition::count_without(&rule.name, &id));
+        violations.filter(counts).min_by_key(rank)
     }
 
     fn violated(&self, exchange: &Exchange, Violation { rule, field, what, .. }: Violation) -> Judgement {

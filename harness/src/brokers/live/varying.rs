@@ -12,6 +12,7 @@ use crate::brokers::traffic::Traffic;
 use crate::brokers::transcript::{Stopped, Transcript};
 use crate::interrupt::interrupted;
 use crate::judge::Judgement;
+use crate::profile::Edition;
 use crate::rows::{Class, Level, Reason, Verdict};
 
 /// A broker that has refused the setup of a setting so often is not asked for it again.
@@ -27,10 +28,13 @@ pub(crate) struct Conversed {
 }
 
 impl Conversed {
-    /// The level of its deviation, if it has one that is more than a legal choice.
-    fn fault(&self, case: &Case) -> Option<Level> {
+    /// The level of its deviation, if it has one that is more than a legal choice, and the number of editions that do not count it.
+    fn fault(&self, case: &Case, version: ApiVersion) -> Option<(Level, usize)> {
+        let underlying = self.judgement.symptom().and_then(|symptom| symptom.underlying.as_ref());
+        let editions = underlying.map_or(0, |one| Edition::count_without(&one.invariant, &case.head.id(version)));
         let is_choice = self.judgement.symptom().is_some_and(|symptom| symptom.kind.is_choice());
-        (self.judgement.verdict == Verdict::Fail && !is_choice).then(|| self.judgement.level.unwrap_or(case.head.level))
+        let level = self.judgement.level.unwrap_or(case.head.level);
+        (self.judgement.verdict == Verdict::Fail && !is_choice).then_some((level, editions))
     }
 }
 
@@ -83,10 +87,10 @@ impl LiveBroker<'_> {
     /// Leaves out one setting after the other, while the case still deviates.
     fn narrow(&self, case: &Case, version: ApiVersion, mut shown: Conversed) -> Conversed {
         let may_go_on = || !self.is_gone() && self.given_up().is_none() && !interrupted();
-        let Some(level) = shown.fault(case).filter(|_| may_go_on()) else { return shown };
+        let Some(fault @ (level, _)) = shown.fault(case, version).filter(|_| may_go_on()) else { return shown };
         let deviates = |settings: BTreeSet<Setting>| {
             let conversed = may_go_on().then(|| self.converse_in(case, version, settings))?;
-            conversed.fault(case).is_some_and(|other| other <= level).then_some(conversed)
+            conversed.fault(case, version).is_some_and(|other| other <= fault).then_some(conversed)
         };
         if let Some(plain) = deviates(BTreeSet::new()) {
             // No other check would report a death.

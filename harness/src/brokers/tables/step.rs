@@ -79,7 +79,7 @@ pub(crate) fn apis() -> impl Iterator<Item = &'static str> {
 }
 
 /// The name of an API, and the version that the tables use.
-pub(super) fn version_of(api: &str) -> Option<(&'static str, i16)> {
+pub(crate) fn version_of(api: &str) -> Option<(&'static str, i16)> {
     APIS.iter().find(|(name, ..)| *name == api).map(|(name, version, _)| (*name, *version))
 }
 

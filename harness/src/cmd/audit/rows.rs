@@ -16,14 +16,16 @@ fn by_check(results: &Results) -> BTreeMap<(&str, Op), &Outcome> {
 }
 
 impl Audit {
-    /// Returns the number of verdicts that stay unconfirmed.
-    pub(super) fn compare_verdicts(&self) -> anyhow::Result<usize> {
-        let Some(judged) = &self.judged else { return Ok(self.stated.outcomes.len()) };
+    /// Returns the case of each verdict that stays unconfirmed.
+    pub(super) fn compare_verdicts(&self) -> anyhow::Result<Vec<String>> {
+        let Some(judged) = &self.judged else {
+            return Ok(self.stated.outcomes.iter().map(|one| one.case.clone()).collect());
+        };
         let (stated, again) = (by_check(&self.stated), by_check(judged));
         ensure!(stated.len() == self.stated.outcomes.len(), "its results were edited: a check has two results");
         let has_passed = !self.stated.run.partial && !self.stated.outcomes.iter().any(Outcome::is_new_failure);
         let is_corrected = |case| Release::of(&self.stated.run).differs_in(&Release::current(), case);
-        let (mut edits, mut unconfirmed) = (Vec::new(), 0);
+        let (mut edits, mut unconfirmed) = (Vec::new(), Vec::new());
         for key @ (case, _) in BTreeSet::from_iter(stated.keys().chain(again.keys())) {
             let [said, shown] = [&stated, &again].map(|all| all.get(key).map(|one| one.verdict.without_known()));
             match (said, shown) {
@@ -31,7 +33,9 @@ impl Audit {
                 // A baseline fails a check whose feature is gone.
                 (Some(Verdict::Fail), Some(Verdict::Unsupported | Verdict::AdapterGap)) => {}
                 (Some(Verdict::Fail), Some(Verdict::NotRun)) if again[key].symptom().is_some() => {}
-                (Some(_), Some(Verdict::NotRun)) if again[key].detail.as_deref() == Some(WITHHELD) => unconfirmed += 1,
+                (Some(_), Some(Verdict::NotRun)) if again[key].detail.as_deref() == Some(WITHHELD) => {
+                    unconfirmed.push(case.to_string())
+                }
                 // A later release looks for more anomalies in the same history.
                 (None, _)
                     if !self.has_same_rules
@@ -45,7 +49,7 @@ impl Audit {
                     );
                 }
                 // Rules change between releases, and Ctrl-C ends a check without its retries.
-                _ if !self.has_same_rules || self.stated.run.partial => unconfirmed += 1,
+                _ if !self.has_same_rules || self.stated.run.partial => unconfirmed.push(case.to_string()),
                 (Some(said), Some(shown)) => {
                     edits.push(format!("{case} is `{}`, but its transcript gives `{}`", word(said), word(shown)));
                 }

@@ -3,7 +3,10 @@
 use super::Found;
 use crate::history::event::TroubleKind;
 use crate::history::view::View;
+use crate::profile::Edition;
 use crate::wire::response::CUTS;
+
+const WRONG_ANSWER: &str = "broker/stress/v0/wrong-answer";
 
 pub fn malformed_response(view: &View) -> Found {
     let mut cuts = Vec::from_iter(view.unprovoked(TroubleKind::Cut));
@@ -21,6 +24,11 @@ pub fn malformed_response(view: &View) -> Found {
     found
 }
 
+/// The invariant that the sentence of a `wrong-answer` names.
+pub fn invariant_in(what: &str) -> Option<&str> {
+    Some(what.split_once(" breaks the invariant ")?.1.split_once(':')?.0)
+}
+
 pub fn wrong_answer(view: &View) -> Found {
     of_kind(view, TroubleKind::WrongAnswer)
 }
@@ -31,7 +39,10 @@ pub fn odd_answer(view: &View) -> Found {
 
 fn of_kind(view: &View, kind: TroubleKind) -> Found {
     let mut found = Found::default();
-    for trouble in view.notable.iter().filter(|one| one.kind == kind) {
+    let mut troubles = Vec::from_iter(view.notable.iter().filter(|one| one.kind == kind));
+    // The first becomes the proof, and a later invariant must not hide one that an edition demands.
+    troubles.sort_by_cached_key(|one| invariant_in(&one.what).map(|name| Edition::count_without(name, WRONG_ANSWER)));
+    for trouble in troubles {
         found.add(trouble.at, 0_u32, || (trouble.what.clone(), vec![trouble.at]));
     }
     found

@@ -195,9 +195,8 @@ pub fn delete_group(caller: &mut dyn Caller, group: &str) -> Result<(), Error> {
         Err(Error::Refused(_, ErrorCode::NON_EMPTY_GROUP)) => {}
         deleted => return deleted,
     }
-    let classic = caller.ask(to.clone(), &DescribeGroupsRequest { groups: names.clone(), ..Default::default() });
-    for member in classic.unwrap_or_default().groups.into_iter().flat_map(|group| group.members) {
-        let _ = remove_member(caller, group, &member.member_id);
+    for id in classic_members(caller, group).unwrap_or_default() {
+        let _ = remove_member(caller, group, &id);
     }
     let newer =
         caller.ask(to.clone(), &ConsumerGroupDescribeRequest { group_ids: names.clone(), ..Default::default() });
@@ -232,6 +231,13 @@ pub fn delete_group(caller: &mut dyn Caller, group: &str) -> Result<(), Error> {
         let _ = caller.call(to.clone(), &leave);
     }
     delete(caller)
+}
+
+/// Returns the ids of the members of a classic group.
+pub fn classic_members(caller: &mut dyn Caller, group: &str) -> Result<Vec<String>, Error> {
+    let request = DescribeGroupsRequest { groups: vec![group.to_owned()], ..Default::default() };
+    let groups = caller.ask(Route::Group(group.to_owned()), &request)?.groups;
+    Ok(groups.into_iter().flat_map(|group| group.members).map(|member| member.member_id).collect())
 }
 
 /// Returns the users that have SCRAM credentials: all, or this one.

@@ -1,9 +1,10 @@
 //! Removes the members of classic groups that the last steps of a case do not remove.
 //!
 //! One kind has only received its id (KIP-394). A rebalance waits for such a member, so its group cannot be deleted before
-//! that times out. No listing shows the member, and only the traffic of its case has the id.
+//! that times out. No listing shows the member, and only the traffic of its case has the id. For another kind, the case
+//! has ended before the response to its join, so only a listing has the id.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use codec::ErrorCode;
 use messages::owned::{JoinGroupRequest, JoinGroupResponse, Message as _, Request as _};
@@ -14,34 +15,58 @@ use crate::brokers::traffic::Exchange;
 use crate::driver::admin;
 use crate::wire::header::{Header, start_of_header};
 
+/// What the JoinGroup requests of a case have begun.
+#[derive(Default)]
+struct Joins {
+    /// The group and the id of each member, and whether it has joined with that id.
+    members: BTreeMap<(String, String), bool>,
+    /// The groups that have a join without a response.
+    unanswered: BTreeSet<String>,
+}
+
 impl CaseRun<'_, '_> {
     /// Lets each member leave that has not joined with its id, or whose id is in no variable of the case.
+    /// It ignores failures, because the cleanup at the end of the run reports a group that stays.
     pub(super) fn remove_stray_members(&self) {
         let (broker, variables) = (self.broker, &self.transcript.variables.kept);
-        let members = members_in(&broker.staging.tape.borrow().traffic.exchanges);
-        for ((group, id), has_joined) in members.into_iter().filter(|_| broker.highest(LEAVE_GROUP).is_some()) {
+        if broker.highest(LEAVE_GROUP).is_none() {
+            return;
+        }
+        let Joins { mut members, unanswered } = Joins::in_traffic(&broker.staging.tape.borrow().traffic.exchanges);
+        for group in unanswered {
+            for id in broker.own(|broker| admin::classic_members(broker, &group)).unwrap_or_default() {
+                members.insert((group.clone(), id), true);
+            }
+        }
+        for ((group, id), has_joined) in members {
             if !has_joined || variables.values().all(|value| *value != *id) {
-                // The cleanup at the end of the run reports a group that stays.
                 let _ = broker.own(|broker| admin::remove_member(broker, &group, &id));
             }
         }
     }
 }
 
-/// The group and the id of each member, and whether it has joined with that id.
-fn members_in(exchanges: &[Exchange]) -> BTreeMap<(String, String), bool> {
-    let joins = exchanges.iter().filter_map(join_in);
-    joins
-        .filter(|(_, response)| [ErrorCode::NONE, ErrorCode::MEMBER_ID_REQUIRED].contains(&response.error_code))
-        .map(|(request, response)| ((request.group_id, response.member_id), response.error_code == ErrorCode::NONE))
-        .collect()
+impl Joins {
+    fn in_traffic(exchanges: &[Exchange]) -> Joins {
+        let mut joins = Joins::default();
+        for (group, response) in exchanges.iter().filter_map(join_in) {
+            match response.map(|response| (response.error_code, response.member_id)) {
+                Some((ErrorCode::NONE, id)) => _ = joins.members.insert((group, id), true),
+                Some((ErrorCode::MEMBER_ID_REQUIRED, id)) => _ = joins.members.insert((group, id), false),
+                Some(_) => {}
+                None => _ = joins.unanswered.insert(group),
+            }
+        }
+        joins
+    }
 }
 
-fn join_in(exchange: &Exchange) -> Option<(JoinGroupRequest, JoinGroupResponse)> {
+/// The group that an exchange joins, and the response if there is one that decodes.
+fn join_in(exchange: &Exchange) -> Option<(String, Option<JoinGroupResponse>)> {
     let (key, version, correlation_id) =
         start_of_header(&exchange.request).filter(|(key, ..)| *key == JoinGroupRequest::KEY)?;
     let header = Header { key, version, correlation_id };
-    exchange.received_us?;
     let request = JoinGroupRequest::decode(version, header.request_body(&exchange.request).ok()?).ok()?;
-    Some((request, JoinGroupResponse::decode(version, header.response_body(&exchange.response).ok()?.1).ok()?))
+    let body = exchange.received_us.and_then(|_| header.response_body(&exchange.response).ok());
+    Some((request.group_id, body.and_then(|(_, body)| JoinGroupResponse::decode(version, body).ok())))
 }

@@ -21,7 +21,7 @@ JUDGE = ("harness/src/", "codec/", "schemas/", "vectors/", "apis.toml", "Cargo.l
 # The site is made anew each night, so what only shows or groups results is no input. Proofs run weekly.
 NOT_JUDGE = (
     "harness/src/report/", "harness/src/tester/", "harness/src/explorer.rs", "harness/src/cmd/decode", "codec/tests/",
-    "vectors/profiles/", "vectors/advice.toml", "vectors/ids.txt", "vectors/corrected.txt", "adapters/proof/",
+    "vectors/profiles/", "vectors/advice.toml", "vectors/ids.txt", "vectors/corrected.txt", "vectors/requests.txt", "vectors/earlier/", "adapters/proof/",
 )
 OF_ROLE = {
     "codec": ("harness/src/codecs/", "vectors/codec/"),

@@ -83,15 +83,15 @@ fn contradiction(resource_type: Option<i64>, entry: Datum<'_>) -> Option<&'stati
     if entry.number_of("ConfigSource") != first.number_of("Source") {
         return Some("has a different source than its first synonym");
     }
-    (has_other_value(resource_type, entry) && !may_be_derived(entry)).then_some(OTHER_VALUE)
+    (has_other_value(resource_type, entry) && !may_be_derived(resource_type, entry)).then_some(OTHER_VALUE)
 }
 
 /// Describes the first entry whose value is right although its first synonym has another. That misleads only a person
 /// who wants to know where the value comes from.
 pub(super) fn stale_synonym(answer: &Answer) -> Option<String> {
     answer.body().elements_of("Results").enumerate().find_map(|(number, result)| {
-        let is_stale =
-            |entry: &Datum| has_other_value(result.number_of("ResourceType"), *entry) && may_be_derived(*entry);
+        let kind = result.number_of("ResourceType");
+        let is_stale = |entry: &Datum| has_other_value(kind, *entry) && may_be_derived(kind, *entry);
         let name = result.elements_of("Configs").find(is_stale)?.text_of("Name")?;
         Some(format!("Results[{number}].Configs[Name={name}] {OTHER_VALUE}"))
     })
@@ -106,10 +106,12 @@ fn has_other_value(resource_type: Option<i64>, entry: Datum<'_>) -> bool {
         && !is_same_value(entry.text_of("Value"), first.text_of("Value"))
 }
 
-/// Whether a broker may have derived the value from another config, or normalized it. Apache Kafka does so in
+/// Whether a broker may have derived the value of a topic from another config, or normalized it. Apache Kafka does so in
 /// `KafkaConfig.extractLogConfigMap`, and lists its synonyms as they were written.
-fn may_be_derived(entry: Datum<'_>) -> bool {
-    let Some(first) = entry.elements_of("Synonyms").next() else { return false };
+fn may_be_derived(resource_type: Option<i64>, entry: Datum<'_>) -> bool {
+    let Some(first) = entry.elements_of("Synonyms").next().filter(|_| resource_type == Some(TOPIC)) else {
+        return false;
+    };
     let written = first.text_of("Value").and_then(|value| value.trim().parse::<i64>().ok());
     match (first.number_of("Source"), entry.text_of("Name")) {
         (Some(DEFAULT_CONFIG), _) => true,

@@ -44,6 +44,17 @@ fn sequences_name_only_their_own_resources() {
 }
 
 #[test]
+fn no_join_repeats_a_protocol() {
+    let all = Vec::from_iter(samples(definitions::bundled(), 1500));
+    let joins = all.iter().flat_map(|sequence| &sequence.moves).filter(|one| one.api == JoinGroupRequest::API);
+    let varied = Vec::from_iter(joins.filter(|one| one.oddity.contains("Protocols")).map(|one| &one.body["Protocols"]));
+    assert!(
+        !varied.is_empty() && varied.iter().all(|all| all.get(1).is_none_or(|second| *second != all[0])),
+        "{varied:?}"
+    );
+}
+
+#[test]
 fn without_the_consent_no_batch_is_broken() {
     let protocol = definitions::bundled();
     let common = Common { may_be_hostile: false, ..Common::all(protocol) };

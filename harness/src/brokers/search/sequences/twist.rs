@@ -104,6 +104,10 @@ fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
     for spot in spots.iter_mut().filter(|spot| plain.api == JoinGroupRequest::API && spot.name == "MemberId") {
         spot.values.retain(|id| id != "");
     }
+    // After a join with a repeated protocol, no cleanup could delete the group on Apache Kafka.
+    for spot in spots.iter_mut().filter(|spot| plain.api == JoinGroupRequest::API && spot.name == "Protocols") {
+        spot.values.retain(|protocols| protocols.get(1).is_none());
+    }
     let Spot { parent, key, name, values } = spots.get(scene.choose(spots.len()))?;
     let (mut body, value) = (plain.body.clone(), scene.pick(values));
     match body.pointer_mut(parent)? {

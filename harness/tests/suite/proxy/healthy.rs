@@ -4,7 +4,8 @@ use super::running::Running;
 use super::*;
 
 fn create_topic(socket: &mut TcpStream) {
-    let topics = json!([{ "Name": "t", "NumPartitions": 2, "ReplicationFactor": 1 }]);
+    let configs = json!([{ "Name": "retention.ms", "Value": "-1" }]);
+    let topics = json!([{ "Name": "t", "NumPartitions": 2, "ReplicationFactor": 1, "Configs": configs }]);
     ask(socket, &request("CreateTopics", 4, 1, json!({ "Topics": topics, "timeoutMs": 30_000 })));
 }
 

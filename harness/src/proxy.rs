@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, OnceLock, RwLock};
 use std::thread;
 use std::time::Duration;
 
-use codec::{ApiKey, ApiVersion, FRAME_SIZE_LIMIT, Protocol, WireType, split_frame};
+use codec::{ApiKey, ApiVersion, Protocol, WireType, split_frame};
 
 use crate::brokers::each_leaf;
 use crate::brokers::invariants::Watcher;
@@ -25,6 +25,7 @@ use crate::capture;
 use crate::interrupt::interrupted;
 use crate::parallel::locked;
 use crate::secrets::Secrets;
+use crate::wire::frame::LARGEST_FORWARDED;
 use conversation::{Advertised, Conversation, Heard};
 use limits::{BROKERS, HELD, LAST_WORDS, READ};
 use probe::Unreachable;
@@ -542,7 +543,7 @@ impl Connection<'_> {
                 done += count;
                 continue;
             }
-            match split_frame(rest, FRAME_SIZE_LIMIT) {
+            match split_frame(rest, LARGEST_FORWARDED) {
                 Ok(Some((frame, _))) => {
                     let Some(other) = self.hear(frame, by_client) else { continue };
                     let tamper = self.shared.tamper.get().filter(|_| by_client);

@@ -4,19 +4,21 @@ use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _};
 use std::time::{Duration, Instant};
 
-use codec::{ApiKey, ApiVersion, FRAME_SIZE_LIMIT, MessageKind, Protocol};
+use codec::{ApiKey, ApiVersion, MessageKind, Protocol};
+use rustix::io::Errno;
+use rustix::net::RecvFlags;
 use show::{Message, Parts};
 
 use super::Access;
 use crate::api;
 use crate::brokers::transcript::Received;
 use crate::case::expect::Datum;
-use crate::interrupt::Urgency;
+use crate::interrupt::{Urgency, interrupted};
 use crate::socket::unless_closed;
 use crate::wire::connection::Connection;
-use crate::wire::frame;
+use crate::wire::frame::{self, LARGEST_FORWARDED};
 
-/// How long a response may take. A rebalance can hold one back for minutes.
+/// How long the tunnel waits for a response before it looks whether its client is still there.
 const PATIENCE: Duration = Duration::from_secs(600);
 
 impl Access {
@@ -58,17 +60,33 @@ impl Session {
 /// Passes on one request at a time, as a broker reads them. It ends, and so closes both sides, when either side closes.
 fn relay(mut client: TcpStream, mut session: Session, access: &Access, protocol: &Protocol) -> io::Result<()> {
     loop {
-        let Ok(frame) = frame::read(&mut client, FRAME_SIZE_LIMIT as usize) else { return Ok(()) };
+        let Ok(frame) = frame::read(&mut client, LARGEST_FORWARDED as usize) else { return Ok(()) };
         // The broker would close a connection whose session has ended, and the client would get the blame.
         if session.stale_at.is_some_and(|stale_at| Instant::now() >= stale_at) {
             session = Session::open(access, session.address)?;
         }
         session.connection.send_as(&frame, &[]);
         if is_answered(protocol, &frame).unwrap_or(true) {
-            let Received::Frame(answer) = session.connection.receive(PATIENCE) else { return Ok(()) };
+            let Some(answer) = response(&mut session.connection, &client) else { return Ok(()) };
             client.write_all(&answer)?;
         }
     }
+}
+
+/// Waits for as long as the client does. A rebalance can hold a response back for any time that its members allow.
+fn response(broker: &mut Connection, client: &TcpStream) -> Option<Vec<u8>> {
+    loop {
+        match broker.receive_up_to(LARGEST_FORWARDED as usize, PATIENCE) {
+            Received::Frame(answer) => return Some(answer),
+            Received::Silent if !interrupted() && !has_left(client) => {}
+            _ => return None,
+        }
+    }
+}
+
+fn has_left(client: &TcpStream) -> bool {
+    let peeked = rustix::net::recv(client, &mut [0], RecvFlags::PEEK | RecvFlags::DONTWAIT);
+    !matches!(peeked, Ok((_, 1..)) | Err(Errno::AGAIN))
 }
 
 fn is_answered(protocol: &Protocol, frame: &[u8]) -> Option<bool> {

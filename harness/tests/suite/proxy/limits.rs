@@ -23,14 +23,14 @@ fn three_hundred_connections_are_served() {
     let mut command = Command::new(binary());
     let mut broker = Ending(command.arg("broker").stdout(Stdio::piped()).spawn().unwrap());
     let address = BufReader::new(broker.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-    let proxy = Running::after("ulimit -S -n 256", address.parse().unwrap());
+    let proxy = Running::after("ulimit -S -n 256", address.parse().unwrap(), "");
     assert_eq!(served(&proxy, 300), 300);
     assert_eq!(proxy.stop(300).0, Some(0));
 }
 
 #[test]
 fn a_refused_connection_is_told_and_makes_the_run_incomplete() {
-    let proxy = Running::after("ulimit -n 160", fake_broker::start(0, None).unwrap().0);
+    let proxy = Running::after("ulimit -n 160", fake_broker::start(0, None).unwrap().0, "");
     let count = served(&proxy, 50);
     assert!((1..50).contains(&count));
     proxy.wait_for("the proxy refused it", 50 - count);
@@ -46,6 +46,37 @@ fn a_node_that_the_proxy_cannot_serve_is_named() {
     ask(&mut connect(proxy.address), &request("Metadata", 1, 1, json!({ "Topics": [] })));
     let (_, output) = proxy.stop(1);
     assert!(output.contains("clients reach a node without the proxy: 127.0.0.1:120"), "{output}");
+}
+
+#[test]
+fn a_response_of_more_than_100_mib_reaches_its_client_also_with_a_login() {
+    const SIZE: usize = 101 << 20;
+    for options in ["", "--sasl plain --user conform"] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        std::thread::spawn(move || {
+            for mut socket in listener.incoming().flatten() {
+                std::thread::spawn(move || {
+                    while let Some(&[_, _, _, _, _, key, _, _, a, b, c, d]) = read(&mut socket).first_chunk() {
+                        let id = i32::from_be_bytes([a, b, c, d]);
+                        let answer = match key {
+                            17 => response("SaslHandshake", 1, id, json!({})),
+                            18 => response("ApiVersions", 0, id, json!({})),
+                            36 => response("SaslAuthenticate", 0, id, json!({})),
+                            _ => [&(SIZE as u32 + 4).to_be_bytes()[..], &[a, b, c, d], &vec![0; SIZE]].concat(),
+                        };
+                        socket.write_all(&answer).unwrap();
+                    }
+                });
+            }
+        });
+        let proxy = Running::after("export KAFKA_CONFORM_PASSWORD=a-password", address, options);
+        let answer = ask(&mut connect(proxy.address), &request("Fetch", 4, 1, json!({})));
+        assert_eq!(answer.len(), SIZE + 8, "{options}");
+        proxy.wait_for("too large to decode", 1);
+        let (_, output) = proxy.stop(0);
+        assert!(output.contains("\n0 deviations"), "{output}");
+    }
 }
 
 #[test]

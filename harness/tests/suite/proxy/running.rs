@@ -17,15 +17,19 @@ pub struct Running {
 
 impl Running {
     pub fn start(broker: SocketAddr) -> Running {
-        Running::after("true", broker)
+        Running::after("true", broker, "")
     }
 
     /// The shell runs `setup` first.
-    pub fn after(setup: &str, broker: SocketAddr) -> Running {
+    pub fn after(setup: &str, broker: SocketAddr, options: &str) -> Running {
         let folder = tempfile::tempdir().unwrap();
         let log = File::create(folder.path().join("log")).unwrap();
         let mut command = Command::new("sh");
-        command.args(["-c", &format!("{setup} && exec \"$0\" proxy --show --upstream {broker}"), &crate::binary()]);
+        command.args([
+            "-c",
+            &format!("{setup} && exec \"$0\" proxy --show --upstream {broker} {options}"),
+            &crate::binary(),
+        ]);
         let process = Ending(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
         let mut running = Running { address: broker, process, folder };
         running.wait_for("\n", 1);

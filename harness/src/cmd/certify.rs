@@ -125,7 +125,7 @@ struct FileArgs {
     /// `all` demands `core` and whatever else the peer offers. NAME@EDITION chooses an edition (see docs/profiles.md)
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     profile: Vec<String>,
-    /// Exit with 0 if no failure is new since --baseline, even if the peer is not conformant. The certificate stays the same
+    /// Let --baseline alone decide the exit code
     #[arg(long, requires_all = ["profile", "baseline"])]
     exit_by_baseline: bool,
     #[command(flatten)]

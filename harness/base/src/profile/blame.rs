@@ -2,9 +2,9 @@
 //!
 //! Cases of many profiles create a topic, write a batch or join a group, so one fault can fail them all. It counts against
 //! the first profile with a check that tests the faulty request itself. In the others, its checks are *not shown*.
-//! A failure moves only if the run has that first check, so no fault is lost.
-
-use std::collections::HashMap;
+//! So is a check that needs a rule which the broker breaks in another profile: a broker that keeps no producer epoch at all
+//! cannot show whether it keeps one when a topic grows.
+//! A failure moves only to a check of the run that needs no broken rule itself, so no fault is lost.
 
 use super::{Profile, Rule};
 use crate::rows::{Kind, Outcome};
@@ -12,48 +12,57 @@ use crate::rows::{Kind, Outcome};
 /// The profile that answers for each fault of a run.
 #[derive(Default)]
 pub(super) struct Blame<'o> {
-    /// By the API of the faulty request, in the order of the profiles.
-    faults: HashMap<&'o str, Vec<Fault<'o>>>,
+    /// In the order of the profiles.
+    faults: Vec<Fault<'o>>,
 }
 
 /// A failed check that tests the faulty request itself.
+#[derive(Clone, Copy)]
 struct Fault<'o> {
     profile: &'static Profile,
     outcome: &'o Outcome,
-    rule: Option<&'static str>,
-}
-
-fn rule_of(outcome: &Outcome) -> Option<&'static str> {
-    Rule::of_outcome(outcome).map(|rule| &*rule.id)
+    rule: Option<&'static Rule>,
 }
 
 fn way_to_fail(outcome: &Outcome) -> Option<(Kind, &[String], Option<&str>)> {
     outcome.symptom().map(|symptom| (symptom.kind, &symptom.fields[..], symptom.value.as_deref()))
 }
 
+impl Fault<'_> {
+    fn is_in_the_way_of(&self, profile: &Profile, outcome: &Outcome) -> bool {
+        self.profile.name != profile.name && self.rule.is_some_and(|rule| rule.is_needed_by(&outcome.case))
+    }
+
+    /// `rule` is the one that the violation breaks.
+    fn is_same_as(&self, violation: &Outcome, rule: Option<&Rule>) -> bool {
+        // The rule of a case says nothing about its helping steps, so those have to fail in the same way.
+        let is_alike = || match violation.blames_helper() {
+            true => way_to_fail(self.outcome) == way_to_fail(violation),
+            false => rule.zip(self.rule).is_some_and(|(one, other)| one.id == other.id),
+        };
+        self.outcome.api == violation.column().0 && is_alike()
+    }
+}
+
 impl<'o> Blame<'o> {
     /// Takes the violations of all profiles in their order, which starts with `core`.
     pub fn of(violations: impl Iterator<Item = (&'static Profile, &'o Outcome)>) -> Blame<'o> {
-        let mut blame = Blame::default();
-        for (profile, outcome) in violations.filter(|(_, outcome)| !outcome.blames_helper()) {
-            blame.faults.entry(&outcome.api).or_default().push(Fault { profile, outcome, rule: rule_of(outcome) });
-        }
-        blame
+        let own = violations.filter(|(_, outcome)| !outcome.blames_helper());
+        let all =
+            Vec::from_iter(own.map(|(profile, outcome)| Fault { profile, outcome, rule: Rule::of_outcome(outcome) }));
+        let is_shown = |fault: &&Fault| !all.iter().any(|other| other.is_in_the_way_of(fault.profile, fault.outcome));
+        Blame { faults: all.iter().filter(is_shown).copied().collect() }
     }
 
     /// The other profile that answers for a violation in `profile`.
     pub fn other_than(&self, profile: &Profile, violation: &Outcome) -> Option<&'static Profile> {
-        let (rule, of_api) = (rule_of(violation), self.faults.get(violation.column().0)?);
-        // The rule of a case says nothing about its helping steps, so those have to fail in the same way.
-        let is_same = |fault: &&Fault| match violation.blames_helper() {
-            true => way_to_fail(fault.outcome) == way_to_fail(violation),
-            false => rule.is_some() && fault.rule == rule,
-        };
-        let first = of_api.iter().find(is_same)?;
+        if let Some(needed) = self.faults.iter().find(|fault| fault.is_in_the_way_of(profile, violation)) {
+            return Some(needed.profile);
+        }
+        let rule = Rule::of_outcome(violation);
+        let first = self.faults.iter().find(|fault| fault.is_same_as(violation, rule))?;
         // Two profiles may share a check on purpose.
-        let is_shared = of_api
-            .iter()
-            .any(|fault| fault.profile.name == first.profile.name && std::ptr::eq(fault.outcome, violation));
-        (first.profile.name != profile.name && !is_shared).then_some(first.profile)
+        let has_it = |fault: &Fault| fault.profile.name == first.profile.name && std::ptr::eq(fault.outcome, violation);
+        (first.profile.name != profile.name && !self.faults.iter().any(has_it)).then_some(first.profile)
     }
 }

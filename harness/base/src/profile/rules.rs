@@ -35,6 +35,8 @@ pub struct Rule {
     pub symptoms: Vec<Kind>,
     #[serde(default, skip_serializing)]
     in_calls: Vec<Kind>,
+    #[serde(default, skip_serializing)]
+    needed_by: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -78,12 +80,17 @@ impl Rule {
         // Each part of a report asks for the same cases.
         type ByCheck = HashMap<(Role, String), Option<&'static Rule>>;
         static FOUND: LazyLock<Mutex<ByCheck>> = LazyLock::new(Mutex::default);
-        let [role, folder, _, slug] = Vec::from_iter(id.split('/'))[..] else { return None };
+        let (role, case) = role_and_plain_case(id)?;
         let (role, _) = Rule::ROLES.into_iter().find(|(known, _)| known.name() == role)?;
         let find = |(_, case): &(Role, String)| {
             Rule::of_role(role).iter().find(|rule| rule.cases.iter().any(|glob| matches(glob, case)))
         };
-        *locked(&FOUND).entry((role, format!("{folder}/{}", plain_slug(slug)))).or_insert_with_key(find)
+        *locked(&FOUND).entry((role, case)).or_insert_with_key(find)
+    }
+
+    /// Whether a case of another rule fails too on a peer that breaks this one.
+    pub(super) fn is_needed_by(&self, id: &str) -> bool {
+        role_and_plain_case(id).is_some_and(|(_, case)| self.needed_by.iter().any(|glob| matches(glob, &case)))
     }
 
     /// Globs that match at least the ids of its checks.
@@ -136,6 +143,12 @@ impl Rule {
     }
 }
 
+/// The second is `FOLDER/SLUG`, as the globs of a rule have it.
+fn role_and_plain_case(id: &str) -> Option<(&str, String)> {
+    let [role, folder, _, slug] = Vec::from_iter(id.split('/'))[..] else { return None };
+    Some((role, format!("{folder}/{}", plain_slug(slug))))
+}
+
 /// The slug of a case without the row of settings in which it runs.
 pub fn plain_slug(slug: &str) -> &str {
     slug.strip_prefix("setting-").and_then(|rest| Some(rest.split_once('-')?.1)).unwrap_or(slug)
@@ -163,6 +176,15 @@ mod tests {
                 assert_eq!(rule.id, format!("{letter}{number}"), "a new rule goes to the end");
                 assert!(!rule.cite.is_empty(), "{}", rule.id);
             }
+        }
+    }
+
+    #[test]
+    fn a_rule_is_needed_only_by_existing_cases() {
+        let ids = Vec::from_iter(Edition::all().iter().flat_map(|edition| edition.ids(Role::Broker)));
+        let cases = Vec::from_iter(ids.iter().filter_map(|id| Some(role_and_plain_case(id)?.1)));
+        for glob in Rule::all().flat_map(|rule| &rule.needed_by).flat_map(|glob| alternatives(glob)) {
+            assert!(cases.iter().any(|case| matches(&glob, case)), "{glob} is in no profile");
         }
     }
 

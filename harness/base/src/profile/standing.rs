@@ -616,6 +616,23 @@ mod tests {
     }
 
     #[test]
+    fn a_check_that_needs_a_broken_rule_of_another_profile_is_not_shown() {
+        let failing = |glob| (glob, "produce", Kind::WrongValue);
+        let plain = failing("broker/produce/*/old-producer-epoch");
+        let after_events = failing("broker/produce/*/memory-producer-epoch-{after-growth,after-reconfiguration,at-*}");
+        assert_eq!(refusing("2027.3-draft", &[plain, after_events]), ["core"]);
+        assert_eq!(refusing("2027.2", &[plain, after_events]), ["core", "topics", "configs", "transactions"]);
+        // This broker keeps an epoch until the topic grows.
+        assert_eq!(
+            refusing("2027.3-draft", &[failing("broker/produce/*/memory-producer-epoch-after-growth")]),
+            ["topics"]
+        );
+        // A check that is not shown answers for no other one of its rule.
+        let second_fault = failing("broker/produce/*/memory-sequence-after-reconfiguration");
+        assert_eq!(refusing("2027.3-draft", &[plain, after_events, second_fault]), ["core", "configs"]);
+    }
+
+    #[test]
     fn an_extension_is_not_offered_only_if_all_of_it_is_missing() {
         let lacks = |glob| conformance("transactions", with(glob, Verdict::Unsupported, Some(Reason::LacksApi)));
         assert_eq!(lacks("broker/**"), Conformance::NotOffered);

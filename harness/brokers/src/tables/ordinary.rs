@@ -2,7 +2,6 @@
 //!
 //! Each request has to succeed. `group_states/ordinary.rs` has the cells about the members of a group.
 
-use codec::ErrorCode;
 use serde_json::{Value as Json, json};
 
 use super::cell::{Cell, Table};
@@ -15,12 +14,8 @@ const ORDINARY: Table = Table {
     cite: &["guide:network"],
 };
 
-/// librdkafka has a request in flight for each partition whose offset it looks up.
-const IN_FLIGHT: usize = 17;
 /// More than a plain case has of batches or partitions.
 const MANY: i32 = 12;
-/// The batches of a producer that has worked for a while.
-const OLD_AGE: i64 = 110;
 const TRANSACTION_TIMEOUT_MS: u64 = 10_000;
 
 pub(super) fn cells() -> Vec<Cell> {
@@ -86,7 +81,6 @@ fn revoked_partitions() -> Cell {
     let lost =
         json!([{ "Topic": "$topic", "Partitions": Vec::from_iter(1..MANY) }, { "Topic": NEW, "Partitions": [0] }]);
     let goes_on = in_session(1).with("ForgottenTopicsData", lost).with("MaxWaitMs", 3000).shows(DATA, ["a"]);
-    let is_dropped = json!({ "ErrorCode": ErrorCode::FETCH_SESSION_ID_NOT_FOUND.0 });
     let requires = "A fetch session forgets many partitions of several topics at once, and goes on with the others.";
     ORDINARY
         .cell(&goes_on, "revoked partitions", requires)
@@ -94,14 +88,15 @@ fn revoked_partitions() -> Cell {
         .after(two_topics())
         .after([opens])
         .after(written())
-        .then([goes_on.or(is_dropped, "the broker has dropped the session")])
+        .then([or_evicted(goes_on)])
         .finally([in_session(-1).with("MaxWaitMs", 0), delete_topics(&[NEW])])
 }
 
 fn long_transaction() -> Cell {
     let own = Producer::own();
-    let writes = Vec::from_iter((0..OLD_AGE).map(|sequence| own.write(sequence, "a").shows(BASE_OFFSET, sequence)));
-    let is_stable = ends_at(0, OLD_AGE + 1).with("IsolationLevel", 1).soon();
+    let batches = OLD_AGE as i64;
+    let writes = Vec::from_iter((0..batches).map(|sequence| own.write(sequence, "a").shows(BASE_OFFSET, sequence)));
+    let is_stable = ends_at(0, batches + 1).with("IsolationLevel", 1).soon();
     ORDINARY
         .cell(
             &writes[0],

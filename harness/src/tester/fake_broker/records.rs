@@ -41,9 +41,9 @@ pub(super) const LOGS: &[Fault] = faults! {
         "duplicates-written": "an idempotent producer's retry is written twice", []
             => "produce/same-batch-twice", Asked(without_producer);
         "gap-in-sequence-taken": "a batch is accepted although the one before it is missing", []
-            => "produce/gap-in-the-sequence", Asked(without_producer);
-        "old-epoch-taken": "a fenced producer can write", []
-            => "produce/old-producer-epoch", Asked(without_producer);
+            => "produce/gap-in-the-sequence", Instead(|model, call, asked| write_despite(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER, model, call, asked));
+        "old-epoch-taken": "an idempotent producer can write with an old epoch", []
+            => "produce/old-producer-epoch", Instead(|model, call, asked| write_despite(ErrorCode::INVALID_PRODUCER_EPOCH, model, call, asked));
         "any-size-taken": "max.message.bytes is ignored", []
             => "produce/record-too-large", WithoutConfigs;
         "time-of-writing-ignored": "message.timestamp.type is ignored", []
@@ -257,6 +257,18 @@ fn keep_unset_max_timestamps(model: &mut Model, call: &mut Call, asked: &Produce
 /// Clears the producer fields, so that each batch is treated as non-idempotent.
 fn without_producer(asked: &mut ProduceRequest) {
     written(asked, |bytes| bytes[PRODUCER_AT..PRODUCER_AT + 14].fill(0xff));
+}
+
+/// Stores the batches of an idempotent producer that a correct broker refuses with this error.
+fn write_despite(error: ErrorCode, model: &mut Model, call: &mut Call, asked: &ProduceRequest) -> ProduceResponse {
+    let answer = asked.answer(model, call);
+    let mut results = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
+    if asked.transactional_id.is_some() || !results.all(|one| one.error_code == error) {
+        return answer;
+    }
+    let mut unchecked = asked.clone();
+    without_producer(&mut unchecked);
+    unchecked.answer(model, call)
 }
 
 /// Acknowledges a batch without storing it, if an earlier topic of that name had one with its producer and sequence.

@@ -22,9 +22,6 @@ const OLD_GENERATION: ErrorCode = ErrorCode::ILLEGAL_GENERATION;
 const NO_MEMBER: ErrorCode = ErrorCode::UNKNOWN_MEMBER_ID;
 /// A request that meets a rebalance is served, or tells its member to join again.
 const IN_A_REBALANCE: [ErrorCode; 4] = [ErrorCode::NONE, REBALANCES, OLD_GENERATION, NO_MEMBER];
-/// The shortest session timeout that Apache Kafka allows by default.
-const SESSION_MS: u64 = 6000;
-const HEARTBEAT_MS: u64 = 1000;
 
 pub(super) fn cells() -> Vec<Cell> {
     let (beat, syncs) = (|| heartbeat("$me", "$turn"), || sync("$me", "$turn"));

@@ -14,8 +14,7 @@ use base::driver::group::{PAUSES, subscription};
 
 const UNREAD: &str = "Nobody in the group reads a partition that a member subscribes to.";
 const INSTANCE: &str = "instance";
-/// The shortest session that Apache Kafka allows by default, and a time after which it has ended.
-const SESSION_MS: u64 = 6000;
+/// A time after which the shortest session has ended.
 const SILENCE_MS: u64 = 8000;
 const OF_TOPIC: [Event; 6] = [TopicDeletion, Recreation, Growth, Reconfiguration, RecordDeletion, NewLeader];
 

@@ -20,10 +20,6 @@ fn in_session(session: &str, epoch: i32, positions: &[Json]) -> Step {
     fetch(0).with("SessionId", session).with("SessionEpoch", epoch).with("Topics", topics).with("MaxWaitMs", 3000)
 }
 
-fn or_evicted(fetch: Step) -> Step {
-    fetch.or(json!({ "ErrorCode": ErrorCode::FETCH_SESSION_ID_NOT_FOUND.0 }), "the broker has dropped the session")
-}
-
 /// The session is at the end of a log with one record.
 fn fetch_session() -> State {
     let opens = |fetch: Step, session: &str| {

@@ -16,6 +16,9 @@ pub const STRANGER: &str = "AAAAAAAAAAAAAAAAAAAAZw";
 pub const ASSIGNED: &str = "Assignment.TopicPartitions[].Partitions[]";
 /// The time in which a coordinator gives a member its partitions.
 pub const ASSIGNMENT_MS: u64 = 15_000;
+/// The shortest session timeout that Apache Kafka allows by default.
+pub const SESSION_MS: u64 = 6000;
+pub const HEARTBEAT_MS: u64 = 1000;
 
 /// Joins with the classic protocol. A new member has an empty id.
 pub fn join(member: &str) -> Step {

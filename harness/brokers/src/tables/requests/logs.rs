@@ -21,6 +21,10 @@ pub const BASE_OFFSET: &str = "Responses[0].PartitionResponses[0].BaseOffset";
 pub const OFFSET: &str = "Topics[0].Partitions[0].Offset";
 pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
+/// The requests of a deep pipeline. librdkafka has one in flight for each partition whose offset it looks up.
+pub const IN_FLIGHT: usize = 17;
+/// The requests of a producer or a fetch session that has worked for a while.
+pub const OLD_AGE: usize = 110;
 
 pub fn batch(values: &[&str]) -> Json {
     json!({ "Records": Vec::from_iter(values.iter().map(|value| json!({ "Key": value, "Value": value }))) })
@@ -47,6 +51,10 @@ pub fn position(partition: i32, offset: impl Into<Json>) -> Json {
 pub fn fetch(offset: impl Into<Json>) -> Step {
     let topics = json!([{ "Topic": "$topic", "Partitions": [position(0, offset)] }]);
     send("Fetch", json!({ "MaxWaitMs": 500, "MinBytes": 1, "MaxBytes": 1 << 20, "Topics": topics }))
+}
+
+pub fn or_evicted(fetch: Step) -> Step {
+    fetch.or(json!({ "ErrorCode": ErrorCode::FETCH_SESSION_ID_NOT_FOUND.0 }), "the broker has dropped the session")
 }
 
 pub fn list_offset(partition: i32, time: i64) -> Step {

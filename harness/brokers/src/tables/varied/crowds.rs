@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 
 use super::{Check, Variation};
-use crate::tables::requests::groups::{self, Protocol};
+use crate::tables::requests::groups::{self, HEARTBEAT_MS, Protocol, SESSION_MS};
 use crate::tables::requests::transactions::{self, Producer};
 use crate::tables::step::{Step, variable};
 use crate::tables::written::{self, Written};
@@ -11,9 +11,6 @@ use base::driver::group::member_id;
 
 /// A case has eight connections, and a classic member needs its own while it joins.
 const NEWCOMERS: usize = 7;
-/// The shortest session timeout that Apache Kafka allows by default.
-const SESSION_MS: u64 = 6000;
-const HEARTBEAT_MS: u64 = 1000;
 /// The newcomers get so long to reach the coordinator before the first member ends the rebalance.
 const ARRIVAL_MS: u64 = 1000;
 

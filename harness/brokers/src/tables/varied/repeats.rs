@@ -5,10 +5,9 @@ use codec::ErrorCode;
 use serde_json::{Value as Json, json};
 
 use super::{Check, Variation};
+use crate::tables::requests::logs::{IN_FLIGHT, OLD_AGE};
 use crate::tables::written::{self, Written};
 
-const IN_FLIGHT: usize = 17;
-const OLD_AGE: usize = 110;
 /// The most requests that an idempotent producer has in flight.
 const OF_A_PRODUCER: usize = 5;
 /// The writes that do no more if they come twice, and wait for nothing.

@@ -1,9 +1,10 @@
 //! Each case once more in other settings, where it must give the same result. See docs/maintainers/generated-cases.md.
 
-// The suite tests ten combinations of settings, called *rows*. Rows 1 to 5 have any two of their settings together, and
+// The suite tests twelve combinations of settings, called *rows*. Rows 1 to 5 have any two of their settings together, and
 // each without the other. Row 6 has only `huge`, and row 7 only `probed`. Row 8 has `many-partitions` and `full`, row 9
-// `many-topics` and `many-records`, and row 10 `deep` and `unanswered`. A check's id is that of its case with the
-// prefix `setting-ROW-`. It runs at one version, as the tables do. `kafka-conform explain ID` lists its settings.
+// `many-topics` and `many-records`, and row 10 `deep` and `unanswered`. A case with a producer of its own gets `full`
+// and `many-records` in the rows 11 and 12 instead. A check's id is that of its case with the prefix `setting-ROW-`.
+// It runs at one version, as the tables do. `kafka-conform explain ID` lists its settings.
 //
 // Cases with invalid input, a guest, a login, a cluster, quotas or long pauses have no rows.
 //
@@ -53,7 +54,7 @@ use base::rows::Role;
 
 /// Each setting of the first five rows is in three of them, and no two are in the same three. So each pair of settings occurs
 /// together, and each without the other. A row's number is a part of ids.
-const ROWS: [&[Setting]; 10] = [
+const ROWS: [&[Setting]; 12] = [
     &[Pipelined, Repeated, Reused, Large, Idempotent, ReadCommitted],
     &[Pipelined, Reused, Busy, Session, Idempotent, Compressed],
     &[Pipelined, Busy, Far, Large, Compressed, ReadCommitted],
@@ -64,12 +65,16 @@ const ROWS: [&[Setting]; 10] = [
     &[ManyPartitions, Full],
     &[ManyTopics, ManyRecords],
     &[Deep, Unanswered],
+    &[Full],
+    &[ManyRecords],
 ];
+/// The first of the rows that grow the batch of a case with a producer of its own.
+const FOR_A_PRODUCER: usize = 10;
 const PAIRWISE: usize = 5;
 /// From row 7 on, each draws its own cases for the sample: one in so many.
 const OWN_DRAW_ONE_IN: u32 = 12;
-/// Each setting of those rows fits this case, and few others. So the sample has it in all of them.
-const IN_EACH_OWN_DRAW: &str = "headers-are-kept";
+/// Each setting of those rows fits one of these cases, and few others. So the sample has them in all their rows.
+const IN_EACH_OWN_DRAW: [&str; 2] = ["headers-are-kept", "committed-records-are-read"];
 /// The sample has one in so many of the cases whose settings only repeat, pipeline and reuse, and of the cells of tables.
 const SAMPLED_ONE_IN: u32 = 8;
 
@@ -131,7 +136,11 @@ pub(super) fn of_written_cases(extent: Extent, select: &dyn Fn(&str) -> bool) ->
 /// The settings of each row that fit a case. A row that adds nothing to another is left out.
 fn rows(base: &Base) -> Vec<(usize, Vec<Setting>)> {
     let of_all_rows = base.fitting(&Vec::from_iter(BTreeSet::from_iter(ROWS.concat())));
-    let fitting = ROWS.map(|row| Vec::from_iter(of_all_rows.iter().copied().filter(|setting| row.contains(setting))));
+    let is_in = |row: usize, setting: &Setting| {
+        ROWS[row].contains(setting) && (row >= FOR_A_PRODUCER || !setting.is_heavy() || base.has_plain_writes())
+    };
+    let of_row = |row: usize| Vec::from_iter(of_all_rows.iter().copied().filter(|setting| is_in(row, setting)));
+    let fitting = Vec::from_iter((0..ROWS.len()).map(of_row));
     let covers = |one: usize, other: usize| fitting[other].iter().all(|setting| fitting[one].contains(setting));
     let is_covered =
         |row: usize| (0..ROWS.len()).any(|other| covers(other, row) && (!covers(row, other) || other < row));
@@ -147,7 +156,7 @@ fn drawn_rows(slug: &str, rows: &[usize]) -> Vec<usize> {
     let is_taken = |row: &usize| match *row {
         ..PAIRWISE => Some(row) == chosen && (pairwise.len() > 1 || is_drawn),
         PAIRWISE => is_drawn,
-        _ => slug == IN_EACH_OWN_DRAW || draw(&slug_in(*row, slug)).is_multiple_of(OWN_DRAW_ONE_IN),
+        _ => IN_EACH_OWN_DRAW.contains(&slug) || draw(&slug_in(*row, slug)).is_multiple_of(OWN_DRAW_ONE_IN),
     };
     rows.iter().copied().filter(is_taken).collect()
 }

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::cell::{Cell, Table};
 use super::requests::{groups::*, logs::*, transactions::*};
-use super::step::{Step, send};
+use super::step::{Step, send, variable};
 
 const ORDINARY: Table = Table {
     name: "ordinary",
@@ -17,6 +17,9 @@ const ORDINARY: Table = Table {
 /// More than a plain case has of batches or partitions.
 const MANY: i32 = 12;
 const TRANSACTION_TIMEOUT_MS: u64 = 10_000;
+/// The default session timeout of the newer groups, which a member cannot shorten.
+const NEWER_SESSION_MS: u64 = 45_000;
+const NEWER_HEARTBEAT_MS: u64 = 3000;
 
 pub(super) fn cells() -> Vec<Cell> {
     let finds_coordinator = send("FindCoordinator", json!({ "Key": "$group" }));
@@ -29,9 +32,8 @@ pub(super) fn cells() -> Vec<Cell> {
         (fetch_offset(0).with("RequireStable", false), vec![commit(3)]),
     ];
     let copies = requests.map(|(request, setup)| in_flight(setup, vec![request; IN_FLIGHT]));
-    let others =
-        [new_topics(), backlog(), revoked_partitions(), long_transaction(), many_transactions(), wide_member()];
-    copies.into_iter().chain(others).collect()
+    let others = [new_topics(), backlog(), revoked_partitions(), long_transaction(), many_transactions()];
+    copies.into_iter().chain(others).chain(wide_member()).chain(Protocol::ALL.map(old_member)).collect()
 }
 
 fn idempotent() -> Step {
@@ -126,19 +128,44 @@ fn many_transactions() -> Cell {
 }
 
 /// A member of KIP-848 tells its coordinator which partitions it owns.
-fn wide_member() -> Cell {
+fn wide_member() -> [Cell; 2] {
     let consumer = Protocol::Consumer;
     let partitions = Vec::from_iter(0..MANY);
     let joins =
         consumer.join_for(FIRST, &[&partitions[..], &[0]].concat()).with("SubscribedTopicNames", ["$topic", NEW]);
-    let owned =
-        json!([{ "TopicId": "$topic_id", "Partitions": partitions }, { "TopicId": "$second_id", "Partitions": [0] }]);
-    let beats = consumer.heartbeat(FIRST, "$turn").with("TopicPartitions", owned);
+    let joins = joins.keeps("$turn", "MemberEpoch");
+    let kept = json!({ "TopicId": "$topic_id", "Partitions": partitions });
+    let owning = |epoch: &str, topics: Json| consumer.heartbeat(FIRST, epoch).with("TopicPartitions", topics);
+    let beats = owning("$turn", json!([kept, { "TopicId": "$second_id", "Partitions": [0] }]));
+    let cell = |name: &str, requires: &str| {
+        ORDINARY
+            .cell(&beats, name, requires)
+            .after([consumer.is_on()])
+            .after(two_topics())
+            .after([metadata(NEW).at(12).keeps("$second_id", "Topics[0].TopicId")])
+    };
+    let confirms = cell("wide member", "A member gets and confirms many partitions of several topics.")
+        .then([joins.clone(), beats.clone().pipelined(), beats.clone()])
+        .finally([consumer.leave(FIRST), delete_topics(&[NEW])]);
+    let drops_a_topic = beats.clone().with("SubscribedTopicNames", ["$topic"]).shows(ASSIGNED, &partitions[..]);
+    let releases = cell("wide release", "Another member gets a partition that a member with many others has released.")
+        .after([joins])
+        .then([drops_a_topic.within_ms(ASSIGNMENT_MS).keeps("$later", "MemberEpoch"), owning("$later", json!([kept]))])
+        .then([consumer.join_for(SECOND, &[0]).with("SubscribedTopicNames", [NEW])])
+        .finally([consumer.leave(FIRST), consumer.leave(SECOND), delete_topics(&[NEW])]);
+    [confirms, releases]
+}
+
+fn old_member(protocol: Protocol) -> Cell {
+    let epoch = |beats: usize| variable("epoch", beats);
+    let beat = |number: usize| protocol.heartbeat(FIRST, epoch(number)).keeps(&epoch(number + 1), "MemberEpoch");
+    let beats = (NEWER_SESSION_MS / NEWER_HEARTBEAT_MS) as usize + 1;
+    let session = format!("group.{}.session.timeout.ms", protocol.name());
     ORDINARY
-        .cell(&beats, "wide member", "A member gets and confirms many partitions of several topics.")
-        .after([consumer.is_on()])
-        .after(two_topics())
-        .after([metadata(NEW).at(12).keeps("$second_id", "Topics[0].TopicId")])
-        .then([joins.keeps("$turn", "MemberEpoch"), beats.clone().pipelined(), beats])
-        .finally([consumer.leave(FIRST), delete_topics(&[NEW])])
+        .cell(&beat(0), "old member", "A member whose heartbeats come in time outlives its session timeout.")
+        .needs(&session, json!({ "at_least": 2 * NEWER_HEARTBEAT_MS }))
+        .needs("connections.max.idle.ms", json!({ "at_least": 2 * NEWER_HEARTBEAT_MS }))
+        .after([protocol.is_on(), protocol.join(FIRST).soon().keeps(&epoch(0), "MemberEpoch")])
+        .then((0..beats).map(|number| beat(number).after_ms(NEWER_HEARTBEAT_MS)))
+        .finally([protocol.leave(FIRST), delete_group()])
 }

@@ -112,14 +112,23 @@ impl<'c> Base<'c> {
     }
 
     /// Whether each write succeeds, and none belongs to a producer of the case.
-    fn has_plain_writes(&self) -> bool {
+    pub fn has_plain_writes(&self) -> bool {
+        self.has_successful_writes() && !self.mentions(&["Producer", "Sequence"])
+    }
+
+    /// Whether its first write can grow. A later batch of the same producer would then have the wrong sequence number.
+    fn has_growable_write(&self) -> bool {
+        self.has_plain_writes() || self.has_successful_writes() && self.steps_of("Produce").count() == 1
+    }
+
+    fn has_successful_writes(&self) -> bool {
         let succeeds = |step: &Json| {
             let mut codes =
                 step["expect"].as_object().into_iter().flatten().filter(|(path, _)| path.ends_with("ErrorCode"));
             step["expect"] == 0 || step["expect"].is_object() && codes.all(|(_, code)| *code == 0)
         };
         let is_plain = |step: &Json| succeeds(step) && step["send"]["Acks"] == -1 && step["within_ms"].is_null();
-        self.steps_of("Produce").all(is_plain) && !self.mentions(&["Producer", "Sequence"])
+        self.steps_of("Produce").all(is_plain)
     }
 
     fn fits(&self, setting: Setting) -> bool {
@@ -174,8 +183,10 @@ impl<'c> Base<'c> {
             Setting::Probed => self.has_data() && self.sends(&CHANGERS) && !self.sends(&["DeleteTopics"]),
             // Only the first write grows. One of the setup would be the same in many cases.
             Setting::ManyRecords | Setting::Full if !self.case["given"]["records"].is_null() => false,
-            Setting::ManyRecords => self.fits(Setting::ManyTopics) && has_batches && self.has_plain_writes(),
-            Setting::Full => self.fits(Setting::Huge),
+            Setting::ManyRecords => self.fits(Setting::ManyTopics) && has_batches && self.has_growable_write(),
+            Setting::Full => {
+                ["Produce", "EndTxn"].contains(&self.api) && self.fits(Setting::Large) && self.has_growable_write()
+            }
             // On a slow broker, the writes of these settings would hold up a member or a step with a deadline.
             Setting::Deep | Setting::Unanswered => {
                 self.has_data()

@@ -2,8 +2,8 @@
 
 // The suite tests twelve combinations of settings, called *rows*. Rows 1 to 5 have any two of their settings together, and
 // each without the other. Row 6 has only `huge`, and row 7 only `probed`. Row 8 has `many-partitions` and `full`, row 9
-// `many-topics` and `many-records`, and row 10 `deep` and `unanswered`. A case with a producer of its own gets `full`
-// and `many-records` in the rows 11 and 12 instead. A check's id is that of its case with the prefix `setting-ROW-`.
+// `many-topics` and `many-records`, and row 10 `deep` and `unanswered`. Rows 11 and 12 give `full` and `many-records`
+// to a producer with an id, which in row 11 may be that of `idempotent`. A check's id is that of its case with the prefix `setting-ROW-`.
 // It runs at one version, as the tables do. `kafka-conform explain ID` lists its settings.
 //
 // Cases with invalid input, a guest, a login, a cluster, quotas or long pauses have no rows.
@@ -65,10 +65,10 @@ const ROWS: [&[Setting]; 12] = [
     &[ManyPartitions, Full],
     &[ManyTopics, ManyRecords],
     &[Deep, Unanswered],
-    &[Full],
+    &[Full, Idempotent],
     &[ManyRecords],
 ];
-/// The first of the rows that grow the batch of a case with a producer of its own.
+/// The first of the rows that grow the batch of a producer with an id.
 const FOR_A_PRODUCER: usize = 10;
 const PAIRWISE: usize = 5;
 /// From row 7 on, each draws its own cases for the sample: one in so many.
@@ -142,8 +142,9 @@ fn rows(base: &Base) -> Vec<(usize, Vec<Setting>)> {
     let of_row = |row: usize| Vec::from_iter(of_all_rows.iter().copied().filter(|setting| is_in(row, setting)));
     let fitting = Vec::from_iter((0..ROWS.len()).map(of_row));
     let covers = |one: usize, other: usize| fitting[other].iter().all(|setting| fitting[one].contains(setting));
-    let is_covered =
-        |row: usize| (0..ROWS.len()).any(|other| covers(other, row) && (!covers(row, other) || other < row));
+    // A row for a producer replaces no earlier row, whose ids have to stay.
+    let rivals = |row: usize| 0..FOR_A_PRODUCER.max(row);
+    let is_covered = |row: usize| rivals(row).any(|other| covers(other, row) && (!covers(row, other) || other < row));
     let rows = (0..ROWS.len()).filter(|row| !fitting[*row].is_empty() && !is_covered(*row));
     rows.map(|row| (row, fitting[row].clone())).collect()
 }

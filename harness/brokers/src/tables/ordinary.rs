@@ -5,7 +5,7 @@
 use serde_json::{Value as Json, json};
 
 use super::cell::{Cell, Table};
-use super::requests::{groups::*, logs::*, transactions::*};
+use super::requests::{PATIENT_MS, groups::*, logs::*, transactions::*};
 use super::step::{Step, send, variable};
 
 const ORDINARY: Table = Table {
@@ -32,12 +32,30 @@ pub(super) fn cells() -> Vec<Cell> {
         (fetch_offset(0).with("RequireStable", false), vec![commit(3)]),
     ];
     let copies = requests.map(|(request, setup)| in_flight(setup, vec![request; IN_FLIGHT]));
-    let others = [new_topics(), backlog(), revoked_partitions(), long_transaction(), many_transactions()];
-    copies.into_iter().chain(others).chain(wide_member()).chain(Protocol::ALL.map(old_member)).collect()
+    let others =
+        [new_topics(), backlog(), long_transaction(), many_transactions(), without_a_timeout(), with_a_timeout()];
+    copies
+        .into_iter()
+        .chain(others)
+        .chain(revoked_partitions())
+        .chain(wide_member())
+        .chain(Protocol::ALL.map(old_member))
+        .collect()
 }
 
 fn idempotent() -> Step {
     init().with("TransactionalId", ())
+}
+
+/// librdkafka sends that for a producer without transactions.
+fn without_a_timeout() -> Cell {
+    let starts = idempotent().with("TransactionTimeoutMs", -1).soon();
+    ORDINARY.cell(&starts, "no timeout", "An idempotent producer needs no transaction timeout.").then([starts])
+}
+
+fn with_a_timeout() -> Cell {
+    let asks = ends_at(0, 1).at(10).with("TimeoutMs", PATIENT_MS);
+    ORDINARY.cell(&asks, "timeout", "A broker answers a ListOffsets that has a timeout.").after(written()).then([asks])
 }
 
 /// A record is in the log, and consumers can see it.
@@ -72,7 +90,16 @@ fn two_topics() -> Vec<Step> {
 }
 
 /// A consumer takes the partitions that it has lost in a rebalance out of its fetch session.
-fn revoked_partitions() -> Cell {
+fn revoked_partitions() -> [Cell; 2] {
+    let many =
+        json!([{ "Topic": "$topic", "Partitions": Vec::from_iter(1..MANY) }, { "Topic": NEW, "Partitions": [0] }]);
+    [
+        revoked("revoked partitions", "many partitions of several topics", many),
+        revoked("few revoked partitions", "a few partitions", json!([{ "Topic": "$topic", "Partitions": [1, 2, 3] }])),
+    ]
+}
+
+fn revoked(name: &str, what: &str, lost: Json) -> Cell {
     let positions = Json::from_iter((0..MANY).map(|partition| position(partition, 0)));
     let topics =
         json!([{ "Topic": "$topic", "Partitions": positions }, { "Topic": NEW, "Partitions": [position(0, 0)] }]);
@@ -80,12 +107,10 @@ fn revoked_partitions() -> Cell {
     let opens = opens.shows("SessionId", json!({ "not": 0 })).keeps("$session", "SessionId");
     let in_session =
         |epoch: i32| fetch(0).with("Topics", json!([])).with("SessionId", "$session").with("SessionEpoch", epoch);
-    let lost =
-        json!([{ "Topic": "$topic", "Partitions": Vec::from_iter(1..MANY) }, { "Topic": NEW, "Partitions": [0] }]);
     let goes_on = in_session(1).with("ForgottenTopicsData", lost).with("MaxWaitMs", 3000).shows(DATA, ["a"]);
-    let requires = "A fetch session forgets many partitions of several topics at once, and goes on with the others.";
+    let requires = format!("A fetch session forgets {what} at once, and goes on with the others.");
     ORDINARY
-        .cell(&goes_on, "revoked partitions", requires)
+        .cell(&goes_on, name, requires)
         .needs("max.incremental.fetch.session.cache.slots", json!({ "at_least": 1 }))
         .after(two_topics())
         .after([opens])

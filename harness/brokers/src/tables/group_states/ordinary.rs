@@ -9,7 +9,7 @@ use serde_json::json;
 use super::State::{self, *};
 use crate::tables::cell::{Cell, Table};
 use crate::tables::requests::groups::*;
-use crate::tables::step::Step;
+use crate::tables::step::{Step, send};
 
 const ORDINARY: Table = Table {
     name: "ordinary",
@@ -33,6 +33,7 @@ pub(super) fn cells() -> Vec<Cell> {
         cell(Preparing, "can ask for its assignment", vec![syncs().gets_one_of(&IN_A_REBALANCE)]),
         old_member(),
     ];
+    cells.extend(with_newer_fields());
     for state in [Completing, Stable, Preparing] {
         cells.push(cell(state, "can leave", vec![leave("$me"), is_gone("$turn")]));
     }
@@ -45,6 +46,25 @@ pub(super) fn cells() -> Vec<Cell> {
 fn cell(state: State, ability: &str, steps: Vec<Step>) -> Cell {
     let requires = format!("A consumer {ability} in this state: {}.", state.name());
     ORDINARY.cell(&steps[0], &state.name(), requires).after(state.setup()).then(steps).finally(state.cleanup())
+}
+
+/// The Java client and franz-go fill these fields, which change nothing in a classic group.
+fn with_newer_fields() -> [Cell; 3] {
+    let joins = |reason: &str| join("$me").at(8).with("Reason", reason).shows("MemberId", "$me");
+    let leaving = json!([{ "MemberId": "$me", "Reason": "the consumer is being closed" }]);
+    let leaves = send("LeaveGroup", json!({ "GroupId": "$group", "Members": leaving })).at(5);
+    let topics = json!([{ "Name": "$topic", "PartitionIndexes": [0] }]);
+    let groups = json!([{ "GroupId": "$group", "MemberId": "$me", "MemberEpoch": "$turn", "Topics": topics }]);
+    let asks = send("OffsetFetch", json!({ "Groups": groups })).at(9);
+    let gets_offset = asks.shows("Groups[0].Topics[0].Partitions[0].CommittedOffset", Stable.offset()).soon();
+    let of_member = |name: &str, requires: &str, steps: Vec<Step>| {
+        ORDINARY.cell(&steps[0], name, requires).after(Stable.setup()).then(steps).finally(Stable.cleanup())
+    };
+    [
+        of_member("reason", "A member can join again with any reason.", vec![joins("need to re-join"), joins("")]),
+        of_member("reason", "A member can leave with a reason.", vec![leaves, is_gone("$turn")]),
+        of_member("classic member", "A member of a classic group can name itself in OffsetFetch.", vec![gets_offset]),
+    ]
 }
 
 fn commits(offset: i64, generation: &str) -> Step {

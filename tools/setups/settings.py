@@ -80,6 +80,8 @@ HOSTED = {
     "listed-acls": Setup(login="plain", granted="conform-"),
     "other-prefix": Setup(login="plain", granted="team-a.", options=["--prefix", "team-a."]),
     "eighty-ms": Setup(round_trip_ms=80, options=["--max-topics", "20"], most_topics=20),
+    # A tenth of what a client may put into a batch by default.
+    "small-batches": Setup(parsed("message.max.bytes=100000")),
     "token-command": Setup(login="token-command"),
     "oidc": Setup(login="oidc"),
 }

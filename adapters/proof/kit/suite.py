@@ -69,8 +69,10 @@ def built_for_proof(peer: str, builds: Path) -> Path:
 
 def outcomes(report: Path, verdict: str | None = None) -> Iterator[dict[str, Any]]:
     """The rows of the checks in a report, or only those with one verdict. The suite may still be writing it."""
-    results = report / "results.jsonl"
-    whole_lines = results.read_bytes().split(b"\n")[:-1] if results.exists() else []
+    try:
+        whole_lines = (report / "results.jsonl").read_bytes().split(b"\n")[:-1]
+    except FileNotFoundError:
+        whole_lines = []
     # Callers poll this during a run, so it parses only the lines that can have the verdict.
     rows = (json.loads(line) for line in whole_lines if verdict is None or f'"{verdict}"'.encode() in line)
     return (row for row in rows if row["type"] == "outcome" and verdict in (None, row["verdict"]))

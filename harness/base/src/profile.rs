@@ -20,8 +20,6 @@ use crate::case::bundled;
 use crate::pattern::{Globs, matches};
 use crate::rows::{Role, Run};
 
-/// The editions, oldest first.
-const EDITIONS: [&str; 3] = ["2027.1", "2027.2", "2027.3-draft"];
 /// How the name of an edition ends until it is frozen.
 const DRAFT: &str = "-draft";
 /// The profile that each role has, and that [`ALL`] always demands.
@@ -164,8 +162,16 @@ static BUNDLED: LazyLock<Vec<Edition>> = LazyLock::new(|| {
         edition.profiles.iter_mut().for_each(|profile| profile.edition = name);
         Edition { name, frozen: Frozen::of(name), ..edition }
     };
-    EDITIONS.map(read).into()
+    edition_names().into_iter().map(read).collect()
 });
+
+/// The oldest comes first. Only the names of files say which are drafts, so a freeze changes no code and voids no night.
+fn edition_names() -> Vec<&'static str> {
+    let files = bundled::texts_of_type("profiles", "toml");
+    let mut names = Vec::from_iter(files.into_iter().filter_map(|(file, _)| file.strip_suffix(".toml")));
+    names.sort_by_key(|name| Vec::from_iter(name.split(['.', '-']).map_while(|number| number.parse::<u32>().ok())));
+    names
+}
 
 impl Edition {
     pub fn all() -> &'static [Edition] {
@@ -299,7 +305,10 @@ impl Claim {
         // The name of a draft that is gone stands for the edition that it has become.
         let edition = Edition::named(chosen).or_else(|| Edition::named(chosen.strip_suffix(DRAFT)?));
         let edition = edition.with_context(|| {
-            format!("this release has no edition {chosen:?}, only {}: upgrade it if that is newer", EDITIONS.join(", "))
+            format!(
+                "this release has no edition {chosen:?}, only {}: upgrade it if that is newer",
+                edition_names().join(", ")
+            )
         })?;
         ensure!(edition.of_role(role).next().is_some(), "edition {chosen} has no profile for a {}", role.name());
         let names = Vec::from_iter(words.iter().map(|word| word.split('@').next().unwrap_or_default()));

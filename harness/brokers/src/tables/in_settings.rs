@@ -86,8 +86,10 @@ pub enum Extent {
     All,
 }
 
+/// A draft counts too, so that a night can judge it before it is frozen.
 fn is_in_a_profile(id: &str) -> bool {
-    static IDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| Edition::latest().ids(Role::Broker).collect());
+    static IDS: LazyLock<BTreeSet<&str>> =
+        LazyLock::new(|| Edition::all().iter().flat_map(|edition| edition.ids(Role::Broker)).collect());
     IDS.contains(id)
 }
 

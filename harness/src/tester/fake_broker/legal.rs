@@ -55,8 +55,10 @@ fn broker_with(variant: &Variant, ways: Vec<&'static dyn Way>) -> &'static Fault
 pub(crate) fn check_legal(cases: &[Case]) -> anyhow::Result<Vec<String>> {
     let grows = |case: &Case| case.settings.iter().any(|setting| setting.grows());
     let (grown, mut cases): (Vec<Case>, Vec<Case>) = at_once(cases).into_iter().partition(grows);
+    let ids = |case: &Case| Vec::from_iter(case.head.versions.iter().map(|version| case.head.id(version)));
+    let sampled = HashSet::from_iter(grown.iter().flat_map(ids));
     cases.extend(grown.into_iter().step_by(GROWN_ONE_IN));
-    let of_blends = in_parts(BLENDS.len(), |number| BLENDS[number].wrongs(&cases));
+    let of_blends = in_parts(BLENDS.len(), |number| BLENDS[number].wrongs(&cases, &sampled));
     Ok(of_blends.into_iter().collect::<anyhow::Result<Vec<_>>>()?.concat())
 }
 
@@ -66,7 +68,8 @@ fn profiles() -> impl Iterator<Item = &'static Profile> {
 }
 
 impl Blend {
-    fn wrongs(&self, cases: &[Case]) -> anyhow::Result<Vec<String>> {
+    /// Only some of the checks in `sampled` run.
+    fn wrongs(&self, cases: &[Case], sampled: &HashSet<String>) -> anyhow::Result<Vec<String>> {
         let outcomes = self.run(cases)?;
         let told = |one: &Outcome| format!("{}: {}", one.case, one.detail.as_deref().unwrap_or_default());
         let mut wrongs = Vec::from_iter(outcomes.iter().filter(|one| is_violation(one)).map(told));
@@ -74,8 +77,9 @@ impl Blend {
         let (run, peer) = (Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker));
         for standing in Standing::in_each(profiles(), (&run, &peer), outcomes.iter()) {
             let (name, result) = (standing.profile.title(), standing.conformance());
-            // The run has no load, and only a sample of the checks that a draft adds.
-            let is_partly_run = standing.profile.load.is_some() || standing.profile.own_edition().is_draft();
+            // The run has no load.
+            let is_partly_run = standing.profile.load.is_some()
+                || standing.profile.checks().iter().any(|one| sampled.contains(&one.id));
             let lacks_only_those = result == Conformance::Incomplete && standing.doubt.is_none() && is_partly_run;
             if self.profiles.contains(&&*standing.profile.name)
                 && result != Conformance::Conformant

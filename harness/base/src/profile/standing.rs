@@ -303,7 +303,10 @@ pub fn is_by_choice(outcome: &Outcome) -> bool {
 
 /// Whether a check that did not run is no gap: a policy forbids it, or it is optional and the setup lacks what it needs.
 fn may_be_left_out(profile: &Profile, check: &Check, outcome: &Outcome) -> bool {
-    let is_by_policy = outcome.blocked_by == Some(ErrorCode::POLICY_VIOLATION.0);
+    let is_blocked_by = |error: ErrorCode| outcome.blocked_by == Some(error.0);
+    // A policy may forbid a request to name the nodes of a topic. Another node may then lead one that a case creates.
+    let is_by_policy = is_blocked_by(ErrorCode::POLICY_VIOLATION)
+        || check.is_optional && is_blocked_by(ErrorCode::NOT_LEADER_OR_FOLLOWER);
     let is_by_setup = outcome.blocked_by.is_none() && outcome.got.is_none();
     let may_be_forbidden = profile.yields_to_policies.iter().any(|glob| matches(glob, &check.id));
     may_be_forbidden && is_by_policy || profile.needs_setup && check.is_optional && is_by_setup
@@ -473,6 +476,18 @@ mod tests {
         let without_pid = Peer { certified: true, ..Peer::that_ran("p@1".to_owned(), Role::Broker) };
         assert_eq!(conformance_of(&without_pid, "memory@2027.2", |_| true), Conformance::NotTested);
         assert_eq!(conformance_of(&without_pid, "robustness@2027.2", |_| true), Conformance::Conformant);
+    }
+
+    #[test]
+    fn a_cluster_may_choose_the_leaders_of_a_further_topic() {
+        let led_elsewhere = |glob| {
+            conformance("core@2027.3-draft", move |outcome| {
+                outcome.blocked_by = Some(ErrorCode::NOT_LEADER_OR_FOLLOWER.0);
+                with(glob, Verdict::NotRun, None)(outcome)
+            })
+        };
+        assert_eq!(led_elsewhere("broker/fetch/*/*revoked-partitions"), Conformance::Conformant);
+        assert_eq!(led_elsewhere("broker/fetch/*/several-partitions"), Conformance::Incomplete);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! How each peer stands in the profiles, and what lies between it and each of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use show::text::{counted, visible_line};
@@ -119,13 +119,22 @@ pub(crate) fn limits(row: &Row) -> String {
             format!("The broker breaks the invariant {invariant} in {checks}. That is newer than {title}, and does not decide it.")
         })
     });
-    let not_shown = standings.iter().flat_map(|standing| {
-        standing.not_shown.iter().map(|(other, checks)| {
-            let (name, checks) = (&standing.profile.name, counted(*checks, "check"));
-            format!("A fault in {other} has spoiled {checks} of {name}. It counts only against {other}.")
-        })
-    });
-    later.chain(not_shown).chain(claim.limits().map(str::to_owned)).map(|limit| format!("note: {limit}\n")).collect()
+    let limits = later.chain(spoiled(&standings)).chain(claim.limits().map(str::to_owned));
+    limits.map(|limit| format!("note: {limit}\n")).collect()
+}
+
+/// One sentence for each profile whose faults have spoiled checks of the others.
+fn spoiled(standings: &[Standing]) -> impl Iterator<Item = String> + use<> {
+    let mut by_culprit = BTreeMap::<&'static str, Vec<String>>::new();
+    for standing in standings {
+        for (culprit, checks) in &standing.not_shown {
+            let part = format!("{} of {}", counted(*checks, "check"), standing.profile.name);
+            by_culprit.entry(culprit).or_default().push(part);
+        }
+    }
+    by_culprit.into_iter().map(|(culprit, parts)| {
+        format!("A fault in {culprit} has spoiled {}. It counts only against {culprit}.", parts.join(", "))
+    })
 }
 
 /// What no profile of this role tests.

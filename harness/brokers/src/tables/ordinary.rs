@@ -47,7 +47,7 @@ fn idempotent() -> Step {
     init().with("TransactionalId", ())
 }
 
-/// librdkafka sends that for a producer without transactions.
+/// librdkafka sends a transaction timeout of -1 for a producer without transactions.
 fn without_a_timeout() -> Cell {
     let starts = idempotent().with("TransactionTimeoutMs", -1).soon();
     ORDINARY.cell(&starts, "no timeout", "An idempotent producer needs no transaction timeout.").then([starts])

@@ -49,7 +49,7 @@ impl Call {
         }
         // A call may fail if its member has lost its partitions.
         if trouble.due == Due::Rejoin {
-            trouble.due = Due::Either;
+            trouble = trouble.or_reported();
         }
         trouble.case(self.work, self.plan.clone())
     }
@@ -119,10 +119,9 @@ fn of_lookups(work: Work) -> Vec<SessionCase> {
     cases.extend(at_work("end-offset", work, of_log, Lookup::EndOffset).all(Work::Group));
     cases.extend(at_start("early-end-offset", work, of_log, Lookup::EndOffset).typical(Work::Group));
     let position = at_start("early-position", work, of_group, Lookup::Position);
-    for mut trouble in troubles::typical(errors::request(of_group), work) {
+    for trouble in troubles::typical(errors::request(of_group), work) {
         // The application may not have been told of its partitions yet.
-        trouble.due = Due::Either;
-        cases.push(position.with(trouble));
+        cases.push(position.with(trouble.or_reported()));
     }
     cases
 }

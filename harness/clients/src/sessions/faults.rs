@@ -168,9 +168,8 @@ pub fn cases() -> Vec<SessionCase> {
         }
     }
     // The member does not join again, so its next transaction may fail too.
-    for mut trouble in troubles::of_errors(errors::request(TxnOffsetCommitRequest::API), Work::Copy) {
-        trouble.due = Due::Either;
-        cases.push(at_work(Work::Copy, trouble));
+    for trouble in troubles::of_errors(errors::request(TxnOffsetCommitRequest::API), Work::Copy) {
+        cases.push(at_work(Work::Copy, trouble.or_reported()));
     }
     cases
 }

@@ -36,6 +36,11 @@ enum Moment {
 }
 
 impl Trouble {
+    /// The client may also report the trouble, and the sentence of the case says so.
+    pub fn or_reported(self) -> Trouble {
+        Trouble { when: self.when.replace(deed(self.due), deed(Due::Either)), due: Due::Either, ..self }
+    }
+
     /// Returns the case in which it strikes a session. The steps arm the faults.
     pub fn case(self, work: Work, plan: Plan) -> SessionCase {
         let Trouble { request, row, slug, when, faults, due } = self;
@@ -140,6 +145,18 @@ fn lasting(request: &Request, row: &Row) -> Lasts {
     }
 }
 
+/// What a client does, as a part of the sentence of a case.
+fn deed(due: Due) -> &'static str {
+    match due {
+        Due::Retry => ", and retries if",
+        Due::Refresh => ", and finds the new leader or coordinator if",
+        Due::Rejoin => ", and joins again if",
+        Due::Abort => ", and can abort and go on if",
+        Due::Report => ", and reports the error if",
+        Due::Either => ", and retries or reports the error if",
+    }
+}
+
 fn of_error(request: &'static Request, row: &'static Row, moment: Moment, lasts: Lasts) -> Trouble {
     let (api, name) = (&*request.api, error_name(row.code.0));
     // The table speaks of one error, or of one that lasts if it has to be reported. An id names only the other form.
@@ -154,14 +171,6 @@ fn of_error(request: &'static Request, row: &'static Row, moment: Moment, lasts:
         Moment::OnRetry => ("-on-retry", " is applied, loses its response, and then"),
     };
     let due = if length.is_empty() && moment != Moment::OnRetry { row.client } else { Due::Either };
-    let deed = match due {
-        Due::Retry => "retries",
-        Due::Refresh => "finds the new leader or coordinator",
-        Due::Rejoin => "joins again",
-        Due::Abort => "can abort and go on",
-        Due::Report => "reports the error",
-        Due::Either => "retries or reports the error",
-    };
     let fault = Fault {
         is_applied: moment == Moment::After,
         lasts,
@@ -173,7 +182,7 @@ fn of_error(request: &'static Request, row: &'static Row, moment: Moment, lasts:
         request,
         row: Some(row),
         slug: format!("{}{length}{time}", name.to_lowercase().replace(['_', ' '], "-")),
-        when: format!(", and {deed} if {api}{although} gets {name}{how_long}"),
+        when: format!("{} {api}{although} gets {name}{how_long}", deed(due)),
         faults: if moment == Moment::OnRetry { fault.on_retry() } else { vec![fault] },
         due,
     }

@@ -45,7 +45,11 @@ pub(super) fn cells() -> Vec<Cell> {
 
 fn cell(state: State, ability: &str, steps: Vec<Step>) -> Cell {
     let requires = format!("A consumer {ability} in this state: {}.", state.name());
-    ORDINARY.cell(&steps[0], &state.name(), requires).after(state.setup()).then(steps).finally(state.cleanup())
+    in_state(state, &state.name(), &requires, steps)
+}
+
+fn in_state(state: State, name: &str, requires: &str, steps: Vec<Step>) -> Cell {
+    ORDINARY.cell(&steps[0], name, requires).after(state.setup()).then(steps).finally(state.cleanup())
 }
 
 /// The Java client and franz-go fill these fields, which change nothing in a classic group.
@@ -57,13 +61,20 @@ fn with_newer_fields() -> [Cell; 3] {
     let groups = json!([{ "GroupId": "$group", "MemberId": "$me", "MemberEpoch": "$turn", "Topics": topics }]);
     let asks = send("OffsetFetch", json!({ "Groups": groups })).at(9);
     let gets_offset = asks.shows("Groups[0].Topics[0].Partitions[0].CommittedOffset", Stable.offset()).soon();
-    let of_member = |name: &str, requires: &str, steps: Vec<Step>| {
-        ORDINARY.cell(&steps[0], name, requires).after(Stable.setup()).then(steps).finally(Stable.cleanup())
-    };
     [
-        of_member("reason", "A member can join again with any reason.", vec![joins("need to re-join"), joins("")]),
-        of_member("reason", "A member can leave with a reason.", vec![leaves, is_gone("$turn")]),
-        of_member("classic member", "A member of a classic group can name itself in OffsetFetch.", vec![gets_offset]),
+        in_state(
+            Stable,
+            "reason",
+            "A member can join again with any reason.",
+            vec![joins("need to re-join"), joins("")],
+        ),
+        in_state(Stable, "reason", "A member can leave with a reason.", vec![leaves, is_gone("$turn")]),
+        in_state(
+            Stable,
+            "classic member",
+            "A member of a classic group can name itself in OffsetFetch.",
+            vec![gets_offset],
+        ),
     ]
 }
 

@@ -194,7 +194,9 @@ fn implies(outcome: &Outcome) -> Vec<Clue<'_>> {
         _ if plain_session(outcome) == Some(slug(outcome)) => Vec::from_iter(stuck_anyway(outcome)),
         Some(Way::Accepts) => vec![Clue::Accepts(outcome.failed_api(), None)],
         Some(Way::Value("BaseOffset")) if is_unconditional => {
-            MISPLACED.map(|name| Clue::Broken(Broken { name, place: None })).into()
+            // A record that was acknowledged for another offset seems to be there twice.
+            let names = MISPLACED.into_iter().chain(["duplicate"]);
+            names.map(|name| Clue::Broken(Broken { name, place: None })).collect()
         }
         _ => Vec::new(),
     }

@@ -4,6 +4,9 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
+// Cargo.toml says why this is a dependency.
+use serde as _;
+
 fn main() {
     let version = env!("CARGO_PKG_VERSION");
     let told = commit().map_or(version.to_owned(), |commit| format!("{version} ({commit:.10})"));

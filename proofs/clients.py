@@ -75,5 +75,5 @@ def build(peer: str, scratch: Path) -> list[str]:
         crates = json.loads(output("cargo", "metadata", "--locked", "--format-version=1", "--manifest-path", adapter / "Cargo.toml"))
         crate = next(Path(one["manifest_path"]).parent for one in crates["packages"] if one["name"] == "rdkafka-sys")
         shared = (library / "lib/librdkafka.so").resolve()
-        output("cc", f"-I{crate}/librdkafka/src", source, shared, f"-Wl,-rpath,{shared.parent}", "-o", built)
+        output("cc", "-std=gnu23", f"-I{crate}/librdkafka/src", source, shared, f"-Wl,-rpath,{shared.parent}", "-o", built)
     return [str(built)]

@@ -26,7 +26,9 @@ jobs:
       - uses: actions/upload-artifact@v7
         with: { name: "release-${{ matrix.target }}", path: target/release-files, if-no-files-found: error }
       - uses: actions/setup-java@v5
-        with: { distribution: temurin, java-version: 17 }
+        with: { distribution: temurin, java-version: 25 }
+      - uses: actions/setup-python@v6
+        with: { python-version-file: .python-version }
       - run: exec tools/core-of-each-role --suite "target/$TARGET/release/kafka-conform"
       - uses: ./.github/actions/keep
         if: ${{ failure() && vars.NIGHT_RECIPIENT != '' }}

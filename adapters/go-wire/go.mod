@@ -1,3 +1,3 @@
 module conform.local/wire
 
-go 1.24
+go 1.27.0

@@ -1,6 +1,6 @@
 module conform.local/kafka-go
 
-go 1.24
+go 1.27.0
 
 require (
 	conform.local/wire v0.0.0

@@ -21,4 +21,4 @@ cargo build --release --locked --bins --examples --target-dir "$1"
 crate=$(cargo metadata --locked --format-version 1 | "$1/venv/bin/python" -c '
 import json, sys
 print(*(one["manifest_path"] for one in json.load(sys.stdin)["packages"] if one["name"] == "rdkafka-sys"))')
-exec cc -pthread -I"$(dirname "$crate")/librdkafka/src" "$(dirname "$0")/proof.c" -o "$1/proof" -L"$1/lib" -lrdkafka -Wl,-rpath,"$(dirname "$library")"
+exec cc -std=gnu23 -pthread -I"$(dirname "$crate")/librdkafka/src" "$(dirname "$0")/proof.c" -o "$1/proof" -L"$1/lib" -lrdkafka -Wl,-rpath,"$(dirname "$library")"

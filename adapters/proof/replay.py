@@ -4,6 +4,7 @@ It shares no code with the suite. docs/maintainers/proofs.md describes it.
 """
 
 import argparse
+import os
 import signal
 import sys
 import time
@@ -16,11 +17,17 @@ from kit import launch, manifests, suite
 PREFETCH_SECONDS = 180
 
 
+def restart_with_kio(builds: Path) -> None:
+    """kio has compiled code, which fits only the Python that it was installed with."""
+    venv = suite.built_for_proof(f"kio@{manifests.newest('kio')}", builds) / "venv"
+    if Path(sys.prefix).resolve() != venv.resolve():
+        os.execv(venv / "bin/python", [venv / "bin/python", "-B", *sys.argv])
+
+
 def prove(build: Path, name: str) -> list[str]:
     builds, deadline = build.parents[1], time.monotonic() + PREFETCH_SECONDS
+    restart_with_kio(builds)
     with launch.running(build) as peer:
-        kio = suite.built_for_proof(f"kio@{manifests.newest('kio')}", builds)
-        sys.path += map(str, kio.glob("venv/lib/python*/site-packages"))
         # These need kio.
         import fixture
         import trials

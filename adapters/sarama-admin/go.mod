@@ -1,6 +1,6 @@
 module conform.local/sarama-admin
 
-go 1.26.0
+go 1.27.0
 
 replace conform.local/client => ../go-client
 

@@ -1,6 +1,6 @@
 module conform.local/backtest-franz-go
 
-go 1.26.0
+go 1.27.0
 
 require (
 	conform.local/client v0.0.0

@@ -1,6 +1,6 @@
 module kafka-conform/backtest/kfake
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/twmb/franz-go v1.22.3

@@ -134,8 +134,8 @@ impl Serialize for Value {
 pub fn hex(bytes: &[u8]) -> String {
     let digit = |value: u8| if value < 10 { b'0' + value } else { b'a' - 10 + value };
     let mut text = vec![0; bytes.len() * 2];
-    for (pair, byte) in text.chunks_exact_mut(2).zip(bytes) {
-        pair.copy_from_slice(&[digit(byte >> 4), digit(byte & 15)]);
+    for (pair, byte) in text.as_chunks_mut().0.iter_mut().zip(bytes) {
+        *pair = [digit(byte >> 4), digit(byte & 15)];
     }
     String::from_utf8(text).unwrap_or_else(|_| unreachable!("digits are text"))
 }
@@ -154,8 +154,7 @@ pub fn parse_hex(text: &str) -> Result<Vec<u8>, String> {
     // Fast path: most hex input has no white space.
     let mut bytes = vec![0; text.len() / 2];
     let mut seen = if text.len().is_multiple_of(2) { 0 } else { NO_DIGIT };
-    for (byte, pair) in bytes.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
-        let [high, low] = pair else { continue };
+    for (byte, [high, low]) in bytes.iter_mut().zip(text.as_bytes().as_chunks().0) {
         let (high, low) = (value(*high), value(*low));
         seen |= high | low;
         *byte = high << 4 | low & 15;

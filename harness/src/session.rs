@@ -535,7 +535,7 @@ fn written(results: Results, trouble: Option<std::io::Error>) -> anyhow::Result<
 
 /// Returns whether a thread that gives up may exit. The last thread stays to record the remaining cases as `not-run`.
 fn others_go_on(at_work: &AtomicUsize) -> bool {
-    at_work.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| (count > 1).then(|| count - 1)).is_ok()
+    at_work.try_update(Ordering::Relaxed, Ordering::Relaxed, |count| (count > 1).then(|| count - 1)).is_ok()
 }
 
 /// Returns the reason why a peer did not run. Ctrl-C causes errors that are not the peer's fault.

@@ -86,7 +86,6 @@ class Adapter:
         self.calls += 1
         process.stdin.write(json.dumps({"id": self.calls, "op": op, **arguments}).encode() + b"\n")
         try:
-            # In Python 3.11, `wait_for` loses a cancellation that comes together with the reply.
             async with asyncio.timeout(self.patience):
                 line = await process.stdout.readline()
         except TimeoutError:

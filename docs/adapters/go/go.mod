@@ -1,3 +1,3 @@
 module my_codec
 
-go 1.19
+go 1.27.0

@@ -570,7 +570,7 @@ fn encode_writes_the_published_bytes() {
     assert_eq!((output.status.code(), stdout(&output)), (Some(0), hex.as_str()), "{output:?}");
     // Alone, and without the size.
     let output = run(&["encode", "--request", "--api", "33", "--version", "2", "--body", request]);
-    assert_eq!(stdout(&output), format!("{}\n", &hex[30..].trim_end()));
+    assert_eq!(stdout(&output), format!("{}\n", hex[30..].trim_end()));
     let output = run(&["encode", "--request", "--api", "33", "--version", "2", "--no-size", request]);
     assert_eq!(stdout(&output), &hex[8..]);
     let response = r#"{ "Responses": [{ "ErrorMessage": "" }] }"#;

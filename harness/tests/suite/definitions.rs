@@ -45,7 +45,7 @@ fn jar_of(artifact: &str, release: &str) -> PathBuf {
         .arg(format!("-DoutputDirectory={}", fresh.display()))
         .stdin(Stdio::null())
         .output()
-        .expect("this test needs mvn: install Maven 3.8 or newer, and Java 17");
+        .expect("this test needs mvn: install Maven 3.10 or newer, and Java 25");
     assert!(output.status.success(), "Maven has no {artifact} {release}: {output:?}");
     std::fs::rename(fresh.join(&name), &jar).unwrap_or_else(|error| panic!("{}: {error}", jar.display()));
     jar
@@ -57,7 +57,7 @@ fn read(jar: &Path) -> Protocol {
     let mut texts = BTreeMap::new();
     for index in 0..archive.len() {
         let mut entry = archive.by_index(index).expect("the jar is whole");
-        let name = entry.name().to_owned();
+        let name = entry.name().expect("its names are text").into_owned();
         if let Some(name) = name.strip_prefix("common/message/").filter(|name| name.ends_with(".json")) {
             let mut text = String::new();
             entry.read_to_string(&mut text).expect("a definition is text");

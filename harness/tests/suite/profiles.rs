@@ -55,7 +55,7 @@ pub(crate) fn unpack(bundle: &Path) -> Files {
     for index in 0..archive.len() {
         let (mut file, mut text) = (archive.by_index(index).unwrap(), String::new());
         if file.read_to_string(&mut text).is_ok() {
-            files.insert(file.name().to_owned(), text);
+            files.insert(file.name().unwrap().into_owned(), text);
         }
     }
     files

@@ -51,13 +51,14 @@ pub fn supervise_if_asked() -> Option<ExitCode> {
     None
 }
 
-/// The program to start as a supervisor. A test binary finds it in the parent of its own folder.
+/// The program to start as a supervisor. A test binary finds it in a folder above its own.
 fn program() -> io::Result<PathBuf> {
     if let Some(program) = PROGRAM.get() {
         return Ok(program.clone());
     }
     let test = std::env::current_exe()?;
-    Ok(test.ancestors().nth(2).unwrap_or(&test).join("kafka-conform"))
+    let found = test.ancestors().map(|folder| folder.join("kafka-conform")).find(|program| program.is_file());
+    found.ok_or_else(|| io::Error::other("kafka-conform is not built: run `cargo build` with the same profile"))
 }
 
 /// A child process without a terminal. `Drop` kills it and its descendants. If the suite dies without dropping it, its

@@ -8,7 +8,7 @@ inputs:
     description: The broker's HOST:PORT, or the command that starts the adapter
     required: true
   profile:
-    description: The profiles to certify, such as `core` or `core, transactions`. The step fails unless the peer is conformant to each, or `options` has --exit-by-baseline
+    description: The profiles to certify, such as `core@2027.3` or `core@2027.3, transactions`. Without an edition, an upgrade may add tests. The step fails unless the peer is conformant to each, or `options` has --exit-by-baseline
     default: ''
   options:
     description: Options of `kafka-conform certify`, such as `--allow-writes` or `--baseline DIR`. They may have quotes and several lines

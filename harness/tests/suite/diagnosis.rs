@@ -70,7 +70,7 @@ fn a_broker_without_sequences_breaks_three_rules_and_a_fix_runs_only_the_failed_
         serde_json::from_slice(&fs::read(folder.path().join("first/certificate.json")).unwrap()).unwrap();
     let score = &certificate["profiles"][0]["score"];
     let [broken, kept, not_shown] = ["broken", "kept", "not_shown"].map(|key| score[key].as_u64().unwrap());
-    assert!(broken == 3 && not_shown > 0 && broken + kept + not_shown == 74, "{score}");
+    assert!(broken == 3 && not_shown > 0 && broken + kept + not_shown == 83, "{score}");
     let page = fs::read_to_string(folder.path().join("first/certificate.html")).unwrap();
     assert!(
         page.contains("3 broken") && page.contains("No profile kills a node") && !page.contains("streams group"),

@@ -12,7 +12,8 @@ use crate::judge::ROOT;
 use crate::profiles::{SOUND, pack, run};
 
 /// The digest of each edition's `frozen.toml`.
-const FROZEN: [(&str, &str); 2] = [("2027.1", "51f348d049b4bb35"), ("2027.2", "16880835974d2d2a")];
+const FROZEN: [(&str, &str); 3] =
+    [("2027.1", "51f348d049b4bb35"), ("2027.2", "16880835974d2d2a"), ("2027.3", "51f5ff3bb7527d92")];
 const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases");
 
 fn read(path: impl AsRef<Path>) -> String {
@@ -191,7 +192,7 @@ fn a_later_invariant_is_reported_beside_the_profile() {
     let profiles = &matrix["peers"][0]["profiles"];
     assert_eq!(json!([profiles["core@2027.1"], profiles["core@2027.2"]]), json!(["conformant", "not-conformant"]));
     let (code, said) = certify(folder, fault, "--profile core --case broker/fetch/*/at-the-end");
-    assert!(code == 1 && said.contains("is not conformant to core 2027.2"), "{said}");
+    assert!(code == 1 && said.contains("is not conformant to core 2027.3"), "{said}");
 }
 
 #[test]

@@ -191,12 +191,24 @@ fn the_first_edition_says_that_it_is_superseded_and_what_it_misses() {
 }
 
 #[test]
+fn the_second_edition_still_verifies_and_says_what_it_misses() {
+    let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
+    let (code, certified) = certify(folder.path(), &address, "--profile core@2027.2 --bundle b.zip");
+    assert!(code == 0 && certified.contains("is conformant to core 2027.2"), "{certified}");
+    let (code, verified) = run(folder.path(), "verify b.zip --profile core@2027.2");
+    assert!(code == 0 && verified.contains("--profile core@2027.2: met"), "{verified}");
+    for said in [certified, verified] {
+        assert!(said.contains("supersedes edition 2027.2") && said.contains("lose large batches"), "{said}");
+    }
+}
+
+#[test]
 fn core_refuses_a_broker_that_loses_most_records() {
     let folder = tempfile::tempdir().unwrap();
     for fault in ["only-partition-0-stores", "large-batches-dropped", "one-topic-for-a-large-write"] {
         let address = broker(Some(fault), json!({}));
         let (code, said) = certify(folder.path(), &address, "--profile core --case */produce/*/*offsets-follow*");
-        assert!(code == 1 && said.contains("is not conformant to core 2027.2"), "{fault}: {said}");
+        assert!(code == 1 && said.contains("is not conformant to core 2027.3"), "{fault}: {said}");
     }
 }
 
@@ -204,7 +216,7 @@ fn core_refuses_a_broker_that_loses_most_records() {
 fn a_certificate_of_core_rests_on_its_load_too() {
     let folder = tempfile::tempdir().unwrap();
     let (code, said) = certify(folder.path(), &broker(None, json!({})), "--profile core --bundle b.zip");
-    assert!(code == 0 && said.contains("is conformant to core 2027.2") && !said.contains("supersedes"), "{said}");
+    assert!(code == 0 && said.contains("is conformant to core 2027.3") && !said.contains("supersedes"), "{said}");
     let (code, said) = run(folder.path(), "verify b.zip --profile core");
     assert!(code == 0 && said.contains("b.zip is unchanged") && said.contains("--profile core: met"), "{said}");
     let mut files = unpack(&folder.path().join("b.zip"));
@@ -289,8 +301,8 @@ fn a_missing_api_or_version_is_not_conformant_and_a_missing_extension_is_not_off
     for (caps, profile, says) in [
         (json!({ "Produce": "none", "Fetch": "none" }), "core", "it lacks Fetch"),
         (json!({ "FindCoordinator": "3" }), "core", "it lacks FindCoordinator in one of the versions 0-2"),
-        (json!({ "EndTxn": "none" }), "transactions", "does not offer transactions 2027.2"),
-        (json!({}), "share-groups", "does not offer share-groups 2027.2"),
+        (json!({ "EndTxn": "none" }), "transactions", "does not offer transactions 2027.3"),
+        (json!({}), "share-groups", "does not offer share-groups 2027.3"),
     ] {
         let (code, said) =
             certify(folder.path(), &broker(None, json!({ "caps": caps })), &format!("--profile {profile}"));
@@ -303,7 +315,7 @@ fn a_run_without_consent_is_incomplete_and_one_without_a_name_has_no_certificate
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
     let (code, said) = run(folder.path(), &format!("certify broker {address} --profile core --out out"));
     assert!(
-        code == 3 && said.contains("has no verdict in core 2027.2") && said.contains("requires --allow-writes"),
+        code == 3 && said.contains("has no verdict in core 2027.3") && said.contains("requires --allow-writes"),
         "{said}"
     );
     assert!(said.contains("add --name and --broker-version") && !folder.path().join("out/certificate.json").exists());
@@ -316,13 +328,13 @@ fn codecs_and_clients_have_profiles_too() {
     let folder = tempfile::tempdir().unwrap();
     let binary = binary();
     for (words, exit, says) in [
-        (format!("codec --profile core --bundle b.zip -- {binary} fake codec"), 0, "is conformant to core 2027.2"),
+        (format!("codec --profile core --bundle b.zip -- {binary} fake codec"), 0, "is conformant to core 2027.3"),
         (
             format!("codec --profile core -- {binary} fake codec --fault null-text-empty"),
             1,
-            "is not conformant to core 2027.2",
+            "is not conformant to core 2027.3",
         ),
-        (format!("client --profile core -- {binary} fake client"), 1, "is not tested in core 2027.2"),
+        (format!("client --profile core -- {binary} fake client"), 1, "is not tested in core 2027.3"),
     ] {
         let (code, said) = run(folder.path(), &format!("certify {words}"));
         assert!(code == exit && said.contains(says), "{words}: {said}");
@@ -474,8 +486,8 @@ fn a_finding_leads_to_its_rule_and_a_kip_to_its_rules() {
 fn explain_says_which_profiles_have_a_case_or_why_none_has() {
     let folder = tempfile::tempdir().unwrap();
     let explained = |word: &str| run(folder.path(), &format!("explain {word}")).1;
-    assert!(explained("broker/produce/v9/wrong-crc").contains("profile   robustness 2027.2\n"));
-    assert!(explained("broker/produce/v9/nodes-too-few-replicas").contains("profile   none in 2027.2. "));
+    assert!(explained("broker/produce/v9/wrong-crc").contains("profile   robustness 2027.3\n"));
+    assert!(explained("broker/produce/v9/nodes-too-few-replicas").contains("profile   none in 2027.3. "));
     assert!(explained("client/produce/v13/session-idempotent").contains("rule      C4: An idempotent producer"));
     let rule = explained("C4");
     assert!(rule.contains("idempotence 2027.1") && rule.contains("writes a record twice"), "{rule}");
@@ -490,7 +502,9 @@ fn ids_of(profile: &str, glob: &str) -> BTreeMap<String, Json> {
 
 #[test]
 fn each_edition_is_frozen_and_has_only_existing_musts() {
-    for (edition, digest) in [("2027.1", "4c46e3be8d8c006e"), ("2027.2", "ec974b0c3f7e5c9e")] {
+    for (edition, digest) in
+        [("2027.1", "4c46e3be8d8c006e"), ("2027.2", "ec974b0c3f7e5c9e"), ("2027.3", "1a9e4c278bbc66b3")]
+    {
         assert_eq!(digest_of_musts(edition), digest, "certificates rely on edition {edition}: start a new one");
     }
 }

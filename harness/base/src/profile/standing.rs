@@ -481,7 +481,7 @@ mod tests {
     #[test]
     fn a_cluster_may_choose_the_leaders_of_a_further_topic() {
         let led_elsewhere = |glob| {
-            conformance("core@2027.3-draft", move |outcome| {
+            conformance("core@2027.3", move |outcome| {
                 outcome.blocked_by = Some(ErrorCode::NOT_LEADER_OR_FOLLOWER.0);
                 with(glob, Verdict::NotRun, None)(outcome)
             })
@@ -618,16 +618,16 @@ mod tests {
             "create-partitions",
             Kind::WrongValue,
         );
-        assert_eq!(refusing("2027.3-draft", &[own, helping]), ["topics"]);
+        assert_eq!(refusing("2027.3", &[own, helping]), ["topics"]);
         assert_eq!(refusing("2027.2", &[own, helping]), ["core", "topics", "groups"]);
         // No other profile answers for it.
-        assert_eq!(refusing("2027.3-draft", &[helping]), ["core", "groups"]);
+        assert_eq!(refusing("2027.3", &[helping]), ["core", "groups"]);
         let in_another_way = (helping.0, helping.1, Kind::NoResponse);
-        assert_eq!(refusing("2027.3-draft", &[own, in_another_way]), ["core", "topics", "groups"]);
+        assert_eq!(refusing("2027.3", &[own, in_another_way]), ["core", "topics", "groups"]);
         let another = ("broker/end-txn/*/fenced-producer", "end-txn", Kind::WrongValue);
-        assert_eq!(refusing("2027.3-draft", &[own, another]), ["topics", "transactions"]);
+        assert_eq!(refusing("2027.3", &[own, another]), ["topics", "transactions"]);
         let of_two_rules = ("broker/produce/*/{headers-are-kept,wrong-crc}", "produce", Kind::WrongValue);
-        assert_eq!(refusing("2027.3-draft", &[of_two_rules]), ["core", "robustness"]);
+        assert_eq!(refusing("2027.3", &[of_two_rules]), ["core", "robustness"]);
     }
 
     #[test]
@@ -635,16 +635,13 @@ mod tests {
         let failing = |glob| (glob, "produce", Kind::WrongValue);
         let plain = failing("broker/produce/*/old-producer-epoch");
         let after_events = failing("broker/produce/*/memory-producer-epoch-{after-growth,after-reconfiguration,at-*}");
-        assert_eq!(refusing("2027.3-draft", &[plain, after_events]), ["core"]);
+        assert_eq!(refusing("2027.3", &[plain, after_events]), ["core"]);
         assert_eq!(refusing("2027.2", &[plain, after_events]), ["core", "topics", "configs", "transactions"]);
         // This broker keeps an epoch until the topic grows.
-        assert_eq!(
-            refusing("2027.3-draft", &[failing("broker/produce/*/memory-producer-epoch-after-growth")]),
-            ["topics"]
-        );
+        assert_eq!(refusing("2027.3", &[failing("broker/produce/*/memory-producer-epoch-after-growth")]), ["topics"]);
         // A check that is not shown answers for no other one of its rule.
         let second_fault = failing("broker/produce/*/memory-sequence-after-reconfiguration");
-        assert_eq!(refusing("2027.3-draft", &[plain, after_events, second_fault]), ["core", "configs"]);
+        assert_eq!(refusing("2027.3", &[plain, after_events, second_fault]), ["core", "configs"]);
     }
 
     #[test]

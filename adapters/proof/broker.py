@@ -590,6 +590,9 @@ def drive(command, api, body, asked):
         shown.append(process.stdout.readline().replace(str(ports[0]), "PORT").strip())
         patience.cancel()
     process.kill()
+    # A line that the process did not take is still in the buffer.
+    with contextlib.suppress(BrokenPipeError):
+        process.stdin.close()
     process.wait()
     return shown[1:], not shown[-1] and not stopped, bool(stopped)
 

@@ -21,7 +21,8 @@ def restart_with_kio(builds: Path) -> None:
     """kio has compiled code, which fits only the Python that it was installed with."""
     venv = suite.built_for_proof(f"kio@{manifests.newest('kio')}", builds) / "venv"
     if Path(sys.prefix).resolve() != venv.resolve():
-        os.execv(venv / "bin/python", [venv / "bin/python", "-B", *sys.argv])
+        python = str(venv / "bin/python")
+        os.execv(python, [python, "-B", *sys.argv])
 
 
 def prove(build: Path, name: str) -> list[str]:

@@ -12,7 +12,17 @@ import time
 from confluent_kafka import Consumer, TopicPartition
 
 sys.path.append(str(pathlib.Path(__file__).parents[1] / "python-client"))
-from scripted_broker import HEARTBEAT, JOIN_GROUP, METADATA, SYNC_GROUP, Broker, Request, array, pack, text
+from scripted_broker import (
+    HEARTBEAT,
+    JOIN_GROUP,
+    METADATA,
+    SYNC_GROUP,
+    Broker,
+    Request,
+    array,
+    pack,
+    text,
+)
 
 UNKNOWN_TOPIC_OR_PARTITION = 3
 SECONDS = 10

@@ -6,6 +6,7 @@ import contextlib
 import socket
 import struct
 import threading
+import time
 from collections.abc import Callable
 
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_FETCH, FIND_COORDINATOR, API_VERSIONS = 0, 1, 2, 3, 9, 10, 18
@@ -89,6 +90,47 @@ class Log:
         return pack("ihqq", partition, code, -1 if code else len(self.values) - 1, -1)
 
 
+class SoleMember:
+    """Coordinates a group whose only member is its leader. The partitions are empty, and their committed offsets are 0."""
+
+    def __init__(self) -> None:
+        # The time of each JoinGroup request.
+        self.joins: list[float] = []
+        self.answers: dict[int, Callable[[Request], bytes | None]] = {
+            JOIN_GROUP: self.join,
+            SYNC_GROUP: self.sync,
+            HEARTBEAT: lambda _: pack("h", 0),
+            OFFSET_FETCH: self.offsets,
+            FETCH: self.fetch,
+        }
+
+    @staticmethod
+    def own_bytes(request: Request) -> bytes:
+        """Returns the bytes of the only element of the array that ends the request, with their length."""
+        request.numbers("i"), request.text()
+        return request.rest
+
+    def join(self, request: Request) -> bytes:
+        self.joins.append(time.monotonic())
+        request.text(), request.numbers("ii"), request.text(), request.text()
+        members = array([text("m") + self.own_bytes(request)])
+        return pack("hi", 0, len(self.joins)) + text("range") + text("m") + text("m") + members
+
+    def sync(self, request: Request) -> bytes:
+        request.text(), request.numbers("i"), request.text()
+        return pack("h", 0) + self.own_bytes(request)
+
+    def offsets(self, request: Request) -> bytes:
+        request.text()
+        partitions = [pack("iqhh", *request.numbers("i"), 0, 0, 0) for _ in request.partitions()]
+        return pack("i", 0) + of_topic(partitions) + pack("h", 0)
+
+    def fetch(self, request: Request) -> bytes:
+        time.sleep(0.1)
+        request.numbers("iiiib")
+        return pack("i", 0) + of_topic([pack("ihqqqii", request.numbers("iqqi")[0], 0, 0, 0, 0, 0, 0) for _ in request.partitions()])
+
+
 class Broker:
     """`answers` has a function for each API that the proof scripts. It returns the body, or None to close the connection."""
 
@@ -114,14 +156,16 @@ class Broker:
         code = UNSUPPORTED_VERSION if request.version else 0
         return pack("h", code) + array([pack("hhh", api, 0, highest) for api, highest in VERSIONS.items()])
 
-    def metadata(self, request: Request) -> bytes:
+    def metadata(self, request: Request, code: int = 0) -> bytes:
+        """With an error `code`, the topic has no partitions."""
+
         def since(version: int, field: bytes) -> bytes:
             return field if request.version >= version else b""
 
         null, replicas = pack("h", -1), array([pack("i", 1)])
-        partitions = array([pack("hii", 0, partition, 1) + replicas + replicas for partition in range(self.partitions)])
+        partitions = array([pack("hii", 0, partition, 1) + replicas + replicas for partition in range(0 if code else self.partitions)])
         cluster = array([self.node + since(1, null)]) + since(2, null) + since(1, pack("i", 1))
-        return since(3, pack("i", 0)) + cluster + array([pack("h", 0) + text("t") + since(1, b"\0") + partitions])
+        return since(3, pack("i", 0)) + cluster + array([pack("h", code) + text("t") + since(1, b"\0") + partitions])
 
     def accept(self) -> None:
         while True:

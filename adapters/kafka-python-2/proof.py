@@ -40,7 +40,6 @@ def error_flexible():
 
 
 def cut():
-    # Error 0, and then nothing.
     answer(3, "0000")
 
 

@@ -58,8 +58,6 @@ def delete_topics():
 
 
 def nested():
-    # Version 3, no APIs, throttle time 0, and the tagged field 0: one feature without a name, of versions 0 to 0, which has
-    # an unknown tagged field of its own, 9 of one byte.
     ApiVersionsResponse.decode(bytes.fromhex("0000 01 00000000 01 00 0a 02 01 0000 0000 01 09 01 aa"), version=3)
 
 

@@ -31,7 +31,6 @@ def write(value):
 
 
 def tag():
-    # No throttle time, no error, and the tagged field 9 of one byte, which a reader that does not know it skips.
     print("an unknown tagged field: " + read(HeartbeatResponse, bytes.fromhex("00000000 0000 01 09 01 aa")))
 
 

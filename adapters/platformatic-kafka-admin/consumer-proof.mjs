@@ -1,8 +1,8 @@
 // Shows faults of the Consumer of @platformatic/kafka without the suite. Two scripted nodes lead a partition each, and the first
 // partition has one record. The proof prints what a member of a KIP-848 group gets.
 //
-// `consumer-proof.mjs PACKAGE_FOLDER FAULT`, where FAULT is `new-leader`, `new-partition`, `close` or `classic-close`. With the last
-// two, the application closes the consumer while it joins. The last one uses a classic group.
+// `consumer-proof.mjs PACKAGE_FOLDER FAULT`, where FAULT is `new-leader`, `new-partition`, `close` or `classic-close`.
+// The last one uses a classic group.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 

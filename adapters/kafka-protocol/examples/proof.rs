@@ -3,7 +3,7 @@
 //! `plain` and `compact`: a tiny MetadataRequest claims two billion topics. The crate trusts the count without checking
 //! the remaining bytes, and the process aborts. Publicly reported: kafka-protocol-rs/kafka-protocol-rs#152. `null`: the
 //! crate writes a null topic name in DeleteTopicsResponse version 3, although null is allowed only from version 6.
-//! `header`: the crate reads a request header's API key and version without checking that the bytes exist.
+//! `header` is the proof of another known deviation.
 //!
 //! Run `cargo run --release --locked --example proof null` in this folder. Run `plain` and `compact` under `ulimit -v
 //! 4194304`, so that they do not depend on memory overcommit.

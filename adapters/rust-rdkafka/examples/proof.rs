@@ -21,7 +21,6 @@ fn main() {
         "describe-error" => (b"\0\0\0\0\0\0\0\x01\0\x03\xff\xff\x02\0\x01a\0\0\0\0", &[ResourceSpecifier::Topic("a")]),
         // Error 44, POLICY_VIOLATION: `Ok`.
         "alter-error" => (b"\0\0\0\0\0\0\0\x01\0\x2c\0\x02no\x02\0\x01a", &[ResourceSpecifier::Topic("a")]),
-        // An application might well pass this name. The crate panics instead of returning a KafkaError.
         "empty-topic-name" => (b"", &[ResourceSpecifier::Topic("")]),
         // Config source 8, GROUP_CONFIG, which a group's own configs have: the whole call fails.
         "group-config" => (

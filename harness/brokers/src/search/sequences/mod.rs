@@ -79,11 +79,8 @@
 //   list yet.
 // - An entry of `releases.toml` matches by field and error code, so it can hide another difference there.
 //
-// Our server differs from Apache Kafka in two ways, on purpose:
-//
-// - Apache Kafka never answers an AlterConfigs request that names a resource twice.
-// - If a classic member with a repeated protocol joins a KIP-848 group, Apache Kafka answers another member's leave
-//   with error -1.
+// Our server leaves out some faults of Apache Kafka on purpose. For example, it answers an AlterConfigs request that names
+// a resource twice.
 
 mod admin;
 mod configs;

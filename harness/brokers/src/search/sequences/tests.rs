@@ -44,7 +44,7 @@ fn sequences_name_only_their_own_resources() {
 }
 
 #[test]
-fn no_join_repeats_a_protocol() {
+fn joins_vary_within_their_bounds() {
     let all = Vec::from_iter(samples(definitions::bundled(), 1500));
     let joins = all.iter().flat_map(|sequence| &sequence.moves).filter(|one| one.api == JoinGroupRequest::API);
     let varied = Vec::from_iter(joins.filter(|one| one.oddity.contains("Protocols")).map(|one| &one.body["Protocols"]));

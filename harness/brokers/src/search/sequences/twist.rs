@@ -79,12 +79,12 @@ fn twisted(scene: &mut Scene, plain: &Move) -> Option<Move> {
     spots.retain(|spot| plain.api != ConsumerGroupHeartbeatRequest::API || spot.name != "MemberId");
     // Without topics it lists those of others, and its limit would cut the list anywhere.
     spots.retain(|spot| plain.api != DescribeTopicPartitionsRequest::API || spot.name != "Topics");
-    for spot in spots.iter_mut().filter(|spot| plain.api == JoinGroupRequest::API && spot.name == "MemberId") {
-        spot.values.retain(|id| id != "");
-    }
-    // After a join with a repeated protocol, no cleanup could delete the group on Apache Kafka.
-    for spot in spots.iter_mut().filter(|spot| plain.api == JoinGroupRequest::API && spot.name == "Protocols") {
-        spot.values.retain(|protocols| protocols.get(1).is_none());
+    for spot in spots.iter_mut().filter(|_| plain.api == JoinGroupRequest::API) {
+        match &*spot.name {
+            "MemberId" => spot.values.retain(|id| id != ""),
+            "Protocols" => spot.values.retain(|protocols| protocols.get(1).is_none()),
+            _ => {}
+        }
     }
     let Spot { parent, key, name, values } = spots.get(scene.choose(spots.len()))?;
     let (mut body, value) = (plain.body.clone(), scene.pick(values));

@@ -115,7 +115,7 @@ pub(super) fn set_attribute(bytes: &mut [u8], bit: u8, is_set: bool) {
     bytes[ATTRIBUTES_AT - 4..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
 }
 
-/// Apache Kafka stores a batch that has only some fields of a producer, but cannot build one.
+/// Whether the fields of the batch's producer fit each other.
 pub(super) fn can_rebuild(batch: &OwnedBatch) -> bool {
     if batch.producer_id == -1 { !batch.is_transactional } else { batch.producer_epoch != -1 }
 }

@@ -96,7 +96,7 @@ pub(super) fn needs_id(call: &Call, asked: &JoinGroupRequest) -> bool {
     call.version.0 >= 4 && asked.member_id.is_empty() && asked.group_instance_id.is_none()
 }
 
-/// The response to a JoinGroup request at which Apache Kafka throws an exception.
+/// The response to a JoinGroup request that fails without an error code of its own.
 fn failure() -> JoinGroupResponse {
     refused_join(ErrorCode::UNKNOWN_SERVER_ERROR, "")
 }
@@ -297,7 +297,7 @@ impl ClassicGroup {
         self.members.iter().position(|member| instance.is_some() && member.instance == *instance)
     }
 
-    /// Apache Kafka counts mentions, so a protocol that a member lists twice is not shared.
+    /// Whether the members have this protocol in common.
     fn is_shared(&self, protocol: &str) -> bool {
         let all = self.members.iter().flat_map(|member| &member.protocols);
         all.filter(|own| own.name == protocol).count() == self.members.len()

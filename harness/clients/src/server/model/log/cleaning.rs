@@ -88,7 +88,6 @@ impl Log {
 }
 
 impl Kept {
-    /// Apache Kafka gives up on a partition if it has to rebuild a batch and cannot.
     fn stops_cleaner(&self, stays: impl Fn(&OwnedRecord) -> bool) -> bool {
         let records = &self.batch.records;
         let is_intact = records.iter().all(|record| stays(record) && record.value.is_some());

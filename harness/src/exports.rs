@@ -210,8 +210,8 @@ pub mod pattern {
 pub mod peer {
     pub use base::peer::{
         Adapter, Answer, Broker, CLOSE, Handshake, Known, LINE_LIMIT, Launch, Listeners, Login, Manifest, OPTIONS,
-        OperationSupport, PeerVersion, Renew, Requirement, Said, Supported, VALUES_LIMIT, broke_protocol, cache,
-        cause_of, check_adapter, check_name, checkout, cut, in_roles, known_failure, known_of, longest_line, manifests,
+        OperationSupport, PeerVersion, Renew, Said, Supported, VALUES_LIMIT, broke_protocol, cache, cause_of,
+        check_adapter, check_name, checkout, cut, in_roles, known_failure, known_of, longest_line, manifests,
         mark_known, withhold, without_definition,
     };
 

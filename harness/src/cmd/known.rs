@@ -1,6 +1,8 @@
-//! `known`: runs the proofs of known deviations, and groups the failures of a run by cause.
+//! `known`: runs the proofs of known deviations, groups the failures of a run by cause, and drafts private reports.
 
+use super::selection::bundled_cases;
 use super::{Adapters, CommandResult, Exit, Failure, globs};
+use crate::report::drafts;
 use anyhow::anyhow;
 use base::interrupt::interrupted;
 use base::output;
@@ -47,6 +49,14 @@ enum What {
         #[arg(long)]
         write_known: bool,
     },
+    /// Print a private report for each product that has severe faults which nobody has reported. Do not publish this output
+    ///
+    /// Each draft says where to send it. After you have sent it, set `reported` in the manifest.
+    Drafts {
+        /// Include only these peers, by name or glob; repeatable
+        #[arg(long, value_name = "NAME|GLOB")]
+        peer: Vec<String>,
+    },
 }
 
 const PROOF_DEADLINE: Duration = Duration::from_secs(300);
@@ -58,7 +68,25 @@ pub fn run(args: Args) -> CommandResult {
         What::Verify { peer, all } => verify(&args.adapters, peer, *all),
         What::Causes { results, write_known: false } => causes(&load(results)?),
         What::Causes { results, write_known: true } => write_lists(&args.adapters, &load(results)?),
+        What::Drafts { peer } => print_drafts(&args.adapters, peer),
     }
+}
+
+fn print_drafts(adapters: &Adapters, named: &[String]) -> CommandResult {
+    let (globs, all) = (globs(named)?, manifests(&adapters.outside)?);
+    let chosen =
+        Vec::from_iter(all.iter().map(|one| &**one).filter(|one| named.is_empty() || globs.matches(&one.name)));
+    if chosen.is_empty() {
+        return Err(Failure::nothing_selected("--peer selects no peer: `kafka-conform peers list` shows all peers"));
+    }
+    super::options::warn_unmatched("--peer", named, &Vec::from_iter(all.iter().map(|one| &one.name)), "peer")?;
+    let drafts = drafts::of(&chosen, &bundled_cases()?.list());
+    for draft in &drafts {
+        output::result(&draft.render(), || json!(draft))?;
+    }
+    let faults = counted(drafts.iter().map(drafts::Draft::count).sum::<usize>(), "severe fault");
+    output::tell(format!("{} with {faults} that nobody has reported", counted(drafts.len(), "draft")));
+    Ok(Exit::Expected)
 }
 
 fn load(path: &Path) -> Result<Results, Failure> {
@@ -149,16 +177,16 @@ fn verify(adapters: &Adapters, named: &[String], all: bool) -> CommandResult {
                 continue;
             }
             entries += 1;
-            if let Some(missing) = peer.missing_tool() {
-                not_run += 1;
-                print("not-run", &format!("not-run: {missing}: {line}\n"))?;
-                continue;
-            }
             let Some(proof) = &entry.proof else {
                 not_run += 1;
                 print("not-run", &format!("not-run: the entry has no proof: {line}\n"))?;
                 continue;
             };
+            if let Some(missing) = peer.missing_tool_for(&proof.run) {
+                not_run += 1;
+                print("not-run", &format!("not-run: {missing}: {line}\n"))?;
+                continue;
+            }
             peer.build_if_changed()?;
             let ending = endings
                 .entry((peer.name(), proof.run.clone()))

@@ -7,7 +7,7 @@ use super::Cli;
 use base::rows::PROGRAM;
 
 /// For each command: its common options, or `*` for all, and the rest of an example.
-const COMMANDS: [(&str, &str, &str); 41] = [
+const COMMANDS: [(&str, &str, &str); 42] = [
     ("adapter new", "*", "--role client --language python"),
     ("broker", "*", "--listen 9092 --topic orders"),
     (
@@ -33,6 +33,7 @@ const COMMANDS: [(&str, &str, &str); 41] = [
     ("fuzz codec", "peer seconds seed api", "--seconds 60 -- python3 my_codec.py"),
     ("interop", "client broker application allow-writes config out", "--client kadm --broker apache-kafka@4.4.0"),
     ("known causes", "*", "conform-report/latest"),
+    ("known drafts", "*", "--peer librdkafka"),
     ("known verify", "*", "--peer kafka-protocol"),
     ("layout", "*", "DescribeConfigs 4 --response"),
     ("list", "*", "'codec/describe-configs-response/v4/*'"),

@@ -10,7 +10,7 @@ use super::matrix::{Matrix, Row};
 use super::success;
 use super::words::{class_meaning, word};
 use super::{basis, captures, evidence};
-use base::peer::{Known, Manifest, is_breach};
+use base::peer::{Known, Manifest, Proof, is_breach};
 use base::rows::{CaseInfo, Class, Results};
 use show::text::{counted, visible, visible_line};
 
@@ -104,14 +104,7 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
     }
     line("Bytes", code(&row.replay(one)));
     if let Some(proof) = here.and_then(|entry| entry.proof.as_ref()) {
-        // Use the paths that a checkout has after the peer is built.
-        let fill = |word: &String| {
-            word.replace("{dir}", &format!("adapters/{name}"))
-                .replace("{build}", &format!("target/peers/{name}/{version}"))
-                .replace("{version}", version)
-        };
-        let command = base::shell::join(proof.run.iter().map(fill));
-        line("Without this suite", format!("{} prints {}", code(&command), code(&proof.shows)));
+        line("Without this suite", proof_line(proof, name, version));
     }
     if let Some(stem) = captures::stem(one) {
         line("Capture", format!("`{stem}.pcap` in the report"));
@@ -121,6 +114,16 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
         text.extend(lines.into_iter().map(|step| format!("    {}\n", visible_line(step))));
     }
     text + "\n"
+}
+
+/// The command of a proof and what it prints. It has the paths of a checkout in which the peer is built.
+pub(super) fn proof_line(proof: &Proof, name: &str, version: &str) -> String {
+    let fill = |word: &String| {
+        word.replace("{dir}", &format!("adapters/{name}"))
+            .replace("{build}", &format!("target/peers/{name}/{version}"))
+            .replace("{version}", version)
+    };
+    format!("{} prints {}", code(&base::shell::join(proof.run.iter().map(fill))), code(&proof.shows))
 }
 
 #[cfg(test)]

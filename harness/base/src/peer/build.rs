@@ -2,6 +2,7 @@
 
 use super::manifest::{self, Home, PeerVersion};
 use super::process::{run, run_to_end};
+use super::tools::{self, Requirement};
 use super::{Launch, embedded, longest_line};
 use crate::interrupt::interrupted;
 use anyhow::{Context as _, bail};
@@ -31,11 +32,16 @@ impl PeerVersion {
         (self.manifest.family == "apache").then(|| self.version.clone())
     }
 
-    /// Names the first missing tool and says how to get it.
+    /// Names the first tool that is missing or too old, and says how to get it.
     pub fn missing_tool(&self) -> Option<String> {
         let behind = self.behind().into_iter().flat_map(|behind| &behind.manifest.requires);
-        let missing = self.manifest.requires.iter().chain(behind).find(|required| !required.is_met())?;
-        Some(format!("{} is missing: {}", missing.tool, missing.hint))
+        self.manifest.requires.iter().chain(behind).find_map(Requirement::lack)
+    }
+
+    /// Like `missing_tool`, for a proof or the search for a release. Those of bundled peers may need a tool that a run does not.
+    pub fn missing_tool_for(&self, command: &[String]) -> Option<String> {
+        let is_bundled = self.manifest.home.as_ref().is_some_and(|home| !home.is_outside);
+        self.missing_tool().or_else(|| tools::lack_of(command.first().filter(|_| is_bundled)?))
     }
 
     /// The location of the peer's files.

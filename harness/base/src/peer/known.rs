@@ -89,6 +89,16 @@ impl Known {
         versions::contains(&self.version, version)
     }
 
+    /// Whether the fault is severe in each of its cases.
+    pub fn is_severe(&self) -> bool {
+        self.severe || can_end_peer(self.class)
+    }
+
+    /// Whether the peer only [shares](shared) the fault of a library that it wraps.
+    pub fn is_of_library(&self) -> bool {
+        self.why.contains(shared::OF_LIBRARY)
+    }
+
     /// Whether the proof stays private, because it would be an exploit that the maintainers do not know.
     pub fn withholds_proof(&self) -> bool {
         self.proof.is_none() && self.severe && self.reported == "never"
@@ -188,7 +198,7 @@ impl Known {
                 Ok(_) => {}
             }
         }
-        let is_private = self.reported == "never" && (self.severe || can_end_peer(self.class));
+        let is_private = self.reported == "never" && self.is_severe();
         wrong.extend(self.cause.iter().filter_map(|pattern| cause::lint(pattern, is_private)));
         if self.default_count().max(self.count_all.unwrap_or_default()) == 0 && is_of_cases {
             wrong.push("count is 0: an entry stands for at least one outcome".to_owned());
@@ -216,7 +226,7 @@ impl Known {
     }
 
     fn lint_listed<'c>(&self, ids: impl Iterator<Item = &'c str>) -> Option<String> {
-        if self.varies || self.severe || can_end_peer(self.class) {
+        if self.varies || self.is_severe() {
             return Some("a race, a crash and a severe fault need `cases`".to_owned());
         }
         if self.cases.is_empty() && self.interop.is_empty() {

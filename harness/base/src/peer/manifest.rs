@@ -4,24 +4,20 @@
 use super::embedded;
 use super::known::listed;
 use super::known::{Known, shared};
-use super::process::run;
+use super::tools::Requirement;
 use super::{Handshake, Login};
 use crate::case::history;
 use crate::files;
 use crate::format::{self, Format};
-use crate::parallel::locked;
 use crate::rows::Role;
 use anyhow::{Context as _, bail};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
 
 /// The file that makes a folder a peer.
 pub(super) const FILE: &str = "adapter.toml";
-/// The timeout for checking that a tool is installed.
-const TOOL_DEADLINE: Duration = Duration::from_secs(60);
 
 /// A peer's manifest, `adapters/<peer>/adapter.toml`.
 #[derive(Clone, Debug, Deserialize)]
@@ -35,6 +31,10 @@ pub struct Manifest {
     /// The name of the product, if its users know it by another.
     #[doc(hidden)]
     pub title: Option<String>,
+    /// The address of the product's source code.
+    pub repository: Option<String>,
+    /// Where the product's maintainers take reports of vulnerabilities in private.
+    pub private_channel: Option<String>,
     /// The roles in which it is judged.
     #[serde(default)]
     pub role: Vec<Role>,
@@ -55,8 +55,8 @@ pub struct Manifest {
     #[serde(default)]
     pub internal: bool,
     /// The tools that must be installed.
-    #[serde(default)]
-    pub requires: Vec<Requirement>,
+    #[serde(default, deserialize_with = "super::tools::deserialize")]
+    pub(super) requires: Vec<Requirement>,
     /// A build folder shared by peers with the same dependencies. By default, the folder is named after the peer.
     pub build_folder: Option<String>,
     /// Set if the build fails in a path with whitespace. Gives the cause, such as "its configure script breaks".
@@ -170,46 +170,6 @@ pub struct Application {
 /// The largest cluster that the suite starts.
 const NODES: usize = 9;
 
-/// A tool that a peer needs.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Requirement {
-    /// The program.
-    pub tool: String,
-    /// Arguments that make the tool exit with status 0.
-    pub args: Vec<String>,
-    /// Advice for the user if the tool is missing.
-    pub hint: String,
-}
-
-impl Requirement {
-    /// Whether the tool is installed. Java must be version 17 or later. The result is cached for the process.
-    pub fn is_met(&self) -> bool {
-        static ASKED: Mutex<BTreeMap<(String, Vec<String>), bool>> = Mutex::new(BTreeMap::new());
-        let mut asked = locked(&ASKED);
-        *asked.entry((self.tool.clone(), self.args.clone())).or_insert_with(|| self.is_met_within(TOOL_DEADLINE))
-    }
-
-    /// A tool that runs for longer than `limit` is installed, and the machine is busy.
-    fn is_met_within(&self, limit: Duration) -> bool {
-        let command: Vec<String> = std::iter::once(&self.tool).chain(&self.args).cloned().collect();
-        let began = Instant::now();
-        let Ok((status, text)) = run(&command, Path::new("."), limit) else { return began.elapsed() >= limit };
-        let enough = self.tool != "java" || java_major(&text).is_some_and(|major| major >= 17);
-        status.success() && enough
-    }
-}
-
-/// The major version in the first line of `java -version`: 17 for `openjdk version "17.0.15"`, 8 for `"1.8.0_402"`.
-fn java_major(text: &str) -> Option<u32> {
-    let version = text.split('"').nth(1)?;
-    let mut numbers = version.split(['.', '-', '_', '+']).map(|number| number.parse().ok());
-    match numbers.next()?? {
-        1 => numbers.next()?,
-        major => Some(major),
-    }
-}
-
 impl Manifest {
     /// The peer that the table `[cluster]` describes.
     fn as_cluster(&self) -> Option<Manifest> {
@@ -251,7 +211,7 @@ impl Manifest {
     }
 
     /// The name under which it is built.
-    pub(super) fn built_as(&self) -> &str {
+    pub fn built_as(&self) -> &str {
         self.cluster_of.as_ref().unwrap_or(&self.name)
     }
 
@@ -261,6 +221,8 @@ impl Manifest {
             format: Format,
             name: handshake.peer.clone(),
             title: None,
+            repository: None,
+            private_channel: None,
             role: vec![role],
             language: handshake.language.clone(),
             versions: vec![handshake.version.clone()],
@@ -526,23 +488,6 @@ pub fn checkout() -> Option<PathBuf> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_slow_tool_is_not_missing() {
-        let is_met = |tool: &str| {
-            let required = Requirement { tool: tool.to_owned(), args: vec!["60".to_owned()], hint: String::new() };
-            required.is_met_within(Duration::from_secs(2))
-        };
-        assert_eq!([is_met("sleep"), is_met("false"), is_met("no-such-tool")], [true, false, false]);
-    }
-
-    #[test]
-    fn java_major_reads_old_and_new_numbering() {
-        assert_eq!(java_major("openjdk version \"17.0.15\" 2025-04-15"), Some(17));
-        assert_eq!(java_major("java version \"1.8.0_402\""), Some(8));
-        assert_eq!(java_major("openjdk version \"21-ea\" 2023-09-19"), Some(21));
-        assert_eq!(java_major("not java"), None);
-    }
-
     /// Creates a temporary folder with a manifest in a subfolder.
     fn outside(text: &str) -> tempfile::TempDir {
         let outside = tempfile::tempdir().unwrap();
@@ -593,6 +538,8 @@ mod tests {
             ("run = ", "build_folder = \"../x\"\nrun = ", 5, "without `/`"),
             ("run = ", "files = [\"../x\"]\nrun = ", 5, "must be in the folder"),
             ("run\"]\n", "run\"]\n[cluster]\nnodes = 3\n", 6, "only a broker can have a cluster"),
+            ("run = ", "requires = [\"jdk\"]\nrun = ", 5, "`requires` has \"jdk\": give one of c, "),
+            ("run = ", "requires = [{ tool = \"a\", arg = [] }]\nrun = ", 5, "unknown field `arg`"),
             ("run = ", "default = [\"2\"]\nrun = ", 5, "`default` has \"2\""),
         ] {
             let folder = outside(&MINE.replace(from, to));

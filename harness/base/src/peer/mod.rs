@@ -14,6 +14,7 @@ pub mod process;
 mod releases;
 pub mod session;
 pub mod time_limit;
+mod tools;
 
 pub use crate::output::cut;
 pub use crate::wire::sasl::{Login, Renew};
@@ -21,7 +22,7 @@ pub use adapter_check::{check_adapter, without_definition};
 pub use broker::{Broker, Listeners};
 pub use embedded::cache;
 pub use known::mark_entries;
-pub use known::{Known, cause_of, known_failure, known_of, mark_known, withhold};
+pub use known::{Known, Proof, cause_of, known_failure, known_of, mark_known, withhold};
 pub use known::{
     entries,
     gaps::{Gap, fail_unlisted_gaps},
@@ -29,7 +30,7 @@ pub use known::{
 };
 pub use line::{LINE_LIMIT, Said, VALUES_LIMIT, longest_line};
 pub use manifest::Application;
-pub use manifest::{Manifest, PeerVersion, Requirement, checkout, manifests};
+pub use manifest::{Manifest, PeerVersion, checkout, manifests};
 pub use releases::LATEST;
 
 use crate::interrupt::interrupted;

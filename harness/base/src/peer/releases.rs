@@ -44,7 +44,7 @@ impl Manifest {
         if peer.is_built() {
             return Ok(peer.version);
         }
-        peer.missing_tool().map_or(Ok(()), |missing| Err(anyhow::Error::msg(missing)))?;
+        peer.missing_tool_for(&releases.find).map_or(Ok(()), |missing| Err(anyhow::Error::msg(missing)))?;
         let (status, text) = run(&peer.fill(&releases.find)?, &std::env::temp_dir(), FIND_DEADLINE)?;
         let last = text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default().trim();
         ensure!(status.success() && is_version(last), "{}", if last.is_empty() { "nothing was found" } else { last });

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use toml::{Table, Value};
 
 const SAME_AS: &str = "same_as";
+/// The `why` of a shared entry names the library after this.
+pub(super) const OF_LIBRARY: &str = " (a bug of ";
 /// A wrapper has its own versions, and proves the fault with its own build.
 const OWN_KEYS: [&str; 3] = ["id", "version", "proof"];
 
@@ -52,7 +54,7 @@ fn keys_of(name: &str, beside: &[(PathBuf, String)]) -> Option<Table> {
     let mut keys = entry.as_table()?.clone();
     keys.retain(|key, _| !OWN_KEYS.contains(&key));
     if let Some(Value::String(why)) = keys.get_mut("why") {
-        *why = format!("{} (a bug of {library}).", why.trim_end_matches('.'));
+        *why = format!("{}{OF_LIBRARY}{library}).", why.trim_end_matches('.'));
     }
     Some(keys)
 }

@@ -6,13 +6,13 @@ on:
 permissions: { contents: read }
 jobs:
   run:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
         # tools/lint asks the history which files are new.
         with: { fetch-depth: 0, persist-credentials: false }
-      - uses: ./.github/actions/toolchain
+      - uses: ./.github/actions/prerequisites
       # It restores no cache, because the releases in latest.yml could write one.
       - run: exec .ci/run
         # This log is public, so what may show a new crash goes to a file, and the property tests draw no new inputs.

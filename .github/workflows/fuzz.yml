@@ -14,7 +14,7 @@ jobs:
       - uses: actions/checkout@v7
         # tools/lint asks the history which files are new.
         with: { fetch-depth: 0, persist-credentials: false }
-      - uses: ./.github/actions/toolchain
+      - uses: ./.github/actions/prerequisites
       - uses: ./.github/actions/restore
         with: { workflow: fuzz.yml, name: corpus, folders: target/fuzz-corpus, key: "${{ secrets.NIGHT_KEY }}" }
         id: corpus

@@ -12,7 +12,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: ./.github/actions/peers
+      - uses: ./.github/actions/prerequisites
       # The log of a public repository is public.
       - run: exec .ci/nightly 'latest-*' --log target/night/log.txt
       - uses: ./.github/actions/keep

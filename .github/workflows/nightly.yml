@@ -16,7 +16,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: ./.github/actions/peers
+      - uses: ./.github/actions/prerequisites
       - uses: ./.github/actions/restore
         with: { workflow: nightly.yml, name: night, folders: target/night, key: "${{ secrets.NIGHT_KEY }}" }
       # Code that is not pinned may have written this archive.

@@ -12,23 +12,20 @@ jobs:
         include:
           - { on: ubuntu-24.04, target: x86_64-unknown-linux-musl }
           - { on: ubuntu-24.04-arm, target: aarch64-unknown-linux-musl }
-          - { on: macos-latest, target: aarch64-apple-darwin }
+          - { on: macos-26, target: aarch64-apple-darwin }
     runs-on: ${{ matrix.on }}
     timeout-minutes: 90
     env: { TARGET: "${{ matrix.target }}" }
     steps:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
+      - uses: ./.github/actions/toolchain
       - if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install --yes musl-tools
       - run: rustup target add "$TARGET" && tools/release "$TARGET"
       # The archive leaves the machine before a peer runs on it.
       - uses: actions/upload-artifact@v7
         with: { name: "release-${{ matrix.target }}", path: target/release-files, if-no-files-found: error }
-      - uses: actions/setup-java@v5
-        with: { distribution: temurin, java-version: 25 }
-      - uses: actions/setup-python@v6
-        with: { python-version-file: .python-version }
       - run: exec tools/core-of-each-role --suite "target/$TARGET/release/kafka-conform"
       - uses: ./.github/actions/keep
         if: ${{ failure() && vars.NIGHT_RECIPIENT != '' }}

@@ -14,9 +14,9 @@ jobs:
       matrix: { part: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11] }
     steps:
       - uses: actions/checkout@v7
-        # The checks of the promises build earlier releases.
+        # tools/lint asks the history which files are new.
         with: { fetch-depth: 0, persist-credentials: false }
-      - uses: ./.github/actions/peers
+      - uses: ./.github/actions/prerequisites
       # The log of a public repository is public. fuzz.yml runs the fuzzers.
       - run: exec .ci/nightly --weekly --skip 'fuzz-*' --part "$PART" --log target/night/log.txt
         env: { PART: "${{ matrix.part }}/${{ strategy.job-total }}" }

@@ -133,6 +133,11 @@ class Rules(unittest.TestCase):
         for command in commands:
             self.assertRegex(command, r"^exec \.ci/nightly .* --log \S+$")
 
+    def test_the_first_step_of_switching_the_workflows_on_is_to_send_the_private_reports(self):
+        steps = (ROOT / "docs/maintainers/nightly.md").read_text().split("To switch the workflows on:")[1]
+        self.assertRegex(steps, r"^\s*1\. .*SECURITY\.md#send-the-private-reports")
+        self.assertIn("kafka-conform known drafts", (ROOT / "SECURITY.md").read_text().split("# Send the private reports")[1])
+
     def test_a_release_waits_for_core_on_each_system(self):
         build, publish = (ROOT / ".github/workflows/release.yml").read_text().split("\n  publish:\n")
         for word in "macos", "-arm", "tools/core-of-each-role":
@@ -166,7 +171,7 @@ class Logs(unittest.TestCase):
 
     def night(self, options):
         """Its one nightly shard prints what looks like the end of a night, and then a crash. So does `report merge`."""
-        peers = json.dumps({"peer": "c@1", "role": "client"})
+        peers = json.dumps({"peer": "c@1", "role": "client", "ready": "go is missing"})
         program(self.root / "target/release/kafka-conform", f"print({peers!r}) if 'list' in sys.argv else print('{CRASH}')")
         (self.root / ".ci/shards.toml").write_text("""
             [[shard]]
@@ -187,6 +192,14 @@ class Logs(unittest.TestCase):
         self.assertTrue("passed   interop-c@1" in screen and "a part of the site is missing" in screen, screen)
         self.assertNotIn(CRASH, screen)
         self.assertEqual((self.root / "log").read_text().count(CRASH), 2)
+
+    def test_the_public_log_names_a_missing_tool(self):
+        self.assertIn("c cannot run: go is missing", self.night("--log log"))
+        program(self.root / "tools/prerequisites", "sys.exit('cc is missing')")
+        self.assertIn("cc is missing", self.screen_of(".ci/nightly --log log", 1))
+        peers = json.dumps({"peer": "kafka-clients@1", "ready": "mvn is missing"})
+        program(self.root / "target/release/kafka-conform", f"print({peers!r})")
+        self.assertIn("mvn is missing", self.screen_of("tools/core-of-each-role", 1))
 
     def test_a_night_says_which_shards_it_left_out(self):
         self.assertRegex(self.night(""), r"Left out: 2 weekly shards .* 0 nightly .*--all")

@@ -56,6 +56,15 @@ class Binary:
         self.output("peers", "build", *peers, shows_progress=shows_progress)
 
 
+def lacks(peers: list[dict[str, Any]]) -> list[str]:
+    """A line for each tool that is missing or too old for these rows of `peers list`. It is safe to publish."""
+    names: dict[str, dict[str, None]] = {}
+    for row in peers:
+        if not row.get("ready", "built").startswith("built"):
+            names.setdefault(row["ready"], {})[row["peer"].partition("@")[0]] = None
+    return [f"{', '.join(lacking)} cannot run: {why}" for why, lacking in names.items()]
+
+
 def build_folder(peer: str, builds: Path = ROOT / "target/peers") -> Path:
     """`peer` is NAME@VERSION."""
     return builds / peer.replace("@", "/")

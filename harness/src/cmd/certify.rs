@@ -434,8 +434,13 @@ fn broker(args: BrokerArgs) -> CommandResult {
     let named = defaults.iter().filter(|(_, given, default)| given != default);
     let named = named.map(|(option, given, _)| format!("{option} {}", shell_words::quote(given)));
     let address = shell_words::quote(&args.address).into_owned();
-    let pid = args.pid.map(|pid| format!("--pid {pid}"));
-    let reached = std::iter::once(address).chain(args.access.repeated()).chain(named).chain(pid).collect();
+    let limits =
+        [args.pid.map(|pid| format!("--pid {pid}")), args.max_topics.map(|most| format!("--max-topics {most}"))];
+    let reached = std::iter::once(address)
+        .chain(args.access.repeated())
+        .chain(named)
+        .chain(limits.into_iter().flatten())
+        .collect();
     let given = consents.clone();
     let (folder, mut results) = judged(&cases, &plan, selected, &args.select, |session| {
         output::tell(session.about());
@@ -587,7 +592,8 @@ fn end(
         if terms.claim.is_none() && exit == Exit::Expected {
             output::print("This run is no certificate: only a run with --profile gives one.\n")?;
         }
-        output::print(&format!("next: {next}\n"))?;
+        let arguments = Vec::from_iter(std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
+        output::print(&format!("next: {}\n", super::next::with_options(&next, row.peer.role, &arguments)))?;
         conclude(&results)?;
     }
     match terms.baseline.as_ref().zip(terms.claim.as_ref()).filter(|_| files.exit_by_baseline) {

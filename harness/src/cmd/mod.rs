@@ -39,6 +39,7 @@ pub mod layout;
 pub mod list;
 mod load;
 pub mod matrix;
+mod next;
 mod only_failed;
 pub mod options;
 pub mod peers;

@@ -11,7 +11,7 @@ import org.apache.kafka.common.quota.*;
 import org.apache.kafka.common.serialization.*;
 
 /**
- * The owner of a broker. With `quota` it limits all clients to 1 KiB/s. With `traffic` it keeps configs, old records, a group
+ * The owner of a broker. With `quota TYPE KEY=VALUE...` it sets a default quota. With `traffic` it keeps configs, old records, a group
  * and transactions in use. `records` is the same without dynamic configs, so the broker's file has to keep the old records.
  * When standard input ends, it prints a `harm:` line for each thing that somebody else changed.
  */
@@ -36,7 +36,7 @@ public class Owner {
             List<Future<Void>> tasks = new ArrayList<>();
             ExecutorService threads = Executors.newCachedThreadPool();
             if (arguments[1].equals("quota")) {
-                limitClients(admin);
+                limit(admin, arguments[2], List.of(arguments).subList(3, arguments.length));
             } else {
                 if (arguments[1].equals("records")) {
                     CONFIGS.clear();
@@ -63,11 +63,13 @@ public class Owner {
         System.out.println("done");
     }
 
-    static void limitClients(Admin admin) throws Exception {
-        ClientQuotaEntity everyClient = new ClientQuotaEntity(Collections.singletonMap(ClientQuotaEntity.CLIENT_ID, null));
-        List<ClientQuotaAlteration.Op> rates = List.of(
-            new ClientQuotaAlteration.Op("producer_byte_rate", 1024.0), new ClientQuotaAlteration.Op("consumer_byte_rate", 1024.0));
-        admin.alterClientQuotas(List.of(new ClientQuotaAlteration(everyClient, rates))).all().get();
+    static void limit(Admin admin, String type, List<String> quotas) throws Exception {
+        ClientQuotaEntity everybody = new ClientQuotaEntity(Collections.singletonMap(type, null));
+        List<ClientQuotaAlteration.Op> rates = quotas.stream()
+            .map(quota -> quota.split("="))
+            .map(parts -> new ClientQuotaAlteration.Op(parts[0], Double.valueOf(parts[1])))
+            .toList();
+        admin.alterClientQuotas(List.of(new ClientQuotaAlteration(everybody, rates))).all().get();
     }
 
     static void set(Admin admin, ConfigResource resource, String name, String value) throws Exception {

@@ -130,16 +130,19 @@ class TopicCount:
 
     def watch(self) -> None:
         while not self.is_over.wait(0.2):
-            # A deleted partition is renamed, so that its name no longer ends with its number.
-            # A glob would take a sixth of a core, because thousands of those wait for their removal.
-            self.most = max(self.most, sum(name.endswith("-0") and name[0] != "_" for name in os.listdir(self.logs)))
+            self.most = max(self.most, self.now())
+
+    def now(self) -> int:
+        # A deleted partition is renamed, so that its name no longer ends with its number.
+        # A glob would take a sixth of a core, because thousands of those wait for their removal.
+        return sum(name.endswith("-0") and name[0] != "_" for name in os.listdir(self.logs))
 
 
 class Owner:
     """Runs Owner.java, which uses the broker through Apache Kafka's own clients."""
 
     def __init__(self, address: str, setup: Setup) -> None:
-        command = java(VERSION) + [str(Path(__file__).with_name("Owner.java")), address, str(setup.owner)]
+        command = java(VERSION) + [str(Path(__file__).with_name("Owner.java")), address, *str(setup.owner).split()]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def __enter__(self) -> Self:

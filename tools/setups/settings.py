@@ -12,7 +12,7 @@ class Setup:
     nodes: int = 1
     round_trip_ms: int = 0
     produce_delay_ms: int = 0
-    # The mode of Owner.java: "quota" or "traffic".
+    # The arguments of Owner.java: "traffic", or "quota" with an entity type and its default quotas.
     owner: str | None = None
     # The least number of checks that must pass.
     passes: int = 2000
@@ -58,7 +58,7 @@ NAMED = {
             "auto.include.jmx.reporter=false"
         )
     ),
-    "quota": Setup(owner="quota", passes=1000),
+    "quota": Setup(owner="quota client-id producer_byte_rate=1024 consumer_byte_rate=1024", passes=1000),
     # The suite creates no topic that it cannot delete.
     "no-deletion": Setup(parsed("delete.topic.enable=false"), passes=700),
     "far-away": Setup(round_trip_ms=50),
@@ -82,6 +82,16 @@ HOSTED = {
     "eighty-ms": Setup(round_trip_ms=80, options=["--max-topics", "20"], most_topics=20),
     # A tenth of what a client may put into a batch by default.
     "small-batches": Setup(parsed("message.max.bytes=100000")),
+    # A gateway closes the connection at a larger request.
+    "small-requests": Setup(parsed("socket.request.max.bytes=500000")),
+    # Services allow 250 creations and deletions of partitions in five minutes. These five minutes last 20 s.
+    "partition-quota": Setup(
+        parsed("controller.quota.window.num=20"),
+        owner="quota user controller_mutation_rate=12.5",
+        options=["--max-topics", "20"],
+        most_topics=20,
+    ),
+    "few-connections": Setup(owner="quota ip connection_creation_rate=20"),
     "token-command": Setup(login="token-command"),
     "oidc": Setup(login="oidc"),
 }

@@ -26,6 +26,14 @@ pub const VISIBLE: Duration = Duration::from_secs(5);
 pub const READY: Duration = Duration::from_secs(10);
 /// The timeout for a broker's first group, for which the broker has to create its internal topic.
 pub const COORDINATOR: Duration = Duration::from_secs(20);
+/// How long a coordinator that has just started may take to load its state.
+pub const LOADING: Duration = Duration::from_secs(60);
+/// How long one request waits for a quota on partitions. Hosted services count those over five minutes.
+pub const QUOTA: Duration = Duration::from_secs(600);
+/// How long a broker may refuse all connections after too many have come. Apache Kafka counts them over 11 s.
+pub const ADMISSION: Duration = Duration::from_secs(15);
+/// How long a run that has no room for more topics waits for the deleted ones to vanish.
+pub const DELETION: Duration = Duration::from_secs(60);
 /// The longest throttle time that a case waits for.
 pub const LONGEST_THROTTLE: Duration = Duration::from_secs(1);
 /// How long the suite keeps asking an unresponsive broker, which may only be slow.

@@ -221,6 +221,7 @@ impl Judge<'_> {
                 want: "silent".into(),
                 got: "a response".into(),
                 again: false,
+                needs_setup: None,
                 instead: None,
                 blocked_by: None,
                 // After well-formed requests, a client would mistake these bytes for the next response.
@@ -625,6 +626,8 @@ pub struct Deviation {
     got: Json,
     /// Whether a retry may help: the response was well-formed, and a correct broker may give it for a while.
     pub again: bool,
+    /// The setting of the broker that an unmet precondition needs. A run then stops the case as `not-run`.
+    pub needs_setup: Option<&'static str>,
     /// The verdict to use instead of failing, if a precondition was not met or the environment blocked the request.
     instead: Option<Verdict>,
     /// The error code that blocked the request.

@@ -4,8 +4,11 @@
 //! the seed and the case, so two runs differ only in timing.
 
 mod access;
+mod attempt;
 mod cluster;
+mod connection_rate;
 pub(super) mod conversation;
+mod deletion;
 mod durability;
 pub mod forecast;
 mod given;
@@ -23,6 +26,7 @@ mod overtaking;
 mod own_request;
 mod owner_configs;
 mod owner_records;
+mod owner_setup;
 mod patience;
 mod placement;
 mod policy;
@@ -59,7 +63,7 @@ use messages::owned::{ApiVersionsRequest, Request as _, SaslHandshakeRequest};
 use serde_json::{Value as Json, json};
 
 pub use self::access::Access;
-use self::conversation::CaseRun;
+pub use self::deletion::USED_TOPICS;
 pub use self::durability::durability;
 pub use self::durability::durability_with_history;
 use self::health::Health;
@@ -68,26 +72,25 @@ use self::own_request::METADATA;
 use self::quirks::Quirks;
 use self::repeating::Conversed;
 pub(crate) use self::repeating::Repeating;
-pub use self::scratch::USED_TOPICS;
 pub use self::scratch::{new_run_id, scratch_prefix};
 use self::staging::Staging;
 use self::traces::Traces;
 pub use super::search::fuzz::{Fault, Fuzzer};
 pub use super::search::pair::{Pair, persistent};
 use crate::judge::Judge;
-use crate::stage::Setting;
-use crate::transcript::{Facts, FailedRequest, Presence, Received, Why};
+use crate::transcript::{Facts, FailedRequest, Why};
 use crate::{Case, Consent, Listener, Token};
 use base::api;
 use base::driver::{self, Driver, Node, Route, timeout_for};
-use base::interrupt::{Cleanup, interrupted};
+use base::interrupt::Cleanup;
 use base::judge::outcome_of;
 use base::peer::control::Control;
 use base::peer::time_limit::Urgency;
 use base::peer::{Broker, Login, PeerVersion};
-use base::rows::{BROKER_GONE, Class, Done, Level, Op, Outcome, Reason, Verdict, with_retries};
+use base::rows::{BROKER_GONE, Class, Done, Level, Op, Outcome, Verdict, with_retries};
 use base::secrets::Secrets;
 use base::wire::connection::Connection;
+use base::wire::quota::Quota;
 pub use base::wire::sasl::MECHANISMS;
 pub use base::wire::tls::{Options, Pem};
 use base::wire::watch::Watch;
@@ -398,7 +401,7 @@ impl<'p> LiveBroker<'p> {
         self.health.waits_left.borrow().count()
     }
 
-    /// Limits the total time of all remaining cases.
+    /// Limits the total time of all remaining cases. Waits for the broker's quotas do not count.
     pub fn limit(&self, limit: Duration) {
         self.health.waits_left.borrow_mut().limit(limit);
     }
@@ -410,7 +413,13 @@ impl<'p> LiveBroker<'p> {
 
     /// Returns why the suite gave up on a broker that is still up, or `None` if it has not.
     pub fn given_up(&self) -> Option<String> {
-        self.health.waits_left.borrow().at_end()
+        let waited = self.quota().waited() + self.target.access.security.pace.waited();
+        self.health.waits_left.borrow().at_end_without(waited)
+    }
+
+    /// Its quota on the partitions that are created and deleted.
+    pub fn quota(&self) -> &Quota {
+        &self.target.access.security.quota
     }
 
     /// Whether a case has left the broker unusable.
@@ -487,73 +496,6 @@ impl<'p> LiveBroker<'p> {
         &self.facts
     }
 
-    /// Runs a case's conversation. After a hostile or failed case, checks that the broker is still up.
-    fn converse_in(&self, case: &Case, version: ApiVersion, settings: BTreeSet<Setting>) -> Conversed {
-        let mut run = CaseRun::in_settings(self, case, version, settings);
-        let gone = || Some((Verdict::NotRun, self.why_lost()?));
-        let given_up = || Some((Verdict::NotRun, self.given_up()?));
-        if let Some((verdict, why)) = run
-            .obstacle()
-            .or_else(|| gone().inspect(|_| run.transcript.reason = Some(Reason::BrokerGone)))
-            .or_else(given_up)
-        {
-            run.stop(verdict, why);
-            let judgement = run.judged();
-            return Conversed { transcript: run.transcript, traffic: self.staging.tape.take().traffic, judgement };
-        }
-        self.health.memory.watch();
-        let (mut attempted, mut presence) = (run.attempt(), None);
-        if !attempted {
-            // The broker may be slow to accept a connection, or it may be restarting.
-            let now = self.presence();
-            match now {
-                Presence::Gone(_) => presence = Some(now),
-                _ => attempted = run.attempt(),
-            }
-        }
-        if !attempted {
-            run.stop(Verdict::NotRun, "the broker did not accept the case's connection");
-        }
-        run.heal();
-        let mut judgement = run.judged();
-        // No input may crash or hang a broker, at any level. Hostile input can do so even if the case passed.
-        // A crash also closes connections, which must not pass for the close that a case expects.
-        let was_closed = run.transcript.steps.iter().any(|step| matches!(step.received, Received::Closed));
-        if case.consent == Consent::Hostile && was_closed {
-            self.health.let_settle();
-        }
-        if case.consent == Consent::Hostile || was_closed || !judgement.verdict.is_expected() {
-            let mut presence = presence.or(run.presence).unwrap_or_else(|| self.presence());
-            if was_closed && matches!(presence, Presence::There) && self.has_stopped_serving() {
-                presence = Presence::Wedged;
-            }
-            if judgement.class == Some(Class::NoAnswer) {
-                // An unanswered request may start to consume memory only after the connection is closed.
-                self.health.memory.grows_alone();
-            }
-            run.transcript.after = Some(self.after(presence, &case.head.id(version)));
-            judgement = run.judged();
-        }
-        if let Some(why) = self.watch().failed_login().and(self.why_lost()) {
-            run.transcript.after = None;
-            run.transcript.reason = Some(Reason::BrokerGone);
-            run.stop(Verdict::NotRun, why);
-            judgement = run.judged();
-        }
-        if self.health.gone.get().is_none() {
-            self.cleaning_up(|| run.clean_up());
-        } else if let Some(journal) = self.traces.journal() {
-            run.created.leave_to(journal);
-        }
-        if interrupted() && !judgement.verdict.is_expected() {
-            // The interrupt ended all waits early, so the verdict is unreliable.
-            run.transcript.after = None;
-            run.stop(Verdict::NotRun, "the run was interrupted");
-            judgement = run.judged();
-        }
-        Conversed { transcript: run.transcript, traffic: self.staging.tape.take().traffic, judgement }
-    }
-
     /// Checks that the owner's consents cover these bytes. The error names the missing option.
     pub(super) fn permit(&self, bytes: &[u8]) -> Result<(), driver::NotSent> {
         driver::consent::permit(self.protocol, &self.settings.consents, bytes)
@@ -568,6 +510,7 @@ impl<'p> LiveBroker<'p> {
 
 #[cfg(test)]
 mod tests {
+    use super::conversation::CaseRun;
     use super::own_request::{API_VERSIONS, CORRELATION_OF_OUR_OWN};
     use super::*;
     use crate::evidence::{known_secrets, masked, shows_secret};
@@ -575,6 +518,7 @@ mod tests {
     use crate::invariants::{Early, unlisted};
     use crate::message::{Answer, Request, encode_json};
     use crate::mismatch::has_error;
+    use crate::transcript::Received;
     use base::case::expect::{Found, Path};
     use base::peer::time_limit::WaitsLeft;
     use base::wire::frame::{self, set_size};

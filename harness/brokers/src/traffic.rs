@@ -228,6 +228,12 @@ impl Tape {
         }
     }
 
+    /// The size of the largest request without a response, as its frame states it.
+    pub fn largest_unanswered(&self) -> usize {
+        let unanswered = self.traffic.exchanges.iter().filter(|exchange| exchange.received_us.is_none());
+        unanswered.map(|exchange| exchange.request.len().saturating_sub(4)).max().unwrap_or(0)
+    }
+
     /// Drops the last exchange but one if the last is the same. A step may repeat a read hundreds of times.
     pub fn drop_repeated_read(&mut self, only_reads: impl Fn(&[u8]) -> bool) {
         if let [.., earlier, last] = &self.traffic.exchanges[..]

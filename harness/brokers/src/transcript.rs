@@ -306,6 +306,12 @@ impl Why {
         matches!(self, Why::Closed | Why::Silent | Why::Unreadable(Class::Closed))
     }
 
+    /// Whether a service that limits the rate of connections may fail a request in this way.
+    pub(crate) fn may_be_refusal(self) -> bool {
+        use ErrorKind::{ConnectionAborted, ConnectionReset};
+        matches!(self, Why::Closed | Why::NoConnection(ConnectionAborted | ConnectionReset))
+    }
+
     /// Returns the class of the fault and whether it violates the protocol, which is always a `must`. Returns `None` if
     /// the broker is not at fault.
     pub fn fault(self) -> Option<(Class, bool)> {

@@ -6,11 +6,13 @@
 mod deaths;
 mod finished;
 mod formats;
+mod notices;
 mod topics;
 
 use self::deaths::Deaths;
 use self::finished::{Finished, LateJudge};
 use self::formats::Formats;
+use self::notices::Notices;
 use self::topics::Budget;
 use super::{Session, others_go_on, show_case};
 use base::parallel::{in_parts, locked};
@@ -24,6 +26,7 @@ use brokers::transcript::{Facts, Transcript};
 use brokers::{Case, Consent};
 use codec::ApiVersion;
 use indicatif::ProgressBar;
+use messages::owned::{DeleteTopicsRequest, Request as _};
 use show::text::counted;
 use std::cell::RefCell;
 use std::cmp::Reverse;
@@ -120,6 +123,7 @@ pub(super) struct Schedule<'s> {
     formats: Formats<'s>,
     deaths: Deaths<'s>,
     repeat_time: RepeatTime,
+    notices: Notices,
 }
 
 impl<'s> Schedule<'s> {
@@ -136,6 +140,7 @@ impl<'s> Schedule<'s> {
             formats: Formats::default(),
             deaths: Deaths::default(),
             repeat_time: RepeatTime::for_jobs(1),
+            notices: Notices::default(),
         }
     }
 
@@ -225,7 +230,7 @@ impl<'s> Schedule<'s> {
             }
         }
         let turn = Turn { cases: 0, most: usize::MAX, may_start: &|| false, at_work: &AtomicUsize::new(1) };
-        let given_up = self.run_serial(broker, &mut None, turn);
+        let given_up = self.run_serial(broker, &mut None, turn).or(broker.lack_of_room());
         let left = lease.close();
         self.finish();
         let unrestored = left.unrestored.is_some();
@@ -242,7 +247,7 @@ impl<'s> Schedule<'s> {
             is_allowed && broker.advertised(&case.head.api).contains(check.version) != case.unadvertised
         };
         let cases = || serial.iter().filter(runs).map(|check| check.case);
-        let topics_of = |case: &Case| topics::needed_by(case, leeway.most_topics);
+        let topics_of = |case: &Case| case.topics(leeway.most_topics);
         let at_once = |case: &Case| match (self.can_run_in_parallel(case), topics_of(case)) {
             (false, _) => 1,
             (true, 0) => jobs,
@@ -259,6 +264,11 @@ impl<'s> Schedule<'s> {
             distance.round_trip.as_millis(),
             counted(topics.min(cases().map(topics_of).sum()), "topic"),
         ));
+        let ids = serial.iter().filter(runs).map(|check| (check.case.head.id(check.version), check.case));
+        self.notices.expect(ids);
+        if of_one > 0 && broker.advertised(DeleteTopicsRequest::API).is_none() {
+            self.session.warn("the broker has no DeleteTopics, so the topics of the cases stay");
+        }
         // Without TLS and a login there is no user to grant rights to.
         if !broker.access().is_open() {
             for lack in broker.missing_rights() {
@@ -333,7 +343,7 @@ impl<'s> Schedule<'s> {
                     && broker.given_up().is_none()
                     && let Some(check) = pop(&checks)
                 {
-                    let share = budget.as_ref().map(|budget| budget.take(check.case));
+                    let share = budget.as_ref().map(|budget| budget.take(check.case, &broker));
                     let attempt = self.attempt(&broker, &check, Ran::InParallel);
                     if let Some(_share) = share {
                         broker.delete_used_topics();
@@ -419,6 +429,7 @@ impl<'s> Schedule<'s> {
     }
 
     fn record(&self, broker: &LiveBroker, check: &Check<'s>, outcome: Outcome, attempts: Vec<Attempt>) {
+        self.notices.after(&outcome.case, broker).iter().for_each(|line| self.session.warn(line));
         let mut secrets = locked(&self.secrets);
         let transcripts = check.transcripts.take();
         let finished = Finished { case: check.case, facts: broker.facts().clone(), outcome, attempts, transcripts };

@@ -612,7 +612,8 @@ fn the_cleanup_deletes_groups_before_their_topics_and_says_why_one_stays() {
     let broker = scripted(|script| script.replies = serde_json::from_value(replies).unwrap());
     let target = Target { run_id: Some(run), ..Target::new(vec![broker.addresses()[&1]], "broker") };
     let left = LiveBroker::connect(target, definitions::bundled(), interop::settings()).unwrap().clean_up();
-    assert!(left[0].contains("could not remove 1 group named"), "{left:?}");
+    // This broker also goes on listing the topic that it has deleted.
+    assert!(left[0].contains("could not remove 1 group, 1 topic named"), "{left:?}");
     assert!(left[0].contains("GROUP_AUTHORIZATION_FAILED"), "{left:?}");
     let first = |api| broker.exchanges().iter().position(|one| one.is_of(definitions::bundled(), api)).unwrap();
     assert!(first("DeleteGroups") < first("DeleteTopics"));

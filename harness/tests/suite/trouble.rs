@@ -4,6 +4,7 @@
 mod answers;
 mod deaths;
 mod editor;
+mod gateway;
 mod idle;
 mod relay;
 mod relayed;

@@ -1,13 +1,20 @@
 //! Looks up, creates and deletes topics, groups, configs, ACLs, quotas and users.
+//!
+//! A request that creates or deletes partitions waits for the broker's quota on those.
+
+use std::time::Duration;
 
 use codec::ErrorCode;
 use messages::owned::describe_configs_response::DescribeConfigsResourceResult;
 use messages::owned::*;
 
 use super::call::{Caller, Error, Partition, Route};
+use crate::wire::quota::Reply;
 
 /// How long a broker may work on a request before it answers, in milliseconds.
 pub(super) const TIMEOUT_MS: i32 = crate::timeouts::GRANTED.as_millis() as i32;
+/// More brokers understand the plain names of this version than the structs of the next (KIP-516).
+pub const DELETE_TOPICS_VERSION: i16 = 5;
 /// Matches every resource type, pattern type, operation and permission of an ACL.
 const ANY: i8 = 1;
 
@@ -83,10 +90,20 @@ pub fn coordinator(caller: &mut dyn Caller, of: &Route) -> Result<i32, Error> {
     only::<FindCoordinatorRequest, _>(found.coordinators.iter().map(|one| one.node_id).chain(alone))
 }
 
+fn reply(throttle_ms: i32, codes: impl IntoIterator<Item = ErrorCode>) -> Reply {
+    Reply::new(Duration::from_millis(throttle_ms.try_into().unwrap_or(0)), codes)
+}
+
 /// Creates a topic, and returns its id. That is all zeros if the broker assigns none.
 pub fn create_topic(caller: &mut dyn Caller, topic: &create_topics_request::CreatableTopic) -> Result<[u8; 16], Error> {
     let request = CreateTopicsRequest { topics: vec![topic.clone()], timeout_ms: TIMEOUT_MS, validate_only: false };
-    let result = caller.ask(Route::Controller, &request)?.topics.into_iter().find(|result| result.name == topic.name);
+    let results = caller.quota().spend(|| {
+        caller.ask(Route::Controller, &request).map(|CreateTopicsResponse { throttle_time_ms, topics }| {
+            let reply = reply(throttle_time_ms, topics.iter().map(|one| one.error_code));
+            (topics, reply)
+        })
+    })?;
+    let result = results.into_iter().find(|result| result.name == topic.name);
     let result = result.ok_or(Error::Lacking(CreateTopicsRequest::API, "has no result for the topic"))?;
     caller.check::<CreateTopicsRequest>(result.error_code).map(|()| result.topic_id)
 }
@@ -95,25 +112,34 @@ pub fn create_topic(caller: &mut dyn Caller, topic: &create_topics_request::Crea
 pub fn grow_topic(caller: &mut dyn Caller, name: &str, count: i32) -> Result<(), Error> {
     let topic = create_partitions_request::CreatePartitionsTopic { name: name.to_owned(), count, assignments: None };
     let request = CreatePartitionsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, validate_only: false };
-    let result = only::<CreatePartitionsRequest, _>(caller.ask(Route::Controller, &request)?.results)?;
-    caller.check::<CreatePartitionsRequest>(result.error_code)
+    let code = caller.quota().spend(|| -> Result<_, Error> {
+        let response = caller.ask(Route::Controller, &request)?;
+        let code = only::<CreatePartitionsRequest, _>(response.results)?.error_code;
+        Ok((code, reply(response.throttle_time_ms, [code])))
+    })?;
+    caller.check::<CreatePartitionsRequest>(code)
 }
 
-/// Deletes topics. One that does not exist is no error.
-pub fn delete_topics(caller: &mut dyn Caller, names: &[String]) -> Result<(), Error> {
+/// Deletes topics, and avoids versions above `preferred`. A topic that does not exist is no error.
+pub fn delete_topics(caller: &mut dyn Caller, preferred: i16, names: &[String]) -> Result<(), Error> {
     let topic = |name: &String| delete_topics_request::DeleteTopicState { name: Some(name.clone()), topic_id: [0; 16] };
-    let request = DeleteTopicsRequest {
-        topics: names.iter().map(topic).collect(),
-        topic_names: names.to_vec(),
-        timeout_ms: TIMEOUT_MS,
-    };
-    // More brokers understand the plain names of version 5 than the structs of version 6 (KIP-516).
-    let results =
-        caller.exchange::<DeleteTopicsRequest>(5, Route::Controller, &|version| request.encode(version))?.responses;
-    only::<DeleteTopicsRequest, _>(&results)?;
-    let mut codes =
-        results.iter().map(|result| result.error_code).filter(|code| *code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
-    codes.try_for_each(|code| caller.check::<DeleteTopicsRequest>(code))
+    let (mut names, mut codes) = (names.to_vec(), Vec::new());
+    caller.quota().spend(|| -> Result<_, Error> {
+        let topics = names.iter().map(topic).collect();
+        let request = DeleteTopicsRequest { topics, topic_names: names.clone(), timeout_ms: TIMEOUT_MS };
+        let DeleteTopicsResponse { throttle_time_ms, responses } =
+            caller.exchange::<DeleteTopicsRequest>(preferred, Route::Controller, &|version| request.encode(version))?;
+        only::<DeleteTopicsRequest, _>(&responses)?;
+        // Only the topics that the quota has refused are sent again.
+        let is_refused = |code: ErrorCode| code == ErrorCode::THROTTLING_QUOTA_EXCEEDED;
+        let done = Vec::from_iter(responses.iter().filter(|one| !is_refused(one.error_code)));
+        names.retain(|name| done.iter().all(|one| one.name.as_ref() != Some(name)));
+        codes.retain(|code| !is_refused(*code));
+        codes.extend(responses.iter().map(|one| one.error_code));
+        Ok(((), reply(throttle_time_ms, responses.iter().map(|one| one.error_code))))
+    })?;
+    codes.retain(|code| *code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+    codes.into_iter().try_for_each(|code| caller.check::<DeleteTopicsRequest>(code))
 }
 
 /// Deletes the records of a partition before an offset.

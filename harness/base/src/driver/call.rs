@@ -10,6 +10,7 @@ use crate::api::Waiter;
 use crate::interrupt::{interrupted, pause};
 use crate::output::verbose;
 use crate::wire::connection::Received;
+use crate::wire::quota::Quota;
 use crate::wire::response::Breach;
 
 /// The delay before a retry.
@@ -200,6 +201,11 @@ pub trait Caller {
 
     /// Forgets where leaders and coordinators are.
     fn reroute(&mut self) {}
+
+    /// The quota from which its requests pay for the partitions that they create or delete.
+    fn quota(&mut self) -> Quota {
+        Quota::default()
+    }
 }
 
 impl dyn Caller + '_ {

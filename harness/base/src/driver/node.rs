@@ -61,6 +61,10 @@ impl Node {
         self.connection.is_some()
     }
 
+    pub(super) fn security(&self) -> &Security {
+        &self.security
+    }
+
     pub fn hang_up(&mut self) {
         self.connection = None;
     }

@@ -15,6 +15,7 @@ use super::node::{Node, timeout_for};
 use crate::interrupt::{Urgency, pause};
 use crate::output::verbose;
 use crate::wire::header::Header;
+use crate::wire::quota::Quota;
 
 /// A client of a cluster, for one thread.
 ///
@@ -176,6 +177,10 @@ impl Caller for Driver {
             self.listed = brokers.into_iter().map(|broker| (broker.node_id, (broker.host, broker.port))).collect();
         }
         Ok(answered)
+    }
+
+    fn quota(&mut self) -> Quota {
+        self.bootstrap.first().map(|link| link.node.security().quota.clone()).unwrap_or_default()
     }
 
     fn reroute(&mut self) {

@@ -93,11 +93,16 @@ impl WaitsLeft {
 
     /// The reason to give up on the peer, or `None` while its budget lasts.
     pub fn at_end(&self) -> Option<String> {
+        self.at_end_without(Duration::ZERO)
+    }
+
+    /// Like [`WaitsLeft::at_end`], if so much time does not count.
+    pub fn at_end_without(&self, excused: Duration) -> Option<String> {
         let passed = self.passed;
         if self.waits_left == 0 {
             return Some(format!("given up after {passed} timeouts"));
         }
-        let (_, limit) = self.end.filter(|(end, _)| Instant::now() >= *end)?;
+        let (_, limit) = self.end.filter(|(end, _)| Instant::now().checked_duration_since(*end) >= Some(excused))?;
         Some(format!("given up after {}, the time limit for all its cases (--time-limit)", told(limit)))
     }
 }

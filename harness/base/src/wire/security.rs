@@ -8,6 +8,8 @@ use messages::owned::{ApiVersionsRequest, Request as _};
 
 use super::connection::{Connection, Received};
 use super::no_greeting::NoGreeting;
+use super::pace::Pace;
+use super::quota::Quota;
 use super::sasl::{self, Login, LoginError};
 use super::stream::Stream;
 use super::tls::Tls;
@@ -28,6 +30,8 @@ pub struct Security {
     pub login: Option<Login>,
     /// What the connections with these settings have seen.
     pub watch: Watch,
+    pub pace: Pace,
+    pub quota: Quota,
 }
 
 impl std::fmt::Debug for Security {
@@ -92,6 +96,7 @@ impl Security {
     }
 
     fn open(&self, address: SocketAddr, urgency: Urgency) -> io::Result<Session> {
+        self.pace.admit(address);
         let deadline = Instant::now() + ANSWER;
         let socket = loop {
             let left = urgency.left(deadline).max(Duration::from_millis(1));

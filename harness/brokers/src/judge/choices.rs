@@ -27,6 +27,7 @@ struct Choices {
     feature_is_off: Vec<i64>,
     differs: Vec<Choice>,
     not_applicable: Vec<Choice>,
+    needs_setup: Vec<Choice>,
 }
 
 #[derive(Deserialize)]
@@ -165,6 +166,22 @@ impl Judge<'_> {
         excuse
     }
 
+    /// What the owner of the broker has to set up, if its lack explains each value of an unmet precondition.
+    pub(super) fn lacking_setup(
+        &self,
+        request: &Request,
+        answer: &Answer,
+        mismatch: &Mismatch,
+    ) -> Option<&'static str> {
+        let explains = |choice: &&Choice| {
+            let shows = |wrong: &WrongValue| {
+                choice.concerns(self.case.base_slug(), request, &wrong.path) && choice.is_at(&wrong.path, answer.body())
+            };
+            !mismatch.values.is_empty() && mismatch.values.iter().all(shows)
+        };
+        CHOICES.needs_setup.iter().find(explains).map(|choice| &*choice.name)
+    }
+
     /// The choice that explains why a case gets no verdict from this response. `is_moot` says that it gets none anyway.
     pub(super) fn ruling_out(
         &self,
@@ -194,7 +211,7 @@ mod tests {
 
     #[test]
     fn each_choice_concerns_a_step_of_a_case() {
-        for choice in CHOICES.differs.iter().chain(&CHOICES.not_applicable) {
+        for choice in CHOICES.differs.iter().chain(&CHOICES.not_applicable).chain(&CHOICES.needs_setup) {
             assert!(choice.means.is_none() || matches!(choice.answer, Matcher::Is(_)), "{}", choice.name);
             assert!(choice.apis.iter().all(|api| api::named(api).is_some()), "{}", choice.name);
             for glob in &choice.cases {

@@ -89,6 +89,8 @@ impl Judge<'_> {
             }
             None => (instead, mismatch.blocked_by, mismatch.symptom.kind, text),
         };
+        let is_unmet = moot && step.needs && !is_late && choice.is_none();
+        let needs_setup = answer.filter(|_| is_unmet).and_then(|answer| self.lacking_setup(request, answer, &mismatch));
         let level = match kind {
             Kind::UnmetPrecondition => Some(Level::Observed),
             _ => mismatch.must.then_some(Level::Must).or_else(|| *self.case.step_levels.get(index)?),
@@ -107,6 +109,7 @@ impl Judge<'_> {
             want: if want.is_empty() { expect.to_json() } else { Json::Object(want) },
             got,
             again: may_be_early,
+            needs_setup,
             instead,
             blocked_by,
             level,

@@ -7,6 +7,8 @@ use std::sync::{Arc, OnceLock};
 
 use codec::Protocol;
 
+use super::connection_rate::ConnectionRate;
+use super::deletion::Deletions;
 use super::policy::Policy;
 use crate::Listener;
 use base::interrupt::Urgency;
@@ -14,6 +16,7 @@ use base::peer::{Listeners, Login};
 use base::wire::connection::Connection;
 use base::wire::security::Security;
 use base::wire::tls::{Options, Pem, Tls};
+use base::wire::watch::Watch;
 
 /// The loaded TLS and login settings, which apply to each connection.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +30,8 @@ pub struct Access {
     pub(super) prefix: String,
     /// Which topics the user may create, once a connection has found that out.
     pub(super) policy: Arc<OnceLock<Policy>>,
+    pub(super) deletions: Arc<Deletions>,
+    pub(super) connection_rate: Arc<ConnectionRate>,
 }
 
 impl From<Listeners> for Access {
@@ -72,7 +77,7 @@ impl Access {
 
     /// The same settings with another login, or with none.
     pub(super) fn with_login(&self, login: Option<Login>) -> Access {
-        Access { security: Security { login, tls: self.security.tls.clone(), ..Security::default() }, ..self.clone() }
+        Access { security: Security { login, watch: Watch::default(), ..self.security.clone() }, ..self.clone() }
     }
 
     /// All known credentials except the guest's.

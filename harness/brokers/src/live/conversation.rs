@@ -225,6 +225,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             return true;
         }
         self.created.note_steps();
+        // A wait during the setup does no harm.
+        self.broker.quirks.hindrances.take();
         self.converse(&mut connections);
         let sent: Vec<&Vec<u8>> = connections.iter().flat_map(Connection::sent).collect();
         self.broker.remember(|| self.case.head.id(self.version), &sent);
@@ -258,6 +260,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         self.name_nodes()?;
         self.draw_secret().map_err(|error| unasked(format!("there are no random numbers: {error}")))?;
         self.fit_to_settings().map_err(|unmet| unasked(unmet.to_string()))?;
+        self.check_guest().map_err(|setting| unasked(setting.to_owned()))?;
         if let Some(configs) = &self.case.topic {
             self.created.note_topic();
             let lack = "the scratch topic could not be created";

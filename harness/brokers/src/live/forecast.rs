@@ -1,13 +1,17 @@
-//! Tells the owner of a broker, before the first case writes, how long the run takes and which rights its user lacks.
+//! Tells the owner of a broker, before the first case writes, what the run needs: its time, its topics, and the rights
+//! that its user lacks.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use codec::ErrorCode;
 use messages::owned::*;
+use serde_json::Value as Json;
 
 use self::Operation::{Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, Read, Write};
 use super::LiveBroker;
-use crate::{Case, Coordinated};
+use crate::stage::{FurtherTopic, Setting};
+use crate::{Case, Coordinated, Send, Step};
 use base::driver::{Caller, Error, Route};
 
 /// What a broker and the suite compute for one check, on a small machine.
@@ -44,7 +48,57 @@ pub struct Distance {
     pub connection: Duration,
 }
 
+/// The elements of a list in each request of an API.
+fn listed<'s>(steps: &'s [Step], api: &'s str, list: &'s str) -> impl Iterator<Item = &'s Json> {
+    let bodies = steps.iter().filter(move |step| step.api == api).filter_map(|step| match &step.send {
+        Send::Value(body) => Some(body),
+        _ => None,
+    });
+    bodies.flat_map(move |body| body[list].as_array().into_iter().flatten())
+}
+
 impl Case {
+    /// The most topics that it has: its scratch topic, and those of its steps and settings.
+    pub fn topics(&self, most_topics: Option<usize>) -> usize {
+        let created =
+            listed(&self.steps, CreateTopicsRequest::API, "Topics").filter_map(|topic| topic["Name"].as_str());
+        let names = BTreeSet::from_iter(created.chain(self.topic.as_ref().map(|_| "$topic")));
+        let further = match FurtherTopic::fit(&self.settings, most_topics) {
+            true => FurtherTopic::all(&self.settings).len(),
+            // Each other setting with a topic is left out.
+            false => usize::from(self.settings.contains(&Setting::Busy)),
+        };
+        // A broker may also create a topic that a step only asks for.
+        names.len().max(listed(&self.finally, DeleteTopicsRequest::API, "TopicNames").count().min(1)) + further
+    }
+
+    /// Estimates how many partitions its steps create or delete.
+    pub(super) fn partitions_of_steps(&self) -> u32 {
+        /// A larger number is meant to be refused.
+        const MOST: u64 = 50;
+        let size = |topic: &Json| {
+            let assigned = topic["Assignments"].as_array().map_or(0, Vec::len) as u64;
+            let asked = topic["NumPartitions"].as_u64().or(topic["Count"].as_u64());
+            asked.filter(|count| *count <= MOST).unwrap_or(1).max(assigned.clamp(1, MOST)) as u32
+        };
+        let created =
+            [CreateTopicsRequest::API, CreatePartitionsRequest::API].map(|api| listed(&self.steps, api, "Topics"));
+        let created: u32 = created.into_iter().flatten().map(size).sum();
+        let deleted =
+            |steps| ["TopicNames", "Topics"].map(|list| listed(steps, DeleteTopicsRequest::API, list).count());
+        let [by_steps, at_last] =
+            [&self.steps, &self.finally].map(|steps| deleted(steps).into_iter().max().unwrap_or(0) as u32);
+        (created + by_steps).max(at_last)
+    }
+
+    /// Estimates how many partitions it creates or deletes before its cleanup.
+    pub fn partitions(&self) -> u32 {
+        let has = |setting| u32::from(self.settings.contains(&setting));
+        let own = u32::from(self.topic.is_some()) * (1 + has(Setting::Busy)) * (1 + 2 * has(Setting::Reused));
+        let further = FurtherTopic::all(&self.settings).into_iter().map(|topic| topic.partitions.unsigned_abs());
+        own + further.sum::<u32>() + self.partitions_of_steps()
+    }
+
     /// Estimates how long one check takes. The broker's own work is apart, because parallel checks share it.
     pub(crate) fn expected_time(&self, distance: Distance) -> Duration {
         let has_coordinator = self.coordinated != Coordinated::default();

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use codec::{ErrorCode, MessageKind};
 use messages::owned::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
-use messages::owned::{MetadataRequest, Request as _};
+use messages::owned::{DescribeGroupsRequest, DescribeTransactionsRequest, MetadataRequest, Request as _};
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
@@ -28,7 +28,7 @@ use base::api::Blocker;
 use base::driver::group::Member;
 use base::driver::{Caller, Error, Partition, Route, admin, producer, retrying};
 use base::interrupt::{interrupted, pause};
-use base::timeouts::{COORDINATOR, VISIBLE};
+use base::timeouts::{COORDINATOR, LOADING, VISIBLE};
 
 impl LiveBroker<'_> {
     /// Returns the member that cases share, or creates one in a group whose name starts with `prefix`. They share it
@@ -53,22 +53,62 @@ impl LiveBroker<'_> {
             CoordinatorType::Transaction
         };
         let has_waited = self.quirks.readiness.lacks_coordinator(kind);
-        let deadline = Instant::now() + if has_waited { Duration::ZERO } else { COORDINATOR };
         // The broker may still be creating the coordinator's internal topic.
         let is_missing = |error: &Error| error.code() == Some(ErrorCode::COORDINATOR_NOT_AVAILABLE);
         for name in (0..TRIES).map(|number| format!("{prefix}-{number}{end}")) {
-            let coordinator = self.own(|broker| {
-                let found = retrying(deadline, is_missing, || admin::coordinator(broker, &route(name.clone())));
-                if found.as_ref().is_err_and(is_missing) {
-                    self.quirks.readiness.miss_coordinator(kind);
-                }
-                found
-            })?;
+            let mut was_missing = false;
+            let found = self.patiently(
+                |error| is_missing(error) && !has_waited,
+                |broker| {
+                    admin::coordinator(broker, &route(name.clone()))
+                        .inspect_err(|error| was_missing = is_missing(error))
+                },
+            );
+            if found.is_err() && was_missing {
+                self.quirks.readiness.miss_coordinator(kind);
+            }
+            let coordinator = found?;
             if own.is_none_or(|own| own == i64::from(coordinator)) {
+                self.await_coordinator(kind, &name);
                 return Ok(name);
             }
         }
         Err(FailedRequest::unsent(format!("the broker does not coordinate any of the {TRIES} names tried")))
+    }
+
+    /// Before the first case that needs it, waits until the coordinator of a name has loaded its state. An external broker
+    /// may have just started. The cases of the API judge any other answer.
+    fn await_coordinator(&self, kind: CoordinatorType, name: &str) {
+        if !self.is_external() || !self.quirks.readiness.begins_wait_for(kind) {
+            return;
+        }
+        let describe = |broker: &mut dyn Caller| match kind {
+            CoordinatorType::Group => {
+                let request = DescribeGroupsRequest { groups: vec![name.to_owned()], ..Default::default() };
+                broker.call(Route::Any, &request).map(drop)
+            }
+            CoordinatorType::Transaction => broker
+                .call(Route::Any, &DescribeTransactionsRequest { transactional_ids: vec![name.to_owned()] })
+                .map(drop),
+        };
+        let is_loading = |error: &Error| error.code() == Some(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS);
+        let _ = self.own(|broker| retrying(Instant::now() + LOADING, is_loading, || describe(broker)));
+    }
+
+    /// Repeats the driver's work after each error that `may_retry` allows, and for longer while a coordinator is loading.
+    pub(super) fn patiently<T>(
+        &self,
+        may_retry: impl Fn(&Error) -> bool,
+        mut work: impl FnMut(&mut dyn Caller) -> Result<T, Error>,
+    ) -> Result<T, FailedRequest> {
+        let began = Instant::now();
+        let waits = |error: &Error| match *error {
+            Error::Refused(api, code @ ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) => {
+                self.waits_out(api, code.into(), began)
+            }
+            _ => may_retry(error) && began.elapsed() < COORDINATOR,
+        };
+        self.own(|broker| retrying(began + LOADING + COORDINATOR, waits, || work(broker)))
     }
 
     fn join(&self, prefix: &str) -> Result<Member, FailedRequest> {
@@ -83,7 +123,7 @@ impl LiveBroker<'_> {
             }
             _ => false,
         };
-        self.own(|broker| retrying(Instant::now() + COORDINATOR, is_not_yet, || member.join(broker))).map(|()| member)
+        self.patiently(is_not_yet, |broker| member.join(broker)).map(|()| member)
     }
 
     /// Removes the shared member from its group and deletes the group.

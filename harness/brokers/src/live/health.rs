@@ -3,7 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::time::{Duration, Instant};
 
-use crate::transcript::MEMORY_BOUND;
+use crate::transcript::{MEMORY_BOUND, Presence};
 use base::peer::time_limit::{WaitsLeft, pause};
 
 #[derive(Debug, Default)]
@@ -12,6 +12,8 @@ pub struct Health {
     pub last_sent: RefCell<LastSent>,
     /// The reason why the broker can no longer be used.
     pub gone: OnceCell<String>,
+    /// An outage that a search for a limit on connections has seen, until somebody asks.
+    pub unreported: Cell<Option<Presence>>,
     /// The timeout budget. Only waits for an expected response count against it.
     pub waits_left: RefCell<WaitsLeft>,
     pub memory: Memory,

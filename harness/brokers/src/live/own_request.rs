@@ -9,7 +9,7 @@ use messages::owned::{self, Request as _};
 use serde_json::{Value as Json, json};
 
 use super::LiveBroker;
-use super::retry::throttle_of;
+use super::quirks::Hindrances;
 use crate::evidence::{evidence, masked, unreadable};
 use crate::message::{Answer, Request};
 use crate::transcript::{FailedRequest, Received, Seen, Why};
@@ -19,6 +19,7 @@ use base::output::verbose;
 use base::rows::Class;
 use base::timeouts::GRANTED;
 use base::wire::header::Header;
+use base::wire::quota::Quota;
 use base::wire::response::Breach;
 
 /// The APIs that the suite itself needs. Each case names the APIs that it tests.
@@ -59,6 +60,7 @@ pub(super) struct Asked {
     frame: Vec<u8>,
     /// Whether bytes follow the body. The cases of the API report that.
     pub has_trailing_bytes: bool,
+    is_throttled: bool,
 }
 
 /// Carries the driver's requests to the node under test, whatever their route.
@@ -85,6 +87,11 @@ impl Caller for Own<'_> {
         let version = codec::response_version(&sent.response, sent.version, &frame[8..]);
         let body = header(version).response_body(frame).map_err(|_| CallError::Elsewhere)?.1;
         Ok(Answered { version, body: body.to_vec() })
+    }
+
+    fn quota(&mut self) -> Quota {
+        self.broker.quirks.hindrances.update(|met| Hindrances { has_mutated: true, ..met });
+        self.broker.quota().clone()
     }
 }
 
@@ -181,24 +188,25 @@ impl LiveBroker<'_> {
     fn ask_at(&self, version: ApiVersion, build: Build) -> Result<Asked, FailedRequest> {
         let (request, cleans_up) = (build(version)?, self.urgency.get() == Urgency::CleaningUp);
         let may_repeat = || cleans_up || IDEMPOTENT.contains(&&*request.api) || self.only_reads(&request.frame);
-        for attempt in 1.. {
+        let (mut attempt, mut slowdowns) = (1, self.slowdowns());
+        loop {
             self.remember(|| format!("the suite's own request, {} version {version}", request.api), &[&request.frame]);
             // An earlier request may have broken the connection. The report must blame a request that fails alone.
             let was_used = self.node.borrow_mut().is_connected(QUIET);
-            match self.round_trip(request.clone()) {
-                Err(FailedRequest { why, what, .. })
-                    if why.is_lost()
-                        && (why != Why::Silent || cleans_up || was_used)
-                        && attempt < ATTEMPTS
-                        && !interrupted()
-                        && may_repeat() =>
-                {
-                    verbose(format_args!("retrying after: {what}"))
-                }
-                answered => return answered,
+            let failed = match self.round_trip(request.clone()) {
+                Err(failed) if !interrupted() => failed,
+                ended => return ended,
+            };
+            let is_lost = failed.why.is_lost() && (failed.why != Why::Silent || cleans_up || was_used);
+            if is_lost && attempt < ATTEMPTS && may_repeat() {
+                attempt += 1;
+            } else if failed.why.may_be_refusal() && self.has_refused_since(slowdowns) && may_repeat() {
+                (attempt, slowdowns) = (1, self.slowdowns());
+            } else {
+                return Err(failed);
             }
+            verbose(format_args!("retrying after: {}", failed.what));
         }
-        unreachable!("the last attempt always returns")
     }
 
     /// Records a timeout if the expected response did not arrive in time.
@@ -218,13 +226,12 @@ impl LiveBroker<'_> {
         if let (Some(sent), Ok(frame)) = (sent, &came) {
             self.staging.tape.borrow_mut().receive(sent, frame);
         }
-        let throttles = self.quirks.throttles.count();
         let asked = match came {
             Ok(frame) => self.learn_from(request, frame),
             Err(error) => Err(self.lost(&request, &error, timeout)),
         };
         // A broker does not read from a connection while it throttles it.
-        if asked.is_err() || !self.shares_connection.get() || self.quirks.throttles.count() > throttles {
+        if !self.shares_connection.get() || !asked.as_ref().is_ok_and(|asked| !asked.is_throttled) {
             node.hang_up();
         }
         asked
@@ -233,11 +240,9 @@ impl LiveBroker<'_> {
     fn learn_from(&self, request: Request, frame: Vec<u8>) -> Result<Asked, FailedRequest> {
         let answer = Answer::read(self.protocol, &request, &frame).map_err(unsent)?;
         self.secrets.borrow_mut().shown_in(&answer);
-        if throttle_of(&answer).is_some() {
-            self.quirks.throttles.note();
-        }
+        let is_throttled = self.hear_throttle(&request.api, &answer).is_some();
         let has_trailing_bytes = answer.left.is_some();
-        Ok(Asked { request, frame, has_trailing_bytes })
+        Ok(Asked { request, frame, has_trailing_bytes, is_throttled })
     }
 
     fn breached(&self, request: &Request, breach: &Breach, frame: &[u8], what: String) -> FailedRequest {

@@ -32,8 +32,27 @@ impl LiveBroker<'_> {
         }
     }
 
-    /// Sends ApiVersions on new connections until the broker answers or the retry period ends.
+    /// Whether the broker is up. One that only refuses connections for their rate is.
     pub(crate) fn presence(&self) -> Presence {
+        if let Some(presence) = self.health.unreported.take() {
+            return presence;
+        }
+        let slowdowns = self.slowdowns();
+        let (presence, has_lost_probe) = self.look_for_broker();
+        let is_limited = has_lost_probe && self.has_refused_since(slowdowns);
+        self.health.unreported.take();
+        if is_limited { Presence::There } else { presence }
+    }
+
+    /// Also returns whether a probe was lost.
+    pub(super) fn look_for_broker(&self) -> (Presence, bool) {
+        let mut has_lost_probe = false;
+        let presence = self.probe_until_answered(&mut has_lost_probe);
+        (presence, has_lost_probe)
+    }
+
+    /// Sends ApiVersions on new connections until the broker answers or the retry period ends.
+    fn probe_until_answered(&self, has_lost_probe: &mut bool) -> Presence {
         let request =
             || self.encoded(API_VERSIONS, ApiVersion(0), &json!({})).expect("ApiVersions version 0 is defined");
         let deadline = Instant::now() + UNRESPONSIVE;
@@ -53,6 +72,7 @@ impl LiveBroker<'_> {
                     return Presence::There;
                 }
                 Err(FailedRequest { why, .. }) => {
+                    *has_lost_probe |= why.may_be_refusal();
                     refused += u32::from(why == Why::NoConnection(ErrorKind::ConnectionRefused));
                     closed += u32::from(matches!(why, Why::Closed | Why::NoConnection(ErrorKind::ConnectionAborted)));
                     if attempt >= ATTEMPTS && Instant::now() + between > deadline {

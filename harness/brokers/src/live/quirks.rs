@@ -19,6 +19,18 @@ pub(super) struct Quirks {
     pub probes: Probes,
     pub settings: Settings,
     pub dead_ends: DeadEnds,
+    pub hindrances: Cell<Hindrances>,
+}
+
+/// What may have hindered the conversation of the current attempt.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Hindrances {
+    /// The quota on partitions has refused or throttled a step.
+    pub is_throttled: bool,
+    /// The suite has created or deleted partitions between the steps, and may have waited for that quota.
+    pub has_mutated: bool,
+    /// A step has waited for a coordinator to load.
+    pub is_loading: bool,
 }
 
 /// How often the broker has deviated on each way to a variation. Every further try could cost a timeout.
@@ -71,6 +83,7 @@ pub(super) enum CoordinatorType {
 #[derive(Debug, Default)]
 pub(super) struct Readiness {
     missing_coordinators: RefCell<BTreeSet<CoordinatorType>>,
+    awaited_coordinators: RefCell<BTreeSet<CoordinatorType>>,
     /// Retriable errors, each with its API.
     lasting_errors: RefCell<BTreeSet<(String, i64)>>,
 }
@@ -84,6 +97,11 @@ impl Readiness {
         self.missing_coordinators.borrow().contains(&kind)
     }
 
+    /// Returns true only the first time for each kind.
+    pub fn begins_wait_for(&self, kind: CoordinatorType) -> bool {
+        self.awaited_coordinators.borrow_mut().insert(kind)
+    }
+
     pub fn note_lasting_error(&self, api: &str, code: i64) {
         self.lasting_errors.borrow_mut().insert((api.to_owned(), code));
     }
@@ -93,7 +111,7 @@ impl Readiness {
     }
 }
 
-/// Counts the responses with a throttle time, apart from those that a case provoked.
+/// Counts the responses with a throttle time, apart from those that a case provoked, and those of a quota on partitions.
 #[derive(Debug, Default)]
 pub(super) struct Throttles(Cell<u64>);
 
@@ -205,6 +223,14 @@ impl Settings {
         self.new_refusal.update(|first| first.or(Some(setting)));
     }
 
+    /// Takes the first refusal of the current attempt back, because it had another cause.
+    pub fn forget_refusal(&self) {
+        let (refused, mut all) = (self.new_refusal.take(), self.refusals.borrow_mut());
+        if let Some(last) = all.iter().rposition(|one| Some(*one) == refused) {
+            all.remove(last);
+        }
+    }
+
     pub fn has_new_refusal(&self) -> bool {
         self.new_refusal.get().is_some()
     }
@@ -233,6 +259,7 @@ impl Settings {
 pub(super) struct Probes {
     configs: OnceCell<BTreeMap<String, String>>,
     owner_records: OnceCell<String>,
+    setting_against_guest: OnceCell<Option<&'static str>>,
     has_bad_network: Cell<bool>,
 }
 
@@ -248,6 +275,10 @@ impl Probes {
             Some(why) => Err(why.clone()),
             None => check().map_err(|why| self.owner_records.get_or_init(|| why).clone()),
         }
+    }
+
+    pub fn setting_against_guest(&self, probe: impl FnOnce() -> Option<&'static str>) -> Option<&'static str> {
+        *self.setting_against_guest.get_or_init(probe)
     }
 
     /// Only a loss is kept, because a network may turn bad at any time.

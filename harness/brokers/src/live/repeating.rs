@@ -110,7 +110,7 @@ impl<'r, 'p> Repeating<'r, 'p> {
         loop {
             match next(&history) {
                 Next::Run(settings) => {
-                    let conversed = broker.converse_in(case, self.version, settings);
+                    let conversed = broker.converse_in(case, self.version, &settings);
                     history.attempts.push(self.summary(&conversed));
                     results.push(conversed);
                 }

@@ -14,20 +14,15 @@ use messages::owned::{
 };
 use show::text::counted;
 
+use super::deletion::TOPICS_AT_ONCE;
 use super::own_request::METADATA;
 use super::{LiveBroker, Target};
 use crate::transcript::Why;
 use base::driver::{Caller, Driver, Error, Route, admin, transactions};
-use base::interrupt::{interrupted, pause};
+use base::interrupt::interrupted;
 
 /// Written cases rebalance for at most 15 s, and generated sequences for 45 s.
 const REBALANCE_WAIT: Duration = Duration::from_secs(50);
-/// The time that a busy broker gets to write the markers of a transaction.
-const MARKERS_WAIT: Duration = Duration::from_secs(1);
-/// The most topics that one request deletes.
-const TOPICS_AT_ONCE: usize = 20;
-/// The most scratch topics that wait for their deletion, for each of the cases that run side by side.
-pub const USED_TOPICS: usize = 10;
 
 /// The kinds of resource that cases create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -261,6 +256,13 @@ impl LiveBroker<'_> {
                 }
             }
         }
+        let topics = deletion.deleted.iter().filter(|one| one.kind == Kind::Topic);
+        if let Err((left, why)) = self.confirm_deletion(&Vec::from_iter(topics.map(|one| one.name.clone()))) {
+            deletion
+                .left
+                .extend(deletion.deleted.extract_if(.., |one| one.kind == Kind::Topic && left.contains(&one.name)));
+            deletion.why.get_or_insert(why.to_owned());
+        }
         bar.finish_and_clear();
         deletion
     }
@@ -268,10 +270,13 @@ impl LiveBroker<'_> {
     /// Deletes some topics, or one other resource.
     fn delete(&self, batch: &[Scratch], deadline: Instant) -> Result<(), String> {
         let Scratch { kind, name, quota, is_elsewhere, .. } = &batch[0];
-        let names: Vec<String> = batch.iter().map(|one| one.name.clone()).collect();
+        if *kind == Kind::Topic {
+            let names: Vec<String> = batch.iter().map(|one| one.name.clone()).collect();
+            return self.request_deletion(&names).map_err(|failed| failed.what);
+        }
         let delete = |broker: &mut dyn Caller| match kind {
             Kind::Transaction => transactions::abort(broker, name),
-            Kind::Topic => self.at_controller(broker, |broker| admin::delete_topics(broker, &names)),
+            Kind::Topic => unreachable!("topics go in batches"),
             Kind::Group => delete_group_after_rebalance(broker, name, deadline),
             Kind::Acl => admin::delete_acls(broker, name),
             Kind::Quota => admin::delete_quota(broker, quota),
@@ -282,50 +287,6 @@ impl LiveBroker<'_> {
         } else {
             self.own(delete).map_err(|failed| failed.what)
         }
-    }
-
-    /// Deletes the scratch topics of the cases in `work` in batches. For Apache Kafka, each deletion is an update of
-    /// every group coordinator, however many topics it names.
-    pub fn deleting_in_batches(&self, work: impl FnOnce()) {
-        self.traces.used_topics.set_batching(true);
-        work();
-        self.delete_used_topics();
-        self.traces.used_topics.set_batching(false);
-    }
-
-    /// Deletes the topics that wait for their batch.
-    #[doc(hidden)]
-    pub fn delete_used_topics(&self) {
-        let used = self.traces.used_topics.take();
-        if !used.is_empty() && !self.is_gone() && self.given_up().is_none() {
-            self.delete_batch(&used);
-        }
-    }
-
-    /// Deletes the scratch topic of a case, now or with the next batch.
-    pub(super) fn discard_topic(&self, name: String) {
-        let used = &self.traces.used_topics;
-        if !used.is_batching() {
-            self.delete_topics(&[name]);
-        } else if used.add(name) == USED_TOPICS {
-            self.delete_batch(&used.take());
-        }
-    }
-
-    /// A transaction's markers are written after its end. Deleting its topic before that can delay other cases' transactions.
-    fn delete_batch(&self, names: &[String]) {
-        if let Some(ended) = self.traces.used_topics.take_end_of_transaction() {
-            pause(MARKERS_WAIT.saturating_sub(ended.elapsed()));
-        }
-        self.delete_topics(names);
-    }
-
-    /// Deletes topics. The cleanup at the end of the run reports those that stay.
-    #[doc(hidden)]
-    pub fn delete_topics(&self, names: &[String]) {
-        let _ = self.cleaning_up(|| {
-            self.own(|broker| self.at_controller(broker, |broker| admin::delete_topics(broker, names)))
-        });
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::time::Instant;
 
 use codec::{ApiVersion, Protocol};
 use serde_json::{Value as Json, json};
@@ -14,8 +13,7 @@ use crate::stage::{FAR, FurtherTopic, Named, OffsetMap, Setting, Stage, TopicNam
 use crate::transcript::FailedRequest;
 use base::driver::group::Member;
 use base::driver::producer::Producer;
-use base::driver::{Answered, CallError, Caller, Error, Outgoing, Partition, Route, admin, retrying};
-use base::timeouts::COORDINATOR;
+use base::driver::{Answered, CallError, Caller, Error, Outgoing, Partition, Route, admin};
 
 /// Passes the driver's requests through the stage of a case.
 pub(super) struct Staged<'s> {
@@ -80,8 +78,7 @@ impl CaseRun<'_, '_> {
     }
 
     fn patiently<T>(&self, work: impl Fn(&mut dyn Caller) -> Result<T, Error>) -> Result<T, FailedRequest> {
-        let is_retriable = |error: &Error| error.code().is_some_and(|code| code.is_retriable());
-        self.broker.own(|broker| retrying(Instant::now() + COORDINATOR, is_retriable, || work(broker)))
+        self.broker.patiently(|error| error.code().is_some_and(|code| code.is_retriable()), work)
     }
 
     /// The partition on the broker that stands for the case's.
@@ -96,8 +93,7 @@ impl CaseRun<'_, '_> {
                 self.write(&partition, &records(count, "earlier"), Some(Turn::Setup(usize::MAX - number)))?;
             }
         }
-        let names = std::slice::from_ref(&name);
-        self.broker.own(|broker| self.broker.at_controller(broker, |broker| admin::delete_topics(broker, names)))?;
+        self.broker.request_deletion(std::slice::from_ref(&name))?;
         if !self.await_deletion(&name) {
             return Err(FailedRequest::unsent("the deleted topic stays".to_owned()));
         }

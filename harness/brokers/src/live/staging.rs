@@ -12,7 +12,6 @@ use serde_json::json;
 use super::conversation::CaseRun;
 use super::load::Load;
 use super::own_request::{DELETE_TOPICS, METADATA, PRODUCE};
-use super::retry::throttle_of;
 use crate::invariants::Micros;
 use crate::judge::{codes, is_due};
 use crate::message::{Answer, Request};
@@ -55,8 +54,6 @@ const REPEATABLE: [&str; 8] = [
 const MOST_SENDS: usize = 12;
 /// How long a survey waits for batches before it believes that the last offsets of a log have none.
 const LAST_WAIT_MS: i32 = 100;
-/// The default `max.request.size` of the Java client. A broker may refuse a larger request.
-const LARGEST_SMALL_REQUEST: usize = 1 << 20;
 /// The most requests that a producer has in flight.
 const MOST_IN_FLIGHT: usize = 5;
 
@@ -258,10 +255,11 @@ impl CaseRun<'_, '_> {
                 continue;
             }
             let received = connection.receive(self.wait_on(posted.connection, timeout));
-            if let Some(setting) = self.refused_setting(posted, &received) {
-                self.broker.quirks.settings.note_refusal(setting);
-            }
             let Received::Frame(frame) = &received else { return received };
+            // A plain case reports a response to a write with `Acks` 0.
+            if posted.frames.iter().any(|one| !one.is_answered && one.has_response(frame)) {
+                self.broker.quirks.settings.note_refusal(Setting::Unanswered);
+            }
             if posted.frames[number + 1..].iter().any(|later| later.has_response(frame)) {
                 return Received::Broken("the response to a later request on the connection comes first".to_owned());
             }
@@ -280,30 +278,14 @@ impl CaseRun<'_, '_> {
         own
     }
 
-    /// The setting without which the case has to run again, if that is what a response shows.
-    fn refused_setting(&self, posted: &Posted, received: &Received) -> Option<Setting> {
-        match received {
-            // That is how Apache Kafka refuses a request above `socket.request.max.bytes`.
-            Received::Closed if self.has(Setting::ManyPartitions) && posted.own().len() > LARGEST_SMALL_REQUEST => {
-                Some(Setting::ManyPartitions)
-            }
-            // A plain case reports a response to a write with `Acks` 0.
-            Received::Frame(frame) if posted.frames.iter().any(|one| !one.is_answered && one.has_response(frame)) => {
-                Some(Setting::Unanswered)
-            }
-            _ => None,
-        }
-    }
-
     /// After a throttled response, a broker mutes the connection. That holds up the requests that a setting adds.
     fn note_throttle(&self, connection: Option<usize>, request: &[u8], frame: &[u8]) {
         if !self.stage.borrow().settings.is_empty()
             && !self.case.tests_throttling()
             && let Some(request) = Request::named_by(self.broker.protocol, request)
             && let Ok(answer) = Answer::read(self.broker.protocol, &request, frame)
-            && let Some(throttle) = throttle_of(&answer)
+            && let Some(throttle) = self.broker.hear_throttle(&request.api, &answer)
         {
-            self.broker.quirks.throttles.note();
             self.muted.borrow_mut().extend(connection.map(|number| (number, Instant::now() + throttle)));
         }
     }

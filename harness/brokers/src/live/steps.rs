@@ -9,7 +9,7 @@ use codec::NodeRef;
 use super::conversation::CaseRun;
 use super::own_request::{FETCH, PRODUCE};
 use super::patience::{Action, Attempts, Responses, next_action};
-use super::retry::{THROTTLED, Transient, is_retriable, throttle_of};
+use super::retry::{THROTTLED, Transient, is_retriable};
 use super::staging::Posted;
 use super::timeout_for;
 use crate::environment::names;
@@ -141,6 +141,9 @@ impl CaseRun<'_, '_> {
                 }
                 Some(found) => self.meaning(found, &change, &group),
             };
+            if let Some(setup) = unexpected.as_deref().and_then(|found| found.needs_setup) {
+                bail!("the case needs {setup}");
+            }
             attempts.waited = began.elapsed();
             attempts.is_spoiled = spoiler.as_ref().is_some_and(|transient| !transient.has_lasted(self.broker));
             match next_action(responses, attempts) {
@@ -438,9 +441,10 @@ impl CaseRun<'_, '_> {
             match Answer::read(self.broker.protocol, request, frame) {
                 Ok(answer) => {
                     self.broker.secrets.borrow_mut().shown_in(&answer);
-                    if let Some(throttle) = throttle_of(&answer).filter(|_| !self.case.tests_throttling()) {
-                        self.broker.quirks.throttles.note();
-                        self.muted.get_mut().insert(step.connection, Instant::now() + throttle);
+                    if !self.case.tests_throttling() {
+                        self.broker.hear_of_quota(&request.api, &answer);
+                        let throttle = self.broker.hear_throttle(&request.api, &answer);
+                        self.muted.get_mut().extend(throttle.map(|time| (step.connection, Instant::now() + time)));
                     }
                 }
                 Err(what) => {

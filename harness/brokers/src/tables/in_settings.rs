@@ -24,8 +24,8 @@
 //
 // A broker may refuse a grown request, but it must not stay silent or lose what it has acknowledged.
 //
-// - After MESSAGE_TOO_LARGE, the case runs again without `full`. After a request above 1 MiB that closes the
-//   connection, it runs without `many-partitions`.
+// - After MESSAGE_TOO_LARGE, the case runs again without `full`. After a request above 128 KiB that closes the
+//   connection, it runs without the setting that has grown that request.
 // - With `full`, `many-records` or `unanswered`, a response may take 30 seconds. Checks with the first two run alone.
 // - These settings are left out once the broker has throttled the suite. A setting is left out if its topics would
 //   exceed `--max-topics`.

@@ -156,7 +156,7 @@ class Logs(unittest.TestCase):
 
     def test_the_log_of_ci_has_nothing_that_a_fuzzer_or_a_peer_caused(self):
         tell = f"print('{CRASH}')\nprint('{CRASH}', file=sys.stderr)"
-        for name in "prerequisites", "lint", "public-items", "docs":
+        for name in "prerequisites", "lint", "docs":
             program(self.root / "tools" / name, "")
         for name in "fuzz-smoke", "installs":
             program(self.root / "tools" / name, tell)

@@ -156,6 +156,13 @@ fn a_certificate_of_format_10_verifies_with_its_context() {
 }
 
 #[test]
+fn a_certificate_of_the_third_edition_verifies() {
+    let folder = tempfile::tempdir().unwrap();
+    let (code, printed, said) = suite(folder.path(), &["verify", &format!("{RELEASES}/54c00ef3/certificate.zip")]);
+    assert!(code == Some(0) && printed.contains("is conformant to groups 2027.3"), "{printed}{said}");
+}
+
+#[test]
 fn files_of_format_12_have_the_cause_of_a_finding_and_a_score() {
     let folder = tempfile::tempdir().unwrap();
     let (_, printed, said) = suite(folder.path(), &["verify", &format!("{RELEASES}/format-12/certificate.zip")]);
@@ -176,6 +183,8 @@ fn the_histories_and_the_client_recordings_of_releases_pass_again() {
         "1b67da34/client-record",
         "4101b4d0/history.jsonl",
         "4101b4d0/client-record",
+        "54c00ef3/history.jsonl",
+        "54c00ef3/client-record",
     ] {
         let (code, printed, said) = suite(folder.path(), &["rejudge", &format!("{RELEASES}/{name}")]);
         assert_eq!(code, Some(0), "{name}: {printed}{said}");

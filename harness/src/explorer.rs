@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
-use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -19,10 +18,11 @@ use crate::report::findings::{self, Finding};
 use crate::report::html::{self, link};
 use crate::report::matrix::{Matrix, Row};
 use crate::report::words::word;
+use base::output;
 use base::peer::checkout;
 use base::profile::Rule;
 use base::rows::Results;
-use base::{files, output};
+use base::writer::{self, Kind};
 
 /// The messages of one API, or one header, at a version.
 pub struct Form<'p> {
@@ -276,11 +276,15 @@ pub fn write(out: &Path, results: Option<&Results>, decoder: Option<&[u8]>) -> a
     let matrix = results.map(Matrix::of);
     let findings: Vec<(&Row, Vec<Finding>)> =
         matrix.iter().flat_map(Matrix::rows).map(|row| (row, findings::of(row))).collect();
+    for name in ["index.html", "spec.html", "decode.html", "explorer.css", "explorer.js", "decoder.js"] {
+        writer::claim(&out.join(name), Kind::Explorer)?;
+    }
     let put = |name: &str, content: &[u8]| -> anyhow::Result<()> {
         let path = out.join(name);
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        let written = files::create(&path).and_then(|mut file| file.write_all(content));
-        written.with_context(|| format!("cannot write {}", path.display()))
+        writer::write(&path, Kind::Explorer, content)
+            .map(drop)
+            .with_context(|| format!("cannot write {}", path.display()))
     };
     put("explorer.css", STYLE.as_bytes())?;
     put("explorer.js", SCRIPT.as_bytes())?;

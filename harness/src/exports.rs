@@ -150,7 +150,7 @@ pub mod clients {
 /// File helpers that limit the size of input and do not write through symlinks.
 pub mod files {
     pub use base::files::{
-        MESSAGE_LIMIT, TEXT_LIMIT, check_report, create, end_of_log, read, read_all, read_text, remember_report,
+        MESSAGE_LIMIT, TEXT_LIMIT, check_report, end_of_log, read, read_all, read_text, remember_report,
     };
 }
 

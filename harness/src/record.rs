@@ -1,8 +1,6 @@
 //! The output of a run in progress: its result rows and, with `--record`, everything its peers did. A recorded run can
 //! be judged again without the peers.
 
-pub(crate) mod paths;
-
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::File;
@@ -15,10 +13,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::report::{explain, words::id_text};
-use base::files;
 use base::parallel::locked;
 use base::rows::{Done, EVIDENCE_KEPT, Outcome, Peer, Role, Row, Run, SENTENCE_KEPT};
 use base::secrets::Secrets;
+use base::writer::{self, Draft, Kind};
+use base::{files, private};
 use brokers::traffic::Record;
 use brokers::transcript::{Facts, Transcript};
 use show::text::visible_json;
@@ -112,12 +111,13 @@ impl Kept {
 
     fn write(&mut self, role: Role, peer: &str, line: &Line) -> io::Result<()> {
         let path = self.path(role, peer);
+        // The record of a broker has its stand-ins already. That of an adapter may name folders of this machine.
+        let text = if role == Role::Broker { line.to_text() } else { private::names().in_line(line.to_text()) };
         let mut write = || match self.files.entry(path.clone()) {
-            Entry::Occupied(mut file) => file.get_mut().write_all(line.to_text().as_bytes()),
+            Entry::Occupied(mut file) => file.get_mut().write_all(text.as_bytes()),
             Entry::Vacant(new) => {
-                let file = new.insert(files::create(&path)?);
                 let first = Line::Run { run: self.run.clone(), whole: self.whole, role, peer: peer.to_owned() };
-                file.write_all((first.to_text() + &line.to_text()).as_bytes())
+                writer::write(&path, Kind::Rows, first.to_text() + &text).map(|file| _ = new.insert(file))
             }
         };
         write().map_err(|error| explain(&path, error))
@@ -139,6 +139,7 @@ impl Kept {
         if !self.files.contains_key(&path) {
             return Ok(());
         }
+        let secrets = &secrets.and_as(private::bytes);
         let without = |text: &str| match serde_json::from_str(text) {
             Ok(Line::Case(done)) if Record::deserialize(&done.record).is_ok_and(|said| said.shows(secrets)) => {
                 let record = serde_json::to_value(Transcript::withheld()).expect("it is plain data");
@@ -147,10 +148,9 @@ impl Kept {
             _ => format!("{text}\n"),
         };
         let rewrite = || {
-            let lines = io::BufReader::new(File::open(&path)?).lines();
-            let mut file = files::create(&path)?;
-            lines.into_iter().try_for_each(|line| file.write_all(without(&line?).as_bytes()))?;
-            Ok(file)
+            let mut lines = io::BufReader::new(File::open(&path)?).lines();
+            Draft::new(&path, Kind::Rows, |file| lines.try_for_each(|line| file.write_all(without(&line?).as_bytes())))?
+                .publish()
         };
         let file = rewrite().map_err(|error| explain(&path, error))?;
         self.files.insert(path, file);
@@ -195,7 +195,7 @@ impl Recorder {
     }
 
     /// Appends rows to the file that `open` creates. `open` is called when the first row arrives, so a run that never
-    /// starts leaves an earlier report intact.
+    /// starts leaves no results.
     pub fn appending(open: impl FnOnce() -> io::Result<File> + Send + 'static) -> Recorder {
         Recorder::with(Some(Box::new(open)))
     }
@@ -207,7 +207,7 @@ impl Recorder {
     /// Also writes a record of each peer into `folder`.
     pub fn keeping(self, folder: PathBuf, run: Run, whole: bool) -> Recorder {
         // Each peer's last line says whether it was interrupted.
-        let run = Run { partial: false, ..run };
+        let run = Run { partial: false, ..run.shared() };
         self.rows().kept = Some(Kept { folder, run, whole, files: BTreeMap::new(), met: BTreeMap::new() });
         self
     }
@@ -243,7 +243,7 @@ impl Recorder {
         self.rows().keep(|kept| kept.write_exchanged(peer, facts, done));
     }
 
-    fn append(gathered: &mut Gathered, row: &Row) {
+    fn append(gathered: &mut Gathered, row: impl FnOnce() -> Row) {
         // Stop writing after an error, so that the file has no gaps.
         if gathered.trouble.is_some() {
             return;
@@ -257,7 +257,7 @@ impl Recorder {
             None => {}
         }
         let Some(file) = &mut gathered.file else { return };
-        if let Err(error) = file.write_all(row.to_line().as_bytes()) {
+        if let Err(error) = file.write_all(row().shared().to_line().as_bytes()) {
             gathered.trouble = Some(explain(Path::new("results.jsonl"), error));
         }
     }
@@ -271,13 +271,12 @@ impl Recorder {
     pub(crate) fn peer(&self, peer: Peer, partial: bool) {
         // The command of an adapter is among its options.
         let secrets = Secrets::of_environment();
-        let here = std::env::current_dir().unwrap_or_default();
-        let options = peer.options.iter().map(|option| paths::option(secrets.blanked_command(option), &here)).collect();
+        let options = peer.options.iter().map(|option| secrets.blanked_command(option)).collect();
         let why = peer.why.map(|why| secrets.blanked_text(&why));
         let peer = Peer { why, options, ..peer };
         let mut gathered = self.rows();
-        gathered.keep(|kept| kept.write(peer.role, &peer.peer, &Line::Peer { peer: peer.clone(), partial }));
-        Recorder::append(&mut gathered, &Row::Peer(peer.clone()));
+        gathered.keep(|kept| kept.write(peer.role, &peer.peer, &Line::Peer { peer: peer.clone().shared(), partial }));
+        Recorder::append(&mut gathered, || Row::Peer(peer.clone()));
         gathered.peers.push(peer);
     }
 
@@ -290,7 +289,7 @@ impl Recorder {
         let most = if *taken < EVIDENCE_OF_PEER { EVIDENCE_KEPT } else { SENTENCE_KEPT };
         let (outcome, takes) = outcome.bounded(most);
         *taken += takes;
-        Recorder::append(&mut gathered, &Row::Outcome(outcome.clone()));
+        Recorder::append(&mut gathered, || Row::Outcome(outcome.clone()));
         gathered.outcomes.push(outcome);
     }
 
@@ -315,8 +314,8 @@ impl Recorder {
         let rows = peers.chain(gathered.outcomes.iter().cloned().map(Row::Outcome));
         let mut file = BufWriter::new(file);
         let emptied = file.get_mut().set_len(begin).and_then(|()| file.seek(SeekFrom::Start(begin)));
-        let written =
-            emptied.and_then(|_| rows.into_iter().try_for_each(|row| file.write_all(row.to_line().as_bytes())));
+        let written = emptied
+            .and_then(|_| rows.into_iter().try_for_each(|row| file.write_all(row.shared().to_line().as_bytes())));
         if let Err(error) = written.and_then(|()| file.flush()) {
             gathered.trouble = Some(explain(Path::new("results.jsonl"), error));
         }

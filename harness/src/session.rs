@@ -10,23 +10,21 @@ pub(crate) use self::brokers::Leeway;
 use self::brokers::Schedule;
 use crate::all_cases::Cases;
 use crate::codecs::reference;
-use crate::record::{Recorder, paths};
-use crate::report::{explain, findings, words};
+use crate::record::Recorder;
+use crate::report::{ROWS, findings, folder, words};
 use ::brokers::{Consent, live};
-use anyhow::Context as _;
 use base::interrupt::interrupted;
+use base::output;
 use base::parallel::{cores, locked};
 use base::pattern::Globs;
 use base::peer::time_limit::{self, WaitsLeft};
 use base::peer::{self, Adapter, Handshake, Known, Launch, Manifest, PeerVersion};
 use base::rows::{Level, Outcome, Peer, Results, Role, Row, Run, Status};
 use base::secrets::Secrets;
-use base::{files, output};
 use codec::Protocol;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, Mutex};
@@ -65,8 +63,12 @@ impl Plan {
 
     /// Returns the first row of the results.
     pub fn row(&self, cases: &Cases, partial: bool) -> Run {
-        let words = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());
-        let command = paths::command(words, &std::env::current_dir().unwrap_or_default());
+        let mut words = Vec::from_iter(std::env::args_os().map(|argument| argument.to_string_lossy().into_owned()));
+        // Commands are shown with the program as its user calls it. Whoever gives its whole path is a script.
+        if let Some(program) = words.first_mut().filter(|program| program.starts_with('/')) {
+            *program = program.rsplit('/').next().unwrap_or_default().to_owned();
+        }
+        let command = shell_words::join(words);
         Run {
             format: base::format::Format,
             suite: env!("CARGO_PKG_VERSION").to_owned(),
@@ -556,51 +558,9 @@ fn one_line(text: &str) -> String {
     peer::cut(&text)
 }
 
-/// Creates the report folder and checks that `results.jsonl` is writable. The check neither changes nor leaves that
-/// file, because a run may end before its first row.
-pub fn check_folder(out: &Path) -> anyhow::Result<()> {
-    std::fs::create_dir_all(out)
-        .with_context(|| format!("{} cannot be made: choose another folder with --out", out.display()))?;
-    files::remember_report(out)?;
-    // Two concurrent runs would overwrite each other's report. Not every file system has locks.
-    if let Ok(folder) = File::open(out) {
-        if matches!(folder.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
-            anyhow::bail!(
-                "another run writes to {}: wait for its end, or choose another folder with --out",
-                out.display()
-            );
-        }
-        // Hold the lock until this process ends.
-        std::mem::forget(folder);
-    }
-    let path = out.join("results.jsonl");
-    let writable = match File::create_new(&path) {
-        Ok(_) => std::fs::remove_file(&path),
-        // A link or a pipe is not opened; a file replaces it at the first row.
-        Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {
-            let ours = std::fs::symlink_metadata(&path).is_ok_and(|found| found.is_file() || found.is_dir());
-            if ours { File::options().append(true).open(&path).map(drop) } else { Ok(()) }
-        }
-        Err(error) => Err(error),
-    };
-    writable.with_context(|| format!("{} cannot be written: choose another folder with --out", path.display()))?;
-    // Pages are written at the end, which would be too late to report an error.
-    Ok(crate::report::check_pages(out)?)
-}
-
-/// Creates `results.jsonl` and writes the first row. It first removes the pages of an earlier run, which would look
-/// current if this run were killed.
+/// Creates `results.jsonl` with its first row.
 pub fn open_results(out: &Path, run: &Run) -> std::io::Result<File> {
-    files::check_report(out).map_err(|error| explain(out, error))?;
-    crate::report::remove_pages(out)?;
-    let path = out.join("results.jsonl");
-    let line = Row::Run(run.clone()).to_line();
-    let begun = files::create(&path).and_then(|mut file| file.write_all(line.as_bytes()).map(|()| file));
-    begun.map_err(|error| {
-        // The file is invalid without its first row.
-        let _ = std::fs::remove_file(&path);
-        explain(&path, error)
-    })
+    folder::write(out, ROWS, Row::Run(run.clone().shared()).to_line())
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
-//! File helpers that limit the size of input and do not write through symlinks.
+//! Reads files within a limit, and finds the folders that stay on this machine.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek as _, SeekFrom};
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -46,22 +46,23 @@ pub fn end_of_log(path: &Path) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&end).into_owned())
 }
 
-/// Creates a new file. Any existing file is removed without being opened: a symlink could point to someone else's file,
-/// and a pipe would block. If the path is a device, fails without removing it, because other programs need it.
-pub fn create(path: &Path) -> io::Result<File> {
-    if is_of_system(path) {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is a device: give the name of a file"));
-    }
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => File::create_new(path),
-    }
+/// The folder in which the suite keeps a user's files from one run to the next.
+pub fn state_folder() -> Option<PathBuf> {
+    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    Some(variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")))?.join("kafka-conform"))
 }
 
-/// Returns whether the path is a device or is directly in `/dev`, like the symlink `/dev/stdout`.
-fn is_of_system(path: &Path) -> bool {
-    let kind = fs::symlink_metadata(path).map(|found| found.file_type());
-    kind.is_ok_and(|kind| kind.is_char_device() || kind.is_block_device()) || path.parent() == Some(Path::new("/dev"))
+/// The folder of a report that is not for sharing.
+pub const LOCAL: &str = "local";
+
+/// Creates the folder `local` of a report. A symlink of that name could lead to someone else's files, so it goes.
+pub fn local_folder(report: &Path) -> io::Result<PathBuf> {
+    check_report(report)?;
+    let folder = report.join(LOCAL);
+    if folder.is_symlink() {
+        fs::remove_file(&folder)?;
+    }
+    fs::create_dir_all(&folder).map(|()| folder)
 }
 
 /// The folder of this run's report, with its device and inode.
@@ -94,16 +95,6 @@ mod tests {
         let error = read_all(io::repeat(b'0'), 1 << 20).unwrap_err();
         assert_eq!(error.to_string(), "the input exceeds the limit of 1 MiB");
         assert_eq!(read_all(io::repeat(b'0').take(1 << 20), 1 << 20).unwrap().len(), 1 << 20);
-    }
-
-    #[test]
-    fn devices_are_no_files_of_ours() {
-        // Do not call `create` here: if it had a bug, running the test as root would delete the device.
-        let folder = tempfile::tempdir().unwrap();
-        let link = folder.path().join("null");
-        std::os::unix::fs::symlink("/dev/null", &link).unwrap();
-        assert!(["/dev/null", "/dev/stdout"].iter().all(|path| is_of_system(Path::new(path))));
-        assert!(!is_of_system(&link) && !is_of_system(&folder.path().join("new")));
     }
 
     #[test]

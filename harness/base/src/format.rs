@@ -1,4 +1,4 @@
-//! The number of the format of stored files. One number covers all kinds of files. See docs/promises.md.
+//! The number of the format of stored files. One number covers all kinds of files. See docs/formats.md.
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

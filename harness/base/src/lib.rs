@@ -24,6 +24,7 @@ pub mod output;
 pub mod parallel;
 pub mod pattern;
 pub mod peer;
+pub mod private;
 pub mod procfs;
 pub mod profile;
 pub mod progress;
@@ -35,6 +36,7 @@ pub mod spec;
 pub mod starvation;
 pub mod timeouts;
 pub mod wire;
+pub mod writer;
 
 #[cfg(test)]
 use data as _;

@@ -4,9 +4,10 @@
 use crate::files;
 use crate::parallel::locked;
 use crate::secrets::Secrets;
+use crate::writer::{self, Kind};
 use show::text::{visible, visible_but_colours, visible_line};
 use std::fmt::Display;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -149,20 +150,8 @@ const TOLD: usize = 10;
 /// The number of lines printed from the end of each entry.
 const LINES: usize = 20;
 
-/// Returns the path of the log. Removes `local` if it is a symlink, which could point to someone else's files.
-fn log_in(report: &Path) -> io::Result<PathBuf> {
-    files::check_report(report)?;
-    let folder = report.join("local");
-    if folder.is_symlink() {
-        fs::remove_file(&folder)?;
-    }
-    Ok(folder.join("peers.log"))
-}
-
 /// Sends later [`aside`] output to `local/peers.log` in the report folder, and also to the terminal if `told` is set.
 pub fn keep_asides(report: &Path, told: bool) {
-    // Remove the log of an earlier run.
-    let _ = log_in(report).and_then(fs::remove_file);
     let report = Some(report.to_owned());
     *locked(&ASIDES) = Asides { report, file: None, told, count: 0 };
 }
@@ -178,9 +167,8 @@ pub fn aside(whose: &str, text: &str) {
     let Asides { report, file, .. } = &mut *asides;
     if let (Some(report), None) = (report, &file) {
         // Carry on if the log cannot be written, because the results are in the report.
-        *file = log_in(report)
-            .and_then(|log| log.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| files::create(&log)))
-            .ok();
+        *file =
+            files::local_folder(report).and_then(|local| writer::write(&local.join("peers.log"), Kind::Log, "")).ok();
     }
     if let Some(file) = file {
         let _ = writeln!(file, "== {whose}\n{text}\n");

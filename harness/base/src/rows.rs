@@ -13,6 +13,7 @@ mod reason;
 mod recorded;
 mod repeats;
 mod results;
+mod shared;
 mod story;
 mod symptom;
 mod underlying;

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::ops::{Deref, Range};
-use std::sync::{LazyLock, OnceLock};
+use std::sync::{LazyLock, Mutex, OnceLock};
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use codec::{hex, parse_hex};
+use regex_lite::Regex;
 use serde_json::Value as Json;
 
+use crate::parallel::locked;
 use show::text::visible;
 
 /// Whether the name of a config suggests a secret, in any broker.
@@ -38,6 +40,12 @@ pub struct Secrets {
     /// Built on first use.
     forms: OnceLock<Forms>,
 }
+
+static IN_ARGUMENTS: OnceLock<Vec<String>> = OnceLock::new();
+static OF_LOGINS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+/// A shorter value would match ordinary words.
+const DISTINCT: usize = 6;
 
 /// This many consecutive hex digits are treated as the bytes of a message.
 const MANY_DIGITS: usize = 32;
@@ -78,18 +86,30 @@ impl Secrets {
     const MOST: usize = 2_000;
     const MOST_BYTES: usize = 64 << 10;
 
-    /// The values of environment variables that are named like secrets. A peer inherits them and may print them.
+    /// Notes the passwords in the arguments of this process. Call it before any output.
+    pub(crate) fn note_arguments(words: &[String]) {
+        IN_ARGUMENTS.get_or_init(|| passwords_among(words));
+    }
+
+    /// Notes the secret of a login. A command that prints a token may also contain it.
+    pub fn note_login(secret: &str) {
+        locked(&OF_LOGINS).push(secret.to_owned());
+    }
+
+    /// The values of environment variables that are named like secrets, and the passwords in the arguments. A peer gets
+    /// them, and may print them.
     pub fn of_environment() -> &'static Secrets {
         static FOUND: LazyLock<Secrets> = LazyLock::new(|| {
             const NAMES: [&str; 7] = ["PASSWORD", "PASSWD", "PASSPHRASE", "TOKEN", "SECRET", "KEY", "CREDENTIAL"];
             let mut secrets = Secrets::default();
             for (name, value) in std::env::vars_os() {
                 let (name, value) = (name.to_string_lossy().to_ascii_uppercase(), value.to_string_lossy());
-                // Shorter values would match ordinary words.
-                if value.len() >= 6 && NAMES.iter().any(|secret| name.contains(secret)) {
+                if value.len() >= DISTINCT && NAMES.iter().any(|secret| name.contains(secret)) {
                     secrets.add(value.as_bytes());
                 }
             }
+            let in_arguments = IN_ARGUMENTS.get().into_iter().flatten().filter(|value| value.len() >= DISTINCT);
+            in_arguments.for_each(|value| secrets.add(value.as_bytes()));
             secrets
         });
         &FOUND
@@ -197,12 +217,25 @@ impl Secrets {
     }
 
     /// Redacts a stored command word by word, because quoting can break up a secret.
-    #[doc(hidden)]
     pub fn blanked_command(&self, command: &str) -> String {
-        let words = crate::shell::words(command);
-        let blanked = Vec::from_iter(words.iter().map(|word| self.blanked_text(word)));
+        let (words, mut all) = (crate::shell::words(command), self.clone());
+        let logins = Vec::from_iter(locked(&OF_LOGINS).iter().filter(|secret| secret.len() >= DISTINCT).cloned());
+        logins.iter().for_each(|secret| all.add(secret.as_bytes()));
+        // A short password is blanked only in its place.
+        let (mut line, mut blanked) = (words.join("\0"), Vec::new());
+        for place in Vec::from_iter(password_places(&line)) {
+            line.replace_range(place.clone(), &"*".repeat(place.len()));
+        }
+        blanked.extend(line.split('\0').map(|word| all.blanked_text(word)));
         // A secret may also span several words.
-        self.blanked_text(&if blanked == words { command.to_owned() } else { shell_words::join(blanked) })
+        all.blanked_text(&if blanked == words { command.to_owned() } else { shell_words::join(blanked) })
+    }
+
+    /// The same secrets, and also each as `change` writes it.
+    pub fn and_as(&self, change: impl Fn(Vec<u8>) -> Vec<u8>) -> Secrets {
+        let mut all = self.clone();
+        self.texts.iter().for_each(|text| all.add_one(&change(text.clone())));
+        all
     }
 
     /// Redacts the keys and values of JSON. Returns a string if the result is no longer valid JSON.
@@ -273,6 +306,32 @@ fn passwords_in(options: &str) -> impl Iterator<Item = &str> {
     })
 }
 
+/// The passwords among the words of a command.
+fn passwords_among(words: &[String]) -> Vec<String> {
+    let line = words.join("\0");
+    password_places(&line).map(|place| line[place].to_owned()).collect()
+}
+
+/// The places of passwords in a command whose words a zero byte separates. A word may itself be a command.
+fn password_places(line: &str) -> impl Iterator<Item = Range<usize>> {
+    static PLACES: LazyLock<Regex> = LazyLock::new(|| {
+        let name =
+            "(?:password|passwd|passphrase|pwd|[-_.]pass|secret|token|credentials?|(?:api|access|secret)[-_.]?key)";
+        let value = r#"(?:"([^"\x00]+)|'([^'\x00]+)|([^\s\x00"'&;]+))"#;
+        let forms = [
+            // A whole word: `--password` and `a b`, or `password=a b`.
+            format!(r"(?:^|\x00)(?:-[\w.-]*?{name}\x00([^-\x00][^\x00]*)|[\w.-]*?{name}=([^\x00]+))"),
+            format!(r#"\s-[\w.-]*?{name}\s+{value}"#),
+            format!(r#"{name}(?:"\s*:|\s*=|:\s)\s*{value}"#),
+            format!(r"\b(?:Bearer|Basic)\s+{value}"),
+            r#"[\s\x00](?:-u|--user)[\s\x00=]+["']?[^\s\x00:]+:([^\s\x00"']+)"#.to_owned(),
+            r"[^\s\x00:/]:([^\s\x00:/]+)@[\w\[]".to_owned(),
+        ];
+        Regex::new(&format!("(?i){}", forms.join("|"))).expect("it is valid")
+    });
+    PLACES.captures_iter(line).filter_map(|found| Some(found.iter().skip(1).flatten().next()?.range()))
+}
+
 /// The base64 of `text` at each of the three alignments, without the digits that it shares with adjacent bytes.
 fn in_base64(text: &[u8]) -> [String; 3] {
     const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -304,6 +363,27 @@ mod tests {
         );
         let said = secrets.blanked_text("admin, hunter 2, wonder land and looking-glass");
         assert_eq!(said, "admin, ********, *********** and *************");
+    }
+
+    #[test]
+    fn a_command_loses_its_passwords_and_nothing_else() {
+        for command in [
+            "./adapter --password PW -v",
+            "./adapter --sasl-password=PW",
+            "java -Dssl.key.password=PW Main",
+            "env API_KEY=PW ./adapter",
+            "kcat -X sasl.password=PW",
+            "--token-command 'curl -u client:PW -d client_secret=PW&scope=a -H \"Authorization: Bearer PW\" host'",
+            "--token-command 'login --secret \"PW\" https://al:PW@host/'",
+            "--topic-config 'sasl.jaas.config=a.Module required password=\"PW\";'",
+            "al:PW@host:9092",
+        ] {
+            let blanked = Secrets::default().blanked_command(&command.replace("PW", "pw1"));
+            assert_eq!(crate::shell::words(&blanked), crate::shell::words(&command.replace("PW", "***")));
+        }
+        let plain =
+            "b:9092 --password-file pw --key k.pem --token-command 'cat token' --case 'broker/*token*' --peer a@1";
+        assert_eq!(Secrets::default().blanked_command(plain), plain);
     }
 
     #[test]

@@ -34,6 +34,7 @@ pub mod releases;
 mod requisites;
 pub mod search;
 pub mod settings;
+mod shared;
 pub mod stage;
 pub mod tables;
 mod template;

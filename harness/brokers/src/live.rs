@@ -468,6 +468,7 @@ impl<'p> LiveBroker<'p> {
     pub fn judge(&self, case: &Case, version: ApiVersion, keep: Option<&dyn Fn(Done)>) -> (Outcome, bool) {
         let started = Instant::now();
         let Conversed { transcript, traffic, judgement } = Repeating::new(self, case, version).all_rounds();
+        crate::shared::hear(&transcript, &traffic);
         if judgement.class == Some(Class::Memory) && !self.is_external() {
             // The growth could continue until the machine runs out of memory.
             let _ = self.health.gone.set(format!("it used too much memory after {}", case.head.id(version)));

@@ -49,7 +49,7 @@ pub struct AccessArgs {
           value_parser = clap::builder::PossibleValuesParser::new(MECHANISMS))]
     sasl: Option<String>,
     /// The user to log in as
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "USER")]
     user: Option<String>,
     /// A file whose first line is the password
     #[arg(long, value_name = "FILE")]
@@ -63,7 +63,7 @@ pub struct AccessArgs {
     prefix: Option<String>,
     /// A second user for the cases that test access rights. It logs in with the same mechanism and must have no ACLs.
     /// The password is read from --guest-password-file, from KAFKA_CONFORM_GUEST_PASSWORD, or from a prompt
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "USER")]
     guest: Option<String>,
     /// A file whose first line is the guest's password
     #[arg(long, value_name = "FILE", requires = "guest")]

@@ -105,9 +105,8 @@ pub(super) fn decide_alone(
         let checks = counted(skipped.len(), "check");
         peer.why.get_or_insert(format!("{checks} that the baseline passes did not run; the first is {first}"));
     }
-    let matrix = Matrix::of(&results);
-    report::replace_junit(folder, &matrix, &cases.infos())?;
-    let success = success::of(&matrix);
+    report::replace_junit(folder, &results, &cases.infos())?;
+    let success = success::of(&Matrix::of(&results));
     let news = match success.state {
         State::Passed => ", no failure is new",
         State::Failed | State::Incomplete => "",

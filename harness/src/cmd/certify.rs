@@ -22,6 +22,7 @@ use base::pattern::name_and_version;
 use base::peer::{Handshake, Known, Launch, check_name, longest_line, mark_entries, mark_known};
 use base::profile::{Claim, tolerate_later_invariants};
 use base::rows::{Results, Role, Verdict};
+use base::writer::{self, Kind};
 use base::{api, files, output, procfs};
 use brokers::live::{Access, Target, new_run_id};
 use brokers::{Case, Consent};
@@ -143,8 +144,8 @@ struct FileArgs {
     /// Add this run's failures to a file that you can edit and pass to --known. Its entries and comments stay
     #[arg(long, value_name = "FILE")]
     write_known: Option<PathBuf>,
-    /// Pack the report and the transcripts into one file that others can check with `verify`. Transcripts hide secrets,
-    /// but not the names of hosts and topics
+    /// Pack the report and the transcripts into one file that others can check with `verify`. Stand-ins replace
+    /// your names, addresses and paths
     #[arg(long, value_name = "FILE")]
     bundle: Option<PathBuf>,
 }
@@ -204,6 +205,14 @@ impl FileArgs {
         if let Some(path) = &self.write_known {
             earlier_known(path)?;
         }
+        if let Some(path) = &self.bundle {
+            let wrong = |what: &dyn std::fmt::Display| Failure::usage(format!("--bundle {}: {what}", path.display()));
+            writer::claim(path, Kind::Bundle).map_err(|error| wrong(&error))?;
+            let real = |path: &Path| path.canonicalize().ok();
+            if select.baseline.as_deref().and_then(real).is_some_and(|baseline| Some(baseline) == real(path)) {
+                return Err(wrong(&"it is the baseline of this run: choose another file"));
+            }
+        }
         let Some(path) = &self.known else { return Ok(Vec::new()) };
         let wrong = |what: anyhow::Error| Failure::usage(format!("--known {}: {what}", path.display()));
         let mut known = parse_known(path).map_err(wrong)?;
@@ -244,6 +253,8 @@ impl FileArgs {
         for peer in results.peers.clone() {
             mark_known(&mut results, name_and_version(&peer.peer).0, &earlier, false);
         }
+        // People commit this file. A pattern has a wildcard where its text has a stand-in.
+        let results = results.shared();
         let fails = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::Fail);
         // An entry has one class, and a finding may have several.
         let classes = BTreeSet::from_iter(fails.clone().map(|outcome| outcome.class));
@@ -259,7 +270,7 @@ impl FileArgs {
                 format!("# Each entry is one finding. Describe its cause in `why`.\n\n{entries}")
             }
         };
-        replace(path, &text).with_context(|| format!("--write-known {}", path.display()))?;
+        writer::edit(path, &text).with_context(|| format!("--write-known {}", path.display()))?;
         Ok(())
     }
 }
@@ -279,19 +290,6 @@ fn earlier_known(path: &Path) -> Result<(Option<String>, Vec<Known>), Failure> {
     };
     let advice = "the suite cannot add to this file, so mend it or choose another";
     read().map_err(|why| Failure::usage(format!("--write-known {}: {advice}: {why}", path.display())))
-}
-
-/// Writes a file. One that exists stays whole if that fails.
-fn replace(path: &Path, text: &str) -> std::io::Result<()> {
-    if !path.is_file() {
-        return std::fs::write(path, text);
-    }
-    let path = path.canonicalize()?;
-    let new = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(&path))?;
-    std::fs::write(&new, text)?;
-    new.as_file().set_permissions(path.metadata()?.permissions())?;
-    new.persist(path)?;
-    Ok(())
 }
 
 /// Parses a file of known deviations.
@@ -562,13 +560,9 @@ fn end(
     }
     files.write(&results)?;
     if let Some(bundle) = &files.bundle {
-        let selection = report::bundle::selection(&results.run);
-        report::bundle::write(bundle, folder, select.record.as_deref(), &selection, &results, &cases.infos())
+        report::bundle::write(bundle, folder, select.record.as_deref(), &cases.infos())
             .with_context(|| format!("--bundle {}", bundle.display()))?;
         output::print(&format!("bundle: {}\n", bundle.display()))?;
-        if results.peers.iter().any(|peer| peer.role == Role::Broker) {
-            output::tell("the bundle's transcripts hide secrets, but not the names of hosts and topics");
-        }
     }
     if !results.outcomes.iter().any(is_judged) {
         if !files.is_sample {

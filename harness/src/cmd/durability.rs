@@ -91,8 +91,7 @@ pub fn run(args: Args) -> CommandResult {
     if ending.has_findings {
         let folder = Select::default().folder()?;
         let proof = folder.join(history::FILE);
-        std::fs::create_dir_all(folder)?;
-        std::fs::copy(history, &proof)?;
+        crate::report::folder::write(&folder, history::FILE, std::fs::read(history)?)?;
         output::tell(format_args!("history: {}. `rejudge` makes a report of it", proof.display()));
     }
     ending.exit()

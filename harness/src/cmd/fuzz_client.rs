@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 use show::text::{counted, visible};
@@ -138,12 +137,7 @@ fn search(
 fn report(Finding { case, outcome, rate }: Finding, folder: &Path, peer: &Fuzzed) -> anyhow::Result<()> {
     let path = folder.join(Role::Client.name()).join(format!("{}.json", case.head.slug));
     let text = serde_json::to_string_pretty(&json!({ "api": case.head.api, "cases": [case.to_json()] }))? + "\n";
-    // The name has the hash of the plan, so an existing file is that of an earlier run, which its owner may have edited.
-    if !path.exists() {
-        let written =
-            std::fs::create_dir_all(path.parent().unwrap_or(folder)).and_then(|()| std::fs::write(&path, text));
-        written.with_context(|| format!("--out {}", path.display()))?;
-    }
+    super::saved_case::save(&path, &text)?;
     let outcome = outcome.without(Secrets::of_environment());
     let (command, folder) = (if peer.is_named { "matrix" } else { "certify client" }, folder.to_string_lossy());
     let selection = format!("--vectors {} --case {}", base::shell::quote(&folder), outcome.case);

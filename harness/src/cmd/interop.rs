@@ -14,7 +14,6 @@ use base::pattern::{Globs, is_glob};
 use base::peer::{self, PeerVersion};
 use base::rows::{Class, Role};
 use brokers::lease::Lease;
-use std::fs;
 use std::path::PathBuf;
 
 /// Run real clients against real brokers, and show which pairs work together
@@ -103,7 +102,7 @@ pub fn run(mut args: Args) -> CommandResult {
     }
     let options = args.access.options()?;
     interrupt::catch_interrupts()?;
-    fs::create_dir_all(&args.out)?;
+    crate::report::folder::begin(&args.out, &[])?;
     output::keep_asides(&args.out, false);
     let mut pairs: Vec<Pair> = Vec::new();
     let bar = &base::progress::counting(indicatif::ProgressBar::hidden(), "scenarios tried with a client");

@@ -7,8 +7,8 @@ use super::{CommandResult, Exit};
 use crate::all_cases::Cases;
 use crate::report::matrix::Matrix;
 use crate::report::{self, success, terminal};
-use base::output;
 use base::rows::Results;
+use base::{output, private};
 
 /// Writes the report to `folder`, prints the whole screen, and returns the exit status.
 pub(super) fn finish(results: &Results, cases: &Cases, folder: &Path, details: &Details) -> CommandResult {
@@ -21,7 +21,8 @@ pub(super) fn finish(results: &Results, cases: &Cases, folder: &Path, details: &
 pub(super) fn show(results: &Results, cases: &Cases, folder: &Path, details: &Details) -> CommandResult {
     let infos = cases.infos();
     report::write(folder, results, &infos)?;
-    let body = terminal::body(results, &infos, details.depth());
+    // The results of a load come from its history, which has stand-ins.
+    let body = private::revealed(&terminal::body(results, &infos, details.depth()));
     output::print(&format!("{body}report: {}\n", folder.join("index.html").display()))?;
     let matrix = Matrix::of(results);
     if output::is_json() {
@@ -33,5 +34,5 @@ pub(super) fn show(results: &Results, cases: &Cases, folder: &Path, details: &De
 }
 
 pub(super) fn conclude(results: &Results) -> std::io::Result<()> {
-    output::print(&terminal::last_line(&Matrix::of(results)))
+    output::print(&private::revealed(&terminal::last_line(&Matrix::of(results))))
 }

@@ -7,9 +7,9 @@ use super::options::{Details, warn_unmatched, warn_unused};
 use super::selection::{cases_like, loaded, unknown_case};
 use super::{Adapters, CommandResult, Exit, Failure, globs, unknown_peer};
 use crate::all_cases::{Cases, Listed};
-use crate::record::{Recorder, paths};
+use crate::record::Recorder;
 use crate::report;
-use crate::session::{Candidate, Plan, Session, Unwritten, check_folder, left_out, open_results};
+use crate::session::{Candidate, Plan, Session, Unwritten, left_out, open_results};
 use anyhow::{Context as _, anyhow};
 use base::interrupt;
 use base::output;
@@ -17,6 +17,7 @@ use base::pattern::is_glob;
 use base::rows::{Aspect, Level, Peer, Results, Role, Status};
 use indicatif::ProgressDrawTarget;
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -139,11 +140,14 @@ impl Select {
         loaded(Cases::of_run(definitions::bundled(), &of_roles, &self.vectors), &self.vectors)
     }
 
-    /// Returns the report folder. Without `--out`, creates a new one, so that runs do not overwrite each other.
+    /// Returns the folder of a new report.
     pub(super) fn folder(&self) -> anyhow::Result<PathBuf> {
-        if let Some(out) = &self.out {
-            return Ok(out.clone());
-        }
+        let folder = self.out.clone().map_or_else(Select::new_folder, Ok)?;
+        report::folder::begin(&folder, &[]).map(|()| folder)
+    }
+
+    /// Creates a folder for a run without `--out`, so that runs do not overwrite each other.
+    fn new_folder() -> anyhow::Result<PathBuf> {
         let reports = Path::new(REPORTS);
         let cannot = || format!("{REPORTS} cannot be written here: choose another folder with --out");
         std::fs::create_dir_all(reports).with_context(cannot)?;
@@ -155,11 +159,10 @@ impl Select {
                 made => {
                     made.with_context(cannot)?;
                     // Ignore errors: the report is still usable without the symlink.
-                    let link = reports.join(format!(".{name}"));
-                    let made = std::os::unix::fs::symlink(&name, &link);
-                    let _ = made.and_then(|()| std::fs::rename(&link, reports.join(LATEST)));
-                    let _ = std::fs::remove_file(&link);
-                    link_latest_files(reports, &name);
+                    let (link, latest) = (reports.join(format!(".{name}")), reports.join(LATEST));
+                    if (latest.is_symlink() || !latest.exists()) && std::os::unix::fs::symlink(&name, &link).is_ok() {
+                        let _ = std::fs::rename(&link, latest).or_else(|_| std::fs::remove_file(&link));
+                    }
                     return Ok(reports.join(name));
                 }
             }
@@ -167,18 +170,20 @@ impl Select {
         unreachable!("there is always a higher number")
     }
 
-    /// Loads the results of `--baseline`. Call this before the run, which may replace the latest report.
+    /// Loads the results of `--baseline`. A run that took their place would excuse its own faults when it is repeated.
     pub fn baseline(&self) -> Result<Option<Results>, Failure> {
         let Some(path) = &self.baseline else { return Ok(None) };
         let named = |failure: Failure| Failure::usage(format!("--baseline {:#}", failure.error));
         let results = super::saved_run::load(path).map_err(named)?;
-        let rows = |path: &Path| super::saved_run::rows_of(path).canonicalize().ok();
-        if self.out.as_deref().is_some_and(|out| rows(out) == rows(path)) {
-            output::tell(
-                "warning: this run replaces its baseline, so the next will excuse its faults: give another --out",
-            );
-        }
-        Ok(Some(results))
+        let (rows, latest) = (super::saved_run::rows_of(path), Path::new(REPORTS).join(LATEST));
+        let remedy = match &self.out {
+            Some(out) if report::folder::replaces(out, &rows) => "give another --out".to_owned(),
+            None if leads_through(&rows, &latest) => {
+                format!("give --baseline {}", Path::new(REPORTS).join(latest.read_link()?).display())
+            }
+            _ => return Ok(Some(results)),
+        };
+        Err(Failure::usage(format!("--baseline {}: this run would take its place: {remedy}", path.display())))
     }
 
     /// Returns the plan for a run that judges `jobs` peers in parallel.
@@ -199,17 +204,13 @@ impl Select {
     }
 }
 
-/// Links the files of the latest report into the parent folder, where scripts for the first release look for them. A report
-/// that is there moves to a folder of its own.
-fn link_latest_files(reports: &Path, run: &str) {
-    for name in ["index.html", "junit.xml", "matrix.json", "matrix.md", "results.jsonl"] {
-        let link = reports.join(name);
-        if link.symlink_metadata().is_ok_and(|found| found.is_file()) {
-            let earlier = reports.join(format!("before-{run}"));
-            let _ = std::fs::create_dir_all(&earlier).and_then(|()| std::fs::rename(&link, earlier.join(name)));
-        }
-        let _ = std::os::unix::fs::symlink(Path::new(LATEST).join(name), link);
-    }
+/// Whether the way to an existing file follows the symlink `link`.
+fn leads_through(path: &Path, link: &Path) -> bool {
+    let inode = |path: &Path| path.symlink_metadata().ok().map(|found| (found.dev(), found.ino()));
+    path.ancestors().any(|part| {
+        let Ok(target) = part.read_link() else { return false };
+        inode(part) == inode(link) || leads_through(&part.with_file_name(target), link)
+    })
 }
 
 fn minutes(text: &str) -> anyhow::Result<Duration> {
@@ -396,9 +397,11 @@ pub fn judged(
     run: impl FnOnce(Session<'_>) -> anyhow::Result<Results>,
 ) -> Result<(PathBuf, Results), Failure> {
     interrupt::catch_interrupts()?;
+    if let Some(taken) = select.record.as_ref().filter(|record| record.symlink_metadata().is_ok()) {
+        return Err(anyhow!("--record {}: it exists: give a new folder", taken.display()).into());
+    }
     let folder = select.folder()?;
     let first = plan.row(cases, true);
-    check_folder(&folder)?;
     output::keep_asides(&folder, !plan.publish);
     let out = folder.clone();
     let mut recorder = Recorder::appending({
@@ -416,9 +419,7 @@ pub fn judged(
             // The command that reproduces a case needs these options.
             let vectors =
                 select.vectors.iter().map(|folder| shell_words::quote(&folder.to_string_lossy()).into_owned());
-            let here = std::env::current_dir().unwrap_or_default();
-            let options: Vec<String> =
-                vectors.map(|folder| paths::option(format!("--vectors {folder}"), &here)).collect();
+            let options: Vec<String> = vectors.map(|folder| format!("--vectors {folder}")).collect();
             for peer in &mut results.peers {
                 peer.options.splice(0..0, options.iter().cloned());
             }

@@ -14,6 +14,7 @@ pub use access::properties;
 
 mod access;
 pub mod adapter;
+mod arguments;
 mod audit;
 mod baseline;
 pub mod broker;
@@ -50,6 +51,7 @@ mod releases;
 pub mod replay;
 pub mod report;
 mod sample;
+mod saved_case;
 mod saved_run;
 mod selection;
 mod short_help;
@@ -169,7 +171,9 @@ fn unknown_peer(name: &str, all: &[Candidate]) -> Failure {
 
 impl<E: Into<anyhow::Error>> From<E> for Failure {
     fn from(error: E) -> Failure {
-        Failure { exit: Exit::Environment, error: error.into() }
+        let error: anyhow::Error = error.into();
+        let is_refused = error.chain().filter_map(|cause| cause.downcast_ref()).any(base::writer::is_refusal);
+        Failure { exit: if is_refused { Exit::Usage } else { Exit::Environment }, error }
     }
 }
 
@@ -255,7 +259,7 @@ impl Cli {
         if self.verbose {
             base::output::be_verbose();
         }
-        match self.command {
+        let result = match self.command {
             Command::Matrix(args) => matrix::run(args),
             Command::Certify(args) => certify::run(args),
             Command::DiffBrokers(args) => diff_brokers::run(args),
@@ -282,6 +286,9 @@ impl Cli {
             Command::Report(args) => report::run(args),
             Command::Verify(args) => verify::run(args),
             Command::Completions(args) => help::completions(&args),
-        }
+        };
+        let is_refused = |failure: &Failure| matches!(failure.exit, Exit::Usage | Exit::NothingSelected);
+        crate::report::folder::give_up(result.as_ref().is_err_and(is_refused));
+        result
     }
 }

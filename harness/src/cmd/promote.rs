@@ -163,7 +163,7 @@ fn append(spec: &MessageSpec, case: &Json) -> anyhow::Result<()> {
     let start = text.strip_suffix(END).with_context(|| format!("{} does not end as case files do", path.display()))?;
     let keys = case.as_object().into_iter().flatten().map(|(name, value)| format!("      {name:?}: {value}"));
     let (comma, keys) = (if start.ends_with('[') { "" } else { "," }, keys.collect::<Vec<_>>().join(",\n"));
-    std::fs::write(&path, format!("{start}{comma}\n    {{\n{keys}\n    }}{END}"))
+    base::writer::edit(&path, &format!("{start}{comma}\n    {{\n{keys}\n    }}{END}"))
         .with_context(|| format!("writing {}", path.display()))?;
     output::tell(format_args!("{}: {} added", path.display(), case["id"].as_str().unwrap_or_default()));
     Ok(())

@@ -6,7 +6,8 @@ use super::{CommandResult, Failure};
 use crate::proxy::text::{about, lines, name};
 use crate::proxy::{Event, Proxy, Remark, What, raise_file_limit};
 use base::interrupt::{self, interrupted};
-use base::{capture, files, output};
+use base::writer::{self, Kind};
+use base::{capture, output};
 use brokers::live::Access;
 use serde_json::json;
 use show::text::{counted, visible_line};
@@ -83,18 +84,19 @@ pub fn run(args: Args) -> CommandResult {
             .tunnel(definitions::bundled(), &host, port)
             .map_err(|error| anyhow::anyhow!("{}: {error}", args.upstream))?;
     }
-    let create = |path| capture::Writer::new(files::create(path)?);
-    let file = args.pcap.as_deref().map(create).transpose();
-    let file = file.map_err(|error| anyhow::anyhow!("cannot write the capture: {error}"))?;
+    let unwritable = |error: std::io::Error| anyhow::Error::new(error).context("cannot write the capture");
+    args.pcap.iter().try_for_each(|path| writer::claim(path, Kind::Capture)).map_err(unwritable)?;
     interrupt::catch_interrupts()?;
     raise_file_limit();
     let (sender, events) = sync_channel(QUEUE);
     // Sending fails during shutdown, when the receiver is gone.
     let listener = Box::new(move |event| drop(sender.send(event)));
-    let keeps_frames = args.show || file.is_some();
+    let keeps_frames = args.show || args.pcap.is_some();
     let watch = access.security.watch.clone();
     let proxy = Proxy::start_with(access, definitions::bundled(), (&host, port), args.listen, keeps_frames, listener);
     let proxy = proxy.map_err(|error| anyhow::anyhow!("cannot listen on {}: {error}", args.listen))?;
+    let create = |path| capture::Writer::new(writer::write(path, Kind::Capture, "")?);
+    let file = args.pcap.as_deref().map(create).transpose().map_err(unwritable)?;
     output::result(&format!("{}\n", proxy.address()), || json!({ "type": "listening", "address": proxy.address() }))?;
     let mut log = Log {
         shows: args.show,

@@ -77,6 +77,7 @@ pub(super) enum Keep {
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
+    let begin = || crate::report::folder::begin(&args.out, std::slice::from_ref(&args.record));
     if super::saved_run::is_bundle(&args.record) {
         let judged =
             Archive::open(&args.record).and_then(|archive| of_bundle(&archive, &args.vectors, Keep::OfUnknownCases));
@@ -84,6 +85,7 @@ pub fn run(args: Args) -> CommandResult {
             judged.with_context(|| args.record.display().to_string()).map_err(Failure::of_usage)?;
         notes.mark_incomplete(&mut results);
         notes.tell();
+        begin()?;
         return finish(&results, &cases, &args.out, &args.details);
     }
     let history = if args.record.is_dir() { args.record.join(history::FILE) } else { args.record.clone() };
@@ -94,6 +96,7 @@ pub fn run(args: Args) -> CommandResult {
         return Err(Failure::usage(format!("{}: a report has no transcripts: {remedy}", args.record.display())));
     }
     if history.is_file() {
+        begin()?;
         return super::stress::report(&history, &args.out, &args.adapters, &args.details, Failure::of_usage);
     }
     let unreadable = |what: String| Failure::usage(format!("{}: {what}", args.record.display()));
@@ -112,6 +115,7 @@ pub fn run(args: Args) -> CommandResult {
         let candidates = args.adapters.candidates_of_run(&results)?;
         mark(&mut results, &candidates, whole, true);
     }
+    begin()?;
     finish(&results, &cases, &args.out, &args.details)
 }
 

@@ -12,12 +12,12 @@ use crate::report::matrix::Matrix;
 use crate::report::success::{self, Success};
 use base::peer::{Manifest, is_severe, manifests};
 use base::rows::{Repeats, Results};
+use base::writer::{self, Kind};
 use base::{files, output};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::fs;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 /// Compare, merge and render the results of runs.
@@ -86,11 +86,12 @@ enum What {
 }
 
 /// Writes the report. It marks the cases that changed since the run.
-fn write(out: &Path, mut results: Results, mut repeats: Repeats, dates: &Dates) -> CommandResult {
+fn write(out: &Path, inputs: &[PathBuf], mut results: Results, mut repeats: Repeats, dates: &Dates) -> CommandResult {
     let cases = cases_of(&results)?;
     cases.add_aspects(results.outcomes.iter_mut().chain(&mut repeats.shared));
     // The writer would otherwise sort a copy.
     results.sort();
+    report::folder::begin(out, inputs)?;
     let success = report::write_with(out, (&results, &repeats), &infos_of(&results, &cases), dates)?;
     tell_changes(&results);
     let text = format!("result: {success}\nreport: {}\n", out.join("index.html").display());
@@ -148,7 +149,10 @@ fn past(page: &Path, folders: Vec<PathBuf>) -> Result<Vec<Past>, Failure> {
             folder.join("index.html")
         };
         let page = if folder.is_dir() || page.is_file() { page } else { folder };
-        past.page = page.strip_prefix(&beside).unwrap_or(&page).display().to_string();
+        // A relative link names no more of this machine than it must.
+        let common = page.iter().zip(&beside).take_while(|(one, other)| one == other).count();
+        let up = beside.iter().skip(common).map(|_| "..".as_ref());
+        past.page = PathBuf::from_iter(up.chain(page.iter().skip(common))).display().to_string();
         Ok(past)
     };
     folders.into_iter().map(one).collect()
@@ -171,6 +175,7 @@ pub fn run(args: Args) -> CommandResult {
         }
         What::Merge { out, any_cases, files } => {
             if let Some(files) = files.iter().map(|file| interop::rows_of(file)).collect::<Option<Vec<_>>>() {
+                report::folder::begin(&out, &files)?;
                 interop::merge(&out, &files)?;
                 output::result(
                     &format!("report: {}\n", out.join("index.html").display()),
@@ -187,14 +192,14 @@ pub fn run(args: Args) -> CommandResult {
                 runs.iter_mut().for_each(|one| "of several builds".clone_into(&mut one.run.cases_sha256));
             }
             let dates = dates_of(&runs);
-            write(&out, report::merge(runs).map_err(Failure::usage)?, repeats, &dates)
+            write(&out, &files, report::merge(runs).map_err(Failure::usage)?, repeats, &dates)
         }
         What::History { out, folders } => {
             let runs = past(&out, folders)?;
             if runs.is_empty() {
                 return Err(Failure::usage("found no reports: run `matrix` first, or name the report folders"));
             }
-            let written = files::create(&out).and_then(|mut file| file.write_all(history::render(runs).as_bytes()));
+            let written = writer::write(&out, Kind::Page, history::render(runs));
             written.map_err(|error| report::explain(&out, error))?;
             output::result(
                 &format!("history: {}\n", out.display()),
@@ -252,7 +257,7 @@ pub fn run(args: Args) -> CommandResult {
         }
         What::Render { out, file } => {
             let mut repeats = Repeats::default();
-            write(&out, load_for_pages(&file, &mut repeats)?, repeats, &Dates::new())
+            write(&out, std::slice::from_ref(&file), load_for_pages(&file, &mut repeats)?, repeats, &Dates::new())
         }
     }
 }

@@ -1,7 +1,7 @@
 //! What `-h` shows: the common options of a command, and an example. `--help` shows all.
 
 use clap::error::ErrorKind;
-use clap::{Command, CommandFactory as _, Parser as _};
+use clap::{Command, CommandFactory as _};
 
 use super::Cli;
 use base::rows::PROGRAM;
@@ -56,18 +56,13 @@ const COMMANDS: [(&str, &str, &str); 42] = [
     ("verify", "*", "acme.zip --profile core"),
 ];
 
-impl Cli {
-    /// Parses the arguments of this process. The error may be a text of help.
-    #[doc(hidden)]
-    pub fn of_arguments() -> Result<Cli, clap::Error> {
-        Cli::try_parse().map_err(|error| {
-            let asks_for_short_help = std::env::args_os().find(|word| word == "-h" || word == "--help");
-            if error.kind() == ErrorKind::DisplayHelp && asks_for_short_help.is_some_and(|word| word == "-h") {
-                shortened(Cli::command(), "").try_get_matches().err().unwrap_or(error)
-            } else {
-                error
-            }
-        })
+/// Replaces the long help with the short one, if that is what the user asked for.
+pub(super) fn if_asked(error: clap::Error) -> clap::Error {
+    let asks_for_short_help = std::env::args_os().find(|word| word == "-h" || word == "--help");
+    if error.kind() == ErrorKind::DisplayHelp && asks_for_short_help.is_some_and(|word| word == "-h") {
+        shortened(Cli::command(), "").try_get_matches().err().unwrap_or(error)
+    } else {
+        error
     }
 }
 
@@ -90,6 +85,7 @@ fn shortened(command: Command, path: &str) -> Command {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use clap::Parser as _;
 
     fn leaves(command: &Command, path: &str) -> Vec<(String, Command)> {
         let below = |one: &Command| leaves(one, format!("{path} {}", one.get_name()).trim_start());

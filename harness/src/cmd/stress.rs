@@ -18,8 +18,7 @@ use super::side::{Side, built, side};
 use super::{Adapters, CommandResult, Exit, Failure};
 use crate::all_cases::Cases;
 use crate::interop;
-use crate::record::paths;
-use crate::session::{Candidate, check_folder, mark};
+use crate::session::{Candidate, mark};
 use crate::stress::{Entry, Fault, Plan, own};
 use base::peer::control::ByCommand;
 use base::peer::session::Feature;
@@ -248,7 +247,7 @@ impl Args {
         ];
         let flags = flags.into_iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| flag.to_owned());
         let valued = valued.map(|(option, value, _)| format!("{option} {}", shell_words::quote(&value)));
-        self.reached().into_iter().chain(flags).chain(valued).chain(self.started_by()).map(without_machine).collect()
+        self.reached().into_iter().chain(flags).chain(valued).chain(self.started_by()).map(without_secrets).collect()
     }
 
     fn started_by(&self) -> Option<String> {
@@ -283,7 +282,7 @@ impl Args {
         let stranger = || Peer {
             language: handshake.language.clone(),
             certified: true,
-            options: self.started_by().into_iter().map(without_machine).collect(),
+            options: self.started_by().into_iter().map(without_secrets).collect(),
             ..Peer::that_ran(format!("{}@{}", handshake.peer, handshake.version), Role::Client)
         };
         Ok(Some((client, listed.unwrap_or_else(stranger))))
@@ -299,17 +298,14 @@ impl Args {
         Ok(listed.as_ref().map(Candidate::that_ran).unwrap_or_else(|| Peer {
             language: "unknown".to_owned(),
             certified: true,
-            options: self.reached().into_iter().map(without_machine).collect(),
+            options: self.reached().into_iter().map(without_secrets).collect(),
             ..Peer::that_ran(format!("{}@{}", self.name, self.broker_version), Role::Broker)
         }))
     }
 }
 
-fn without_machine(option: String) -> String {
-    paths::option(
-        base::secrets::Secrets::of_environment().blanked_text(&option),
-        &std::env::current_dir().unwrap_or_default(),
-    )
+fn without_secrets(option: String) -> String {
+    base::secrets::Secrets::of_environment().blanked_command(&option)
 }
 
 /// Runs the command.
@@ -333,7 +329,6 @@ pub fn run(args: Args) -> CommandResult {
     interrupt::catch_interrupts()?;
     let select = Select { out: args.out.clone(), seed: args.seed, level: args.level, ..Select::default() };
     let (cases, folder) = (cases()?, select.folder()?);
-    check_folder(&folder)?;
     output::keep_asides(&folder, true);
     let bar = progress::in_lines(
         progress::spinner(&MultiProgress::new(), "starting".to_owned()),

@@ -14,6 +14,7 @@ use base::case::ids::Ids;
 use base::case::requests::{self, Requests};
 use base::interrupt;
 use base::rows::{Level, Role};
+use base::writer::{self, Draft, Kind};
 use base::{case, output, peer};
 use cases::{
     kebab,
@@ -25,7 +26,7 @@ use serde::Serialize;
 use serde_json::Value as Json;
 use show::text::visible;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufWriter, Write};
+use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -141,13 +142,13 @@ fn lint(args: Lint) -> CommandResult {
     let is_covered = args.record || measured == bundled::text(bundled::COVERAGE);
     if args.record {
         let checkout = peer::checkout().context("ids are recorded in a checkout of this repository: run it there")?;
-        std::fs::write(checkout.join("vectors").join(bundled::COVERAGE), measured)?;
+        writer::edit(&checkout.join("vectors").join(bundled::COVERAGE), &measured)?;
         let path = checkout.join("vectors/ids.txt");
         text = std::fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
         if let Ok(mut ids) = Ids::parse(&text) {
             let count = ids.record(&contents);
             text = ids.to_text();
-            std::fs::write(&path, &text).with_context(|| format!("writing {}", path.display()))?;
+            writer::edit(&path, &text).with_context(|| format!("writing {}", path.display()))?;
             output::print(&format!("{count} ids recorded\n"))?;
         }
     }
@@ -198,7 +199,7 @@ fn lint_requests(cases: &Cases, record: bool) -> anyhow::Result<Vec<String>> {
     };
     if let Some(path) = path {
         ledger.record(&current);
-        std::fs::write(&path, ledger.to_text()).with_context(|| format!("writing {}", path.display()))?;
+        writer::edit(&path, &ledger.to_text()).with_context(|| format!("writing {}", path.display()))?;
     }
     Ok(ledger.lints(&current))
 }
@@ -256,7 +257,7 @@ fn derive(args: Derive) -> CommandResult {
     let progress = MultiProgress::with_draw_target(ProgressDrawTarget::stderr());
     let attestation = attest::attest(protocol, &all, &new, true, &progress)?;
     confirm(&mut ledger, &attestation);
-    std::fs::write(&path, ledger.to_text()).with_context(|| format!("writing {}", path.display()))?;
+    writer::edit(&path, &ledger.to_text()).with_context(|| format!("writing {}", path.display()))?;
     let recorded = load(&ledger)?;
     let mut lines: Vec<String> =
         attestation.not_run.iter().map(|(author, why)| format!("{author} was not asked: {why}")).collect();
@@ -379,13 +380,13 @@ fn record(attestation: &Attestation<'_>, vectors: &Vectors) -> anyhow::Result<Ve
     let text = std::fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
     let mut ledger = Ledger::parse(&ledger::split(&text).collect::<Vec<_>>()).map_err(anyhow::Error::msg)?;
     confirm(&mut ledger, attestation);
-    std::fs::write(&path, ledger.to_text()).with_context(|| format!("writing {}", path.display()))?;
+    writer::edit(&path, &ledger.to_text()).with_context(|| format!("writing {}", path.display()))?;
     for (file, changes) in files {
         let path = folder.join(&file);
         let text = std::fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
         match attest::rewrite(&text, &changes) {
             Ok(text) => {
-                std::fs::write(&path, text).with_context(|| format!("writing {}", path.display()))?;
+                writer::edit(&path, &text).with_context(|| format!("writing {}", path.display()))?;
                 for Change { case, add, remove, .. } in changes {
                     lines.extend(add.iter().map(|author| format!("{file}: {case}: + {author}")));
                     lines.extend(remove.iter().map(|author| format!("{file}: {case}: - {author}")));
@@ -426,12 +427,8 @@ fn export(args: Export) -> CommandResult {
     let selected = select_cases(&cases, &[Role::Codec], &Select { case, ..Select::default() })?;
     match out {
         None => output::print_with(|out| write_export(&cases.vectors, &selected, out))?,
-        Some(path) => std::fs::File::create(&path)
-            .and_then(|file| {
-                let mut out = BufWriter::new(file);
-                write_export(&cases.vectors, &selected, &mut out)?;
-                out.flush()
-            })
+        Some(path) => Draft::new(&path, Kind::Vectors, |out| write_export(&cases.vectors, &selected, out))
+            .and_then(|draft| draft.publish().map(drop))
             .with_context(|| format!("{} cannot be written", path.display()))?,
     }
     Ok(Exit::Expected)

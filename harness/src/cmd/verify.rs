@@ -194,8 +194,8 @@ fn run_again(mut before: Results, peer: &Peer, wanted: usize, args: &Args) -> Re
         return Err(Failure::nothing_selected("nothing was judged: --run selects no case that the bundle judged"));
     }
     let options = if args.peer.is_empty() { confirmed(peer)? } else { given(&before.run, peer, &args.peer) };
-    // The run prints the path of its report, so the folder has to stay.
-    let out = tempfile::Builder::new().prefix("kafka-conform-verify-").tempdir()?.keep();
+    // The run prints the path of its report, so the folder has to stay. That report has no stand-ins, and is not for sharing.
+    let out = tempfile::Builder::new().prefix("kafka-conform-verify-").tempdir()?.keep().join(base::files::LOCAL);
     let command = [PROGRAM, "certify", peer.role.name()].map(str::to_owned);
     let shown = base::shell::join(command.iter().chain(&options));
     output::tell(format_args!("judging {} again: {}", counted(chosen.len(), "case"), visible_line(&shown)));
@@ -249,7 +249,7 @@ fn given(run: &Run, peer: &Peer, words: &[String]) -> Vec<String> {
 
 /// The bundle's own arguments of `certify`, if the user confirms them on a terminal.
 fn confirmed(peer: &Peer) -> Result<Vec<String>, Failure> {
-    let command = words::certify(PROGRAM, peer, "");
+    let command = base::private::revealed(&words::certify(PROGRAM, peer, ""));
     let shown = visible_line(&command);
     output::tell(format_args!("the bundle names this command:\n  {shown}"));
     let (what, how) = match peer.role {
@@ -265,7 +265,9 @@ fn confirmed(peer: &Peer) -> Result<Vec<String>, Failure> {
         let mut answer = String::new();
         std::io::stdin().read_line(&mut answer)?;
         if answer.trim() == "yes" {
-            return Ok(peer.options.iter().flat_map(|option| base::shell::words(option)).collect());
+            let words = peer.options.iter().flat_map(|option| base::shell::words(option)).map(Into::into);
+            let words = base::private::arguments::expanded(words).map_err(Failure::usage)?;
+            return Ok(words.iter().map(|word| word.to_string_lossy().into_owned()).collect());
         }
     }
     Err(Failure::usage(format!("nothing was run: give the peer yourself, as in `verify FILE --run N -- {how}`")))

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Scenario, ScenarioResult};
 use base::judge::{Judgement, Subject, outcome_of};
+use base::private;
 use base::rows::attempts::{self, Attempt, Ran};
 use base::rows::{Level, Op, Role, Verdict};
 
@@ -15,7 +16,7 @@ use base::rows::{Level, Op, Role, Verdict};
 pub const SUITE: &str = "the suite itself";
 
 /// The results of one client with one broker.
-#[derive(Debug, Default, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Pair {
     /// The format of the file.
     #[serde(default)]
@@ -35,8 +36,28 @@ pub struct Pair {
     pub remarks: BTreeSet<String>,
 }
 
+impl Pair {
+    /// The row as files have it: with stand-ins for what belongs to the user.
+    pub(crate) fn shared(self) -> Pair {
+        let hidden = |text: String| private::text(&text);
+        let of_scenario = |one: Tried| Tried {
+            came: one.came.told(hidden),
+            said: hidden(one.said),
+            flaky: one.flaky.map(hidden),
+            ..one
+        };
+        Pair {
+            broker: private::arguments::address(&self.broker),
+            not_run: self.not_run.map(hidden),
+            scenarios: self.scenarios.into_iter().map(of_scenario).collect(),
+            remarks: self.remarks.into_iter().map(hidden).collect(),
+            ..self
+        }
+    }
+}
+
 /// The result of one scenario.
-#[derive(Debug, Default, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Tried {
     /// The scenario's id.
     pub id: String,

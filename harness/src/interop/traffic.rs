@@ -8,11 +8,15 @@ use std::time::Duration;
 
 use crate::proxy::text::about;
 use crate::proxy::{Event, Proxy, What};
+use base::capture;
 use base::parallel::locked;
+use base::private::arguments;
 use base::wire::connection::Received;
+use base::wire::private::{hear, hide};
 use base::wire::watch::Watch;
-use base::{capture, files};
+use base::writer::{Draft, Kind};
 use brokers::live::Target;
+use codec::MessageKind;
 
 /// How long to wait for the last events of a scenario.
 const SETTLE: Duration = Duration::from_millis(50);
@@ -59,11 +63,24 @@ impl Traffic {
         self.proxy.address().to_string()
     }
 
-    /// Ends a scenario, and returns its events.
+    /// Ends a scenario, and returns its events. They go only into files, so they have stand-ins for the user's names.
     pub fn take(&self) -> Vec<Event> {
         std::thread::sleep(SETTLE);
         self.proxy.settle();
-        std::mem::take(&mut *locked(&self.noted)).0
+        let mut events = std::mem::take(&mut *locked(&self.noted)).0;
+        let kind = |by_client| if by_client { MessageKind::Request } else { MessageKind::Response };
+        for event in &events {
+            if let What::Frame { by_client, api: Some(api), bytes } = &event.what {
+                hear(kind(*by_client), *api, bytes);
+            }
+        }
+        for event in &mut events {
+            event.broker.set_ip(Ipv4Addr::LOCALHOST.into());
+            if let What::Frame { by_client, api, bytes } = &mut event.what {
+                hide(kind(*by_client), *api, bytes);
+            }
+        }
+        events
     }
 }
 
@@ -109,8 +126,11 @@ pub(super) fn remarks(events: &[Event]) -> impl Iterator<Item = String> {
 
 /// Writes the events of a client's scenario with a broker to a capture file, and returns the file name.
 pub(super) fn save(out: &Path, [client, broker, scenario]: [&str; 3], events: &[Event]) -> anyhow::Result<String> {
-    let file = format!("{client}--{}--{scenario}.pcap", broker.replace([':', '/'], "-"));
-    let mut writer = capture::Writer::new(files::create(&out.join(&file))?)?;
-    events.iter().try_for_each(|event| event.write(&mut writer))?;
+    let file = format!("{client}--{}--{scenario}.pcap", arguments::address(broker).replace([':', '/'], "-"));
+    let fill = |file: &mut dyn std::io::Write| {
+        let mut writer = capture::Writer::new(file)?;
+        events.iter().try_for_each(|event| event.write(&mut writer))
+    };
+    Draft::new(&out.join(&file), Kind::Capture, fill)?.publish()?;
     Ok(file)
 }

@@ -10,6 +10,7 @@ use super::{Dates, PAGES, ROWS, captures, success, terminal, words};
 use anyhow::{Context as _, ensure};
 use base::files;
 use base::rows::{CaseInfo, PROGRAM, Results, Role, Run};
+use base::writer::{self, Kind};
 use codec::hex;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
@@ -41,14 +42,11 @@ impl std::fmt::Display for Newer {
 
 impl std::error::Error for Newer {}
 
-/// Packs the report in `folder` and the files of `record` into the file `to`. `selection` holds the run's `--case` and
-/// `--skip` options, quoted for a shell.
+/// Packs the report in `folder` and the files of `record` into the file `to`.
 pub fn write(
     to: &Path,
     folder: &Path,
     record: Option<&Path>,
-    selection: &str,
-    results: &Results,
     cases: &BTreeMap<String, CaseInfo>,
 ) -> anyhow::Result<()> {
     let size = std::fs::metadata(folder.join(ROWS))?.len();
@@ -59,7 +57,7 @@ pub fn write(
         anyhow::anyhow!("{ROWS} is too large for a bundle ({error}): select fewer cases with --case")
     })?;
     let mut copied = vec![(ROWS.to_owned(), folder.join(ROWS))];
-    if results.peers.iter().any(|peer| peer.timeline.is_some()) {
+    if stored.peers.iter().any(|peer| peer.timeline.is_some()) {
         copied.push((brokers::history::FILE.to_owned(), folder.join(brokers::history::FILE)));
     }
     for entry in record.map(std::fs::read_dir).transpose()?.into_iter().flatten() {
@@ -69,7 +67,7 @@ pub fn write(
         }
     }
     // `verify` renders the stored rows too, and must get the same bytes.
-    let pages = pages(&stored, cases, selection)?;
+    let pages = pages(&stored, cases, &selection(&stored.run))?;
     ensure!(
         pages.len() + copied.len() <= archive::MOST_FILES,
         "the report has too many files: select fewer cases with --case"
@@ -93,7 +91,7 @@ pub fn write(
     let hash = hash(&bytes);
     let comment = bytes.len() - NO_HASH.len();
     bytes[comment..].copy_from_slice(hash.as_bytes());
-    files::create(to)?.write_all(&bytes)?;
+    writer::write(to, Kind::Bundle, bytes)?;
     Ok(())
 }
 

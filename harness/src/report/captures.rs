@@ -7,9 +7,9 @@ use std::{fs, path::Path};
 
 use super::findings;
 use super::matrix::{Matrix, Row};
-use super::{failure, words};
+use super::{explain, failure, folder, words};
+use base::capture;
 use base::rows::{CaseInfo, Frame, Outcome, Role};
-use base::{capture, files};
 use show::text::{visible, visible_line};
 use show::{Message, Parts};
 
@@ -27,27 +27,18 @@ pub fn stem(outcome: &Outcome) -> Option<String> {
     })
 }
 
-/// Removes the files of an earlier run, and leaves all other files alone.
-pub fn remove(out: &Path) -> io::Result<()> {
-    let folder = out.join(FOLDER);
-    if folder.is_symlink() {
-        return fs::remove_file(folder);
+/// Writes the files of all deviations into the report folder `out`, and returns their names.
+pub fn write(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> io::Result<BTreeSet<String>> {
+    let (place, mut names) = (out.join(FOLDER), BTreeSet::new());
+    // A link could lead to someone else's files.
+    if place.is_symlink() {
+        fs::remove_file(&place).map_err(|error| explain(&place, error))?;
     }
-    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-        if base::pattern::matches("*_{broker,client}_*.{pcap,txt}", &entry.file_name().to_string_lossy()) {
-            fs::remove_file(entry.path())?;
-        }
-    }
-    Ok(())
-}
-
-/// Writes the files of all deviations into the report folder `out`.
-pub fn write(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
-    remove(out)?;
     render(matrix, cases, &mut |name, bytes| {
-        fs::create_dir_all(out.join(FOLDER))?;
-        files::create(&out.join(name))?.write_all(&bytes)
-    })
+        fs::create_dir_all(&place).map_err(|error| explain(&place, error))?;
+        folder::write(out, &name, bytes).map(|_| _ = names.insert(name))
+    })?;
+    Ok(names)
 }
 
 /// Gives the path and the bytes of each file to `keep`.

@@ -2,19 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
 use askama::Template;
 use comfy_table::{Table, presets};
 use show::text::visible;
 
-use super::{NON_AFFILIATION, explain};
+use super::{NON_AFFILIATION, folder};
 pub use crate::interop::pair::{Pair, SUITE, Tried};
 use crate::interop::{ScenarioResult, application, bundled};
 pub use crate::proxy::text::is_marked;
-use base::files;
 use base::rows::kept;
+use base::writer::{self, Kind};
 
 /// The input of the page: one pair per line.
 const ROWS: &str = "interop.jsonl";
@@ -67,13 +67,12 @@ pub fn has_verdict(pairs: &[Pair]) -> bool {
 
 /// Writes `interop.jsonl` and `index.html`.
 pub fn write(out: &Path, pairs: &[Pair]) -> io::Result<()> {
+    let pairs = Vec::from_iter(pairs.iter().cloned().map(Pair::shared));
     let rows: String = pairs.iter().map(|pair| serde_json::json!(pair).to_string() + "\n").collect();
-    for (name, text) in [(ROWS, rows), (PAGE, render(pairs))] {
-        let path = out.join(name);
-        let written = files::create(&path).and_then(|mut file| file.write_all(text.as_bytes()));
-        written.map_err(|error| explain(&path, error))?;
+    for (name, text) in [(ROWS, rows), (PAGE, render(&pairs))] {
+        folder::write(out, name, text)?;
     }
-    Ok(())
+    folder::finish(out)
 }
 
 /// Finds the `interop.jsonl` of a run, given its folder or the file itself. Returns `None` for other kinds of run.
@@ -84,13 +83,12 @@ pub fn rows_of(path: &Path) -> Option<PathBuf> {
 
 /// Merges several runs into one page and copies their captures. If a pair occurs twice, the last file wins.
 pub fn merge(out: &Path, files: &[PathBuf]) -> io::Result<()> {
-    std::fs::create_dir_all(out).map_err(|error| explain(out, error))?;
     let mut pairs: Vec<Pair> = Vec::new();
     for path in files {
         for line in BufReader::new(std::fs::File::open(path)?).lines() {
             let pair: Pair = base::format::from_json(&line?).map_err(io::Error::other)?;
             for name in pair.scenarios.iter().filter_map(|tried| Path::new(tried.capture.as_ref()?).file_name()) {
-                std::fs::copy(path.with_file_name(name), out.join(name))?;
+                writer::write(&out.join(name), Kind::Capture, std::fs::read(path.with_file_name(name))?)?;
             }
             pairs.retain(|other| (&other.client, &other.broker) != (&pair.client, &pair.broker));
             pairs.push(pair);

@@ -19,6 +19,7 @@ pub mod evidence;
 mod exchanges;
 pub mod failure;
 pub mod findings;
+pub(crate) mod folder;
 mod gist;
 mod harm;
 pub mod history;
@@ -51,14 +52,14 @@ pub mod words;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{self, BufWriter, Write as _};
+use std::io;
 use std::path::Path;
 
 pub use diff::diff;
 pub use merge::merge;
 
-use base::files;
 use base::rows::{CaseInfo, Repeats, Results};
+use base::{files, writer};
 use matrix::Matrix;
 
 /// The line on trademarks that every published page carries.
@@ -84,27 +85,6 @@ type Page<'p> = Box<dyn FnOnce() -> String + Send + 'p>;
 /// The text of a file, in parts.
 type Lines<'l> = Box<dyn Iterator<Item = String> + 'l>;
 
-/// Removes the pages of an earlier run, so that an aborted run cannot leave stale pages next to its rows.
-pub fn remove_pages(out: &Path) -> io::Result<()> {
-    for name in PAGES.into_iter().chain(OF_CERTIFICATE) {
-        remove(&out.join(name))?;
-    }
-    captures::remove(out).map_err(|error| explain(&out.join(captures::FOLDER), error))
-}
-
-fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(explain(path, error)),
-        _ => Ok(()),
-    }
-}
-
-/// Fails if the path of a page is a folder. The suite does not remove such a folder.
-pub fn check_pages(out: &Path) -> io::Result<()> {
-    let folder = PAGES.iter().chain(&OF_CERTIFICATE).map(|name| out.join(name)).find(|path| path.is_dir());
-    folder.map_or(Ok(()), |path| Err(explain(&path, io::ErrorKind::IsADirectory.into())))
-}
-
 /// Writes `results.jsonl`, `matrix.json`, `matrix.md`, `junit.xml`, `index.html` and `badge.json` into the folder
 /// `out`, creating it if necessary. Rows are sorted first, so equal rows produce equal files.
 ///
@@ -112,10 +92,10 @@ pub fn check_pages(out: &Path) -> io::Result<()> {
 ///
 /// Each page is replaced atomically, and only after all have been written. An error names the file and a remedy.
 pub fn write(out: &Path, results: &Results, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
-    write_with(out, (results, &Repeats::default()), cases, &Dates::new()).map(drop)
+    write_with(out, (&results.shared(), &Repeats::default()), cases, &Dates::new()).map(drop)
 }
 
-/// Like [`write`], for results of which `repeats` has a part. Returns the result of the run.
+/// Like [`write`], for results that come from a file, and of which `repeats` has a part. Returns the result of the run.
 pub(crate) fn write_with(
     out: &Path,
     (results, repeats): (&Results, &Repeats),
@@ -138,34 +118,26 @@ pub(crate) fn write_with(
     let pages = pages.into_iter().chain(issued.iter().flat_map(|issued| [issued.json(), issued.page()]));
     let pages = pages.map(|page| -> Lines<'_> { Box::new(std::iter::once(page)) });
     let names = || std::iter::once(ROWS).chain(PAGES).chain(OF_CERTIFICATE.into_iter().filter(|_| issued.is_some()));
-    // Write temporary files and rename them at the end, so that a reader sees either the old or the new text.
-    let partial = |name: &str| out.join(format!(".{name}.partial"));
-    let write = |name: &str, mut lines: Lines<'_>| {
-        let mut file = BufWriter::new(files::create(&partial(name))?);
-        lines.try_for_each(|line| file.write_all(line.as_bytes()))?;
-        file.flush()
+    let draft = |(name, mut lines): (&str, Lines<'_>)| {
+        folder::draft(out, name, |file| lines.try_for_each(|line| file.write_all(line.as_bytes())))
     };
-    let told = |name: &str, done: io::Result<()>| done.map_err(|error| explain(&out.join(name), error));
-    let written = names()
-        .zip(std::iter::once(rows).chain(pages))
-        .try_for_each(|(name, lines)| told(name, write(name, lines)))
-        .and_then(|()| told(captures::FOLDER, captures::write(out, &matrix, cases)))
-        // The certificate of an earlier run must not stay beside these results.
-        .and_then(|()| OF_CERTIFICATE.into_iter().try_for_each(|name| remove(&out.join(name))))
-        .and_then(|()| names().try_for_each(|name| told(name, fs::rename(partial(name), out.join(name)))));
-    if written.is_err() {
-        // Free the disk space. Ignore errors here, because the first error is the one to report.
-        for name in names() {
-            let _ = fs::remove_file(partial(name));
-        }
+    let drafts = names().zip(std::iter::once(rows).chain(pages)).map(draft).collect::<io::Result<Vec<_>>>()?;
+    let mut written = captures::write(out, &matrix, cases)?;
+    for (name, draft) in names().zip(drafts) {
+        draft.publish().map_err(|error| explain(&out.join(name), error))?;
+        written.insert(name.to_owned());
     }
-    written.map(|()| success)
+    // A report that is rendered again in its own folder may have had more of these.
+    let is_rendered = |name: &str| OF_CERTIFICATE.contains(&name) || name.starts_with(captures::FOLDER);
+    for name in folder::own_files(out).iter().filter(|name| is_rendered(name) && !written.contains(*name)) {
+        folder::remove(out, name)?;
+    }
+    folder::finish(out).map(|()| success)
 }
 
 /// Replaces `junit.xml` in a report. CI systems decide by it, so it has to agree with the exit code.
-pub(crate) fn replace_junit(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
-    let (path, text) = (out.join(JUNIT), junit::render_with_cases(matrix, cases));
-    files::create(&path).and_then(|mut file| file.write_all(text.as_bytes())).map_err(|error| explain(&path, error))
+pub(crate) fn replace_junit(out: &Path, results: &Results, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
+    folder::write(out, JUNIT, junit::render_with_cases(&Matrix::of(&results.shared()), cases)).map(drop)
 }
 
 /// What renders each of [`PAGES`].
@@ -187,6 +159,9 @@ fn pages<'p>(
 
 /// Adds the path and a remedy to an error, and keeps its kind.
 pub(crate) fn explain(path: &Path, error: io::Error) -> io::Error {
+    if writer::is_refusal(&error) {
+        return error;
+    }
     let advice = match error.kind() {
         io::ErrorKind::FileTooLarge => "raise the file size limit (ulimit -f) or choose another folder",
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => "free some space or choose another folder",

@@ -181,7 +181,6 @@ impl Plan<'_> {
             network.as_ref().map(|network| Entry::at(vec![network.address()], Security::default())).transpose()?;
         workload.bootstrap = network.iter().map(|network| network.address().to_string()).collect();
         let (path, nodes) = (folder.join(FILE), Nodes::new(target, entry, folder)?);
-        crate::report::remove_pages(folder)?;
         let log = Log::create(&path, &workload.head(run, peer, repeat)).map_err(|error| explain(&path, error))?;
         let through = || proxied.as_ref().unwrap_or(entry).driver();
         let mut is_healed = false;

@@ -10,9 +10,12 @@ use anyhow::{Context as _, anyhow};
 use super::{Entry, Fault, choices, in_turns};
 use base::driver::Driver;
 use base::driver::cluster::{Health, move_leader};
+use base::files;
 use base::peer::control::{Control, NodeAddress, Outage};
 use base::rows::word;
+use base::secrets::Secrets;
 use base::timeouts::RECOVERY;
+use base::writer::{self, Kind};
 use base::{interrupt, output};
 use brokers::history::event::Op;
 use brokers::history::workload::{SUITE, Stage};
@@ -24,18 +27,24 @@ const UNHEALED: &str = "unhealed.txt";
 pub struct Nodes<'n> {
     entry: &'n Entry,
     control: Option<Arc<dyn Control>>,
-    unhealed: PathBuf,
+    report: PathBuf,
 }
 
 impl<'n> Nodes<'n> {
     pub fn new(target: &Target, entry: &'n Entry, folder: &Path) -> anyhow::Result<Nodes<'n>> {
-        let unhealed = folder.join(UNHEALED);
-        anyhow::ensure!(
-            !unhealed.exists(),
-            "an earlier run may have left a node out of service: run the command in {}, and delete that file",
-            unhealed.display()
-        );
-        Ok(Nodes { entry, control: target.control.clone(), unhealed })
+        // Releases before 0.6.0 left the file beside the pages.
+        for unhealed in [folder.join(files::LOCAL), folder.to_owned()].map(|folder| folder.join(UNHEALED)) {
+            anyhow::ensure!(
+                !unhealed.exists(),
+                "an earlier run may have left a node out of service: run the command in {}, and delete that file",
+                unhealed.display()
+            );
+        }
+        Ok(Nodes { entry, control: target.control.clone(), report: folder.to_owned() })
+    }
+
+    fn unhealed(&self) -> PathBuf {
+        self.report.join(files::LOCAL).join(UNHEALED)
     }
 
     /// Causes and heals faults until the work is over. An error stops the run.
@@ -88,7 +97,7 @@ impl<'n> Nodes<'n> {
 
     /// Waits until the cluster is whole again. For a node of the user, it also waits after Ctrl-C.
     fn await_recovery(&self, drivers: &mut [Driver], whole: Health, fault: Fault) -> anyhow::Result<()> {
-        let _cleanup = self.unhealed.exists().then(interrupt::Cleanup::begin);
+        let _cleanup = self.unhealed().exists().then(interrupt::Cleanup::begin);
         let is_whole = Health::wait(drivers, Instant::now() + RECOVERY, |now| now.is_as_whole_as(whole));
         let seconds = RECOVERY.as_secs();
         anyhow::ensure!(is_whole, "the cluster was not whole again {seconds} s after the fault `{}`", word(fault));
@@ -115,14 +124,17 @@ impl<'n> Nodes<'n> {
         recover: impl FnOnce() -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let remedy = control.remedy(outage, node);
+        let unhealed = self.unhealed();
         if let Some(remedy) = &remedy {
-            std::fs::write(&self.unhealed, format!("{remedy}\n"))
-                .with_context(|| format!("writing {}", self.unhealed.display()))?;
+            let remedy = Secrets::of_environment().blanked_command(remedy) + "\n";
+            files::local_folder(&self.report)
+                .and_then(|_| writer::write(&unhealed, Kind::New, remedy))
+                .with_context(|| format!("writing {}", unhealed.display()))?;
         }
         let _hold = remedy.as_ref().map(|_| interrupt::Hold::new());
         let caused = control.cause(outage, node).map(|()| meanwhile());
         match (control.heal(outage, node).and_then(|()| recover()), remedy) {
-            (Ok(()), _) => drop(std::fs::remove_file(&self.unhealed)),
+            (Ok(()), _) => drop(std::fs::remove_file(&unhealed)),
             (Err(why), Some(remedy)) => {
                 output::tell(format_args!("node {} may still be out of service. To heal it, run: {remedy}", node.id));
                 return Err(caused.err().unwrap_or(why));

@@ -55,7 +55,7 @@ fn a_baseline_excuses_its_differences_at_a_stricter_level() {
     expect(folder, &format!("{odd} --level should --baseline odd"), 0, "0 new failures");
     expect(folder, &format!("{odd} --level should --baseline right"), 1, "has 1 fault");
     expect(folder, &format!("{odd} --baseline nowhere"), 2, "--baseline nowhere: ");
-    expect(folder, &format!("{odd} --baseline odd/results.jsonl --out ./odd"), 0, "this run replaces its baseline");
+    expect(folder, &format!("{odd} --baseline odd/results.jsonl --out ./odd"), 2, "this run would take its place");
 }
 
 #[test]

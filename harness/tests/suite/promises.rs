@@ -68,27 +68,12 @@ fn a_manifest_may_have_the_keys_of_the_first_release() {
 }
 
 #[test]
-fn scripts_get_json_from_replay_and_reports_at_the_old_paths() {
+fn scripts_get_json_from_replay() {
     let folder = tempfile::tempdir().unwrap();
     let case = "codec/alter-configs-request/v2/smallest";
     let replay =
         |options: &[&str]| suite(folder.path(), &[&["replay", case, "--peer", "reference"], options].concat()).1;
     assert!(replay(&[]).starts_with('{') && !replay(&["--format", "text"]).starts_with('{'));
-    std::fs::create_dir(folder.path().join("conform-report")).unwrap();
-    std::fs::write(folder.path().join("conform-report/junit.xml"), "old").unwrap();
-    assert_eq!(suite(folder.path(), &["matrix", "--peer", "reference", "--case", case]).0, Some(0));
-    for name in ["junit.xml", "results.jsonl", "matrix.json", "matrix.md", "index.html"] {
-        let read = |at: &str| std::fs::read_to_string(folder.path().join(at).join(name)).unwrap();
-        assert_eq!(read("conform-report"), read("conform-report/latest"), "{name}");
-    }
-    let folders = std::fs::read_dir(folder.path().join("conform-report")).unwrap().flatten();
-    let kept = folders.filter_map(|entry| std::fs::read_to_string(entry.path().join("junit.xml")).ok());
-    assert_eq!(kept.filter(|text| text == "old").count(), 1);
-    // A report in the parent folder itself must not be written through the links.
-    let latest = || std::fs::read(folder.path().join("conform-report/latest/results.jsonl")).unwrap();
-    let before = latest();
-    let other = ["matrix", "--peer", "reference", "--case", case, "--seed", "2", "--out", "conform-report"];
-    assert_eq!((suite(folder.path(), &other).0, latest()), (Some(0), before));
 }
 
 /// Adds a line for a command, for each of its flags and their values, and for its subcommands.
@@ -147,18 +132,4 @@ fn promote_makes_a_case_that_no_codec_has_confirmed_yet() {
     assert_eq!([&case["id"], &case["rule"], &case["bytes"]["1"]], ["mine", "truncated", "1234"]);
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("0 of 1 families"));
-}
-
-#[test]
-fn a_match_on_the_field_types_of_the_first_release_is_exhaustive() {
-    use codec::{FieldType, Fixed};
-    let size = |field: &FieldType| match *field {
-        FieldType::Bool | FieldType::Int8 => 1,
-        FieldType::Int16 | FieldType::Uint16 => 2,
-        FieldType::Int32 | FieldType::Uint32 => 4,
-        FieldType::Int64 | FieldType::Float64 => 8,
-        FieldType::Uuid => 16,
-        FieldType::String | FieldType::Bytes | FieldType::Records | FieldType::Struct(_) | FieldType::Array(_) => 0,
-    };
-    assert_eq!([size(&FieldType::Fixed(Fixed::Uint16)), size(&FieldType::Uuid), size(&FieldType::Bytes)], [2, 16, 0]);
 }

@@ -312,7 +312,7 @@ fn a_file_that_cannot_be_replaced_is_named_and_leaves_nothing_partial() {
     std::fs::create_dir_all(out.path().join("matrix.md/in-the-way")).unwrap();
     let error = report::write(out.path(), &sample(), &BTreeMap::new()).unwrap_err().to_string();
     assert!(error.contains("matrix.md"), "{error}");
-    assert!(!out.path().join(".matrix.md.partial").exists());
+    assert_eq!(out.path().read_dir().unwrap().count(), 1);
 }
 
 #[test]
@@ -320,13 +320,12 @@ fn what_stands_in_the_folder_is_neither_followed_nor_waited_for() {
     let (out, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mine = elsewhere.path().join("mine");
     std::fs::write(&mine, "mine").unwrap();
-    for name in ["results.jsonl", ".results.jsonl.partial", "junit.xml"] {
+    for name in ["results.jsonl", "junit.xml"] {
         std::os::unix::fs::symlink(&mine, out.path().join(name)).unwrap();
     }
-    for name in ["index.html", ".index.html.partial", "matrix.json"] {
+    for name in ["index.html", "matrix.json"] {
         assert!(std::process::Command::new("mkfifo").arg(out.path().join(name)).status().unwrap().success());
     }
-    kafka_conform::session::check_folder(out.path()).unwrap();
     drop(kafka_conform::session::open_results(out.path(), &run()).unwrap());
     report::write(out.path(), &sample(), &BTreeMap::new()).unwrap();
     assert_eq!(std::fs::read_to_string(&mine).unwrap(), "mine");
@@ -928,26 +927,12 @@ fn one_case_is_judged_once() {
 }
 
 #[test]
-fn a_new_run_takes_the_pages_of_the_earlier_one_away() {
-    let out = tempfile::tempdir().unwrap();
-    report::write(out.path(), &sample(), &cases(&sample())).unwrap();
-    std::fs::write(out.path().join("notes.txt"), "mine").unwrap();
-    drop(kafka_conform::session::open_results(out.path(), &Run { partial: true, ..run() }).unwrap());
-    let mut names: Vec<_> =
-        out.path().read_dir().unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-    names.sort();
-    assert_eq!(names, ["notes.txt", "results.jsonl"]);
-    let text = std::fs::read_to_string(out.path().join("results.jsonl")).unwrap();
-    assert_eq!(Results::from_jsonl(text.as_bytes()).unwrap().outcomes, []);
-}
-
-#[test]
 fn a_report_that_cannot_be_written_leaves_the_earlier_one_whole() {
     let out = tempfile::tempdir().unwrap();
     report::write(out.path(), &sample(), &cases(&sample())).unwrap();
     let before = |name: &str| std::fs::read(out.path().join(name)).unwrap();
     let earlier = ["results.jsonl", "matrix.json", "matrix.md", "junit.xml"].map(before);
-    std::fs::create_dir(out.path().join(".index.html.partial")).unwrap();
+    std::fs::write(out.path().join("index.html"), "somebody's page").unwrap();
     let mut other = sample();
     other.outcomes.truncate(1);
     report::write(out.path(), &other, &cases(&other)).unwrap_err();

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use kafka_conform::rows::{Class, Outcome, Results, Run, Verdict};
+use kafka_conform::rows::{Class, Outcome, Results, Verdict};
 use std::io::{Read as _, Write as _};
 
 /// A server's reaction to a request.
@@ -1019,10 +1019,8 @@ fn a_bundle_shows_every_change_and_can_be_judged_again() {
 fn no_bundle_is_written_that_could_not_be_read() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::File::create(folder.path().join("results.jsonl")).unwrap().set_len(65 << 20).unwrap();
-    let results = Results { run: Run::default(), peers: Vec::new(), outcomes: Vec::new() };
     let bundle = folder.path().join("b.zip");
-    let error = kafka_conform::report::bundle::write(&bundle, folder.path(), None, "", &results, &Default::default())
-        .unwrap_err();
+    let error = kafka_conform::report::bundle::write(&bundle, folder.path(), None, &Default::default()).unwrap_err();
     assert!(error.to_string().contains("select fewer cases") && !bundle.exists(), "{error}");
 }
 
@@ -1038,7 +1036,7 @@ fn what_a_bundle_calls_a_case_is_no_option() {
     // A bundle of this release would be refused earlier, because it lacks its transcripts.
     results.run.suite = "0.1.0".to_owned();
     std::fs::write(out.join("results.jsonl"), results.lines().collect::<String>()).unwrap();
-    kafka_conform::report::bundle::write(&bundle, &out, None, "", &results, &Default::default()).unwrap();
+    kafka_conform::report::bundle::write(&bundle, &out, None, &Default::default()).unwrap();
     let output = Command::new(binary())
         .arg("verify")
         .arg(bundle)
@@ -1407,7 +1405,7 @@ fn two_runs_do_not_write_to_one_folder() {
     assert_eq!(run().status.code(), Some(0));
 }
 
-/// A run that ends before its first row writes no results, and keeps those of an earlier run.
+/// A run that ends before its first row writes no results.
 #[test]
 fn a_run_that_judges_nothing_leaves_no_results() {
     // The client port of a connection has no listener, and no other process can bind it.
@@ -1427,8 +1425,6 @@ fn a_run_that_judges_nothing_leaves_no_results() {
             std::fs::read(out.join("results.jsonl")).ok()
         };
         assert_eq!(end(out.path()), None, "{arguments:?}");
-        std::fs::write(out.path().join("results.jsonl"), "of an earlier run").unwrap();
-        assert_eq!(end(out.path()).as_deref(), Some(b"of an earlier run".as_slice()), "{arguments:?}");
     }
     // If nothing can be written, even the first row is missing.
     let out = tempfile::tempdir().unwrap();

@@ -254,13 +254,17 @@ fn a_node_is_healed_after_ctrl_c_however_long_that_takes() {
     while !acts.exists() && Instant::now() < deadline {
         std::thread::sleep(Duration::from_millis(20));
     }
-    assert!(std::fs::read_to_string(folder.path().join("out/unhealed.txt")).unwrap().starts_with("sh control resume "));
+    assert!(
+        std::fs::read_to_string(folder.path().join("out/local/unhealed.txt"))
+            .unwrap()
+            .starts_with("sh control resume ")
+    );
     kill_process(Pid::from_child(&suite), Signal::INT).unwrap();
     assert_eq!(suite.wait().unwrap().code(), Some(3));
     let acts = std::fs::read_to_string(acts).unwrap();
     let node = &acts[6..7];
     assert_eq!(acts, format!("pause {node}\nresume {node}\nhealed\n"));
-    assert!(!folder.path().join("out/unhealed.txt").exists() && results(&folder.path().join("out")).run.partial);
+    assert!(!folder.path().join("out/local/unhealed.txt").exists() && results(&folder.path().join("out")).run.partial);
     assert_eq!(broker.topics(), 0);
 }
 

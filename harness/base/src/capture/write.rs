@@ -30,10 +30,7 @@ enum Flag {
 impl<W: Write> Writer<W> {
     /// Creates a writer and writes the file header.
     pub fn new(mut file: W) -> io::Result<Writer<W>> {
-        // Microseconds, version 2.4, no time zone, whole packets, which begin with an IP header.
-        for word in [0xa1b2_c3d4, 0x0004_0002, 0, 0, 0xffff, 101_u32] {
-            file.write_all(&word.to_le_bytes())?;
-        }
+        file.write_all(crate::writer::CAPTURE_HEADER.map(u32::to_le_bytes).as_flattened())?;
         file.flush()?;
         Ok(Writer { file, next: HashMap::new(), clock: SystemTime::now })
     }

@@ -1,6 +1,6 @@
 //! Reads and writes the [list of checks](super::known::listed) beside a manifest.
 
-use std::io::{ErrorKind, Write as _};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, ensure};
@@ -42,12 +42,7 @@ impl Manifest {
 
         let (list, changes) = List::refresh(&entries, &outcomes);
         let path = home.folder.join(FILE);
-        let write = || {
-            let mut partial = tempfile::Builder::new().make_in(&home.folder, |path| std::fs::File::create_new(path))?;
-            partial.write_all(list.to_string().as_bytes())?;
-            partial.persist(&path).map_err(|failed| failed.error)
-        };
-        write().with_context(|| format!("writing {}", path.display()))?;
+        crate::writer::edit(&path, &list.to_string()).with_context(|| format!("writing {}", path.display()))?;
         Ok(Some((path, changes)))
     }
 }

@@ -259,8 +259,10 @@ pub fn without_amounts(text: &str) -> String {
     words.join(" ")
 }
 
-/// Replaces what is quoted or in brackets, and each word that has a digit or is a checksum, with `#`.
+/// Replaces what is quoted or in brackets, and each word that has a digit or is a checksum, with `#`. A stand-in has a
+/// digit, so a text gives the same here as its copy in a file.
 fn general(text: &str) -> String {
+    let text = crate::private::names().in_line(text.to_owned());
     let mut bare = String::new();
     let mut closer = None;
     for letter in text.chars() {

@@ -13,7 +13,7 @@ impl Done {
         let want = outcome.broken_invariant().map(Into::into);
         let bare =
             Outcome { sent: None, given: None, want, got: None, frames: Vec::new(), first: None, ..outcome.clone() };
-        let (bare, _) = bare.without(Secrets::of_environment()).bounded(SENTENCE_KEPT);
+        let (bare, _) = bare.without(Secrets::of_environment()).shared().bounded(SENTENCE_KEPT);
         if let Some(record) = self.record.as_object_mut() {
             record.insert(KEY.to_owned(), serde_json::json!(bare));
         }

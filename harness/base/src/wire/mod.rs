@@ -6,6 +6,7 @@ pub mod header;
 mod no_greeting;
 pub mod pace;
 pub mod port;
+pub mod private;
 pub mod quota;
 pub mod response;
 pub mod sasl;

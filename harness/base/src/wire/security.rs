@@ -97,6 +97,8 @@ impl Security {
 
     fn open(&self, address: SocketAddr, urgency: Urgency) -> io::Result<Session> {
         self.pace.admit(address);
+        // An error may show the address to which the user's host resolves.
+        crate::private::note(&address.ip().to_string());
         let deadline = Instant::now() + ANSWER;
         let socket = loop {
             let left = urgency.left(deadline).max(Duration::from_millis(1));

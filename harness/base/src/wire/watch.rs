@@ -11,6 +11,7 @@ use messages::owned::{ApiVersionsRequest, Request as _};
 
 use super::connection::Received;
 use super::header::start_of_header;
+use super::private::hear_exchange;
 use super::response::{Breach, CUTS, breach};
 use crate::parallel::locked;
 
@@ -59,6 +60,9 @@ impl Watch {
     /// Checks what came for the frame of a well-formed request, and remembers a breach.
     pub fn check(&self, request: &[u8], received: &Received) -> Option<Breach> {
         let (key, version, _) = start_of_header(request)?;
+        if let Received::Frame(response) = received {
+            hear_exchange(request, response);
+        }
         let found = breach(request, received);
         let mut seen = locked(&self.0);
         seen.cuts += usize::from(*received == Received::Cut);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use base::private;
 use base::rows::{Peer, Run};
 
 /// Microseconds since the start. No two events have the same time, so it also identifies an operation.
@@ -70,6 +71,13 @@ pub struct Head {
 }
 
 impl Head {
+    /// The line as the file has it: with stand-ins for what belongs to the user.
+    pub(super) fn shared(mut self) -> Head {
+        self.repeat.iter_mut().for_each(|option| *option = private::arguments::option(option));
+        self.left_out.values_mut().for_each(|why| *why = private::text(why));
+        Head { run: self.run.shared(), peer: self.peer.shared(), ..self }
+    }
+
     /// The first line of a run that ended in its setup.
     pub fn without_work(run: Run, peer: Peer, repeat: Vec<String>) -> Head {
         let (partitions, left_out, weakened_by, may_repeat, patience_seconds) = Default::default();
@@ -288,4 +296,21 @@ pub enum Op {
     Stopped {
         why: String,
     },
+}
+
+impl Op {
+    /// The operation as the file has it: with stand-ins for what belongs to the user.
+    pub(super) fn shared(mut self) -> Op {
+        let texts = match &mut self {
+            Op::Done { error: what, bytes, .. } | Op::Defect { what, bytes, .. } => [Some(what), Some(bytes)],
+            Op::Fault { what }
+            | Op::Trouble { what, .. }
+            | Op::Forgotten { what }
+            | Op::Lost { what, .. }
+            | Op::Stopped { why: what } => [Some(what), None],
+            _ => [None, None],
+        };
+        texts.into_iter().flatten().filter(|text| !text.is_empty()).for_each(|text| *text = private::text(text));
+        self
+    }
 }

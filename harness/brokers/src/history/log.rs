@@ -7,8 +7,8 @@ use std::sync::Mutex;
 use std::time::Instant;
 
 use super::event::{Event, Head, Op, Place, Process, SECOND, Time, Value};
-use base::files;
 use base::parallel::locked;
+use base::writer::{self, Kind};
 
 /// An open history. The order of its lines is the order in time, so each start of the file is a history too.
 pub struct Log {
@@ -27,9 +27,8 @@ struct State {
 
 impl Log {
     pub fn create(path: &Path, head: &Head) -> io::Result<Log> {
-        let mut file = BufWriter::with_capacity(256 << 10, files::create(path)?);
-        serde_json::to_writer(&mut file, head)?;
-        file.write_all(b"\n").and_then(|()| file.flush())?;
+        let first = serde_json::to_string(&head.clone().shared())? + "\n";
+        let file = BufWriter::with_capacity(256 << 10, writer::write(path, Kind::History, first)?);
         Ok(Log {
             began: Instant::now(),
             state: Mutex::new(State { file, last: 0, flushed: 0, values: 0, has_read_commit: false, trouble: None }),
@@ -62,7 +61,7 @@ impl Log {
         let State { file, last, flushed, trouble, .. } = state;
         // After an error nothing is written, so that the file has no gap.
         if trouble.is_none() {
-            let written = serde_json::to_writer(&mut *file, &Event { at: *last, process, node, op });
+            let written = serde_json::to_writer(&mut *file, &Event { at: *last, process, node, op: op.shared() });
             let mut written = written.map_err(io::Error::from).and_then(|()| file.write_all(b"\n"));
             if *last > *flushed + SECOND {
                 (written, *flushed) = (written.and_then(|()| file.flush()), *last);

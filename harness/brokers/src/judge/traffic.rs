@@ -255,8 +255,9 @@ impl Judge<'_> {
                 exchange.received_us = None;
             }
         }
-        let record = Record::new(self.redacted(transcript), kept);
-        match self.judge_record(&record).verdict == judgement.verdict {
+        let record = Record::new(self.redacted(transcript).shared(), kept.shared());
+        let of_record = Judge { variables: &record.transcript.variables, ..*self };
+        match of_record.judge_record(&record).verdict == judgement.verdict {
             true => record,
             false => Record::new(Transcript::withheld(), Traffic::default()),
         }

@@ -44,6 +44,10 @@ impl From<Listeners> for Access {
 impl Access {
     /// Parses certificates and keys. The broker's certificate must be valid for `host`.
     pub fn new(options: Options, host: &str) -> Result<Access, String> {
+        for login in options.login.iter().chain(&options.guest) {
+            base::private::note(&login.user);
+            base::secrets::Secrets::note_login(&login.secret);
+        }
         let tls = options.tls.then(|| Tls::new(&options, host)).transpose().map_err(|error| error.to_string())?;
         Ok(Access {
             security: Security { tls, login: options.login, ..Security::default() },

@@ -22,9 +22,7 @@ const CLIENT_METRICS: i64 = 16;
 
 /// The directory for journals.
 pub(super) fn folder() -> PathBuf {
-    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let state = variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
-    state.unwrap_or_else(std::env::temp_dir).join("kafka-conform")
+    base::files::state_folder().unwrap_or_else(|| std::env::temp_dir().join("kafka-conform"))
 }
 
 /// One config of a broker that a case may change.

@@ -1,11 +1,9 @@
 //! `diff-brokers --sequences`: prints each cause of a difference, and saves its case.
 
 use std::fmt::Write as _;
-use std::io::Write as _;
 use std::path::Path;
 use std::sync::Mutex;
 
-use anyhow::Context as _;
 use codec::hex;
 use indicatif::ProgressBar;
 use serde_json::json;
@@ -16,7 +14,7 @@ use base::interrupt::interrupted;
 use base::parallel::locked;
 use base::peer::broker::data::IN_MEMORY;
 use base::rows::PROGRAM;
-use base::{files, output, procfs};
+use base::{output, procfs};
 use brokers::live::Settings;
 use brokers::search::harvest::{Crop, Harvest};
 use brokers::search::hunt::{Cause, Hunt, News};
@@ -151,11 +149,9 @@ fn tell(Cause { found, sequence, case, kills }: &Cause, out: &Path, known: &Know
     })?)
 }
 
-/// Writes a case file, and returns its path. The name follows from the content, so no other case is replaced.
+/// Writes a case file, and returns its path.
 fn save(id: &str, file: &serde_json::Value, out: &Path) -> anyhow::Result<String> {
-    let (folder, name) = (out.join("broker"), id.rsplit('/').next().unwrap_or_default());
-    let path = folder.join(name).with_extension("json");
-    let write = || std::fs::create_dir_all(&folder).and_then(|()| writeln!(files::create(&path)?, "{file:#}"));
-    write().with_context(|| format!("cannot write {}: choose another folder with --out", path.display()))?;
+    let path = out.join("broker").join(id.rsplit('/').next().unwrap_or_default()).with_extension("json");
+    crate::cmd::saved_case::save(&path, &format!("{:#}\n", base::private::json(file.clone())))?;
     Ok(path.display().to_string())
 }

@@ -42,8 +42,8 @@ impl LateJudge<'_> {
         let judgement = judge(protocol, self.facts, self.secrets, case, version, transcript);
         let subject = case.head.subject(protocol, version, Op::Exchange);
         let outcome = outcome_of(subject, self.peer, judgement, self.level, Duration::ZERO);
-        let record =
-            Done::new(&outcome.case, Op::Exchange, case.head.sends.clone(), Duration::ZERO, is_lost, transcript);
+        let kept = transcript.clone().shared();
+        let record = Done::new(&outcome.case, Op::Exchange, case.head.sends.clone(), Duration::ZERO, is_lost, &kept);
         let attempt = Attempt { is_lost, ..Attempt::new(outcome.clone(), Ran::Alone) };
         Finished { case, facts: self.facts.clone(), outcome, attempts: vec![attempt], transcripts: vec![record] }
     }

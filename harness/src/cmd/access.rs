@@ -1,6 +1,7 @@
 //! Connection options for a broker, from the command line or from a Kafka client properties file.
 
 mod config;
+mod damage;
 mod foreign;
 mod oauth;
 pub mod properties;
@@ -107,14 +108,14 @@ impl AccessArgs {
             bail!("--ca and --cert need a TLS connection: add --tls");
         }
         if options.tls {
-            let stores = Stores(&config.settings);
+            let (stores, of_store) = (Stores(&config.settings), |error| in_file(config.without_paths(error)));
             options.ca = match &self.ca {
                 Some(path) => Some(pem(path)?),
-                None => stores.authorities().map_err(anyhow::Error::msg).map_err(in_file)?,
+                None => stores.authorities().map_err(of_store)?,
             };
             let identity = match self.cert.as_ref().zip(self.key.as_ref()) {
                 Some((chain, key)) => Some((pem(chain)?, pem(key)?)),
-                None => stores.identity().map_err(anyhow::Error::msg).map_err(in_file)?,
+                None => stores.identity().map_err(of_store)?,
             };
             options.identity = identity
                 .map(|(chain, key)| stores.decrypted(key).map(|key| (chain, key)))
@@ -135,11 +136,15 @@ impl AccessArgs {
             None if self.token_command.is_some() => Some("OAUTHBEARER".to_owned()),
             None => config.mechanism().map_err(in_file)?,
         };
+        let has_protocol = config.get("security.protocol").is_some();
         if !options.tls {
-            config
-                .lines
-                .check_plaintext(config.get("security.protocol").is_some(), mechanism.is_some())
-                .map_err(in_file)?;
+            config.lines.check_plaintext(has_protocol, mechanism.is_some()).map_err(in_file)?;
+        }
+        match mechanism.as_deref() {
+            None => config.lines.check_no_login(has_protocol).map_err(in_file)?,
+            Some("OAUTHBEARER") => {}
+            Some(_) if self.user.is_some() || config.credential("username").is_some() => {}
+            Some(_) => config.lines.check_no_user().map_err(in_file)?,
         }
         if self.config.is_some() && !config.has_security_setting() {
             output::tell(visible_line(&format!("warning: {}", in_file(anyhow!(foreign::no_setting())))));
@@ -220,6 +225,8 @@ impl AccessArgs {
 
 /// Reads a password. It is never passed as an argument, because every user on the machine can see arguments.
 fn secret(file: Option<&Path>, [variable, option]: [&str; 2], mechanism: &str, user: &str) -> anyhow::Result<String> {
+    // In a damaged file, the user's name may run on into the password.
+    let user = damage::first_word(user);
     let secret = match (file, std::env::var(variable)) {
         (Some(path), _) => {
             let text = files::read_text(path).map_err(|error| anyhow!("{}: {error}", path.display()))?;
@@ -397,16 +404,105 @@ mod tests {
     }
 
     #[test]
+    fn a_file_with_a_login_logs_in_or_is_refused() {
+        let entry = "a.PlainLoginModule required username=\"me\" password=\"hunter2\";";
+        for (text, says) in [
+            (&*format!("KafkaClient {{\n  {}\n}};", entry.replace(' ', "\n  ")), "the value of sasl.jaas.config"),
+            (&format!("KafkaClient {{ {entry} }};"), "cannot apply"),
+            (entry, "cannot apply"),
+            (&format!("sasl.mechanism=PLAIN\nsasl.jaas.config={entry}"), "set security.protocol"),
+            ("security.protocol=PLAINTEXT\nsasl.username=me\nsasl.password=hunter2", "sasl.password (line 3)"),
+            (&format!("security.protocol=SSL\nconsumer.sasl.jaas.config={entry}"), "cannot apply"),
+            ("username=me\npassword=hunter2", "password (line 2)"),
+            ("auth:\n  user: me\n  pass: hunter2", "pass (line 3)"),
+            (r#"{"brokers": "a:1", "password": "hunter2"}"#, "cannot apply"),
+            ("KAFKA_API_KEY=me\nKAFKA_API_SECRET=hunter2", "KAFKA_API_SECRET (line 2)"),
+            ("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nusername=me\npassword=hunter2", "username (line 3)"),
+        ] {
+            for options in [&[][..], &["--tls"]] {
+                let error = with(text, options).err().unwrap_or_else(|| panic!("{text}")).to_string();
+                assert!(error.contains(says) && !error.contains("hunter2"), "{text}: {error}");
+            }
+        }
+        assert!(read("ssl.keystore.location=me.p12").err().unwrap().to_string().contains("asks for TLS"));
+        for text in [
+            "security.protocol=PLAINTEXT\nsasl.mechanism=GSSAPI\nsasl.jaas.config=\ndatabase.password=a",
+            "security.protocol=SSL\nssl.key.password=a\nbasic.auth.user.info=a:b",
+        ] {
+            assert!(read(text).unwrap().login.is_none(), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_error_names_the_line_of_a_damaged_value_and_quotes_no_password() {
+        let lines = [
+            "bootstrap.servers=a:1",
+            "security.protocol=SASL_SSL",
+            "sasl.mechanism=PLAIN",
+            "ssl.ca.location=ca.pem",
+            "sasl.username=me",
+            "sasl.password=hunter2",
+        ];
+        let mut files = Vec::new();
+        for joint in [" ", "\t", ",", ";", "\\n", ""] {
+            for first in 0..lines.len() - 1 {
+                let key = lines[first].split('=').next().unwrap();
+                let text = [&lines[..first], &[&lines[first..].join(joint)]].concat().join("\n");
+                files.push((text, format!("line {}: the value of {key} has further", first + 1)));
+            }
+        }
+        let start = "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n";
+        let jaas = |options: &str| format!("{start}sasl.jaas.config=a.Module required username='me' {options}");
+        for (text, says) in [
+            ("security.protocol='SSL'", "line 1: security.protocol is SSL in quotes, which"),
+            ("security.protocol=SASL_SSL me hunter2", "line 1: security.protocol is SASL_SSL..., which"),
+            ("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN:me:hunter2", "line 2: sasl.mechanism is PLAIN..., but"),
+            ("security.protocol=SSL\nssl.ca.location=ca.pem hunter2", "line 2: ssl.ca.location is ca.pem...: "),
+            ("security.protocol=SSL\nssl.keystore.location=a hunter2.pem", "line 2: ssl.keystore.location is a..."),
+            (&format!("{start}sasl.username=me password=hunter2"), "line 3: the value of sasl.username"),
+            (&jaas("password=a hunter2;"), "line 3: sasl.jaas.config has text"),
+            (&jaas("password='a'hunter2';"), "line 3: sasl.jaas.config has text"),
+            (&jaas("password=hunter2==;"), "line 3: sasl.jaas.config has text"),
+            (&jaas("password='hunter2'; ssl.key.password=a"), "line 3: the value of sasl.jaas.config"),
+        ] {
+            files.push((text.to_owned(), says.to_owned()));
+        }
+        for (text, says) in files {
+            let error = read(&text).err().unwrap_or_else(|| panic!("{text}")).to_string();
+            assert!(error.contains(&says) && !error.to_lowercase().contains("hunter2"), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_value_on_several_lines_needs_its_backslashes() {
+        for (rest, line) in [
+            ("sasl.jaas.config=a.PlainLoginModule required\n  username='me'\n  password='hunter2';", 3),
+            ("sasl.jaas.config=a.PlainLoginModule required \\\n  username='me'\n  password='hunter2';", 4),
+            ("sasl.jaas.config=a.PlainLoginModule required \\ \n  username='me' password='hunter2';", 3),
+            ("sasl.jaas.config=a.PlainLoginModule required \\\n\n  username='me' password='hunter2';", 3),
+            ("sasl.jaas.config=a.PlainLoginModule required \\\\\n  username='me' password='hunter2';", 3),
+            ("sasl.jaas.config=\n  a.PlainLoginModule required username='me' password='hunter2';", 3),
+            ("sasl.jaas.config=a.Module required oauth.client.id='a;b'\n  oauth.client.secret='hunter2';", 3),
+            ("ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nssl+hunter2\n-----END PRIVATE KEY-----", 3),
+        ] {
+            let error =
+                read(&format!("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n{rest}")).err().unwrap().to_string();
+            let says = format!("line {line} lacks its backslash");
+            assert!(error.contains(&says) && !error.contains("hunter2"), "{rest}: {error}");
+        }
+    }
+
+    #[test]
     fn a_security_key_without_effect_is_named() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let text = "group.id=a\nssl.ca.location=a\nsasl.login.class=a\nsasl.mechanism=PLAIN\n\
-                    sasl.jaas.config=M required username=a password=b tokenauth=\"true\";";
+                    sasl.jaas.config=M required username=a password=b c=d tokenauth=\"true\";";
         std::fs::write(&file, text).unwrap();
         let login = Some(Login { mechanism: "PLAIN".into(), user: "a".into(), secret: "b".into(), ..Login::default() });
         let config = Config::read(file.path()).unwrap();
         assert_eq!(
             config.ignored(&Options { login, ..Options::default() }, &|_| false),
-            ["sasl.login.class", "ssl.ca.location", "tokenauth"]
+            ["an unknown option of sasl.jaas.config", "sasl.login.class", "ssl.ca.location", "tokenauth"]
         );
     }
 

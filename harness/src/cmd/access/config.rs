@@ -1,7 +1,8 @@
 //! What the settings of a client's properties file mean.
 
 use super::foreign::Lines;
-use super::{properties, providers};
+use super::properties::{self, Setting};
+use super::{damage, providers};
 use anyhow::{Context as _, anyhow, bail};
 use base::files;
 use brokers::live::{MECHANISMS, Options};
@@ -11,7 +12,7 @@ use std::path::Path;
 /// The keys for TLS and SASL that the suite follows. All keys of a truststore or a keystore count too.
 const FOLLOWED: [&str; 10] = [
     "sasl.mechanism",
-    "sasl.jaas.config",
+    JAAS,
     "sasl.username",
     "sasl.password",
     "ssl.ca.location",
@@ -21,6 +22,7 @@ const FOLLOWED: [&str; 10] = [
     CHECKS_NAME,
     CHECKS_CERTIFICATE,
 ];
+const JAAS: &str = "sasl.jaas.config";
 pub const CHECKS_CERTIFICATE: &str = "enable.ssl.certificate.verification";
 pub const CHECKS_NAME: &str = "ssl.endpoint.identification.algorithm";
 /// The start of the JAAS options for an unsecured token.
@@ -37,14 +39,20 @@ pub struct Config {
     /// The options of `sasl.jaas.config`.
     pub jaas: HashMap<String, String>,
     pub(super) lines: Lines,
+    /// The settings as the file has them, before a provider has filled in its secrets.
+    written: Vec<Setting>,
 }
 
 impl Config {
     pub fn read(path: &Path) -> anyhow::Result<Config> {
         let content = files::read(path, files::TEXT_LIMIT)?;
-        let mut settings = properties::parse(&content)?;
+        let written = properties::in_order(&content)?;
+        damage::check(&written)?;
+        let mut settings = properties::by_key(&written);
         providers::fill(&mut settings)?;
-        let mut jaas = properties::jaas_options(settings.get("sasl.jaas.config").map_or("", String::as_str))?;
+        let line = written.iter().rfind(|setting| setting.key == JAAS).map_or(0, |setting| setting.line);
+        let mut jaas = properties::jaas_options(settings.get(JAAS).map_or("", String::as_str))
+            .map_err(|why| anyhow!("line {line}: {JAAS} {why}"))?;
         jaas.extend(unsecured_options(&settings));
         // Clients ignore such a key, and the suite would then connect without the security that the user meant.
         if let Some(key) =
@@ -52,11 +60,20 @@ impl Config {
         {
             bail!("write {key} in lower case");
         }
-        let config = Config { settings, jaas, lines: Lines::of(&properties::decoded(&content)) };
+        let config = Config { settings, jaas, lines: Lines::of(&properties::decoded(&content)), written };
         match config.protocol().as_str() {
             "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL" => Ok(config),
-            protocol => Err(anyhow!("security.protocol is {protocol}, which does not exist")),
+            _ => Err(anyhow!("{}, which does not exist", config.quoted("security.protocol"))),
         }
+    }
+
+    fn quoted(&self, key: &str) -> String {
+        self.written.iter().rfind(|setting| setting.key == key).map_or_else(|| key.to_owned(), damage::quoted)
+    }
+
+    /// Words an error about a file that a setting names.
+    pub fn without_paths(&self, error: String) -> anyhow::Error {
+        anyhow!(damage::without_paths(&error, &self.written))
     }
 
     pub fn get(&self, key: &str) -> Option<&str> {
@@ -81,16 +98,14 @@ impl Config {
 
     /// The SASL mechanism, if the protocol has a login.
     pub fn mechanism(&self) -> anyhow::Result<Option<String>> {
-        let supported = MECHANISMS.join(", ");
+        let (supported, given) = (MECHANISMS.join(", "), self.quoted("sasl.mechanism"));
         match self.get("sasl.mechanism").map(str::to_uppercase) {
             _ if !self.protocol().starts_with("SASL") => Ok(None),
             Some(mechanism) if MECHANISMS.contains(&mechanism.as_str()) => Ok(Some(mechanism)),
             Some(mechanism) if mechanism == "GSSAPI" => {
-                Err(anyhow!("sasl.mechanism is {mechanism}, but the suite supports only {supported}"))
+                Err(anyhow!("{given}, but the suite supports only {supported}"))
             }
-            Some(mechanism) => {
-                Err(anyhow!("sasl.mechanism is {mechanism}, but the suite supports only {supported}. {USE_A_COMMAND}"))
-            }
+            Some(_) => Err(anyhow!("{given}, but the suite supports only {supported}. {USE_A_COMMAND}")),
             None => Err(anyhow!("sasl.mechanism is missing, which means GSSAPI; the suite supports only {supported}")),
         }
     }
@@ -118,7 +133,7 @@ impl Config {
                 !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphabetic()) && !value.is_empty();
             is_valid
                 .then(|| (name.to_owned(), value.to_owned()))
-                .with_context(|| format!("the SASL extension {name:?} needs a name of letters, and a value"))
+                .context("each SASL extension needs a name of letters, and a value")
         };
         of_jaas.chain(listed).map(check).collect()
     }
@@ -138,14 +153,22 @@ impl Config {
         let is_about_security = |key: &&String| {
             let dotted = key.to_lowercase().replace(['_', '-'], ".");
             *key != "security.protocol"
+                && !key.contains(['+', '/', '"', '\''])
                 && ["ssl.", "sasl.", "oauth.", "security.protocol"].iter().any(|word| dotted.contains(word))
         };
         let keys = self.settings.keys().filter(is_about_security).filter(|key| !is_followed(key));
         let is_credential =
             |name: &str| ["username", "password"].contains(&name) || extension(name, mechanism).is_some();
-        let of_jaas = self.jaas.keys().filter(|name| !is_credential(name) && !is_of_token(name));
-        let mut ignored: Vec<&str> = keys.chain(of_jaas).map(String::as_str).collect();
+        // Any other name may be a part of a password that lacks its quotes.
+        let is_known = |name: &str| {
+            ["oauth.", "ssl.", "extension_", "user_", "client", UNSECURED].iter().any(|start| name.starts_with(start))
+                || ["tokenauth", "scope", "serviceName"].contains(&name)
+        };
+        let of_jaas = self.jaas.keys().map(String::as_str).filter(|name| !is_credential(name) && !is_of_token(name));
+        let of_jaas = of_jaas.map(|name| if is_known(name) { name } else { "an unknown option of sasl.jaas.config" });
+        let mut ignored: Vec<&str> = keys.map(String::as_str).chain(of_jaas).collect();
         ignored.sort_unstable();
+        ignored.dedup();
         ignored
     }
 }

@@ -1,6 +1,7 @@
 //! Gets the token for OAUTHBEARER as a client's file says: from an OIDC provider (KIP-768), from a file, or unsecured (KIP-255).
 
 use super::config::{Config, UNSECURED};
+use super::damage::first_word;
 use super::tokens::{self, Effort, Token};
 use crate::cmd::keystore::Stores;
 use anyhow::{Context as _, anyhow};
@@ -75,7 +76,7 @@ pub fn source(config: &Config, ca: Option<&Path>) -> anyhow::Result<Option<Renew
         let read = move || {
             files::read_text(Path::new(&path))
                 .map(|text| text.trim().to_owned())
-                .map_err(|error| anyhow!("{path}: {error}"))
+                .map_err(|error| anyhow!("{}: {}: {error}", URL[0], first_word(&path)))
         };
         return Ok(Some(renewing(read)));
     }
@@ -192,9 +193,19 @@ fn url_encoded(text: &str) -> String {
     text.bytes().map(encoded).collect()
 }
 
+/// The scheme, the host and the path of a URL. Its other parts may hold a secret.
+fn without_login(url: &str) -> String {
+    let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
+    let place = rest.rsplit('@').next().unwrap_or_default();
+    let place = place.split(|mark: char| mark.is_whitespace() || "?#;,".contains(mark)).next().unwrap_or_default();
+    if scheme.is_empty() { place.to_owned() } else { format!("{}://{place}", first_word(scheme)) }
+}
+
 /// Requests a token with curl, which knows the machine's proxies.
 fn fetch(request: &[(&str, String)]) -> Result<Token, Refusal> {
-    let failed = |why: &str| anyhow!("cannot get a token from {}: {}", request[0].1, base::peer::cut(why.trim()));
+    let failed = |why: &str| {
+        anyhow!("cannot get a token from {}: {}", without_login(&request[0].1), base::peer::cut(why.trim()))
+    };
     let run = || {
         let mut curl = Command::new("curl");
         curl.args([
@@ -259,4 +270,18 @@ fn unsecured(options: &[(String, String)]) -> anyhow::Result<String> {
         }
     }
     Ok(format!("{}.{}.", BASE64.encode(r#"{"alg":"none"}"#), BASE64.encode(claims.to_string())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_shows_no_secret_of_a_url() {
+        for url in
+            ["https://id:hun/ter@a:1/token", "https://a:1/token?client_secret=hunter2", "https://a:1/token hunter2"]
+        {
+            assert_eq!(without_login(url), "https://a:1/token");
+        }
+    }
 }

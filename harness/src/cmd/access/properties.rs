@@ -1,6 +1,6 @@
 //! Parses a client's configuration file, in the format of Java or of librdkafka, and the JAAS entry in it.
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use std::collections::HashMap;
 
 /// The keys of librdkafka, each with the Java key of the same meaning, or with itself. Its files have no escapes,
@@ -18,9 +18,26 @@ const LIBRDKAFKA: [(&str, &str); 10] = [
     ("ssl.key.pem", "ssl.keystore.key"),
 ];
 
+/// A key with its value, and the lines that they take.
+pub(super) struct Setting {
+    pub key: String,
+    pub value: String,
+    pub line: usize,
+    pub last_line: usize,
+}
+
+/// Returns the last value of each key in a file.
+pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
+    Ok(by_key(&in_order(content)?))
+}
+
+pub(super) fn by_key(settings: &[Setting]) -> HashMap<String, String> {
+    settings.iter().map(|setting| (setting.key.clone(), setting.value.clone())).collect()
+}
+
 /// Returns the settings of a file, as `Properties.load` and Kafka read them. Values are trimmed. Two sections
 /// of an INI file must not describe different connections, or one cluster would get the password of another.
-pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
+pub(super) fn in_order(content: &[u8]) -> anyhow::Result<Vec<Setting>> {
     let text = decoded(content).replace("\r\n", "\n");
     let mut lines = text.split(['\n', '\r']).map(str::trim_start).zip(1..);
     let mut settings = Settings::default();
@@ -36,22 +53,25 @@ pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
             Some(((*name).to_owned(), value.trim().replace("\\:", ":").replace("\\=", "=")))
         };
         if let Some((key, value)) = first.split_once('=').and_then(own) {
-            settings.insert(key, value)?;
+            settings.insert(Setting { key, value, line: number, last_line: number })?;
             continue;
         }
-        let mut line = first.to_owned();
+        let (mut line, mut last_line) = (first.to_owned(), number);
         while line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1 {
             line.pop();
-            line += lines.next().map_or("", |(next, _)| next);
+            if let Some((next, number)) = lines.next().filter(|(next, _)| !next.is_empty()) {
+                (line, last_line) = (line + next, number);
+            }
         }
         let (key, value) = split(&line);
         let unescaped = |text| {
             unescaped(text)
                 .with_context(|| format!("line {number}: \\u needs four hex digits; write \\\\ for a backslash"))
         };
-        settings.insert(unescaped(key)?, unescaped(value)?.trim().to_owned())?;
+        let (key, value) = (unescaped(key)?, unescaped(value)?.trim().to_owned());
+        settings.insert(Setting { key, value, line: number, last_line })?;
     }
-    Ok(settings.values.into_iter().map(|(key, (value, _))| (key, value)).collect())
+    Ok(settings.in_order)
 }
 
 pub(super) fn decoded(content: &[u8]) -> std::borrow::Cow<'_, str> {
@@ -65,10 +85,12 @@ struct Settings<'t> {
     section: &'t str,
     /// The value of each key, and the section that set it.
     values: HashMap<String, (String, &'t str)>,
+    in_order: Vec<Setting>,
 }
 
 impl Settings<'_> {
-    fn insert(&mut self, key: String, value: String) -> anyhow::Result<()> {
+    fn insert(&mut self, setting: Setting) -> anyhow::Result<()> {
+        let (key, value) = (setting.key.clone(), setting.value.clone());
         const OF_CONNECTION: [&str; 6] = ["bootstrap.", "metadata.broker.list", "security.", "sasl.", "ssl.", "oauth."];
         if let Some((earlier, section)) = self.values.get(&key)
             && *section != self.section
@@ -81,6 +103,7 @@ impl Settings<'_> {
             anyhow::bail!("{first} and [{second}] set {key} differently: give a file with the settings of one cluster");
         }
         self.values.insert(key, (value, self.section));
+        self.in_order.push(setting);
         Ok(())
     }
 }
@@ -127,7 +150,12 @@ fn control(escape: char) -> char {
 }
 
 /// Returns the options of a JAAS entry, such as `MODULE required name="value" other='value' third=word;`.
+///
+/// After the first option, a word that is no option is part of a password that lacks quotes or escapes.
 pub fn jaas_options(entry: &str) -> anyhow::Result<HashMap<String, String>> {
+    const STRAY: &str =
+        "has text that is no NAME=\"VALUE\": put each value in quotes, and write \\\\\" for a quote in it";
+    let is_name = |name: &str| name.starts_with(char::is_alphabetic) && !name.contains(['"', '\'']);
     let (mut options, mut name, mut is_value) = (HashMap::new(), String::new(), false);
     let mut rest = entry.trim_start();
     while let Some(first) = rest.chars().next().filter(|first| *first != ';') {
@@ -135,12 +163,12 @@ pub fn jaas_options(entry: &str) -> anyhow::Result<HashMap<String, String>> {
             '/' if rest.starts_with("/*") => (None, rest.split_once("*/").map_or("", |(_, after)| after)),
             '/' if rest.starts_with("//") => (None, rest.split_once('\n').map_or("", |(_, after)| after)),
             '=' => {
+                ensure!(is_name(&name) && !is_value, STRAY);
                 is_value = true;
                 (None, &rest[1..])
             }
             '"' | '\'' => {
-                let (word, after) =
-                    quoted(&rest[1..], first).context("sasl.jaas.config has a quote that is not closed")?;
+                let (word, after) = quoted(&rest[1..], first).context("has a quote that is not closed")?;
                 (Some(word), after)
             }
             _ => {
@@ -151,11 +179,15 @@ pub fn jaas_options(entry: &str) -> anyhow::Result<HashMap<String, String>> {
         };
         match word {
             Some(word) if std::mem::take(&mut is_value) => drop(options.insert(std::mem::take(&mut name), word)),
-            Some(word) => name = word,
+            Some(word) => {
+                ensure!(options.is_empty() || name.is_empty(), STRAY);
+                name = word;
+            }
             None => {}
         }
         rest = after.trim_start();
     }
+    ensure!(options.is_empty() || name.is_empty(), STRAY);
     Ok(options)
 }
 

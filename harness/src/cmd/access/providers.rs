@@ -1,7 +1,8 @@
 //! Fills in the references to secrets in a Java client's file, such as `${env:PASSWORD}` (KIP-421).
 
+use super::damage::first_word;
 use super::properties;
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use base::files;
 use std::collections::HashMap;
 use std::path::Path;
@@ -30,6 +31,8 @@ pub fn fill(settings: &mut HashMap<String, String>) -> anyhow::Result<()> {
 
 fn provided(class: &str, place: &str) -> anyhow::Result<String> {
     let (path, key) = place.split_once(':').unwrap_or(("", place));
+    // A reference that lacks its closing brace reaches to the next one, which may be in a password.
+    ensure!(!place.contains(['=', '"', '\'']), "a reference to a provider is not closed");
     let unreadable = |error: std::io::Error| anyhow!("{path}: {error}");
     match class.strip_prefix("org.apache.kafka.common.config.provider.") {
         Some("EnvVarConfigProvider") => std::env::var(key).map_err(|_| anyhow!("the variable {key} is not set")),
@@ -38,7 +41,10 @@ fn provided(class: &str, place: &str) -> anyhow::Result<String> {
             let content = files::read(Path::new(path), files::TEXT_LIMIT).map_err(unreadable)?;
             properties::parse(&content)?.remove(key).with_context(|| format!("{path} has no {key}"))
         }
-        _ => Err(anyhow!("the suite cannot run the config provider {class:?}: write the value into the file")),
+        _ => Err(anyhow!(
+            "the suite cannot run the config provider {:?}: write the value into the file",
+            first_word(class)
+        )),
     }
 }
 

@@ -39,22 +39,24 @@ pub extern "C" fn get(at: usize) -> u8 {
 /// Renders a one-line summary, followed by the output of [`show::message_html`].
 fn page_part(text: &str) -> Result<String, String> {
     let (what, bytes) = text.split_once('\n').ok_or("the input is empty")?;
-    let mut bytes = show::pasted::parse(bytes)?;
+    let bytes = show::pasted::parse(bytes)?;
     let protocol = definitions::bundled();
     let (spec, version) = meant(protocol, what, &bytes)?;
     let (parts, mut redacted) = (Parts { size: true, header: true }, Vec::new());
-    let has_secret = show::redact_undecodable(protocol, parts, &mut bytes);
     let message = Message::read(protocol, spec, version, parts, &bytes).map_err(|error| error.to_string())?;
-    let has_secret = has_secret || !message.secrets().is_empty();
+    let explained = (!message.is_valid()).then(|| Message::explained(protocol, spec, version, &bytes)).flatten();
+    let message = explained.unwrap_or(message);
+    let has_secret = !message.secrets().is_empty();
     let message = message.redacted(&mut redacted);
-    let (class, verdict) = match (message.errors().is_empty(), message.is_valid()) {
+    let (class, verdict) = match (message.errors().is_empty() && message.mistakes().is_empty(), message.is_valid()) {
         (false, _) => ("bad", "invalid"),
         (true, false) => ("odd", "acceptable, not valid"),
         (true, true) => ("good", "valid"),
     };
     let mut html = format!("<p class=\"{class}\">{} v{version}, {} bytes: {verdict}</p>\n", spec.name, bytes.len());
-    for error in message.errors() {
-        let _ = writeln!(html, "<p class=\"bad\">{}</p>", escaped(&error.to_string()));
+    let mistakes = message.mistakes().iter().map(ToString::to_string);
+    for error in mistakes.chain(message.errors().iter().map(ToString::to_string)) {
+        let _ = writeln!(html, "<p class=\"bad\">{}</p>", escaped(&error));
     }
     if !message.errors().is_empty()
         && let Some(how) = show::otherwise(protocol, spec, version, parts, &bytes)

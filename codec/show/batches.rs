@@ -1,11 +1,11 @@
 //! Shows the batches and records inside a records field, which is opaque to the codec.
 
-use super::Kind;
 use super::abridge::Omitted;
 use super::lines::{Detail, Place, Writer, join};
 use super::value_text::{octets_text, uvarint};
-use codec::{NodeRef, WireType};
-use records::{Batch, Record};
+use super::{Kind, Message};
+use codec::{MessageKind, NodeRef, WireType};
+use records::{Batch, Budget, ReadError, Record};
 
 /// The header of a batch of magic 2: name, type, size in bytes, meaning. Protocol guide, "Record Batch".
 const FIELDS: [(&str, &str, usize, &str); 13] = [
@@ -39,6 +39,42 @@ fn opened_text(record: &Record<'_>) -> String {
     let mut json = Vec::new();
     let _ = crate::offsets::Record::from(record).write(&mut crate::text::VisibleJson(&mut json));
     String::from_utf8(json).unwrap_or_default()
+}
+
+impl Message<'_> {
+    /// Fails with the offset of the first field of records that is malformed or exceeds a limit. `counts` adds the limit
+    /// on the number of records, which their JSON has.
+    pub fn check_records(&self, counts: bool) -> Result<(), (usize, ReadError)> {
+        let mut budget = Budget::default();
+        let is_request = self.body().is_some_and(|body| body.layout().spec().kind == MessageKind::Request);
+        // A snapshot is fetched in pieces that start and end anywhere (KIP-630).
+        let is_aligned = |node: &NodeRef| node.layout_field().is_some_and(|field| &*field.name != "UnalignedRecords");
+        self.records().into_iter().filter(is_aligned).try_for_each(|node| {
+            let bytes = node.octets().unwrap_or_default();
+            let read = if counts {
+                records::read_each(bytes, &mut budget).map(drop)
+            } else {
+                records::verify(bytes, &mut budget)
+            };
+            // Only a broker may truncate the last batch. From a producer, the broker would drop it.
+            let whole = || match is_request && is_truncated(bytes) {
+                true => Err(ReadError::Malformed("the last batch is truncated".to_owned())),
+                false => Ok(()),
+            };
+            read.and_then(|()| whole()).map_err(|error| (node.node().start as usize, error))
+        })
+    }
+}
+
+fn is_truncated(mut rest: &[u8]) -> bool {
+    /// The size of a batch's offset and length, which its length does not include.
+    const PREFIX: usize = 12;
+    while !rest.is_empty() {
+        let length = rest.get(8..).and_then(|rest| rest.first_chunk()).map(|length| u32::from_be_bytes(*length));
+        let Some(after) = length.and_then(|length| rest.get(PREFIX..)?.get(length as usize..)) else { return true };
+        rest = after;
+    }
+    false
 }
 
 impl Writer<'_> {

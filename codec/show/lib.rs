@@ -13,11 +13,13 @@ mod example;
 mod html;
 mod json;
 mod lines;
+mod mistakes;
 pub mod offsets;
 pub mod pasted;
 mod render;
 mod secrets;
 pub mod segment;
+mod signs;
 pub mod text;
 mod value_text;
 
@@ -29,16 +31,18 @@ pub use example::example_value;
 pub use html::{escaped, message_html};
 pub use json::{write_nodes, write_opened, write_value};
 pub use lines::{Kind, Line};
+pub use mistakes::{Made, Mistake, Mistaken, Mistakes, stated};
 pub use render::{byte_rows, hex_rows, legend, object_tree};
-pub use secrets::{is_raw_token, names_secret, redact_undecodable};
+pub use signs::{is_raw_token, names_secret};
 
 use codec::{
     ApiVersion, DecodeError, DecodeErrorKind, Layout, MessageKind, MessageSpec, NodeRef, Protocol, SpecError, Tree,
-    View, WireType, decode_cut_into, decode_into, decode_prefix_into, header_version, response_version,
+    View, WireType, decode_cut_into, decode_into, decode_prefix_into, response_version,
 };
 use lines::Remarked;
 use secrets::Secrecy;
 use std::cell::OnceCell;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The number of values that is safe to decode. Each needs 16 bytes of memory, and may take only one byte of input.
@@ -72,7 +76,11 @@ pub struct Message<'a> {
     body: Option<Part>,
     /// The decode errors, worst first. A frame with a wrong size is still decoded as far as possible.
     errors: Vec<Fault>,
+    /// The header as its sender meant it, if it has mistakes.
+    mistaken: Option<Mistaken>,
     secrecy: Secrecy,
+    /// Whether the bytes may be another message.
+    is_guessed: bool,
     is_abridged: bool,
     is_styled: bool,
     /// The name of the int16 that precedes the body, in what [`Message::read_alone`] reads.
@@ -114,7 +122,9 @@ impl<'a> Message<'a> {
             header,
             body,
             errors,
+            mistaken: None,
             secrecy,
+            is_guessed: false,
             is_abridged,
             is_styled: true,
             prefix: None,
@@ -123,6 +133,10 @@ impl<'a> Message<'a> {
             remarked,
             kinds,
         }
+    }
+
+    fn of(self, spec: &MessageSpec) -> Message<'a> {
+        Message { secrecy: Secrecy::of(spec), ..self }
     }
 
     /// Decodes a message at `version`. An ApiVersions response that rejects the version is decoded as v0 (KIP-511).
@@ -135,7 +149,7 @@ impl<'a> Message<'a> {
         parts: Parts,
         bytes: &'a [u8],
     ) -> Result<Message<'a>, SpecError> {
-        let mut message = Message { secrecy: Secrecy::of(spec), ..Message::unread(parts, bytes) };
+        let mut message = Message::unread(parts, bytes).of(spec);
         let Some((mut start, end)) = message.read_size() else { return Ok(message) };
         // Bytes after the frame are not part of the message.
         let framed = bytes.get(..end).unwrap_or(bytes);
@@ -146,33 +160,52 @@ impl<'a> Message<'a> {
                 None => return Ok(message),
             }
         }
+        message.read_body(protocol, spec, version, framed, start)?;
+        Ok(message)
+    }
+
+    fn read_body(
+        &mut self,
+        protocol: &Protocol,
+        spec: &MessageSpec,
+        version: ApiVersion,
+        framed: &[u8],
+        start: usize,
+    ) -> Result<(), SpecError> {
         let version = response_version(spec, version, framed.get(start..).unwrap_or_default());
         let (layout, mut tree) = (protocol.layout(&spec.name, version)?, Tree::new());
         let mut decoded = decode_into(&layout, framed, start, &mut tree);
-        if decoded.is_err() && message.lacks_end() && bytes.len() <= CUT_LIMIT {
+        if decoded.is_err() && self.lacks_end() && self.bytes.len() <= CUT_LIMIT {
             decoded = decode_cut_into(&layout, framed, start, &mut tree);
         }
         let end = decoded.unwrap_or_else(|error| {
             let end = error.offset;
-            message.errors.push(Fault { in_header: false, error });
+            self.errors.push(Fault { in_header: false, error });
             end
         });
-        message.body = Some(Part { layout, tree, end });
-        Ok(message)
+        self.body = Some(Part { layout, tree, end });
+        Ok(())
     }
 
-    /// Decodes the prefix that all requests share: size, API key, API version and correlation id.
-    pub fn read_request_start(protocol: &Protocol, size: bool, bytes: &'a [u8]) -> Result<Message<'a>, SpecError> {
-        let parts = Parts { size, header: true };
-        let mut message = Message::unread(parts, bytes);
+    /// Decodes the start that all requests, or all responses, share: up to the correlation id.
+    pub fn read_start(
+        protocol: &Protocol,
+        kind: MessageKind,
+        spec: Option<&MessageSpec>,
+        size: bool,
+        bytes: &'a [u8],
+    ) -> Result<Message<'a>, SpecError> {
+        let mut message = Message::unread(Parts { size, header: true }, bytes);
         if let Some((start, end)) = message.read_size() {
-            let header = protocol.layout("RequestHeader", ApiVersion(0))?;
-            message.read_header(header, bytes.get(..end).unwrap_or(bytes), start);
+            let name = if kind == MessageKind::Request { "RequestHeader" } else { "ResponseHeader" };
+            message.read_header(protocol.layout(name, ApiVersion(0))?, bytes.get(..end).unwrap_or(bytes), start);
         }
-        let key = message.header().and_then(|header| header.get("RequestApiKey")?.integer()?.try_into().ok());
-        let spec = key.and_then(|key| protocol.api_by_key(codec::ApiKey(key), MessageKind::Request));
-        message.secrecy = spec.map_or(Secrecy::None, |spec| Secrecy::of(spec));
-        Ok(message)
+        Ok(Message { secrecy: spec.map_or(Secrecy::None, Secrecy::of), ..message })
+    }
+
+    /// Notes that the bytes may be another message, whose secrets are elsewhere.
+    pub fn guessed(self) -> Message<'a> {
+        Message { is_guessed: true, ..self }
     }
 
     /// Limits the lines and the hex dump of a huge message to its start, its anomalies and its errors.
@@ -337,6 +370,22 @@ impl<'a> Message<'a> {
 
     /// Whether the bytes are valid rather than merely acceptable.
     pub fn is_valid(&self) -> bool {
+        self.mistaken.is_none() && self.has_valid_fields()
+    }
+
+    /// Whether each byte was read, without an error.
+    pub fn is_whole(&self) -> bool {
+        self.errors.is_empty() && self.body.is_some() && self.rest().is_empty()
+    }
+
+    /// Returns the bytes that follow the last field. It is empty after an error.
+    pub fn rest(&self) -> Range<usize> {
+        self.body.as_ref().filter(|_| self.errors.is_empty()).map_or(self.bytes.len(), |body| body.end)
+            ..self.bytes.len()
+    }
+
+    /// Whether the bytes are valid apart from [`mistakes`](Message::mistakes).
+    pub fn has_valid_fields(&self) -> bool {
         self.errors.is_empty() && [&self.header, &self.body].into_iter().flatten().all(|part| part.tree.is_valid())
     }
 
@@ -386,7 +435,7 @@ pub fn count_values(protocol: &Protocol, spec: &MessageSpec, version: ApiVersion
     count + protocol.layout(&spec.name, version).map_or(0, |layout| codec::count_nodes(&layout, framed, start))
 }
 
-/// Looks for another message version or header version under which the bytes are valid, in case the sender used the
+/// Looks for another version under which the bytes are valid, in case the sender used the
 /// wrong one. The result completes the sentence "The bytes are valid ...".
 pub fn otherwise(
     protocol: &Protocol,
@@ -400,16 +449,6 @@ pub fn otherwise(
             && Message::read(protocol, spec, version, parts, bytes)
                 .is_ok_and(|read| read.errors().is_empty() && read.is_valid())
     };
-    // A response header is a correlation id. Version 1 adds a tag section, which is nearly always empty.
-    let start = if parts.size { 8 } else { 4 };
-    let body = Parts { size: false, header: false };
-    if parts.header && spec.kind == MessageKind::Response {
-        let has_tags = header_version(spec, version).0 > 0;
-        let (start, what) = if has_tags { (start, "without") } else { (start + 1, "with") };
-        if bytes.get(start..).is_some_and(|bytes| is_valid(version, body, bytes)) {
-            return Some(format!("after a header {what} a tag section, which is wrong for {} v{version}", spec.name));
-        }
-    }
     let mut others: Vec<ApiVersion> = spec.valid_versions.iter().filter(|other| *other != version).collect();
     others.sort_by_key(|other| other.0.abs_diff(version.0));
     let other = others.into_iter().find(|other| is_valid(*other, parts, bytes))?;

@@ -127,7 +127,9 @@ pub(super) fn each_bare_line(
         line.value = size.map(|size| size.to_string()).unwrap_or_default();
         line.note = "message_size: how many bytes follow".to_owned();
         let wrong = message.errors.iter().rfind(|fault| fault.error.path == "size");
-        line.error = wrong.map(|fault| fault.error.kind.to_string());
+        let mistake = message.mistakes().first().filter(|made| made.span.start == 0);
+        line.error =
+            wrong.map(|fault| fault.error.kind.to_string()).or(mistake.map(|made| made.mistake.words()[2].to_owned()));
     }
     if let Some(part) = &message.header {
         let view = View::new(&part.layout, bytes, &part.tree);
@@ -135,6 +137,19 @@ pub(super) fn each_bare_line(
         let (spec, version) = (part.layout.spec(), part.layout.version());
         let note = spec.about.as_deref().unwrap_or_default().to_owned();
         writer.message(part, view, at, &format!("v{version}"), note);
+    }
+    if let Some(mistaken) = &message.mistaken {
+        let rest = message.header.as_ref().map_or(4, |header| header.end)..mistaken.body;
+        let depth = if message.header.is_some() { 2 } else { 1 };
+        if !rest.is_empty() {
+            let value = octets_text(&bytes[rest.clone()]);
+            writer.push(depth, "rest of the header", None, "bytes", rest, Kind::Header).value = value;
+        }
+        for made in mistaken.made.iter().filter(|made| made.span.start > 0) {
+            let [_, path, text] = made.mistake.words();
+            let name = path.trim_start_matches("header.").replace("_tags", "tagged_fields");
+            writer.push(depth, name, None, "", made.span.clone(), Kind::Header).error = Some(text.to_owned());
+        }
     }
     if let Some(part) = &message.body {
         let view = View::new(&part.layout, bytes, &part.tree);

@@ -110,10 +110,20 @@ fn hex(text: &str) -> Result<Vec<u8>, String> {
     for word in text.split(apart).filter(|word| !word.is_empty()) {
         match word.strip_prefix("0x").or_else(|| word.strip_prefix("0X")) {
             Some(digit) if digit.len() == 1 => bytes.extend(parse_hex(&format!("0{digit}"))?),
-            digits => bytes.extend(parse_hex(digits.unwrap_or(word)).map_err(|error| format!("{word:?}: {error}"))?),
+            digits => {
+                bytes.extend(parse_hex(digits.unwrap_or(word)).map_err(|error| format!("{}: {error}", quoted(word)))?)
+            }
         }
     }
     Ok(bytes)
+}
+
+/// Names a word in an error. A long one may be a password, as text or in hex.
+fn quoted(word: &str) -> String {
+    match word.chars().count() {
+        ..=5 => format!("{word:?}"),
+        count => format!("a word of {count} characters"),
+    }
 }
 
 /// Distinguishes base64 from hex with a typo: base64 must have padding or three distinct non-hex characters.
@@ -218,7 +228,7 @@ fn row(row: &str, bytes: &mut Vec<u8>) -> Result<bool, String> {
             return Ok(true);
         }
         let (word, after) = rest.split_at(rest.find(char::is_whitespace).unwrap_or(rest.len()));
-        bytes.extend(parse_hex(word).map_err(|error| format!("{word:?}: {error}"))?);
+        bytes.extend(parse_hex(word).map_err(|error| format!("{}: {error}", quoted(word)))?);
         left = after;
     }
 }

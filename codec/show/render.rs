@@ -158,7 +158,15 @@ fn marks(message: &Message<'_>) -> Vec<Mark> {
         text: format!("{}{}{}", error.path, if error.path.is_empty() { "" } else { ": " }, error.kind),
         style: BAD,
     });
-    remarks.chain(errors).collect()
+    let mistakes = message.mistakes().iter().map(|made| {
+        let [_, path, text] = made.mistake.words();
+        Mark {
+            span: made.span.start..made.span.end.max(made.span.start + 1),
+            text: format!("{path}: {text}"),
+            style: BAD,
+        }
+    });
+    remarks.chain(mistakes).chain(errors).collect()
 }
 
 /// Writes a hex dump. Each row has an offset, 16 bytes coloured by kind, their kind letters, and text. Carets below a

@@ -21,6 +21,8 @@ pub struct Entry {
     pub read: Result<Vec<ReadBatch>, ReadError>,
     /// Whether the records are those of `__consumer_offsets`.
     pub has_offsets: bool,
+    /// Whether the bytes may be something other than batches.
+    pub is_guessed: bool,
 }
 
 impl Entry {
@@ -37,6 +39,7 @@ impl Entry {
         write!(out, "{{\"position\":{},\"length\":{},\"batches\":", self.position, self.length)?;
         write_batches(self.batches(), out)?;
         let is_valid = !self.has_offsets || write_offsets(self.batches(), out)?;
+        out.write_all(if self.is_guessed { b",\"guessed\":[\"message\"]" } else { b"" })?;
         out.write_all(b",\"error\":")?;
         to_writer(&mut *out, &self.error())?;
         out.write_all(b"}\n").map(|()| is_valid)
@@ -53,7 +56,13 @@ impl Entry {
                 format!("{} from offset {first}: valid", counted(count, "record"))
             }
         };
-        writeln!(out, "{style}batch at byte {}, {}, {what}{style:#}", self.position, counted(self.length, "byte"))
+        let guessed = if self.is_guessed { "guessed, " } else { "" };
+        writeln!(
+            out,
+            "{style}batch at byte {}, {}, {guessed}{what}{style:#}",
+            self.position,
+            counted(self.length, "byte")
+        )
     }
 
     /// Writes the header, and a line for each record. Returns false if a record of `__consumer_offsets` is not valid.

@@ -1,7 +1,6 @@
 //! A proxy that forwards traffic between clients and brokers and reports protocol deviations.
 
 mod addresses;
-mod batches;
 mod conversation;
 mod faults;
 mod limits;
@@ -396,11 +395,14 @@ impl Shared {
             if cut > 0 {
                 event(What::Unread { by_client: false, count: cut }, vec![judged(Remark::cut(cut))]);
             }
-            let remark = |((key, version), count)| {
+            let remark = |((key, version), count): ((ApiKey, ApiVersion), usize)| {
                 let name = self.protocol.api_by_key(key, codec::MessageKind::Request);
-                let name = name.map_or_else(|| format!("API {key}"), |spec| spec.api_name().to_owned());
+                let name = match name {
+                    Some(spec) => format!("{} v{version}", spec.api_name()),
+                    None => conversation::numbers(key, version),
+                };
                 let more = if count > 1 { format!(", and {} later requests", count - 1) } else { String::new() };
-                Remark::closed(&format!("{name} v{version}"), &more)
+                Remark::closed(&name, &more)
             };
             event(What::Closed, unanswered.map(remark).map(judged).into_iter().collect());
         });
@@ -419,13 +421,11 @@ impl Shared {
             Some(message) => {
                 records
                     .extend(message.records().iter().map(|node| node.node().start as usize..node.node().end as usize));
-                for span in message.secrets() {
-                    if message.errors().is_empty() {
-                        // A PLAIN token ends with the password (RFC 4616).
-                        secrets.add(frame[span.clone()].rsplit(|byte| *byte == 0).next().unwrap_or_default());
-                    }
-                    blank(span.start, span.end);
+                for span in message.secret_fields().into_iter().filter(|_| message.is_whole()) {
+                    // A PLAIN token ends with the password (RFC 4616).
+                    secrets.add(frame[span].rsplit(|byte| *byte == 0).next().unwrap_or_default());
                 }
+                message.secrets().into_iter().for_each(|span| blank(span.start, span.end));
                 if let Some(body) = message.body().filter(|_| secrets.is_full()) {
                     each_leaf(body.root(), false, &mut |node, _| {
                         let is_records = matches!(node.wire(), Some(WireType::Bytes { records: true, .. }));
@@ -434,7 +434,8 @@ impl Shared {
                         }
                     });
                 }
-                // The bytes after a decode error could contain secrets.
+                // The bytes after a decode error, or after the last field, could contain secrets.
+                blank(message.rest().start, frame.len());
                 if let Some(error) = message.errors().first() {
                     blank(error.offset + LENGTH, frame.len());
                 }
@@ -446,7 +447,8 @@ impl Shared {
                     secrets.add(frame.rsplit(|byte| *byte == 0).next().unwrap_or_default());
                 }
                 // Keep only the size of a token, or the start of an unknown message's header.
-                blank(if is_token { 4 } else { 12 }, frame.len());
+                let is_text = frame.get(4..frame.len().min(12)).is_some_and(conversation::may_be_secret);
+                blank(if is_token || is_text { 4 } else { 12 }, frame.len());
             }
         }
         // Records are most of the traffic and are not redacted.

@@ -1,5 +1,7 @@
 //! Parses bytes as programming languages print or declare them: lists of numbers, and calls around a string.
 
+use super::quoted;
+
 /// Returns the string inside `bytearray(...)` and similar calls, and the digits inside quotes or Node's `<Buffer ...>`.
 pub(super) fn unwrapped(text: &str) -> &str {
     let text = text.trim();
@@ -88,15 +90,15 @@ pub(super) fn list(elements: &str) -> Result<Vec<u8>, String> {
     };
     let radix = if words.iter().any(is_only_hex) { 16 } else { 10 };
     let wrong = |word: &str| match radix {
-        16 => format!("{word:?} is not a byte in hex, which other elements of the list are"),
-        _ => format!("{word:?} is not a byte: a list has numbers from -128 to 255"),
+        16 => format!("{} is not a byte in hex, which other elements of the list are", quoted(word)),
+        _ => format!("{} is not a byte: a list has numbers from -128 to 255", quoted(word)),
     };
     let mut bytes = Vec::new();
     for word in words {
         match word.strip_prefix("0x").or_else(|| word.strip_prefix("0X")) {
             // Leading zeros are bytes too.
             Some(digits) if digits.len() > 2 && !digits.ends_with("u8") => {
-                bytes.extend(codec::parse_hex(digits).map_err(|error| format!("{word:?}: {error}"))?);
+                bytes.extend(codec::parse_hex(digits).map_err(|error| format!("{}: {error}", quoted(word)))?);
             }
             _ => bytes.push(byte(word, radix).ok_or_else(|| wrong(word))?),
         }

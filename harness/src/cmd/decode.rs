@@ -1,30 +1,34 @@
 //! `kafka-conform decode`: decodes bytes into fields and reports anomalies and errors.
 
 mod alone;
+mod batches;
+mod choices;
 mod evidence;
 mod exchange;
 mod guess;
 mod input;
 mod other_files;
 mod print;
-mod readings;
+mod printer;
+mod reading;
 mod segment;
 mod trace;
 mod traffic;
 
-use super::layout::{check_version, messages, unknown_api, version};
-use super::{CommandResult, Exit, Failure};
-use anyhow::anyhow;
+use super::layout::{check_version, messages, version};
+use super::{CommandResult, Failure};
 use base::{capture, files, output};
-use codec::{AnomalyKind, ApiKey, ApiVersion, MessageKind, MessageSpec, Protocol, hex};
+use choices::Choices;
+use codec::{ApiVersion, MessageKind, MessageSpec, Protocol, hex};
 use guess::Guess;
 use input::{Content, Expected};
-use print::{Output, Screen};
-use readings::{Choices, Reading};
-use show::{Message, Parts};
+use printer::Printer;
+use reading::{Reading, key_and_version};
+use show::Parts;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use trace::Piece;
 
 /// Decode a message and explain every byte
 ///
@@ -34,13 +38,16 @@ use std::sync::Arc;
 #[derive(clap::Args)]
 #[command(
     group = clap::ArgGroup::new("kind").args(["request", "response"]),
-    after_help = "Without options, decode shows the most plausible reading, even of a damaged message. Standard error says which \
-versions fit and what else could, or that the bytes are TLS or HTTP. A request frame contains its own API key and version. An \
-ApiVersions response with error 35 is decoded as v0, regardless of the requested version (KIP-511).
+    after_help = "Without options, decode shows the most plausible reading, even of a damaged message. If that is a guess, its first \
+line says \"guessed\". Standard error says which versions fit and what else could, or that the bytes are TLS or HTTP. A request frame \
+contains its own API key and version, and a response goes with the open request that it fits. An ApiVersions response with error 35 is \
+decoded as v0, regardless of the requested version (KIP-511).
+
+If one of the usual mistakes in a size or a header explains the bytes, decode names it, and reads the body as it was meant.
 
 Bytes can be hex (with spaces, colons or 0x), an escaped string (\\x00), base64, a list as Go, Rust, Java, Python, Node or Erlang prints it, \
 or a dump such as that of xxd, hexdump -C, tcpdump -x or Wireshark. They may be several frames in a row, or stand in a log, in source \
-code or in the output of strace. A file can also hold raw bytes, and may be gzipped or in UTF-16 with a byte order mark.
+code, beside words, or in the output of strace or tshark -T json. A file can also hold raw bytes, and may be gzipped or in UTF-16 with a byte order mark.
 
 These need no options: a capture (.pcap, .pcapng), a stream that Wireshark followed, and a broker's log segment (.log). \
 The request determines the version of its response. The last lines show how much data was skipped, and why. A capture is read \
@@ -48,10 +55,11 @@ in windows of 2 MiB, so a message that spans several may be printed after later 
 late counts as missing. Beyond 40,000 open connections, decode stops following the older half.
 
 Asterisks replace passwords, tokens and secret configs, unless you add --show-secrets. A config is secret if it is marked as \
-sensitive, has the type of a password, or is named like one. Records are not redacted, and neither is a login that is decoded as another API.
+sensitive, has the type of a password, is named like one, or has a login in its value. In a damaged or guessed message, they replace \
+everything from the first sign of a secret on. Records are not redacted.
 
 Beyond 100,000 lines, or 2 MiB of hex dump or of one record, the text of a message shows only anomalies and errors, unless you add \
---all. JSON is always complete. Input other than a capture or a log may have 256 MiB, and a message 16,777,216 values. Records are \
+--all. JSON is always complete. Input other than a capture or a log may have 256 MiB, and need 10,000 guesses. A message may have 16,777,216 values. Records are \
 not read if those of a message or of a batch exceed 32 MiB when decompressed, or 200,000 records and headers.
 
 JSON output: {message, version, header, value, nodes: [{path, type, offset, length}], anomalies: [{rule, what, path, \
@@ -64,15 +72,26 @@ value is null, and nodes lists what was read. A message with secrets has \"redac
 message, starting with the keys packet, from, to and time (UTC). A log produces one for each batch: {position, length, batches, error}. \
 Beside its hex, a field of bytes may have the key batches (or error), subscription, assignment or offsets. `encode` takes these lines.
 
+A guess has the key guessed, which lists what the input does not state: message, version, framing (which parts it has), header (which \
+mistakes it has) or bytes (which parts of the text it is). Its key alternatives lists the options for other readings. A message with \
+mistakes in its header has the key mistakes, in the form of errors, and its header is null. If data was skipped, the last line is \
+{left_out: [{count, unit, why}]}.
+
 Kinds of errors: truncated, varint-truncated, varint-too-long, length-exceeds-input, count-exceeds-input, negative-length, \
-null-not-allowed, tag-section-missing, tag-exceeds-input, frame-size, frame-length, input-too-large, unknown-api, unknown-version.
+null-not-allowed, tag-section-missing, tag-exceeds-input, frame-size, frame-length, input-too-large, unknown-api, unknown-version, \
+records-malformed, records-limit.
+
+Kinds of mistakes: size-counts-itself, size-omits-header, size-zero, size-little-endian, size-twice, key-version-swapped, \
+key-version-int32, little-endian, key-in-response, correlation-id-first, correlation-id-missing, correlation-id-int16, \
+correlation-id-int64, client-id-missing, client-id-compact, client-id-plus-one, client-id-int32, tags-missing, tags-surplus, \
+tags-plus-one, tags-int32.
 
 With --consumer-offsets, a record is {Offset, Timestamp, Type, Name, Key, Version, Value}. In a tombstone, Version and Value are \
 null. A key or value of an unknown type or version is {hex}. So is an invalid one, for which Error says why, and a log exits with 1. \
 The markers of transactions are not opened.
 
-Exit codes: 0 the bytes decode, even with anomalies; 1 they do not; 2 usage error, no plausible reading, unknown API or version, or \
-a limit is exceeded.
+Exit codes: 0 all bytes decode, even with anomalies; 1 a message or its records do not, or bytes are left over after its last field; \
+2 usage error, no plausible reading, unknown API or version, skipped data, or a limit is exceeded; 4 a capture or a filter yields no message.
 
 Examples:
   kafka-conform decode 000000100012000300000001ffff000278023100
@@ -170,183 +189,54 @@ pub fn run(args: Args) -> CommandResult {
     if let Some(what) = args.what {
         return alone::print(&args, what);
     }
-    let protocol = definitions::bundled();
     let may_be_segment = !args.has_hints() && args.filter.is_empty();
-    let expected = Expected { traffic: args.parts().size, segment: may_be_segment.then_some(segment::starts) };
-    let bytes = match input::open(&args.bytes.join(" "), expected)? {
-        Content::Capture(file) => return traffic::capture(&args, protocol, file),
-        Content::Conversation(parts) => return traffic::conversation(&args, protocol, &parts),
-        Content::Segment(file) => return segment::print(file, &args),
-        Content::Trace(pieces) if pieces.len() > 1 && args.api.is_none() && args.version.is_none() => {
-            return traffic::trace(&args, protocol, pieces);
-        }
-        Content::Trace(pieces) => {
-            if pieces.iter().any(|piece| piece.is_shortened) {
-                output::tell(traffic::SHORTENED);
+    let expected = Expected { traffic: args.parts().size, pieces: true, segment: may_be_segment };
+    let mut printer = Printer::new(&args, definitions::bundled())?;
+    match input::open(&args.bytes.join(" "), expected)? {
+        Content::Segment(file) => return segment::print(file, &args, false),
+        Content::Capture(file) => traffic::capture(&mut printer, file)?,
+        Content::Conversation(parts) => traffic::conversation(&mut printer, &parts)?,
+        Content::Trace(mut found) => {
+            if found.unreadable > 0 {
+                printer.leave_out("its bytes are mistyped or shortened".to_owned(), "literals", found.unreadable);
             }
-            pieces.into_iter().flat_map(|piece| piece.bytes).collect()
+            match found.pieces.len() {
+                1 => of_piece(&mut printer, found.pieces.remove(0))?,
+                _ => traffic::trace(&mut printer, found.pieces)?,
+            }
         }
-        Content::Bytes(bytes) => bytes,
-    };
-    if may_be_segment && segment::is_verified(&bytes) {
-        return segment::print(&bytes[..], &args);
+        Content::Bytes(bytes) => of_piece(&mut printer, Piece::of(bytes))?,
     }
-    of_bytes(&args, protocol, bytes)
+    printer.end()
 }
 
 /// Prints bytes that are one message, or several frames in a row.
-fn of_bytes(args: &Args, protocol: &Protocol, mut bytes: Vec<u8>) -> CommandResult {
-    let (parts, wanted) = (args.parts(), target(args, protocol));
-    let named = wanted.as_ref().ok().and_then(|wanted| wanted.spec.as_ref().zip(wanted.version));
-    if parts.size
-        && let Some(result) = traffic::in_a_row(args, protocol, named, &bytes)
-    {
-        return result;
+fn of_piece(printer: &mut Printer, piece: Piece) -> Result<(), Failure> {
+    let (args, protocol, bytes) = (printer.args, printer.protocol, &piece.bytes[..]);
+    if piece.is_shortened {
+        output::tell(traffic::SHORTENED);
+    }
+    if args.parts().size && traffic::in_a_row(printer, bytes)? {
+        return Ok(());
     }
     if !args.filter.is_empty() {
         return Err(Failure::usage("--filter works only on captures; give a .pcap or .pcapng file as @FILE"));
     }
-    if let Some(payload) = capture::payload(&bytes).filter(|_| parts.size) {
-        output::tell("The bytes are a whole network packet. Decoding only its TCP payload.");
-        bytes = payload.to_vec();
-    }
-    let unclear = match wanted {
-        Ok(wanted) => return one_message(args, protocol, &wanted, parts, bytes),
-        Err(unclear) => unclear,
+    let guess = match target(args, protocol) {
+        Ok(_) if args.parts().size && capture::payload(bytes).is_some() => Guess::certain(Reading::Packet, false),
+        Ok(wanted) => {
+            guess::given(&Choices::of(args, protocol)?, wanted.reading(bytes, args.parts(), protocol)?, bytes)
+        }
+        Err(unclear) => guess::best(&Choices::of(args, protocol)?, bytes)
+            .ok_or_else(|| if args.has_hints() { unclear } else { Failure::usage(guess::nothing_fits(bytes)) })?,
     };
-    let choices = Choices::of(args, protocol)?;
-    if let Some(what) = guess::other_content(&bytes).filter(|_| parts.size) {
-        return Err(Failure::usage(what));
-    }
-    let Some(Guess { reading, notes, .. }) = guess::best(&choices, &bytes) else {
-        return Err(if args.has_hints() { unclear } else { Failure::usage(guess::nothing_fits(&bytes)) });
-    };
-    let result = match reading {
-        Reading::Message(spec, version, parts) => {
-            let wanted = Target { kind: spec.kind, spec: Some(spec), version: Some(version) };
-            one_message(args, protocol, &wanted, parts, bytes)
+    match guess.reading {
+        Reading::Other(what) => Err(Failure::usage(what)),
+        Reading::Packet => {
+            output::tell("The bytes are a whole network packet. Decoding only its TCP payload.");
+            of_piece(printer, Piece::whole(capture::payload(bytes).unwrap_or_default()))
         }
-        Reading::UnknownRequest => {
-            let wanted = Target { kind: MessageKind::Request, spec: None, version: None };
-            one_message(args, protocol, &wanted, parts, bytes)
-        }
-        Reading::Alone(what) => alone::print_bytes(args, what, &bytes),
-    };
-    notes.iter().for_each(output::tell);
-    result
-}
-
-fn one_message(args: &Args, protocol: &Protocol, wanted: &Target, parts: Parts, mut bytes: Vec<u8>) -> CommandResult {
-    let secrets = !args.show_secrets && show::redact_undecodable(protocol, parts, &mut bytes);
-    let mut hidden = Hidden { secrets, lines: false };
-    let (spec, message, unknown) = match wanted.or_frame(&bytes, parts, protocol) {
-        Named::Message(spec, version) => {
-            check_version(&spec, version)?;
-            let message = read(protocol, &spec, version, parts, &bytes).map_err(Failure::of_usage)?;
-            (Some((spec, version)), message, None)
-        }
-        Named::Unknown(unknown) => (None, Message::read_request_start(protocol, parts.size, &bytes)?, unknown),
-    };
-    let mut redacted = Vec::new();
-    let screen = Screen::current();
-    let (message, is_redacted) = hidden.apply(args, screen, message, &mut redacted);
-    let output = Output { spec, message, unknown, place: None, is_redacted: is_redacted || secrets };
-    output::print_as_is(|out| output.print(args.format, screen, protocol, out))?;
-    hidden.tell();
-    diagnosis(args, protocol, &output, parts, &bytes).into_iter().for_each(output::tell);
-    match (output.message.errors().is_empty(), output.unknown) {
-        (false, _) => Ok(Exit::Failed),
-        (true, Some(_)) if args.format == Format::Json => Ok(Exit::Usage),
-        (true, Some(unknown)) => Err(unknown.failure),
-        (true, None) => Ok(Exit::Expected),
-    }
-}
-
-/// Says why a message may be broken, if the bytes are something else or lack their end.
-fn diagnosis(args: &Args, protocol: &Protocol, output: &Output, parts: Parts, bytes: &[u8]) -> Option<String> {
-    let message = &output.message;
-    let other_version = || {
-        let (spec, version) = output.spec.as_ref()?;
-        Some(format!("the bytes are valid {}", show::otherwise(protocol, spec, *version, parts, bytes)?))
-    };
-    if message.errors().is_empty() {
-        // A message of another version often just ends early.
-        let has_rest = message.remarks().iter().any(|remark| remark.anomaly.kind == AnomalyKind::LeftOver);
-        return has_rest.then(other_version).flatten();
-    }
-    if let Some(what) = guess::other_content(bytes).filter(|_| parts.size) {
-        return Some(what);
-    }
-    if bytes.get(16) == Some(&2) && segment::starts(bytes) {
-        return Some(
-            "The bytes start like record batches. To read them as a log segment, give no other option.".into(),
-        );
-    }
-    let other_framing = || guess::other_framing(Choices::of(args, protocol).ok()?, parts, bytes);
-    let other_framing = args.has_hints().then(other_framing).flatten().map(|how| format!("the bytes are valid {how}"));
-    let is_read_whole = message.errors().len() == 1 && message.body().is_some();
-    other_framing.or_else(other_version).or_else(|| match (message.lacks_end(), is_read_whole) {
-        (true, true) => Some("All fields are there, so the size is too large.".to_owned()),
-        (true, false) => Some("The input is cut: it is only the start of a message.".to_owned()),
-        (false, _) => None,
-    })
-}
-
-/// Decodes a message, unless that would need too much memory.
-fn read<'b>(
-    protocol: &Protocol,
-    spec: &MessageSpec,
-    version: ApiVersion,
-    parts: Parts,
-    bytes: &'b [u8],
-) -> anyhow::Result<Message<'b>> {
-    // Counting takes as long as decoding, and a small message cannot have too many values.
-    match if bytes.len() < 1024 { 0 } else { show::count_values(protocol, spec, version, parts, bytes) } {
-        count if count > show::MAX_VALUES => {
-            Err(anyhow!("the {} has {count} values; the limit is {}", spec.name, show::MAX_VALUES))
-        }
-        _ => Ok(Message::read(protocol, spec, version, parts, bytes)?),
-    }
-}
-
-/// What the output leaves out.
-#[derive(Default)]
-struct Hidden {
-    secrets: bool,
-    lines: bool,
-}
-
-impl Hidden {
-    /// Redacts and abridges a message, as far as the options ask for that. Also returns whether it had a secret.
-    fn apply<'b>(
-        &mut self,
-        args: &Args,
-        screen: Screen,
-        mut message: Message<'b>,
-        redacted: &'b mut Vec<u8>,
-    ) -> (Message<'b>, bool) {
-        let is_redacted = !args.show_secrets && args.format != Format::List && !message.secrets().is_empty();
-        if is_redacted {
-            self.secrets = true;
-            message = message.redacted(redacted);
-        }
-        if args.consumer_offsets {
-            message = message.with_offsets();
-        }
-        if args.format == Format::Text {
-            message = if args.all { message } else { message.abridged() }.remembering_lines(definitions::bundled());
-            self.lines |= !args.all && message.is_cut();
-        }
-        (if screen.has_colours { message } else { message.unstyled() }, is_redacted)
-    }
-
-    fn tell(&self) {
-        if self.secrets {
-            output::tell("Asterisks replace secrets. Add --show-secrets to print them.");
-        }
-        if self.lines {
-            output::tell("Parts of a huge message are not shown. Add --all to print them.");
-        }
+        _ => printer.pasted(guess::of_piece(guess, &piece), bytes),
     }
 }
 
@@ -355,22 +245,6 @@ struct Target {
     kind: MessageKind,
     spec: Option<Arc<MessageSpec>>,
     version: Option<ApiVersion>,
-}
-
-/// The result of identifying the message.
-enum Named {
-    Message(Arc<MessageSpec>, ApiVersion),
-    /// A request frame with an unknown API key or version, or too short to contain them.
-    Unknown(Option<Unknown>),
-}
-
-/// An unknown API key or version in a request frame.
-struct Unknown {
-    /// The header field with the unknown value.
-    field: &'static str,
-    /// The error kind in JSON output.
-    kind: &'static str,
-    failure: Failure,
 }
 
 fn target(args: &Args, protocol: &Protocol) -> Result<Target, Failure> {
@@ -401,34 +275,21 @@ fn target(args: &Args, protocol: &Protocol) -> Result<Target, Failure> {
 
 impl Target {
     /// Reads the API and version from the request frame, unless the command line specifies them.
-    fn or_frame(&self, bytes: &[u8], parts: Parts, protocol: &Protocol) -> Named {
-        let start = if parts.size { 4 } else { 0 };
-        let number = |at: usize| bytes.get(at..at + 2).and_then(|two| two.try_into().ok()).map(i16::from_be_bytes);
-        let key = number(start).map(ApiKey);
-        let version = self.version.or_else(|| number(start + 2).map(ApiVersion));
-        let spec = self.spec.clone().or_else(|| protocol.api_by_key(key?, self.kind).cloned());
-        match (spec, version) {
-            (Some(spec), Some(version)) if self.version.is_some() || spec.valid_versions.contains(version) => {
-                Named::Message(spec, version)
-            }
-            (Some(spec), Some(version)) => Named::Unknown(check_version(&spec, version).err().map(|failure| Unknown {
-                field: "RequestApiVersion",
-                kind: "unknown-version",
-                failure,
-            })),
-            (None, Some(_)) => Named::Unknown(key.map(|key| Unknown {
-                field: "RequestApiKey",
-                kind: "unknown-api",
-                failure: unknown_api(protocol, &key.to_string()),
-            })),
-            (_, None) => Named::Unknown(None),
+    fn reading(&self, bytes: &[u8], parts: Parts, protocol: &Protocol) -> Result<Reading, Failure> {
+        let stated = key_and_version(parts, bytes);
+        let spec = self.spec.clone().or_else(|| protocol.api_by_key(stated?.0, self.kind).cloned());
+        if let (Some(spec), Some(version)) = (&spec, self.version) {
+            check_version(spec, version)?;
+            return Ok(Reading::Message(spec.clone(), version, parts));
         }
+        let stated = stated.map(|(key, version)| (spec.and_then(|spec| spec.api_key).unwrap_or(key), version));
+        Ok(Reading::of(protocol, self.kind, stated, parts))
     }
 }
 
 /// Reads the bytes that the BYTES argument specifies.
 pub(super) fn input(text: &str) -> Result<Vec<u8>, Failure> {
-    match input::open(text, Expected { traffic: false, segment: None })? {
+    match input::open(text, Expected { traffic: false, pieces: false, segment: false })? {
         Content::Bytes(bytes) => Ok(bytes),
         _ => unreachable!("only bytes are expected"),
     }

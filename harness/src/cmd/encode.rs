@@ -97,6 +97,7 @@ fn wanted<'t>(args: &'t Args, text: &'t str) -> Result<Messages<'t>, Failure> {
         return Ok(Box::new(std::iter::once(with_options(args, parse(text, "the value")?))));
     };
     let lines = std::iter::once(Ok(first)).chain(rest.map(|line| parse(line, "a line")));
+    let lines = lines.filter(|json| !json.as_ref().is_ok_and(decoded::is_left_out));
     Ok(Box::new(lines.map(|json| with_options(args, json?))))
 }
 

@@ -9,15 +9,29 @@ use codec::{ApiKey, ApiVersion, MessageKind, MessageSpec, Protocol};
 
 use super::limits::{KEPT, WAITING};
 use base::api;
+use base::capture::Foreign;
 use base::case::expect::Datum;
 use base::parallel::locked;
 use base::rows::word;
 use base::wire::header::start_of_header;
 use brokers::invariants::{Violation, Watcher, Way};
+use records::ReadError;
 use show::{Message, Parts};
 
 const BAD_REQUEST: &str = "the client sent a request that the broker may reject";
 const LOGIN: &str = "the login may have failed or expired";
+const TEXT: &str = "bytes that start with text";
+
+/// After a wrong size, the letters of a password may stand where numbers should be.
+pub(super) fn may_be_secret(numbers: &[u8]) -> bool {
+    numbers.iter().filter(|byte| byte.is_ascii_graphic()).count() >= 3
+}
+
+/// Names an API and a version that have no definition.
+pub(super) fn numbers(key: ApiKey, version: ApiVersion) -> String {
+    let is_text = may_be_secret([key.0, version.0].map(i16::to_be_bytes).as_flattened());
+    if is_text { TEXT.to_owned() } else { format!("API {key}, version {version}") }
+}
 
 /// The version range that a broker last advertised for each API key. All connections to the broker share this map.
 pub type Advertised = Arc<Mutex<BTreeMap<i16, (i16, i16)>>>;
@@ -45,8 +59,12 @@ impl Remark {
 
     /// The bytes are not the start of a frame.
     pub(super) fn no_frame(bytes: &[u8]) -> Remark {
-        let size = bytes.first_chunk().map_or(0, |size| i32::from_be_bytes(*size));
-        Remark::new("not a Kafka frame; the rest of the connection is not checked", format!("size {size}"))
+        let detail = match (Foreign::of(bytes), bytes.first_chunk::<4>()) {
+            (Some(other), _) => other.to_string(),
+            (_, Some(size)) if !may_be_secret(size) => format!("size {}", i32::from_be_bytes(*size)),
+            _ => TEXT.to_owned(),
+        };
+        Remark::new("not a Kafka frame; the rest of the connection is not checked", detail)
     }
 
     /// The broker closed the connection without answering these requests.
@@ -63,13 +81,20 @@ impl Remark {
         Remark::new(format!("breaks the invariant {}, a {}", rule.name, word(rule.level)), what)
     }
 
+    fn of_records((offset, error): (usize, ReadError)) -> Remark {
+        let detail = format!("records at {offset:#x}: {error}");
+        match error {
+            ReadError::Malformed(_) => Remark::new("malformed records", detail),
+            ReadError::OverBudget(_) => Remark { detail, ..Remark::unchecked("too many records to check") },
+        }
+    }
+
     fn without_invariants(why: &str) -> Remark {
         Remark { detail: why.to_owned(), ..Remark::unchecked("some invariants were not applied") }
     }
 
     fn undefined(key: ApiKey, version: ApiVersion) -> Remark {
-        let detail = format!("API {key}, version {version}");
-        Remark { detail, ..Remark::unchecked("no definition of this API or version") }
+        Remark { detail: numbers(key, version), ..Remark::unchecked("no definition of this API or version") }
     }
 
     /// Creates a remark that says why a message was not checked.
@@ -325,7 +350,7 @@ fn read<'f>(
 ) -> Option<Message<'f>> {
     let message = Message::read(protocol, spec, version, Parts { size: true, header: true }, frame).ok()?;
     remarks.extend(message.errors().iter().map(|error| Remark::new("does not decode", error.to_string())));
-    remarks.extend(super::batches::check(&message, spec.kind == MessageKind::Request));
+    remarks.extend(message.check_records(false).err().map(Remark::of_records));
     if !message.is_valid() {
         let odd = message.remarks().into_iter().filter(|remark| remark.anomaly.kind.is_acceptable());
         remarks.extend(odd.map(|remark| {

@@ -76,9 +76,8 @@ fn assert_refused(name: &str, records: &[u8], code: i32, why: &str) {
         let output = decode(tight(), records, &["--format", format], Stdio::piped());
         assert!(output.status.code() == Some(code) && says(&output), "{name}, {format}: {output:?}");
     }
-    // The request around the records is valid.
     let output = decode(tight(), &produce(records), &[&PRODUCE[..], &["--format", "json"]].concat(), Stdio::piped());
-    assert!(output.status.success() && says(&output), "{name}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.code() == Some(code) && says(&output), "{name}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]
@@ -115,7 +114,7 @@ fn frames_that_fail_late_use_up_the_limit_of_their_message() {
     let mut frame = zstd_frame(27, 250);
     frame.truncate(frame.len() - 3);
     let output = decode(tight(), &produce(&batch(Codec::Zstd, &frame).repeat(1000)), &PRODUCE, Stdio::piped());
-    assert!(output.status.success() && String::from_utf8_lossy(&output.stdout).contains(SIZE_LIMIT));
+    assert!(output.status.code() == Some(1) && String::from_utf8_lossy(&output.stdout).contains(SIZE_LIMIT));
 }
 
 #[test]

@@ -384,7 +384,9 @@ fn liberties_are_told_with_rule_and_place() {
         ),
     ];
     for (frame, rule, path, offset, length) in cases {
-        let json = decode_json(&["--request", frame], 0);
+        // Bytes that are left over were not read.
+        let code = i32::from(rule == "left-over");
+        let json = decode_json(&["--request", frame], code);
         assert_eq!(json["error"], Json::Null);
         let anomaly = &json["anomalies"][0];
         assert_eq!(
@@ -393,7 +395,7 @@ fn liberties_are_told_with_rule_and_place() {
         );
         assert!(anomaly["what"].is_string());
         let text = run(&["decode", "--request", frame]);
-        assert_eq!(text.status.code(), Some(0));
+        assert_eq!(text.status.code(), Some(code));
         assert!(stdout(&text).contains(&format!("(rule {rule})")), "{}", stdout(&text));
         assert!(stdout(&text).contains("<-- ") && stdout(&text).contains("^^"), "it is pointed at");
     }
@@ -402,15 +404,6 @@ fn liberties_are_told_with_rule_and_place() {
 #[test]
 fn bytes_that_do_not_decode_give_the_tree_so_far() {
     let cases = [
-        // A client id written compact.
-        (
-            "0000002a00120003000000000861646d696e2d3100126170616368652d6b61666b612d6a61766106332e332e3100",
-            "header.ClientId",
-            12,
-            "length-exceeds-input",
-        ),
-        // The header lacks its tag section, so everything after it is misread.
-        ("0000001700200004000000010001740202056e6f70650000000000", "Resources", 25, "null-not-allowed"),
         // Count and size of tagged fields written plus one.
         ("000000140012000300000001000174000278023102050261", "", 20, "count-exceeds-input"),
         ("0000001000120003000000010001740000023100", "ClientSoftwareName", 16, "null-not-allowed"),

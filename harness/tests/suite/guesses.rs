@@ -58,7 +58,7 @@ fn a_damaged_message_keeps_its_name() {
             let (code, text, said) = decode(&input);
             let headline = text.lines().next().unwrap_or_default();
             assert!(headline.starts_with(name) && headline.ends_with(verdict), "{name}, {damage}: {headline}{said}");
-            assert_eq!(code, Some((verdict == ": invalid").into()), "{name}, {damage}");
+            assert_eq!(code, Some((verdict != ": valid").into()), "{name}, {damage}");
         }
     }
 }
@@ -75,7 +75,7 @@ fn a_damaged_request_is_shown_as_with_the_option() {
 fn a_wrong_or_unknown_version_is_named() {
     for (header, code, says) in [
         // Version 4 adds a flag, and version 8 adds two more.
-        ("0003 0001", 0, "valid as MetadataRequest v4"),
+        ("0003 0001", 1, "valid as MetadataRequest v4"),
         ("0003 0008", 1, "valid as MetadataRequest v7"),
         ("0003 0063", 2, "99"),
         ("2710 0001", 2, "10000"),

@@ -104,9 +104,9 @@ fn decode_pairs_the_dumps_in_a_text_and_skips_the_api_of_a_vendor() {
         }
     }
     let log = format!("DEBUG sent {}\nDEBUG got {}\n", METADATA.replace(' ', ""), DENIED.replace(' ', ""));
-    for text in [packets, log] {
+    for (text, exit) in [(packets, 2), (log, 0)] {
         let (code, lines, said) = listed(&[&text]);
-        assert!(code == Some(0) && lines.lines().count() == 2, "{lines}{said}");
+        assert!(code == Some(exit) && lines.lines().count() == 2, "{lines}{said}");
         assert!(lines.contains("MetadataRequest v4") && lines.contains("MetadataResponse v4"), "{lines}");
     }
 }

@@ -17,6 +17,7 @@ mod commands;
 mod corpus;
 mod definitions;
 mod diagnosis;
+mod doubts;
 mod driver;
 mod durability;
 mod editions;

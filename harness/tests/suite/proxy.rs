@@ -230,6 +230,31 @@ fn tokens_without_a_header_are_known_and_blanked() {
 }
 
 #[test]
+fn damaged_frames_leave_no_secret_in_a_capture_or_on_the_screen() {
+    for frame in crate::doubts::with_secrets() {
+        let mut sent = crate::doubts::damaged(&frame);
+        // A size that ends the frame before its secret.
+        let start = frame.windows(3).position(|text| text == b"Qhu").unwrap();
+        sent.push([&(start as u32 - 4).to_be_bytes(), &frame[4..]].concat());
+        for bytes in sent {
+            let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+            // A proxy remembers each secret that it has seen.
+            let (proxy, events) = proxy(silent.local_addr().unwrap());
+            let mut client = connect(proxy.address());
+            client.write_all(&bytes).unwrap();
+            silent.accept().unwrap().0.read_exact(&mut vec![0; bytes.len()]).unwrap();
+            let events = events.lock().unwrap();
+            let kept = events
+                .iter()
+                .filter_map(|event| if let What::Frame { bytes, .. } = &event.what { Some(bytes) } else { None });
+            let kept = String::from_iter(kept.map(|bytes| bytes.escape_ascii().to_string()));
+            assert!(!kept.is_empty() && !kept.contains("Qhu") && !kept.contains("nter"), "{kept}");
+            assert!(!format!("{events:?}").contains(&i32::from_be_bytes(*b"Qhun").to_string()), "{events:?}");
+        }
+    }
+}
+
+#[test]
 fn a_side_that_stalls_or_floods_harms_nobody_else() {
     let (address, _) = fake_broker::start(0, None).unwrap();
     let (proxy, events) = proxy(address);

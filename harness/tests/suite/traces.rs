@@ -119,7 +119,7 @@ fn literals_are_found_in_code_and_logs() {
 fn tls_in_a_trace_is_named() {
     let alert = "read(3, \"\\25\\3\\3\\0\\2\\2P\", 512) = 7\n";
     let (code, lines, said) = listed(&[&format!("write(3, {}, 30) = 30\n{alert}", octal(&exchange()[0]))]);
-    assert!(code == Some(0) && lines.starts_with("MetadataRequest") && said.contains("TLS record (alert)"), "{said}");
+    assert!(code == Some(2) && lines.starts_with("MetadataRequest") && said.contains("TLS record (alert)"), "{said}");
     let (code, _, said) = listed(&[&format!("write(3, \"\\26\\3\\1\\0\\1\\1\", 6) = 6\n{alert}")]);
     assert!(code == Some(2) && said.contains("TLS record (handshake)"), "{said}");
 }

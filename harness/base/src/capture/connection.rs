@@ -1,6 +1,7 @@
 //! Reassembles both directions of a TCP connection, and pairs its responses with its requests.
 
-use codec::{ApiKey, ApiVersion, FRAME_SIZE_LIMIT, MessageKind, MessageSpec, response_version, split_frame};
+use codec::{ApiKey, ApiVersion, FRAME_SIZE_LIMIT, MessageKind, MessageSpec, Protocol, response_version, split_frame};
+use show::{Message, Parts};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -159,8 +160,32 @@ fn asked(frame: &[u8]) -> Option<Asked> {
     let length = i32::from_be_bytes(*frame.first_chunk()?);
     let client = number(12).unwrap_or(-1);
     let is_key = (0..1000).contains(&key) || key > 0 && split_frame(frame, FRAME_SIZE_LIMIT).is_ok();
-    let plausible = is_key && (0..100).contains(&version) && (-1..length - 9).contains(&client.into());
+    // A client tests the error for an unsupported version of ApiVersions with any number.
+    let is_version = (0..100).contains(&version) || key == 18;
+    let is_compact = || {
+        let text = frame.get(13..).and_then(|rest| rest.get(..usize::from(frame[12]).checked_sub(1)?));
+        text.is_some_and(|text| {
+            text.len() < length as usize && !text.is_empty() && text.iter().all(u8::is_ascii_graphic)
+        })
+    };
+    let plausible = is_key && is_version && ((-1..length - 9).contains(&client.into()) || length > 0 && is_compact());
     plausible.then_some(Asked { key: ApiKey(key), version: ApiVersion(version), correlation })
+}
+
+/// Swaps the key and the version back, if only that makes a valid request of the frame.
+fn unswapped(protocol: &Protocol, key: ApiKey, version: ApiVersion, frame: &[u8]) -> (ApiKey, ApiVersion) {
+    let spec = |(key, version)| {
+        protocol.api_by_key(key, MessageKind::Request).filter(|spec| spec.valid_versions.contains(version))
+    };
+    let is_valid = |numbers: (ApiKey, ApiVersion)| {
+        // A small message cannot have too many values.
+        let spec = spec(numbers).filter(|_| frame.len() < 1 << 20);
+        let read = spec
+            .and_then(|spec| Message::read(protocol, spec, numbers.1, Parts { size: true, header: true }, frame).ok());
+        read.is_some_and(|message| message.is_valid())
+    };
+    let swapped = (ApiKey(version.0), ApiVersion(key.0));
+    if spec((key, version)).is_none() && is_valid(swapped) { swapped } else { (key, version) }
 }
 
 impl Connection {
@@ -213,6 +238,7 @@ impl Connection {
                     window.leave_out("no request header, maybe a SASL token", "messages", 1);
                     return None;
                 };
+                let (key, version) = unswapped(window.protocol, key, version, frame);
                 self.requests += 1;
                 waiting.insert((correlation, self.requests), (key, version));
                 known(window, key, MessageKind::Request, &|_| version)

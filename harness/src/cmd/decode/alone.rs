@@ -1,7 +1,9 @@
 //! Prints what `--as` names: bytes that are not a message.
 
-use super::print::{Output, Screen};
-use super::{Args, As, Format, Hidden, input, segment};
+use super::guess::Guess;
+use super::printer::Printer;
+use super::reading::Reading;
+use super::{Args, As, Format, input, segment};
 use crate::cmd::{CommandResult, Exit, Failure};
 use base::output;
 use show::{Alone, Closed, Message};
@@ -11,20 +13,17 @@ const ROWS: usize = 2 << 20;
 
 pub(super) fn print(args: &Args, what: As) -> CommandResult {
     let (argument, key) = (args.bytes.join(" "), args.key.as_deref().map(input).transpose()?);
-    let what = match (what, &key) {
-        (As::OffsetsValue, Some(key)) => Alone::OffsetsValue(key),
+    let what = match (what, key) {
+        (As::OffsetsValue, Some(key)) => Alone::OffsetsValue(key.leak()),
         (As::OffsetsValue, _) | (_, Some(_)) => {
             return Err(Failure::usage("--as offsets-value and --key need each other"));
         }
-        (As::Batches, _) => return segment::print(input::batches(&argument)?, args),
+        (As::Batches, _) => return segment::print(input::batches(&argument)?, args, false),
         (As::Subscription, _) => Alone::Subscription,
         (As::Assignment, _) => Alone::Assignment,
         (As::OffsetsKey, _) => Alone::OffsetsKey,
     };
-    print_bytes(args, what, &input(&argument)?)
-}
-
-pub(super) fn print_bytes(args: &Args, what: Alone, bytes: &[u8]) -> CommandResult {
+    let bytes = &input(&argument)?;
     let message = match Message::read_alone(what, bytes) {
         Ok(message) => message,
         Err(why) => {
@@ -35,10 +34,8 @@ pub(super) fn print_bytes(args: &Args, what: Alone, bytes: &[u8]) -> CommandResu
             return Err(Failure { exit, error: why.into() });
         }
     };
-    let (screen, mut hidden, mut redacted) = (Screen::current(), Hidden::default(), Vec::new());
-    let (message, is_redacted) = hidden.apply(args, screen, message, &mut redacted);
-    let output = Output { spec: None, message, unknown: None, place: None, is_redacted };
-    output::print_as_is(|out| output.print(args.format, screen, definitions::bundled(), out))?;
-    hidden.tell();
-    Ok(if output.message.errors().is_empty() { Exit::Expected } else { Exit::Failed })
+    let (mut printer, guess) =
+        (Printer::new(args, definitions::bundled())?, Guess::certain(Reading::Alone(what), true));
+    output::print_as_is(|out| printer.message(&guess, message, None, out))?;
+    printer.end()
 }

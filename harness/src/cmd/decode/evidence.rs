@@ -4,7 +4,7 @@
 //! value is likelier in its field than at any other place of Kafka's traffic. Bytes that were not read weigh nothing.
 
 use codec::{AnomalyKind, DecodeErrorKind, Fixed, NodeKind, NodeRef, View, WireType};
-use show::Message;
+use show::{Message, Mistaken};
 
 /// Values after this offset are not weighed, which bounds the time for a huge message.
 const WEIGHED: u32 = 16 << 10;
@@ -17,7 +17,11 @@ const SPOILED: f64 = 22.0;
 pub(super) fn of(message: &Message, has_size: bool) -> f64 {
     let bytes = message.bytes();
     let size = bytes.first_chunk().filter(|_| has_size);
-    let mut weights = Vec::from_iter(size.map(|size| of_size(size, bytes.len() - size.len())));
+    let mut weights = Vec::from_iter(size.map(|size| match message.mistakes() {
+        [] => of_size(size, bytes.len() - size.len()),
+        // Right or mistaken, it follows from the length.
+        _ => anywhere(size),
+    }));
     let mut anomalies = 0;
     for view in [message.header(), message.body()].into_iter().flatten() {
         weigh(view.root(), view, &mut weights);
@@ -30,7 +34,13 @@ pub(super) fn of(message: &Message, has_size: bool) -> f64 {
         peak = peak.max(sum);
     }
     // One wrong byte spoils all values after it, so their loss is limited.
-    if message.is_valid() { sum } else { sum.max(peak - SPOILED) }
+    if message.has_valid_fields() { sum } else { sum.max(peak - SPOILED) }
+}
+
+/// Returns the evidence in the part of a mistaken header that is not decoded.
+pub(super) fn of_header(message: &Message, header: &Mistaken) -> f64 {
+    let is_decoded = message.header().is_some_and(|header| header.get("ClientId").is_some());
+    if is_decoded || header.letters == 0 { 0.0 } else { of_text(header.letters) }
 }
 
 /// Whether a reading gets through half of the bytes.
@@ -145,7 +155,13 @@ fn of_string(node: NodeRef, view: View) -> f64 {
         // In the middle of any text, a letter is the length of a text.
         _ if is_inside_text => -1.0,
         _ if goes_on => 3.0,
-        1 | 2 => 7.0,
+        length => of_text(length),
+    }
+}
+
+fn of_text(length: usize) -> f64 {
+    match length {
+        ..=2 => 7.0,
         3..=5 => 12.0,
         _ => 15.0,
     }

@@ -1,16 +1,19 @@
 //! Prints one decoded message as text, as JSON or as one line.
 
-use super::{Format, Unknown};
+use super::Format;
+use super::guess::Guess;
+use super::reading::Reading;
+use crate::cmd::layout::{check_version, unknown_api};
 use base::output;
 use chrono::{DateTime, SecondsFormat, Utc};
-use codec::{ApiVersion, DecodeErrorKind, MessageSpec, Protocol, View};
+use codec::{DecodeErrorKind, MessageKind, Protocol, View};
+use records::ReadError;
 use serde_json::{Value as Json, json};
 use show::Message;
 use show::text::counted;
 use std::fmt::Write as _;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 /// What standard output can show.
 #[derive(Clone, Copy)]
@@ -30,12 +33,34 @@ impl Screen {
 }
 
 pub(super) struct Output<'b> {
-    pub spec: Option<(Arc<MessageSpec>, ApiVersion)>,
+    pub guess: &'b Guess,
     pub message: Message<'b>,
-    pub unknown: Option<Unknown>,
+    pub undefined: Option<Undefined>,
+    /// The offset of the records that cannot be read, and why.
+    pub records: Option<(usize, ReadError)>,
     pub place: Option<Place>,
     /// Whether asterisks replace some of its bytes.
     pub is_redacted: bool,
+}
+
+/// An unknown API key or version.
+pub(super) struct Undefined {
+    /// The field of a request's header that has the unknown value.
+    field: &'static str,
+    /// The error kind in JSON output.
+    kind: &'static str,
+    pub text: String,
+}
+
+impl Undefined {
+    pub fn of(protocol: &Protocol, reading: &Reading) -> Option<Undefined> {
+        let (key, _) = reading.numbers().filter(|_| matches!(reading, Reading::Unknown(_)))?;
+        let (field, kind, failure) = match reading.definition() {
+            Some((spec, version)) => ("RequestApiVersion", "unknown-version", check_version(&spec, version).err()?),
+            None => ("RequestApiKey", "unknown-api", unknown_api(protocol, &key.to_string())),
+        };
+        Some(Undefined { field, kind, text: failure.error.to_string() })
+    }
 }
 
 /// The location of a message in a capture.
@@ -62,7 +87,10 @@ impl Output<'_> {
     ) -> io::Result<()> {
         match format {
             Format::Text => self.text(screen, protocol, out),
-            Format::List => writeln!(out, "{}{}", self.headline(), self.error_codes()),
+            Format::List => {
+                let mistakes = self.message.mistakes().iter().map(|made| format!("; {}", made.mistake.words()[2]));
+                writeln!(out, "{}{}{}", self.headline(), String::from_iter(mistakes), self.error_codes())
+            }
             Format::Json => self.json(out),
         }
     }
@@ -71,7 +99,7 @@ impl Output<'_> {
         let message = &self.message;
         let bold = screen.bold();
         writeln!(out, "{bold}{}{bold:#}", self.headline())?;
-        if let (Some((spec, asked)), Some(body)) = (&self.spec, message.body())
+        if let (Some((spec, asked)), Some(body)) = (&self.guess.reading.definition(), message.body())
             && body.layout().version() != *asked
         {
             writeln!(out, "Error 35: the response is in v0 form, not {} v{asked} (KIP-511).", spec.name)?;
@@ -94,34 +122,48 @@ impl Output<'_> {
         if more > 0 {
             writeln!(out, "  and {more} more")?;
         }
-        for (index, error) in message.errors().iter().enumerate() {
-            let gap = if index == 0 { "\n" } else { "" };
-            writeln!(out, "{gap}invalid: {error}")?;
+        let faults = message
+            .mistakes()
+            .iter()
+            .map(ToString::to_string)
+            .chain(message.errors().into_iter().map(|error| error.to_string()));
+        let of_records = self.records.as_ref().map(|(offset, error)| {
+            let what = if matches!(error, ReadError::Malformed(_)) { "invalid" } else { "not read" };
+            format!("{what}: records at {offset:#x}: {error}")
+        });
+        for (index, line) in faults.map(|fault| format!("invalid: {fault}")).chain(of_records).enumerate() {
+            writeln!(out, "{}{line}", if index == 0 { "\n" } else { "" })?;
         }
         Ok(())
     }
 
     fn headline(&self) -> String {
-        let verdict = match (self.message.errors().is_empty(), self.message.is_valid(), &self.unknown) {
-            (false, ..) => "invalid".to_owned(),
-            (_, _, Some(_)) => "unknown API or version".to_owned(),
-            (_, false, _) => "acceptable, not valid".to_owned(),
-            (_, true, _) => "valid".to_owned(),
+        let (message, reading) = (&self.message, &self.guess.reading);
+        let verdict = match (&self.records, &self.undefined) {
+            _ if !message.errors().is_empty() || !message.mistakes().is_empty() => "invalid",
+            (Some((_, ReadError::Malformed(_))), _) => "invalid records",
+            (Some(_), _) => "its records exceed a limit",
+            (_, Some(_)) => "unknown API or version",
+            _ if message.is_valid() => "valid",
+            _ => "acceptable, not valid",
         };
-        let mut what = match (self.message.body(), &self.spec) {
+        let mut what = match (message.body(), reading.definition()) {
             (Some(body), _) => body.layout().to_string(),
             (None, Some((spec, version))) => format!("{} v{version}", spec.name),
-            (None, None) => "request".to_owned(),
+            _ if reading.kind() == Some(MessageKind::Response) => "response".to_owned(),
+            _ => "request".to_owned(),
         };
-        if let Some(header) = self.message.header() {
+        // Otherwise only the start of the header is decoded.
+        if let Some(header) = message.header().filter(|_| matches!(reading, Reading::Message(..))) {
             let _ = write!(what, ", header v{}", header.layout().version());
         }
+        let guessed = if self.guess.guessed.is_empty() { "" } else { ", guessed" };
         let length = self.message.bytes().len();
         let place =
             self.place.as_ref().map(|place| format!("packet {}, {} to {}: ", place.packet, place.from, place.to));
         let place = place.unwrap_or_default();
         let time = self.place.as_ref().and_then(Place::time).map(|time| format!(", at {time}")).unwrap_or_default();
-        format!("{place}{what}, {}{time}: {verdict}", counted(length, "byte"))
+        format!("{place}{what}, {}{time}{guessed}: {verdict}", counted(length, "byte"))
     }
 
     /// The end of a line in a list, which names the errors that the message reports.
@@ -148,18 +190,25 @@ impl Output<'_> {
                 })
             })
             .collect();
-        let error = match (errors.first(), &self.unknown) {
-            (Some(error), _) => json!({
-                "path": error.path, "offset": error.offset, "kind": kind_name(error.kind), "text": error.to_string(),
-            }),
-            (None, Some(Unknown { field, kind, failure })) => {
+        let error = |path: &str, offset: usize, kind: &str, text: String| json!({ "path": path, "offset": offset, "kind": kind, "text": text });
+        let mistakes = Vec::from_iter(message.mistakes().iter().map(|made| {
+            let [kind, path, _] = made.mistake.words();
+            error(path, made.span.start, kind, made.to_string())
+        }));
+        let error = match (mistakes.first(), errors.first(), &self.undefined, &self.records) {
+            (Some(mistake), ..) => mistake.clone(),
+            (_, Some(first), ..) => error(&first.path, first.offset, kind_name(first.kind), first.to_string()),
+            (_, _, Some(Undefined { field, kind, text }), _) => {
                 let offset = message.header().and_then(|header| header.get(field)).map_or(0, |node| node.node().start);
-                let text = failure.error.to_string();
-                json!({ "path": format!("header.{field}"), "offset": offset, "kind": kind, "text": text })
+                error(&format!("header.{field}"), offset as usize, kind, text.clone())
             }
-            (None, None) => Json::Null,
+            (.., Some((offset, why))) => {
+                let kind = if matches!(why, ReadError::Malformed(_)) { "records-malformed" } else { "records-limit" };
+                error("", *offset, kind, format!("records at {offset:#x}: {why}"))
+            }
+            _ => Json::Null,
         };
-        let (name, version) = match (message.body(), &self.spec) {
+        let (name, version) = match (message.body(), self.guess.reading.definition()) {
             (Some(body), _) => (json!(&*body.layout().spec().name), json!(body.layout().version().0)),
             (None, Some((spec, version))) => (json!(&*spec.name), json!(version.0)),
             (None, None) => (Json::Null, Json::Null),
@@ -172,12 +221,24 @@ impl Output<'_> {
             Some(view) if !view.root().node().is_open() => message.write_opened(view, out),
             _ => write!(out, "null"),
         };
-        write!(out, r#""message":{name},"version":{version},"header":"#)?;
-        whole(message.header(), out)?;
+        write!(out, r#""message":{name},"version":{version},"#)?;
+        if !self.guess.guessed.is_empty() {
+            write!(
+                out,
+                r#""guessed":{},"alternatives":{},"#,
+                json!(self.guess.guessed),
+                json!(self.guess.alternatives)
+            )?;
+        }
+        write!(out, r#""header":"#)?;
+        whole(message.header().filter(|_| mistakes.is_empty()), out)?;
         write!(out, r#","value":"#)?;
         whole(message.body().filter(|_| errors.is_empty()), out)?;
         if self.is_redacted {
             write!(out, r#","redacted":true"#)?;
+        }
+        if !mistakes.is_empty() {
+            write!(out, r#","mistakes":{}"#, Json::from(mistakes))?;
         }
         write!(out, r#","nodes":"#)?;
         show::write_nodes(message, out)?;

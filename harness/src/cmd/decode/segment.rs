@@ -1,5 +1,6 @@
 //! Prints record batches that stand alone, as in a broker's `.log` file.
 
+use super::batches::{BEFORE, length_of};
 use super::print::Screen;
 use super::{Args, Format};
 use crate::cmd::{CommandResult, Exit, Failure};
@@ -8,27 +9,7 @@ use records::{Budget, ReadError};
 use show::segment::Entry;
 use std::io::{self, Read};
 
-/// The size of a batch's offset and length.
-const BEFORE: u64 = 12;
-
-/// Whether the bytes start like a batch, or like a message of an old format.
-pub(super) fn starts(bytes: &[u8]) -> bool {
-    let Some([0, 0, 0, high, _, _, _, _, a @ 0..=0x0f, b, c, d, _, _, _, _, magic]) = bytes.first_chunk() else {
-        return false;
-    };
-    let length = u32::from_be_bytes([*a, *b, *c, *d]);
-    // The size of a frame stands where a batch has the high half of its offset. The old formats have too little to go by.
-    matches!((magic, length, high), (2, 49.., _) | (1, 22.., 0) | (0, 14.., 0))
-}
-
-/// Whether the bytes start with a whole batch whose checksum is right, whatever its offset.
-pub(super) fn is_verified(bytes: &[u8]) -> bool {
-    let length = bytes.get(8..).and_then(|rest| rest.first_chunk()).map(|length| u32::from_be_bytes(*length));
-    let batch = length.filter(|length| *length > 0).and_then(|length| bytes.get(..BEFORE as usize + length as usize));
-    batch.is_some_and(|batch| records::read_each(batch, &mut Budget::default()).is_ok_and(|read| !read.is_empty()))
-}
-
-pub(super) fn print(mut file: impl Read, args: &Args) -> CommandResult {
+pub(super) fn print(mut file: impl Read, args: &Args, is_guessed: bool) -> CommandResult {
     let (screen, mut exit, mut unreadable) = (Screen::current(), Exit::Expected, None);
     output::print_as_is(|out| {
         let (mut position, mut bytes) = (0, Vec::new());
@@ -46,7 +27,7 @@ pub(super) fn print(mut file: impl Read, args: &Args) -> CommandResult {
                 Err(ReadError::OverBudget(_)) if exit == Exit::Expected => exit = Exit::Usage,
                 _ => {}
             }
-            let entry = Entry { position, length: bytes.len(), read, has_offsets: args.consumer_offsets };
+            let entry = Entry { position, length: bytes.len(), read, has_offsets: args.consumer_offsets, is_guessed };
             let is_valid = match args.format {
                 Format::Json => entry.json(out)?,
                 Format::Text => entry.headline(screen.bold(), out).and_then(|()| entry.text(out))?,
@@ -63,8 +44,7 @@ pub(super) fn print(mut file: impl Read, args: &Args) -> CommandResult {
 fn next(file: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<Option<Result<(), ReadError>>> {
     bytes.clear();
     file.by_ref().take(BEFORE).read_to_end(bytes)?;
-    let length =
-        bytes.get(8..).and_then(|length| length.first_chunk()).map(|length| u64::from(u32::from_be_bytes(*length)));
+    let length = length_of(bytes);
     if let Some(length @ 1..=files::MESSAGE_LIMIT) = length {
         let count = file.by_ref().take(length).read_to_end(bytes)? as u64;
         let early = || ReadError::Malformed(format!("the file ends {} bytes early", length - count));

@@ -13,6 +13,11 @@ pub(super) fn is_one(json: &Json) -> bool {
     ["message", "version", "value"].iter().all(|key| json.get(key).is_some())
 }
 
+/// Whether the JSON is the last line of `decode`, which counts what it did not read.
+pub(super) fn is_left_out(json: &Json) -> bool {
+    json.get("left_out").is_some()
+}
+
 pub(super) fn wanted(
     mut json: Json,
     named: &dyn Fn(&str) -> Result<&'static Arc<MessageSpec>, Failure>,

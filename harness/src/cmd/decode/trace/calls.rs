@@ -112,7 +112,7 @@ impl Call {
         let mut bytes = if self.dump.is_empty() { self.strings()? } else { self.dump.clone() };
         let moved = moved.unwrap_or(bytes.len());
         bytes.truncate(moved);
-        Some(Buffer { place: self.place, missing: moved - bytes.len(), bytes })
+        Some(Buffer { missing: moved - bytes.len(), ..Buffer::new(self.place, bytes) })
     }
 
     /// Joins the data in the arguments, up to the first string that is shortened. Other strings are addresses.

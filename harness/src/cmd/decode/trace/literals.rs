@@ -3,20 +3,87 @@
 use show::pasted;
 
 use super::Buffer;
-use crate::cmd::decode::readings::is_frame;
+use super::columns::{self, Column};
+use crate::cmd::decode::reading::is_frame;
 
 /// Fewer bytes than a size prefix are more likely numbers of the text itself.
 const FEWEST: usize = 4;
 
-/// Returns the buffers of each form. It returns none if a dump has a gap, because the text would be misread.
-pub(super) fn by_form(text: &str) -> Vec<Vec<Buffer>> {
-    let Some(dumps) = dumps(text) else { return Vec::new() };
-    let (strings, lists) = (each(text, string), each(text, list));
+/// The buffers of each form.
+pub(super) struct Literals {
+    pub dumps: Vec<Buffer>,
+    pub strings: Vec<Buffer>,
+    pub lists: Vec<Buffer>,
+    /// Each way to tell the hex in a line from its words, the most cautious one first.
+    pub hex: Vec<Vec<Buffer>>,
+    /// The hex at the start of the lines, if most of them start with hex.
+    pub annotated: Option<Vec<Buffer>>,
+    /// The number of strings and runs of hex that are meant as bytes, but cannot be parsed.
+    pub unreadable: usize,
+}
+
+/// Returns `None` if a dump has a gap, because the text would be misread.
+pub(super) fn of(text: &str) -> Option<Literals> {
+    let dumps = dumps(text)?;
+    let (mut rest, mut unreadable) = (text.as_bytes().to_vec(), 0);
+    let [strings, lists] = [string, list].map(|find| each(text, find, &mut rest, &mut unreadable));
+    let rest = &*String::from_utf8_lossy(&rest);
     // The rows of a dump are hex too. Beside a dump, only a size prefix tells other hex from them.
     let has_dump = !dumps.is_empty() || text.split_whitespace().next().is_some_and(|word| is_zero(word, 6));
-    let hex = lines(text).filter_map(|(place, line)| Some(buffer(place, hex(line).or_else(|| base64(line))?)));
-    let hex = hex.filter(|buffer| !has_dump || is_frame(&buffer.bytes) && !is_row(&buffer.bytes, &dumps)).collect();
-    vec![dumps, strings, lists, hex]
+    let plain = |(place, line)| Some(Buffer::new(place, hex(line).or_else(|| base64(line))?));
+    let is_kept = |buffer: &Buffer| !has_dump || is_frame(&buffer.bytes) && !is_row(&buffer.bytes, &dumps);
+    let run = |place, bytes: Vec<u8>| Buffer {
+        may_be_text: bytes.len() < FEWEST || bytes[0] != 0,
+        ..Buffer::new(place, bytes)
+    };
+    let runs = |(place, line)| (place..).zip(columns::runs(line)).map(move |(place, bytes)| run(place, bytes));
+    // A line with several runs has several messages, or a typo in one.
+    let cautious = |(whole, rest)| {
+        let is_bytes = |run: &Buffer| !run.may_be_text && run.bytes.iter().any(|byte| *byte != 0);
+        let (several, one) = (Vec::from_iter(runs(rest).filter(is_bytes)), plain(whole));
+        let length = several.iter().map(|run| run.bytes.len()).sum();
+        let has_more = several.len() > 1 && one.as_ref().is_some_and(|one| one.bytes.len() < length);
+        if has_more { several } else { Vec::from_iter(one) }
+    };
+    let mut hex = vec![Vec::from_iter(lines(text).zip(lines(rest)).flat_map(cautious).filter(is_kept))];
+    let mut annotated = None;
+    if dumps.is_empty() && !words(text).any(is_mistyped_hex) {
+        let in_column = |column, (place, line)| {
+            Some(Buffer::new(place, columns::bytes(line, column))).filter(|buffer| !buffer.bytes.is_empty())
+        };
+        for column in [Column::First, Column::Last] {
+            hex.push(lines(rest).filter_map(|line| in_column(column, line).or_else(|| plain(line))).collect());
+        }
+        hex.push(lines(rest).flat_map(runs).collect());
+        // The time at the start of a log's line is hex too.
+        let has_no_time =
+            |(_, line): &(usize, &str)| !line.split_whitespace().next().is_some_and(|word| word.contains(':'));
+        let first = Vec::from_iter(lines(text).filter(has_no_time).filter_map(|line| in_column(Column::First, line)));
+        let count = text.lines().filter(|line| !line.trim().is_empty()).count();
+        let is_alone = strings.iter().chain(&lists).all(|buffer| buffer.may_be_text);
+        annotated = (is_alone && first.len() > 1 && 2 * first.len() > count).then_some(first);
+    }
+    unreadable += words(text).filter(|word| is_broken_hex(word)).count()
+        + text.lines().filter(|line| has_broken_base64(line)).count();
+    Some(Literals { dumps, strings, lists, hex, annotated, unreadable })
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|mark: char| !mark.is_alphanumeric() && !".-_".contains(mark))
+}
+
+/// Whether a word is a message in hex, but for a letter or a digit too many.
+fn is_broken_hex(word: &str) -> bool {
+    let others = word.bytes().filter(|digit| !digit.is_ascii_hexdigit()).count();
+    let is_message = word.len() > 2 * 2 * FEWEST && word.starts_with("0000") && !word.ends_with(".log");
+    let ends_sentence = word.ends_with('.') && !word.ends_with("...");
+    is_message && others <= 3 && (others > 0 || word.len() % 2 == 1) && !ends_sentence
+}
+
+fn has_broken_base64(line: &str) -> bool {
+    let is_message = |word: &str| word.starts_with("AAA") && word.len() > 3 * FEWEST;
+    let mut words = line.split(|mark: char| !mark.is_ascii_alphanumeric() && !"+/=".contains(mark));
+    words.any(|word| is_message(word) && pasted::parse(word).is_err())
 }
 
 /// The length of the string at the start of the text, with its quotes. It must end in its line.
@@ -34,10 +101,6 @@ pub(super) fn string_length(text: &str) -> Option<usize> {
 /// The bytes of a quoted string, even if it has no escapes. One more escape keeps it from being read as hex or base64.
 pub(super) fn unescaped(string: &str) -> Option<Vec<u8>> {
     Some(pasted::parse(&format!(r#""\u0000" {string}"#)).ok()?.get(1..)?.to_vec())
-}
-
-fn buffer(place: usize, bytes: Vec<u8>) -> Buffer {
-    Buffer { place, bytes, missing: 0 }
 }
 
 /// Each line with its offset.
@@ -62,7 +125,7 @@ fn dumps(text: &str) -> Option<Vec<Buffer>> {
     let mut buffers = Vec::new();
     for two in starts.windows(2) {
         let dumps = Some(pasted::dumps(&text[two[0]..two[1]])).filter(|dumps| !dumps.is_empty())?;
-        buffers.extend(dumps.into_iter().map(|bytes| buffer(two[0], bytes)));
+        buffers.extend(dumps.into_iter().map(|bytes| Buffer::new(two[0], bytes)));
     }
     Some(buffers)
 }
@@ -79,26 +142,48 @@ fn has_offset_zero(line: &str) -> bool {
     }
 }
 
-/// Looks for a literal at the second text, which follows the first. Returns the length to skip, and the bytes if it is one.
-type Finder = fn(&str, &str) -> Option<(usize, Option<Vec<u8>>)>;
+/// What stands in quotes or brackets.
+enum Literal {
+    Bytes(Vec<u8>),
+    /// A word or a few numbers, which may also be a part of a message.
+    Text(Vec<u8>),
+    /// Bytes that cannot be parsed.
+    Broken,
+    Other,
+}
 
-fn each(text: &str, find: Finder) -> Vec<Buffer> {
+/// Looks for a literal at the second text, which follows the first. Returns the length to skip.
+type Finder = fn(&str, &str) -> Option<(usize, Literal)>;
+
+/// Returns the buffers of one form. Blanks their text in `rest`, and counts the literals that are `broken`.
+fn each(text: &str, find: Finder, rest: &mut [u8], broken: &mut usize) -> Vec<Buffer> {
     let (mut buffers, mut at) = (Vec::new(), 0);
     while let Some(next) = text[at..].chars().next() {
-        let (length, bytes) = find(&text[..at], &text[at..]).unwrap_or((next.len_utf8(), None));
-        buffers.extend(bytes.filter(|bytes| bytes.len() >= FEWEST).map(|bytes| buffer(at, bytes)));
+        let (length, literal) = find(&text[..at], &text[at..]).unwrap_or((next.len_utf8(), Literal::Other));
+        match literal {
+            Literal::Bytes(bytes) => {
+                rest[at..at + length].iter_mut().filter(|byte| **byte != b'\n').for_each(|byte| *byte = b'~');
+                buffers.push(Buffer::new(at, bytes));
+            }
+            Literal::Text(bytes) => buffers.push(Buffer { may_be_text: true, ..Buffer::new(at, bytes) }),
+            Literal::Broken => *broken += 1,
+            Literal::Other => {}
+        }
         at += length;
     }
     buffers
 }
 
-/// Reads a string with the pieces that continue it. Without escapes, it must be hex or base64 that starts with a zero.
-fn string(before: &str, text: &str) -> Option<(usize, Option<Vec<u8>>)> {
+/// Reads a string with the pieces that continue it. Without escapes, only hex or base64 that starts with a zero
+/// is known to be bytes.
+fn string(before: &str, text: &str) -> Option<(usize, Literal)> {
     let is_apostrophe = text.starts_with('\'') && before.ends_with(|last: char| last.is_alphanumeric() && last != 'b');
     if !text.starts_with(['"', '\'']) || is_apostrophe || before.ends_with('\\') {
         return None;
     }
-    let mut end = string_length(text)?;
+    let Some(mut end) = string_length(text) else {
+        return ["\\x00", "\\0"].iter().any(|zero| text[1..].starts_with(zero)).then_some((1, Literal::Broken));
+    };
     let mut pieces = vec![&text[..end]];
     loop {
         let next = after_joint(&text[end..]);
@@ -112,7 +197,16 @@ fn string(before: &str, text: &str) -> Option<(usize, Option<Vec<u8>>)> {
     if joined[1..].contains("b'\\") && !bytes.as_ref().is_some_and(|bytes| bytes.starts_with(&[0])) {
         return None;
     }
-    Some((if bytes.is_some() { end } else { pieces[0].len() }, bytes))
+    let is_hex =
+        pieces[0][1..pieces[0].len() - 1].bytes().all(|digit| digit.is_ascii_hexdigit()) && !before.ends_with('b');
+    Some(match bytes {
+        Some(bytes) if joined.contains('\\') || bytes.len() >= FEWEST => (end, Literal::Bytes(bytes)),
+        None if joined.contains("\\x00") => (pieces[0].len(), Literal::Broken),
+        _ => {
+            let as_hex = is_hex.then(|| pasted::parse(pieces[0]).ok()).flatten();
+            (pieces[0].len(), as_hex.or_else(|| unescaped(pieces[0])).map_or(Literal::Other, Literal::Text))
+        }
+    })
 }
 
 /// Skips what may stand between two pieces of a string: operators, a prefix `b`, and a comment at the end of a line.
@@ -134,9 +228,14 @@ fn comment_length(text: &str) -> Option<usize> {
 }
 
 /// Reads numbers and characters between brackets of any kind.
-fn list(_: &str, text: &str) -> Option<(usize, Option<Vec<u8>>)> {
+fn list(_: &str, text: &str) -> Option<(usize, Literal)> {
     const CASTS: [&str; 3] = ["(byte)", ".toByte()", ".toByte"];
     let (mut rest, mut elements) = (text.strip_prefix(['[', '{', '(', '<'])?, String::new());
+    // A size starts with zeros.
+    let is_message = |elements: &str| {
+        let mut numbers = elements.split([',', ' ', '\n', '\t', '\r']).filter(|number| !number.is_empty());
+        numbers.by_ref().take(2).all(|number| is_zero(number, 1)) && numbers.count() > FEWEST
+    };
     while !rest.starts_with([']', '}', ')', '>']) {
         let cast = CASTS.iter().find(|cast| rest.starts_with(**cast)).map(|cast| cast.len());
         if let Some(length) = cast.or_else(|| comment_length(rest)) {
@@ -147,12 +246,18 @@ fn list(_: &str, text: &str) -> Option<(usize, Option<Vec<u8>>)> {
         let length = match rest.as_bytes() {
             [b'\'', one, b'\'', ..] if one.is_ascii() => 3,
             [one, ..] if one.is_ascii_alphanumeric() || one.is_ascii_whitespace() || b",-_".contains(one) => 1,
-            _ => return None,
+            _ => return is_message(&elements).then_some((text.len() - rest.len(), Literal::Broken)),
         };
         elements += &rest[..length];
         rest = &rest[length..];
     }
-    Some((text.len() - rest.len(), pasted::parse(&format!("bytes = {{{elements}}}")).ok()))
+    let literal = match pasted::parse(&format!("bytes = {{{elements}}}")) {
+        Ok(bytes) if bytes.len() >= FEWEST => Literal::Bytes(bytes),
+        Ok(bytes) => Literal::Text(bytes),
+        Err(_) if is_message(&elements) => Literal::Broken,
+        Err(_) => Literal::Other,
+    };
+    Some((text.len() - rest.len(), literal))
 }
 
 /// Returns the hex in a line: a whole frame, or else the longest run of words that are hex.

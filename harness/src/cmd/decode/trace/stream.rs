@@ -5,6 +5,7 @@ use std::ops::Range;
 use codec::FRAME_SIZE_LIMIT;
 
 use super::{Buffer, Piece};
+use crate::cmd::decode::reading::is_frame;
 
 /// The buffers, each with its position among all bytes. Missing bytes have positions too.
 struct Stream {
@@ -25,8 +26,10 @@ pub(super) fn pieces(buffers: Vec<Buffer>, is_continuous: bool) -> Vec<Piece> {
     while at < stream.end {
         let end = stream.end_of_frame(at).unwrap_or_else(|| stream.end_of_damage(at));
         let (bytes, place) = (stream.bytes(at..end), stream.buffers[stream.index(at)].1.place);
-        if !bytes.is_empty() {
-            pieces.push(Piece { place, connection: 0, is_shortened: bytes.len() < end - at, bytes });
+        let is_text =
+            stream.buffers[stream.index(at)..=stream.index(end - 1)].iter().all(|(_, buffer)| buffer.may_be_text);
+        if !bytes.is_empty() && (!is_text || is_frame(&bytes)) {
+            pieces.push(Piece { place, is_shortened: bytes.len() < end - at, ..Piece::of(bytes) });
         }
         at = end;
     }

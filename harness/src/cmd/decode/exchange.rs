@@ -99,35 +99,36 @@ pub(super) fn readings(choices: &Choices, pieces: &[Piece]) -> Vec<Result<Guess,
                 .ok_or_else(limit)?
                 .ok_or_else(|| "no known Kafka message".to_owned())
         };
-        let found = match &due {
-            Some((id, apis)) => as_response(choices, *id, apis, &piece.bytes, &mut guess),
-            None => Err(guess()),
-        };
-        match (found, due) {
-            (Ok((api, response)), Some((id, _))) => {
+        let other = match due.map(|(id, apis)| (id, as_response(choices, id, &apis, &piece.bytes, &mut guess))) {
+            Some((id, Found::Response(api, response))) => {
                 open.entry(id).or_default().answer(api, !response.alternatives.is_empty());
-                Ok(response)
+                return Ok(response);
             }
-            (found, _) => {
-                let guess = found.map_or_else(|guess| guess, |(_, guess)| Ok(guess))?;
-                if let Some((id, api)) = asks(piece, &guess.reading) {
-                    open.entry(id).or_default().ask(api);
-                }
-                Ok(guess)
-            }
+            Some((_, Found::Other(other))) => other,
+            None => guess()?,
+        };
+        if let Some((id, api)) = asks(piece, &other.reading) {
+            open.entry(id).or_default().ask(api);
         }
+        Ok(other)
     };
     pieces.iter().zip(requests).map(|(piece, request)| reading(piece, request)).collect()
 }
 
-/// Reads the bytes as the response to one of `apis`. Fails with the result of `guess` if they are rather something else.
+/// What bytes are that have the correlation id of an open request.
+enum Found {
+    Response(Api, Guess),
+    Other(Guess),
+}
+
+/// Reads the bytes as the response to one of `apis`, unless `guess` finds that they are rather something else.
 fn as_response(
     choices: &Choices,
     id: Id,
     apis: &[Api],
     bytes: &[u8],
     guess: &mut dyn FnMut() -> Result<Guess, String>,
-) -> Result<(Api, Guess), Result<Guess, String>> {
+) -> Found {
     let (protocol, parts) = (choices.protocol, if id.has_size { FRAME } else { WITHOUT_SIZE });
     let weigh = |&(key, version): &Api| {
         let body = bytes.get(if id.has_size { 8 } else { 4 }..).unwrap_or_default();
@@ -160,7 +161,7 @@ fn as_response(
                     .push("An open request has the same correlation id, but the bytes do not fit it.".to_owned());
                 other.alternatives.push(format!("{} (not valid)", guess::options_of(&first.reading, None)));
             }
-            return Err(Ok(other));
+            return Found::Other(other);
         }
         // The log may lack the request of another connection.
         if other.is_confirmed && other.evidence > first.evidence {
@@ -178,7 +179,7 @@ fn as_response(
         response.guessed.extend(["message", "version"]);
         response.alternatives.append(&mut alternatives);
     }
-    Ok((api, response))
+    Found::Response(api, response)
 }
 
 fn id(piece: &Piece, offset: usize, has_size: bool) -> Option<Id> {

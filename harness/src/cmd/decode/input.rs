@@ -67,7 +67,7 @@ pub(super) fn open(argument: &str, expected: Expected) -> Result<Content, Failur
         },
     };
     let Some(name) = name else { return of_text(argument) };
-    let (start, mut file, unreadable) = opened(argument, name)?;
+    let ((start, mut file), unreadable) = opened(argument, name)?;
     let buffered = |file| Box::new(BufReader::with_capacity(256 << 10, file));
     if is_capture(&start) {
         return Ok(Content::Capture(buffered(file)));
@@ -97,17 +97,20 @@ pub(super) fn open(argument: &str, expected: Expected) -> Result<Content, Failur
     }
 }
 
-/// Opens a file or standard input, and decompresses it. Returns its first bytes, all its bytes, and the words for an error.
-fn opened(argument: &str, name: &str) -> Result<(Vec<u8>, Box<dyn Read>, impl Fn(io::Error) -> Failure), Failure> {
+/// The first bytes of an input, and all its bytes.
+type Peeked = (Vec<u8>, Box<dyn Read>);
+
+/// Opens a file or standard input, and decompresses it. Also returns the words for an error.
+fn opened(argument: &str, name: &str) -> Result<(Peeked, impl Fn(io::Error) -> Failure), Failure> {
     let failure = |verb: &'static str| move |error: io::Error| Failure::usage(format!("cannot {verb} {name}: {error}"));
     let file: Box<dyn Read> =
         if argument == "-" { Box::new(io::stdin()) } else { Box::new(File::open(name).map_err(failure("read"))?) };
     let (start, file) = peeked(file).map_err(failure("read"))?;
     if !start.starts_with(&[0x1f, 0x8b, 8]) {
-        return Ok((start, file, failure("read")));
+        return Ok(((start, file), failure("read")));
     }
     let (start, file) = peeked(Box::new(flate2::read::MultiGzDecoder::new(file))).map_err(failure("decompress"))?;
-    Ok((start, file, failure("decompress")))
+    Ok(((start, file), failure("decompress")))
 }
 
 /// Reads a text that has its bytes in several places, or among other words. `whole` is what it means as one literal.
@@ -164,7 +167,7 @@ pub(super) fn batches(argument: &str) -> Result<Box<dyn Read>, Failure> {
     let text = match argument.strip_prefix('@').or((argument == "-").then_some("standard input")) {
         None => argument.into(),
         Some(name) => {
-            let (start, file, unreadable) = opened(argument, name)?;
+            let ((start, file), unreadable) = opened(argument, name)?;
             // A file of text has no zero, and the length of a batch nearly always has one.
             if start.contains(&0) && !matches!(start[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
                 return Ok(Box::new(BufReader::new(file)));
@@ -176,7 +179,7 @@ pub(super) fn batches(argument: &str) -> Result<Box<dyn Read>, Failure> {
 }
 
 /// Returns the first bytes, and a reader that starts with them again.
-fn peeked(mut file: Box<dyn Read>) -> io::Result<(Vec<u8>, Box<dyn Read>)> {
+fn peeked(mut file: Box<dyn Read>) -> io::Result<Peeked> {
     let mut start = Vec::new();
     file.by_ref().take(START).read_to_end(&mut start)?;
     Ok((start.clone(), Box::new(Cursor::new(start).chain(file))))

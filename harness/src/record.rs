@@ -14,6 +14,7 @@ use serde_json::Value as Json;
 
 use crate::report::{explain, words::id_text};
 use base::parallel::locked;
+use base::rows::attempts::races::Races;
 use base::rows::{Done, EVIDENCE_KEPT, Outcome, Peer, Role, Row, Run, SENTENCE_KEPT};
 use base::secrets::Secrets;
 use base::writer::{self, Draft, Kind};
@@ -291,6 +292,11 @@ impl Recorder {
         *taken += takes;
         Recorder::append(&mut gathered, || Row::Outcome(outcome.clone()));
         gathered.outcomes.push(outcome);
+    }
+
+    /// Gives the races of a broker their verdict, once all its checks are there. The file gets it with the report.
+    pub(crate) fn settle(&self, broker: &str, races: &Races) {
+        races.settle(self.rows().outcomes.iter_mut().filter(|one| one.role == Role::Broker && one.peer == broker));
     }
 
     /// Redacts newly discovered secrets from a broker's earlier outcomes and records. Rewrites the files immediately,

@@ -6,8 +6,8 @@ mod client_sessions;
 mod clients;
 mod crew;
 
-pub(crate) use self::brokers::Leeway;
 use self::brokers::Schedule;
+pub(crate) use self::brokers::{Leeway, OVERLAP};
 use crate::all_cases::Cases;
 use crate::codecs::reference;
 use crate::record::Recorder;

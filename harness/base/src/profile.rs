@@ -15,10 +15,10 @@ use serde::Deserialize;
 use self::frozen::Frozen;
 pub use self::frozen::tolerate_later_invariants;
 pub use self::rules::{Rule, plain_slug};
-pub use self::standing::{Conformance, Standing, detail_of, is_by_choice, is_violation};
+pub use self::standing::{Conformance, FEWEST_TOPICS, Standing, detail_of, is_by_choice, is_violation};
 use crate::case::bundled;
 use crate::pattern::{Globs, matches};
-use crate::rows::{Role, Run};
+use crate::rows::{Outcome, Role, Run};
 
 /// How the name of an edition ends until it is frozen.
 const DRAFT: &str = "-draft";
@@ -336,6 +336,11 @@ impl Claim {
 
     pub fn ids(&self) -> impl Iterator<Item = &'static str> {
         self.profiles.iter().flat_map(|(profile, _)| profile.checks()).map(|check| &*check.id)
+    }
+
+    /// Whether the load has given this outcome on the side, and it shows nothing that a reader needs.
+    pub fn has_no_use_for(&self, outcome: &Outcome) -> bool {
+        outcome.is_of_load() && outcome.verdict.is_expected() && !self.ids().any(|id| id == outcome.case)
     }
 
     pub fn needs_pid(&self) -> bool {

@@ -32,7 +32,7 @@ pub use self::reason::Reason;
 pub use self::repeats::{Named, Repeats};
 pub use self::results::Results;
 pub use self::story::{Operation, Period, Story, Timeline};
-pub use self::symptom::{Contradiction, Stall, Symptom, When};
+pub use self::symptom::{Contradiction, Race, Stall, Symptom, When};
 pub(crate) use self::underlying::Underlying;
 use crate::format::Format;
 use crate::secrets::Secrets;

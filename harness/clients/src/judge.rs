@@ -147,12 +147,14 @@ fn judge_call(protocol: &'static Protocol, case: &ClientCase, version: ApiVersio
             // So is a slow call in a derived case: no source sets a time limit.
             let is_harmless = class == Class::TooLenient || class == Class::NoAnswer && case.baseline.is_some();
             let lenient = is_harmless.then_some(case.head.level.max(Level::Should));
+            let (sent, reply_to) = sent(protocol, case, driven).unzip();
+            symptom.reply_to = reply_to;
             Judgement {
                 level: lenient,
                 reason,
                 at,
                 frames,
-                sent: sent(protocol, case, driven),
+                sent,
                 want: want.map(|want| without_ports(want, &driven.ports)),
                 got: got.map(|got| without_ports(map_text(&got, &masked), &driven.ports)),
                 ..Judgement::showing(class, symptom)
@@ -170,25 +172,30 @@ fn error_text(got: &Json) -> Option<&str> {
     }
 }
 
-/// Returns the response under test, in hex. The correlation id and the broker's ports vary, so they are zeroed.
-fn sent(protocol: &Protocol, case: &ClientCase, driven: &Driven) -> Option<String> {
+/// Returns the response under test in hex, and the API and version of its request. The correlation id and the broker's ports
+/// vary, so they are zeroed.
+fn sent(protocol: &Protocol, case: &ClientCase, driven: &Driven) -> Option<(String, (String, i16))> {
     let last = |api: &str| {
         let of_api = driven.exchanges.iter().rev().filter(|exchange| exchange.is_of(protocol, api));
-        let mut answers = of_api.filter_map(|exchange| exchange.answer.clone());
+        let mut answered = of_api.filter_map(|exchange| Some((exchange, exchange.answer.as_ref()?.len())));
         // A consumer receives many responses without new records, so pick the longest.
-        if case.operation.facts.records { answers.max_by_key(Vec::len) } else { answers.next() }
+        let chosen =
+            if case.operation.facts.records { answered.max_by_key(|(_, size)| *size) } else { answered.next() };
+        chosen.map(|(exchange, _)| exchange)
     };
-    let mut frame = match case.replies.first().filter(|reply| reply.change.is_some()) {
+    let exchange = match case.replies.first().filter(|reply| reply.change.is_some()) {
         // The record omits such a response.
         Some(changed) if changed.has_long_string() => return None,
         // The change is in the first response at a supported version. A client may ask again after it.
         Some(changed) if driven.before == 0 => {
             let fits = |version| changed.versions.is_none_or(|versions| versions.contains(version));
             let mut of_api = driven.exchanges.iter().filter(|exchange| exchange.is_of(protocol, &changed.api));
-            of_api.find(|exchange| exchange.api.is_some_and(|(_, version)| fits(version)))?.answer.clone()?
+            of_api.find(|exchange| exchange.api.is_some_and(|(_, version)| fits(version)))?
         }
         _ => last(case.operation.api).or_else(|| bootstrap().filter(|api| has_any_version(api)).find_map(last))?,
     };
+    let (mut frame, (key, version)) = (exchange.answer.clone()?, exchange.api?);
+    let api = protocol.api_by_key(key, codec::MessageKind::Request)?.api_name().to_owned();
     if let Some(correlation_id) = frame.get_mut(4..8) {
         correlation_id.fill(0);
     }
@@ -199,7 +206,7 @@ fn sent(protocol: &Protocol, case: &ClientCase, driven: &Driven) -> Option<Strin
             frame[start + host.len()..start + address.len()].fill(0);
         }
     }
-    Some(hex(&frame))
+    Some((hex(&frame), (api, version.0)))
 }
 
 /// Replaces every number that equals one of the broker's ports with 0.

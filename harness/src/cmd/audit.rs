@@ -118,6 +118,11 @@ fn judged_again(stated: &Results, archive: &Archive, is_strict: bool) -> anyhow:
     let is_own =
         |outcome: &Outcome| judged.peers.iter().any(|peer| (peer.role, &peer.peer) == (outcome.role, &outcome.peer));
     ensure!(judged.outcomes.iter().all(is_own), "they are about several peers");
+    // Releases before 0.6.0 kept each outcome of the load.
+    if let Some(Ok(claim)) = stated.peers.first().and_then(|peer| Claim::of_run(&stated.run, peer.role)) {
+        let is_stated = |outcome: &Outcome| stated.outcomes.iter().any(|one| one.case == outcome.case);
+        judged.outcomes.retain(|outcome| !claim.has_no_use_for(outcome) || is_stated(outcome));
+    }
     judged.run.profiles.clone_from(&stated.run.profiles);
     judged.run.partial |= stated.run.partial;
     tolerate_later_invariants(&mut judged, &stated.run);

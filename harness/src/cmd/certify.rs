@@ -15,12 +15,12 @@ use crate::report::certificate::{self, Product};
 use crate::report::matrix::Matrix;
 use crate::report::success::{self, is_judged};
 use crate::report::{findings, verdict};
-use crate::session::{Leeway, Plan, Session};
+use crate::session::{Leeway, OVERLAP, Plan, Session};
 use anyhow::{Context as _, anyhow, bail};
 use base::format::{self, Format};
 use base::pattern::name_and_version;
 use base::peer::{Handshake, Known, Launch, check_name, longest_line, mark_entries, mark_known};
-use base::profile::{Claim, tolerate_later_invariants};
+use base::profile::{Claim, FEWEST_TOPICS, tolerate_later_invariants};
 use base::rows::{Results, Role, Verdict};
 use base::writer::{self, Kind};
 use base::{api, files, output, procfs};
@@ -110,7 +110,8 @@ struct BrokerArgs {
     /// The broker's process id on this machine, to check that hostile requests do not increase its memory use
     #[arg(long, value_name = "PID", requires = "allow_hostile")]
     pid: Option<u32>,
-    /// Run up to N cases at once [default: 16 with --allow-writes, otherwise 1]
+    /// Run N cases at once. A race shows only then, so a profile runs at least 16, and so does a sample of any large run
+    /// with --allow-writes [default: 16 with --allow-writes, otherwise 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=64))]
     jobs: Option<u8>,
     /// Have at most N scratch topics at a time, unless one case needs more [default: 20, or no limit on a loopback address]
@@ -369,8 +370,8 @@ fn adapter(args: AdapterArgs, role: Role) -> CommandResult {
             let left_out = cases.vectors.cases.iter().filter(is_undeclared).filter(|case| !is_default(case));
             left_out.for_each(|case| _ = session.selected.remove(&case.id));
         }
-        // A run with excuses guards a client, and gets no more attempts than the run that found them.
-        if terms.baseline.is_none() && terms.known.is_empty() {
+        // A run with excuses guards a client, and gets no more attempts than the run that found them. A profile has none.
+        if terms.baseline.is_none() && terms.known.is_empty() || terms.claim.is_some() && !args.files.exit_by_baseline {
             session.recorder.make_baseline();
         }
         output::tell(session.about());
@@ -417,7 +418,17 @@ fn broker(args: BrokerArgs) -> CommandResult {
     let consents: BTreeSet<Consent> =
         allowed.iter().filter(|(allowed, _)| *allowed).map(|&(_, consent)| consent).collect();
     // A run without writes is fast anyway.
-    let plan = terms.plan(&args.select, args.jobs.unwrap_or(if args.allow_writes { 16 } else { 1 }).into());
+    let usual = if args.allow_writes { OVERLAP } else { 1 };
+    let (asked, fewest) = (args.jobs.map_or(usual, usize::from), if terms.claim.is_some() { usual } else { 1 });
+    warn_unused(
+        asked < fewest,
+        "--jobs",
+        &format!("below {fewest} in a profile, because a race needs cases that overlap"),
+    );
+    let plan = terms.plan(&args.select, asked.max(fewest));
+    if terms.claim.is_some() && args.max_topics.is_some_and(|most| usize::from(most) < FEWEST_TOPICS) {
+        output::tell(format_args!("warning: no broker is conformant with --max-topics below {FEWEST_TOPICS}"));
+    }
     let is_remote = addresses.iter().any(|address| !address.ip().is_loopback());
     let most_topics = args.max_topics.map(usize::from).or(is_remote.then_some(REMOTE_TOPICS));
     let leeway = Leeway { may_disrupt: args.allow_any_writes, most_topics };
@@ -534,6 +545,7 @@ fn end(
     lacking: &[&str],
 ) -> CommandResult {
     results.run.profiles = terms.claim.iter().flat_map(|claim| claim.words.clone()).collect();
+    results.outcomes.retain(|outcome| !terms.claim.as_ref().is_some_and(|claim| claim.has_no_use_for(outcome)));
     let run = results.run.clone();
     tolerate_later_invariants(&mut results, &run);
     let peer = results.peers.first().map(|peer| peer.peer.clone()).unwrap_or_default();

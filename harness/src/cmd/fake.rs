@@ -78,6 +78,7 @@ pub fn run(args: Args) -> CommandResult {
             fake_broker::FAULTS
                 .iter()
                 .chain(fake_broker::RARE)
+                .chain(fake_broker::RACES)
                 .chain(fake_broker::legal_variants())
                 .map(|fault| (fault.name.to_owned(), fault.what, fault.reports)),
         ),
@@ -125,8 +126,8 @@ fn named<'f, F>(name: Option<&str>, faults: &'f [F], name_of: fn(&F) -> &str) ->
 
 /// Serves until the process is terminated.
 fn serve_broker(fault: Option<&str>, port: u16) -> CommandResult {
-    let all: Vec<_> =
-        fake_broker::FAULTS.iter().chain(fake_broker::RARE).chain(fake_broker::legal_variants()).collect();
+    let faults = fake_broker::FAULTS.iter().chain(fake_broker::RARE).chain(fake_broker::RACES);
+    let all = Vec::from_iter(faults.chain(fake_broker::legal_variants()));
     let (address, _) = fake_broker::start(port, named(fault, &all, |fault| fault.name)?.copied())?;
     output::print(&format!("{address}\n"))?;
     loop {

@@ -25,8 +25,14 @@ impl OnlyFailed {
             matches!(outcome.verdict, Verdict::Fail | Verdict::Known | Verdict::Flaky)
                 && (roles.is_empty() || roles.contains(&outcome.role))
         };
-        let (of_load, others): (Vec<_>, Vec<_>) =
+        let (of_load, mut others): (Vec<_>, Vec<_>) =
             results.outcomes.iter().filter(has_failed).partition(|one| one.is_of_load());
+        if others.iter().any(|one| one.race().is_some()) {
+            output::tell(
+                "--only-failed runs all checks of the broker again, because each one passes without the others",
+            );
+            others.extend(results.outcomes.iter().filter(|one| one.role == Role::Broker && !one.is_of_load()));
+        }
         if !of_load.is_empty() {
             output::tell("--only-failed leaves out the checks under load: `stress` or a whole profile repeats them");
         }

@@ -16,6 +16,7 @@ use anyhow::Context as _;
 use base::case::{ids, requests};
 use base::judge::{Judgement, outcome_of};
 use base::rows::Done;
+use base::rows::attempts::races::Races;
 use base::rows::attempts::{self, Attempt, Ran};
 use base::rows::{Outcome, Results, Role, Run, Verdict};
 use base::secrets::Secrets;
@@ -215,6 +216,7 @@ impl<'c> Judge<'c> {
         };
         let (mut facts, mut secrets) = (Facts::default(), Secrets::of_broker());
         let (mut repeated, mut ended, mut row): (Vec<Done>, _, _) = (Vec::new(), false, None);
+        let mut races = Races::default();
         let mut judge = |repeated: &mut Vec<Done>, facts: &Facts| {
             let attempt = |mut done: Done| {
                 let circumstances = done.take_circumstances();
@@ -224,7 +226,9 @@ impl<'c> Judge<'c> {
             };
             let all = Vec::from_iter(repeated.drain(..).filter_map(attempt));
             if !all.is_empty() {
-                recorder.outcome(attempts::settle(&all));
+                let outcome = attempts::settle(&all);
+                races.note(&all, &outcome);
+                recorder.outcome(outcome);
             }
         };
         let (mut seen, mut memory, mut unknown) = (BTreeSet::new(), 0, 0);
@@ -273,6 +277,7 @@ impl<'c> Judge<'c> {
             }
         }
         judge(&mut repeated, &facts);
+        recorder.settle(&peer, &races);
         if let Some((row, partial)) = row {
             recorder.peer(row, partial);
         }

@@ -34,13 +34,13 @@ use std::path::{Path, PathBuf};
 A bundle never starts a program or connects to an address by itself. Give the peer after `--`. Without that, `--run`
 shows the bundle's command on a terminal and asks you first.
 
-Exit codes: 0 the bundle is verified; 1 it was modified, it does not meet `--profile`, or the new results differ;
+Exit codes: 0 the bundle is verified; 1 it was modified, it does not meet a profile, or the new results differ;
 2 usage error, or `--run` has no peer; 3 the bundle's run or the new one is incomplete.")]
 pub struct Args {
     /// The bundle
     file: PathBuf,
     /// Exit with 0 only if the bundle certifies this profile, and its transcripts confirm that; repeatable. NAME
-    /// means the newest edition, as for `certify`. NAME@EDITION names another
+    /// means the newest edition, as for `certify`. NAME@EDITION names another [default: the profiles of the bundle's run]
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     profile: Vec<String>,
     /// Run N of the bundle's cases again, or `all`
@@ -76,7 +76,10 @@ pub fn run(args: Args) -> CommandResult {
         .map(|results| Exit::of_reading(&success::of(&Matrix::of(results))))
         .find(|exit| *exit != Exit::Expected)
         .unwrap_or(Exit::Expected);
-    let (exit, demanded) = if args.profile.is_empty() { (exit, String::new()) } else { demand(&audit, &args.profile)? };
+    let (exit, demanded) = match args.profile.is_empty() {
+        true => demand_own(&audit, exit),
+        false => demand(&audit, &args.profile)?,
+    };
     let ending = of_certificate(&audit) + &demanded;
     // The summary describes only a few cases. A glob, or no pattern at all, would load every case.
     let is_id = |case: &&str| case.matches('/').count() == 3 && !is_glob(case);
@@ -142,6 +145,17 @@ fn what_was_checked(file: &Path, audit: &Audit) -> String {
     text
 }
 
+/// Like [`demand`], for the profiles that the bundle's run has asked for. `otherwise` is the status apart from those.
+fn demand_own(audit: &Audit, otherwise: Exit) -> (Exit, String) {
+    let matrix = audit.judged.as_ref().map(Matrix::of);
+    let Some(Ok(claimed)) = matrix.iter().flat_map(Matrix::rows).next().and_then(Claimed::of) else {
+        return (otherwise, "It claims no profile, so a failed check does not decide the exit code.\n".to_owned());
+    };
+    let (exit, what) = decide(&claimed);
+    let line = format!("the bundle's own profiles, {}: {what}\n", claimed.claim.words.join(","));
+    (if exit == Exit::Expected { otherwise } else { exit }, line)
+}
+
 /// Decides `--profile` from the transcripts. Returns the exit status, and the line that explains it.
 fn demand(audit: &Audit, words: &[String]) -> Result<(Exit, String), Failure> {
     let line = |exit, what: &str| Ok((exit, format!("--profile {}: {what}\n", words.join(","))));
@@ -166,10 +180,15 @@ fn demand(audit: &Audit, words: &[String]) -> Result<(Exit, String), Failure> {
     let profiles = claim.profiles.iter().map(|(profile, _)| *profile);
     let claimed =
         Claimed { standings: Standing::in_each(profiles, (&judged.run, peer), judged.outcomes.iter()), claim };
+    let (exit, what) = decide(&claimed);
+    line(exit, &what)
+}
+
+fn decide(claimed: &Claimed) -> (Exit, String) {
     match (claimed.is_met(), claimed.is_refuted()) {
-        (true, _) => line(Exit::Expected, "met"),
-        (_, true) => line(Exit::Failed, &format!("not met ({})", claimed.summary())),
-        _ => line(Exit::Environment, &format!("undecided ({})", claimed.summary())),
+        (true, _) => (Exit::Expected, "met".to_owned()),
+        (_, true) => (Exit::Failed, format!("not met ({})", claimed.summary())),
+        _ => (Exit::Environment, format!("undecided ({})", claimed.summary())),
     }
 }
 
@@ -180,7 +199,13 @@ fn of_certificate(audit: &Audit) -> String {
     };
     let matrix = Matrix::of(judged);
     let sentence: String = matrix.rows().map(report::verdict::sentence).collect();
-    let limits: String = matrix.rows().map(report::profiles::limits).collect();
+    let mut limits: String = matrix.rows().map(report::profiles::limits).collect();
+    let options = report::selection::deciding(&audit.stated.run).join(" ");
+    limits.extend((!options.is_empty()).then(|| format!("options of the run: {}\n", visible_line(&options))));
+    if certificate.role == Role::Broker && report::selection::lacked_overlap(&audit.stated.run) {
+        limits +=
+            "note: With these options, that release let too few cases overlap to show a race. Ask for a new run.\n";
+    }
     let digest = visible_line(&certificate.verdicts_sha256);
     format!("\ncertificate, computed again: {sentence}\n{limits}digest of the verdicts: {digest}\n{SELF_CERTIFIED}\n")
 }

@@ -10,7 +10,8 @@ use super::words::sign;
 use base::api::{self, Area, areas};
 use base::case::input::Input;
 use base::pattern::matches;
-use base::rows::{Outcome, Reason, Verdict};
+use base::profile::Edition;
+use base::rows::{Outcome, Reason, Role, Verdict};
 use show::text::visible_line;
 
 /// A broker's results in one area.
@@ -139,13 +140,20 @@ pub fn of<'a>(row: &Row<'a>) -> Vec<Judged<'a>> {
     all
 }
 
-/// Like [`of`], for display. No area works if the peer's run is incomplete.
+/// Like [`of`], for display. No area works if the peer's run is incomplete, or if its load was too short for the profile that
+/// tests it. A run of some profiles has only a part of each area, and shows none.
 pub fn shown<'a>(row: &Row<'a>, success: &Success) -> Vec<Judged<'a>> {
+    if row.peer.role != Role::Broker || !row.run.profiles.is_empty() {
+        return Vec::new();
+    }
+    let of_load = api::area_of("broker/stress/v0/lost-write", brokers::history::API).map(|area| &area.name);
+    let is_short = Edition::latest().of_role(Role::Broker).any(|profile| profile.lacks_time(&row.peer));
+    let says_too_much = |one: &Judged| is_short && Some(&one.area.name) == of_load && one.findings.is_empty();
     let show = |judged: Judged<'a>| match success.shown(judged.worst) {
         worst if worst == judged.worst => judged,
         worst => Judged { worst, not_run: "the run is incomplete", ..judged },
     };
-    of(row).into_iter().map(show).collect()
+    of(row).into_iter().filter(|one| !says_too_much(one)).map(show).collect()
 }
 
 fn judged<'a>(area: &'static Area, outcomes: &[&'a Outcome]) -> Judged<'a> {

@@ -54,7 +54,11 @@ impl Fields {
             // A client was sent a response, whose correlation id can look like the start of a request.
             let is_request = outcome.role == Role::Broker || wrong_request(outcome) == Some(bytes);
             let header = start_of_header(bytes).filter(|_| is_request);
-            [header.and_then(request), response.map(|spec| (spec, version, true))]
+            let response = match outcome.symptom().and_then(|symptom| symptom.reply_to.as_ref()) {
+                Some((api, version)) => protocol.api(api, MessageKind::Response).zip(Some(ApiVersion(*version))),
+                None => response.zip(Some(version)),
+            };
+            [header.and_then(request), response.map(|(spec, version)| (spec, version, true))]
         };
         let mut messages = readings.into_iter().flatten().filter_map(|(spec, version, framed)| {
             Message::read(protocol, spec, version, Parts { size: framed, header: framed }, bytes).ok()

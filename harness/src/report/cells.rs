@@ -84,19 +84,35 @@ pub(super) fn is_lack(outcome: &Outcome) -> bool {
 pub(super) struct Offered {
     defined: Option<VersionRange>,
     lacking: BTreeSet<i16>,
+    /// The versions that a client has sent. It is empty if its outcomes name no request.
+    sent: BTreeSet<i16>,
 }
 
 impl Offered {
     /// Takes the peer's outcomes of this API.
     pub fn of<'o>(api: &str, outcomes: impl Iterator<Item = &'o Outcome>) -> Offered {
+        let outcomes = Vec::from_iter(outcomes);
+        let sent = outcomes.iter().filter(|one| one.role == Role::Client && one.names_request());
         Offered {
+            sent: sent.map(|one| one.column().1).collect(),
             defined: definitions::bundled().api(api, MessageKind::Request).map(|spec| spec.valid_versions),
-            lacking: outcomes.filter(|one| is_lack(one)).map(|one| one.version).collect(),
+            lacking: outcomes.iter().filter(|one| is_lack(one)).map(|one| one.version).collect(),
         }
     }
 
     pub fn contains(&self, version: i16) -> bool {
         self.defined.is_none_or(|defined| defined.contains(ApiVersion(version))) && !self.lacking.contains(&version)
+    }
+
+    /// Whether a check that passes says something about this version. A client may pass without a request.
+    pub fn is_spoken(&self, version: i16) -> bool {
+        if self.sent.is_empty() { self.contains(version) } else { self.sent.contains(&version) }
+    }
+
+    /// What a page says in place of a pass at a version that was never spoken.
+    pub fn why_unspoken(&self, version: i16) -> Option<String> {
+        let verb = if self.contains(version) { "did not send" } else { "does not speak" };
+        (!self.is_spoken(version)).then(|| format!("{verb} v{version}"))
     }
 }
 
@@ -128,6 +144,9 @@ impl<'a> Cells<'a> {
             by_api: by_api.into_iter().map(|(api, outcomes)| (api, of_api(api, outcomes))).collect(),
             by_input: by_input.into_iter().map(|(id, outcomes)| (id, of_input(outcomes))).collect(),
         };
+        if let Some((cell, timeline)) = cells.by_api.get_mut(brokers::history::API).zip(row.peer.timeline.as_ref()) {
+            cell.extent = format!("in {} s", timeline.seconds());
+        }
         for cell in cells.by_api.values_mut().chain(cells.by_input.values_mut()) {
             if cell.mark == Mark::Passes && success.incomplete.is_some() {
                 cell.mark = Mark::NotTested;

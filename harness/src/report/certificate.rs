@@ -19,7 +19,8 @@ use super::cells::Offered;
 use super::findings::{self, Finding};
 use super::matrix::{Matrix, Row};
 use super::profiles::{self, Claimed};
-use super::score::Score;
+use super::score::{self, Score};
+use super::selection;
 use super::words::{ranges, sign, word};
 use base::format::Format;
 use base::profile::{Claim, Conformance, Standing};
@@ -51,6 +52,12 @@ pub(crate) struct Certificate {
     /// What no profile of its role tests. Certificates have it from format 12 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     untested: Option<String>,
+    /// The options that change how checks run. Certificates have them from format 13 on, and the notes too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    options: Vec<String>,
+    /// What the profiles miss in this run, and the faults outside them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,6 +82,28 @@ pub(crate) struct Entry {
     versions: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     score: Option<Score>,
+    /// The findings that keep the peer from the profile, the worst first. Certificates have them from format 13 on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    faults: Vec<Fault>,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Fault {
+    title: String,
+    rule: Option<String>,
+}
+
+impl Fault {
+    fn of(finding: &Finding) -> Fault {
+        Fault { title: finding.public_title(), rule: finding.rule().map(|rule| rule.id.clone()) }
+    }
+}
+
+impl std::fmt::Display for Fault {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.title)?;
+        self.rule.iter().try_for_each(|rule| write!(f, " (rule {rule})"))
+    }
 }
 
 impl Entry {
@@ -96,7 +125,6 @@ impl Product {
 pub(crate) struct Issued<'a> {
     pub certificate: Certificate,
     claimed: Claimed<'a>,
-    findings: Vec<Finding<'a>>,
 }
 
 impl<'a> Issued<'a> {
@@ -108,6 +136,11 @@ impl<'a> Issued<'a> {
             return None;
         }
         let (errata, findings) = (claimed.claim.errata().map(ToString::to_string), findings::of(row));
+        let in_profiles = score::in_the_way(&Vec::from_iter(&claimed.standings), &findings);
+        let is_outside = |one: &&Finding| one.is_violation() && !in_profiles.iter().any(|own| std::ptr::eq(*own, *one));
+        let outside = findings.iter().filter(is_outside).map(Fault::of);
+        let outside = outside.map(|fault| format!("The run also found a fault that decides no profile here: {fault}."));
+        let notes = profiles::notes(row, &claimed.standings).into_iter().chain(outside).collect();
         let certificate = Certificate {
             format: Format,
             role: row.peer.role,
@@ -121,8 +154,10 @@ impl<'a> Issued<'a> {
             verdicts_sha256: digest(row.outcomes()),
             context: Some(Context::of(row, &claimed.claim)),
             untested: Some(profiles::untested(row.peer.role).to_owned()),
+            options: selection::deciding(row.run),
+            notes,
         };
-        Some(Issued { certificate, claimed, findings })
+        Some(Issued { certificate, claimed })
     }
 
     /// Whether the run has each check of this profile, with any verdict.
@@ -139,7 +174,8 @@ impl<'a> Issued<'a> {
     }
 
     pub fn page(&self) -> String {
-        let obstacles = self.claimed.standings.iter().map(|standing| profiles::obstacle(standing, &self.findings));
+        let gap = |standing: &Standing| profiles::gaps(standing, &BTreeSet::new()).into_iter().next();
+        let obstacles = self.claimed.standings.iter().map(gap);
         self.certificate.page(&self.claimed.claim, obstacles)
     }
 }
@@ -162,7 +198,7 @@ impl Certificate {
         format!("{}\n", json!({ "schemaVersion": 1, "label": label, "message": message, "color": color }))
     }
 
-    /// `obstacles` has the worst one of each profile.
+    /// `obstacles` has the worst one of each profile, apart from its faults.
     fn page(&self, claim: &Claim, obstacles: impl Iterator<Item = Option<String>>) -> String {
         let lines =
             self.profiles.iter().zip(&claim.profiles).zip(obstacles).map(|((entry, (profile, _)), obstacle)| {
@@ -214,6 +250,7 @@ fn entry<'o>(row: &Row, standing: &Standing<'o>, findings: &[Finding<'o>]) -> En
         without_verdict: standing.gaps.values().map(BTreeSet::len).sum(),
         versions: passed_versions(row, standing),
         score: Score::of(&[standing], findings),
+        faults: score::in_the_way(&[standing], findings).into_iter().map(Fault::of).collect(),
     }
 }
 
@@ -226,7 +263,7 @@ fn passed_versions(row: &Row, standing: &Standing) -> BTreeMap<String, String> {
     }
     let of_api = |(api, versions): (&str, BTreeSet<i16>)| {
         let offered = Offered::of(api, row.outcomes().filter(|outcome| outcome.column().0 == api));
-        let versions = Vec::from_iter(versions.into_iter().filter(|version| offered.contains(*version)));
+        let versions = Vec::from_iter(versions.into_iter().filter(|version| offered.is_spoken(*version)));
         (!versions.is_empty()).then(|| (api.to_owned(), ranges(&versions)))
     };
     by_api.into_iter().filter_map(of_api).collect()

@@ -11,7 +11,7 @@ use super::way::{Broken, Way, expected_errors};
 use super::words::deviates;
 use base::peer::is_severe;
 use base::profile::{Edition, Rule};
-use base::rows::{Class, Kind, Level, Op, Outcome, Reason, Role, Verdict, without_amounts};
+use base::rows::{Class, Kind, Level, Op, Outcome, Race, Reason, Role, Verdict, without_amounts};
 use cases::kebab;
 
 /// A broker that breaks the framing in so many APIs has one fault there.
@@ -40,6 +40,8 @@ enum Clue<'a> {
     /// The plain case passes, and fails in these settings.
     Settings(&'a [String]),
     Framing,
+    /// The response of this API is wrong in this way while other requests run, whatever the case is about.
+    Race(&'a str, Way<'a>),
     /// A codec has another layout for this version of a message.
     Layout(&'a str, i16),
     /// A codec fails this case in another direction too.
@@ -162,6 +164,11 @@ impl<'a> Overview<'a> {
             return vec![Clue::Framing];
         }
         let api = outcome.failed_api();
+        match outcome.race() {
+            Some(Race::InParallel) => return vec![Clue::Race(api, way)],
+            Some(Race::AtTimes) => return vec![Clue::Wrong(api, way)],
+            None => {}
+        }
         let mut clues = Vec::from_iter(Broken::of(outcome).map(Clue::Broken));
         let settings = settings(outcome);
         clues.extend((!settings.is_empty()).then_some(Clue::Settings(settings)));
@@ -190,7 +197,7 @@ fn implies(outcome: &Outcome) -> Vec<Clue<'_>> {
     let is_unconditional =
         outcome.symptom().is_some_and(|symptom| symptom.when.is_empty() && symptom.only_in.is_empty());
     match Way::of(outcome) {
-        _ if outcome.known.is_some() => Vec::new(),
+        _ if outcome.known.is_some() || outcome.race().is_some() => Vec::new(),
         _ if plain_session(outcome) == Some(slug(outcome)) => Vec::from_iter(stuck_anyway(outcome)),
         Some(Way::Accepts) => vec![Clue::Accepts(outcome.failed_api(), None)],
         Some(Way::Value("BaseOffset")) if is_unconditional => {
@@ -233,9 +240,10 @@ fn same_case(outcome: &Outcome) -> Option<Clue<'_>> {
     (outcome.role == Role::Codec && is_wrong_value && may_be_consequence(outcome)).then_some(Clue::Case(&outcome.case))
 }
 
-/// A known deviation and the end of a peer are findings of their own, whatever leads to them.
+/// A known deviation, a race and the end of a peer are findings of their own, whatever leads to them.
 fn may_be_consequence(outcome: &Outcome) -> bool {
     outcome.known.is_none()
+        && outcome.race().is_none()
         && matches!(outcome.verdict, Verdict::Fail | Verdict::Differs)
         && outcome.severity != Some(1)
 }
@@ -293,6 +301,7 @@ pub(super) fn broken<'a>(bug: &[&'a Outcome]) -> Option<Broken<'a>> {
 pub(super) fn rule(bug: &[&Outcome]) -> Option<&'static Rule> {
     let is_only_under_load = |rule: &&Rule| matches!(&rule.cases[..], [only] if only.starts_with("stress/"));
     let general = || match Way::of(bug[0]) {
+        _ if bug[0].race() == Some(Race::InParallel) => None,
         Some(Way::Whole(kind)) => Rule::of_symptom(Role::Broker, kind),
         // No plain check can lead to such a rule.
         _ => Rule::of_invariant(broken(bug)?.name).filter(is_only_under_load),

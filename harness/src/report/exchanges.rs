@@ -30,7 +30,8 @@ pub(super) struct Line {
 }
 
 pub(super) fn of(outcome: &Outcome) -> Vec<Line> {
-    let conversation = (outcome.role == Role::Broker).then(|| of_conversation(outcome)).flatten();
+    let conversation =
+        (outcome.role == Role::Broker).then(|| of_conversation(outcome).or_else(|| of_setup(outcome))).flatten();
     let events = |events: Vec<String>| events.iter().take(LINES).map(|event| line("", event, "")).collect();
     conversation.unwrap_or_else(|| events(of_events(outcome)))
 }
@@ -61,6 +62,7 @@ struct Exchange<'a> {
     purpose: &'a str,
     response: Option<&'a Frame>,
     connection: u8,
+    correlation_id: Option<&'a [u8]>,
 }
 
 impl Exchange<'_> {
@@ -79,12 +81,22 @@ fn exchanges(frames: &[Frame]) -> Vec<Exchange<'_>> {
         let (purpose, connection) = (frame.note.split(':').next().unwrap_or_default(), frame.connection);
         if frame.sent {
             let request = Gist::of_request(&frame.bytes).or_else(|| Gist::of_omitted(&frame.note));
-            exchanges.extend(request.map(|request| Exchange { request, purpose, response: None, connection }));
-        } else if let Some(open) = exchanges
-            .iter_mut()
-            .find(|one| one.response.is_none() && (one.purpose, one.connection) == (purpose, connection))
-        {
-            open.response = Some(frame);
+            let correlation_id = frame.bytes.get(8..12);
+            exchanges.extend(request.map(|request| Exchange {
+                request,
+                purpose,
+                response: None,
+                connection,
+                correlation_id,
+            }));
+            continue;
+        }
+        let is_open =
+            |one: &&mut Exchange| one.response.is_none() && (one.purpose, one.connection) == (purpose, connection);
+        // A write with acks=0 stays open. Without the same correlation id, the order decides.
+        let own = exchanges.iter_mut().filter(is_open).min_by_key(|one| one.correlation_id != frame.bytes.get(4..8));
+        if let Some(own) = own {
+            own.response = Some(frame);
         }
     }
     exchanges
@@ -120,6 +132,14 @@ fn of_conversation(outcome: &Outcome) -> Option<Vec<Line>> {
         lines.push(line(&format!("{api} v{version}"), &exchange.request.as_request(earlier), &result));
     }
     Some(lines)
+}
+
+/// A request of the setup that the broker has refused. Its row has no conversation.
+fn of_setup(outcome: &Outcome) -> Option<Vec<Line>> {
+    let code = outcome.symptom().filter(|symptom| symptom.kind == Kind::RefusesSetup)?.value.as_ref()?.parse().ok()?;
+    let request = Gist::of_request(&bytes::parse(outcome.sent.as_ref()?)?)?;
+    let result = format!("{}, expected no error", error_names(&[code]));
+    Some(vec![line(&format!("{} v{}", request.api, request.version), &request.as_request(None), &result)])
 }
 
 fn wrong_result(outcome: &Outcome, exchange: &Exchange) -> String {
@@ -182,7 +202,6 @@ fn of_events(outcome: &Outcome) -> Vec<String> {
     }
     let mut events = Vec::new();
     if outcome.role == Role::Client {
-        let (api, version) = outcome.column();
         let request = bytes::wrong_request(outcome)
             .and_then(Gist::of_request)
             .filter(|_| outcome.class != Some(Class::WrongBytes));
@@ -190,8 +209,11 @@ fn of_events(outcome: &Outcome) -> Vec<String> {
             request.map(|one| format!("the client sends {} v{}: {}", one.api, one.version, one.as_request(None))),
         );
         let sent = outcome.sent.as_deref().and_then(bytes::parse).filter(|_| outcome.class != Some(Class::WrongBytes));
-        let response = sent.and_then(|frame| Gist::of(api, MessageKind::Response, ApiVersion(version), &frame));
-        events.extend(response.map(|one| format!("the broker answers {api} v{version}: {}", one.as_response())));
+        // The rows of earlier releases do not say which request their bytes answer.
+        if let Some((frame, (api, version))) = sent.zip(outcome.symptom().and_then(|one| one.reply_to.as_ref())) {
+            let response = Gist::of(api, MessageKind::Response, ApiVersion(*version), &frame);
+            events.extend(response.map(|one| format!("the broker answers {api} v{version}: {}", one.as_response())));
+        }
     }
     events.extend(failure::difference(outcome));
     events

@@ -27,7 +27,7 @@ pub struct Finding<'a> {
 }
 
 /// A peer's findings, worst first: new faults, other faults, checks that could not be judged, then the rest. In each group a
-/// `must` comes before a `should`. What locks clients out leads, and lost data, crashes, stalls and wrong answers follow.
+/// `must` comes before a `should`, and a confirmed fault before a timeout that the suite could not try again. What locks clients out leads, and lost data, crashes, stalls and wrong answers follow.
 pub fn of<'a>(row: &Row<'a>) -> Vec<Finding<'a>> {
     among(row.outcomes())
 }
@@ -53,8 +53,9 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
         // No rule stands behind the oracle.
         let binding = (one.level, one.case_kind() == Some(CaseKind::Oracle));
         let harm = (shut_out::locked_out(bug, &all).is_none(), Harm::of(bug), one.invalid_input().is_some());
+        let is_doubtful = harm.1 >= Harm::Stall && Rate::over(bug).is_some_and(|rate| rate.unconfirmed);
         // Among equals the simpler one stays in front, because it may cause the other.
-        (group, binding, harm)
+        (group, is_doubtful, binding, harm)
     });
     findings
 }

@@ -427,7 +427,7 @@ fn role_part<'a>(role: &'a RoleMatrix<'a>, shared: &Shared<'_, 'a>) -> RolePart<
             profiles: profiles::details(row, &findings, evident),
             changes: releases::of(row, role, evident),
             findings: (!shared.is_of_one).then(|| Cards::of(row, shared.cases, evident)),
-            areas: if row.peer.role == Role::Broker { areas::shown(row, &success) } else { Vec::new() },
+            areas: areas::shown(row, &success),
             shut_out: shut_out::sentences(row),
             groups: groups(&source, role, &mut lists),
         };
@@ -468,11 +468,23 @@ fn groups<'a>(source: &Source<'_, 'a>, role: &RoleMatrix, lists: &mut Lists<'a>)
     let Cells { by_api, by_input } = Cells::of(source.row, source.success);
     let mut groups = Vec::new();
     for (api, mut cell) in by_api {
+        let offered = super::cells::Offered::of(api, cell.outcomes.iter().copied());
         // A version that no peer has is left out.
         cell.outcomes.retain(|one| one.verdict != Verdict::Unsupported || role.columns.contains(&one.column()));
         cell.outcomes.sort_by_key(|outcome| outcome.column());
         let versions = cell.outcomes.chunk_by(|one, next| one.column() == next.column());
-        let cells = versions.map(|outcomes| cell_part(source, outcomes, lists)).collect();
+        let part = |outcomes: &[&'a Outcome]| {
+            let part = cell_part(source, outcomes, lists);
+            let passes = Counts::of(outcomes.iter().copied()).worst().is_some_and(Verdict::is_expected);
+            match offered.why_unspoken(outcomes[0].column().1).filter(|_| passes && role.role != Role::Codec) {
+                Some(why) => {
+                    let (worst, sign) = (word(Verdict::Unsupported), sign(Verdict::Unsupported));
+                    CellPart { worst, sign, sentence: format!("{why}: {}", part.sentence), ..part }
+                }
+                None => part,
+            }
+        };
+        let cells = versions.map(part).collect();
         groups.push(Group { id: api_id(source.row, api), counts: None, cells });
     }
     for (input, cell) in by_input {

@@ -216,11 +216,11 @@ fn versions_cell(row: &Row, api: &str) -> String {
         row.outcomes().filter(|outcome| outcome.column().0 == api && outcome.invalid_input().is_none()).collect();
     let counts = Counts::of(outcomes.iter().copied());
     let offered = super::cells::Offered::of(api, outcomes.iter().copied());
-    let is_rejection = |outcome: &Outcome| {
-        (outcome.role, outcome.verdict) == (Role::Broker, Verdict::Pass) && !offered.contains(outcome.column().1)
+    let is_unspoken = |outcome: &Outcome| {
+        outcome.role != Role::Codec && outcome.verdict == Verdict::Pass && !offered.is_spoken(outcome.column().1)
     };
     let versions = |keep: &dyn Fn(Verdict) -> bool| {
-        let kept = outcomes.iter().filter(|outcome| keep(outcome.verdict) && !is_rejection(outcome));
+        let kept = outcomes.iter().filter(|outcome| keep(outcome.verdict) && !is_unspoken(outcome));
         let mut versions = Vec::from_iter(kept.map(|outcome| outcome.column().1));
         versions.sort_unstable();
         versions.dedup();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
-use super::words;
+use super::{selection, words};
 use base::rows::{Named, Outcome, Peer, Results, Role, Run, Status, Verdict};
 
 /// An API at a version: `("DescribeConfigs", 4)`.
@@ -114,10 +114,11 @@ impl<'a> Row<'a> {
         Row { peer: Cow::Owned(Peer::that_ran(peer.to_owned(), role)), run, cells: BTreeMap::new() }
     }
 
-    /// The command that repeats the case of one of its outcomes.
+    /// The command that repeats the case of one of its outcomes. A race also needs the other cases.
     pub fn replay(&self, outcome: &Outcome) -> String {
         match self.is_submitted() {
             true => words::replay_submitted(outcome, &self.peer),
+            false if outcome.race().is_some() => words::repeat_run(self.run, &self.peer, &selection::options(self.run)),
             false => words::replay(&self.run.program(), outcome, &self.peer),
         }
     }

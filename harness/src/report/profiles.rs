@@ -5,7 +5,6 @@ use std::fmt::Write as _;
 
 use show::text::{counted, visible_line};
 
-use super::findings::Finding;
 use super::matrix::{Matrix, Row};
 use super::words::{markdown_text, word};
 use super::{score, selection};
@@ -108,10 +107,16 @@ pub(super) fn in_editions<'a>(
     }
 }
 
-/// A line for each thing that the profiles of a run miss: a later invariant that the peer breaks, checks that a fault in
-/// another profile has spoiled, or a limit of their edition.
+/// A line for each of the [`notes`] of a run, and for each limit of its edition.
 pub(crate) fn limits(row: &Row) -> String {
     let Some(Ok(Claimed { claim, standings })) = Claimed::of(row) else { return String::new() };
+    let limits = notes(row, &standings).into_iter().chain(claim.limits().map(str::to_owned));
+    limits.map(|limit| format!("note: {limit}\n")).collect()
+}
+
+/// What the profiles miss in this run: a later invariant that the peer breaks, checks that a fault in another profile has
+/// spoiled, and what the options have made easier.
+pub(super) fn notes(row: &Row, standings: &[Standing]) -> Vec<String> {
     let later = standings.iter().flat_map(|standing| {
         standing.later.iter().map(|(invariant, checks)| {
             let (invariant, checks) = (kept(visible_line(invariant), SHOWN), counted(*checks, "check"));
@@ -119,8 +124,20 @@ pub(crate) fn limits(row: &Row) -> String {
             format!("The broker breaks the invariant {invariant} in {checks}. That is newer than {title}, and does not decide it.")
         })
     });
-    let limits = later.chain(spoiled(&standings)).chain(claim.limits().map(str::to_owned));
-    limits.map(|limit| format!("note: {limit}\n")).collect()
+    let left_out = standings.iter().filter(|one| !one.conformance().is_absent()).flat_map(|standing| {
+        standing.left_out.iter().map(|(why, checks)| {
+            let (checks, why) = (counted(*checks, "optional check"), kept(visible_line(why), SHOWN));
+            format!("The options of the run left out {checks} of {}: {why}.", standing.profile.name)
+        })
+    });
+    let (name, version) = base::pattern::name_and_version(&row.peer.peer);
+    let as_apache = (row.peer.role == Role::Broker && name == "apache-kafka").then(|| {
+        format!(
+            "Under the name {name}, the broker may answer as release {} does, and may lack what some cases need.",
+            kept(visible_line(version), SHOWN)
+        )
+    });
+    later.chain(spoiled(standings)).chain(left_out).chain(as_apache).collect()
 }
 
 /// One sentence for each profile whose faults have spoiled checks of the others.
@@ -140,12 +157,6 @@ fn spoiled(standings: &[Standing]) -> impl Iterator<Item = String> + use<> {
 /// What no profile of this role tests.
 pub(super) fn untested(role: Role) -> &'static str {
     UNTESTED.iter().rfind(|(own, _)| *own == role).map_or("", |(_, sentence)| sentence)
-}
-
-/// The worst thing between a peer and a profile. `None` only for a conformant peer.
-pub(super) fn obstacle<'o>(standing: &Standing<'o>, findings: &[Finding<'o>]) -> Option<String> {
-    let fault = score::in_the_way(&[standing], findings).first().map(|finding| finding.public_title());
-    fault.or_else(|| gaps(standing, &BTreeSet::new()).into_iter().next())
 }
 
 /// What keeps a peer from a profile, apart from its findings. It names none of the `withheld` cases.

@@ -1,4 +1,4 @@
-//! The cases that a run left out, as its command line says.
+//! The cases that a run left out, and how it ran the others, as its command line says.
 
 use std::collections::HashMap;
 use std::sync::{LazyLock, Mutex};
@@ -7,8 +7,10 @@ use show::text::counted;
 
 use crate::all_cases::Cases;
 use base::api;
+use base::case::history::Release;
 use base::parallel::locked;
 use base::pattern::Globs;
+use base::profile::FEWEST_TOPICS;
 use base::rows::Run;
 
 /// For each area that `--skip` touches, a sentence with the number of checks.
@@ -17,10 +19,35 @@ type Skipped = HashMap<&'static str, String>;
 /// The options with which the author of a certificate names the product, the author and the setup.
 pub(super) const STATEMENT: [&str; 3] = ["--product", "--author", "--setup"];
 
+/// The options that change how the checks of a profile run. Their values name nothing of the user's.
+const DECIDING: [&str; 5] = ["--jobs", "--max-topics", "--seed", "--level", "--time-limit"];
+/// It gives the sessions of a client no more attempts than a baseline had.
+const BY_BASELINE: &str = "--exit-by-baseline";
+
+/// Those of them that the run was given.
+pub(crate) fn deciding(run: &Run) -> Vec<String> {
+    let by_baseline = words(run).any(|word| word == BY_BASELINE).then(|| BY_BASELINE.to_owned());
+    quoted(run, &DECIDING).into_iter().chain(by_baseline).collect()
+}
+
+/// Whether its release let options keep the cases of a profile apart, and they did.
+pub(crate) fn lacked_overlap(run: &Run) -> bool {
+    /// The default of those releases.
+    const JOBS: usize = 16;
+    let is_below =
+        |option, least| values(run, option).iter().any(|value| value.parse().is_ok_and(|n: usize| n < least));
+    Release::of(run) < Release::named("0.6.0") && (is_below("--jobs", JOBS) || is_below("--max-topics", FEWEST_TOPICS))
+}
+
+/// The words of the run's command line, without the command of an adapter.
+fn words(run: &Run) -> impl Iterator<Item = String> + use<> {
+    let words = shell_words::split(run.command.as_deref().unwrap_or_default()).unwrap_or_default();
+    words.into_iter().take_while(|word| word != "--")
+}
+
 /// The values of an option in the run's command line.
 pub(super) fn values(run: &Run, option: &str) -> Vec<String> {
-    let words = shell_words::split(run.command.as_deref().unwrap_or_default()).unwrap_or_default();
-    let mut words = words.into_iter().take_while(|word| word != "--");
+    let mut words = words(run);
     let mut values = Vec::new();
     while let Some(word) = words.next() {
         match word.strip_prefix(option) {

@@ -97,7 +97,7 @@ pub(super) fn sentences(row: &Row) -> Vec<String> {
 /// Names the clients that a bug keeps from connecting, writing or reading with their defaults. `all` has the broker's outcomes.
 pub(super) fn locked_out(bug: &[&Outcome], all: &[&Outcome]) -> Option<String> {
     let one = bug[0];
-    let way = Way::of(one).filter(|_| one.level == Level::Must && one.class.is_some())?;
+    let way = Way::of(one).filter(|_| one.level == Level::Must && one.class.is_some() && one.race().is_none())?;
     let api = one.failed_api();
     let is_unusable = way.is_blank() || way.is_of_framing() || matches!(way, Way::Error(_));
     if !is_unusable {

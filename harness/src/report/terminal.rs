@@ -222,11 +222,8 @@ fn what_works(row: &Row) -> String {
     let cells = Cells::of(row, &success);
     text.extend(cells.compatibility().map(|told| format!("    With correct peers: {}\n", visible_line(&told))));
     text.extend(cells.robustness().map(|told| format!("    With invalid input: {told}\n")));
-    // A profile has only a part of each area.
-    if row.peer.role == Role::Broker && row.run.profiles.is_empty() {
-        for judged in areas::shown(row, &success) {
-            text += &format!("    {} {}: {}\n", paint(judged.worst), judged.area.name, judged.sentence());
-        }
+    for judged in areas::shown(row, &success) {
+        text += &format!("    {} {}: {}\n", paint(judged.worst), judged.area.name, judged.sentence());
     }
     text
 }

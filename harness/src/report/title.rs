@@ -8,7 +8,7 @@ use super::evidence::timeline;
 use super::values::{cut, error_names, label};
 use super::way::{Way, expected_errors};
 use super::{advice, diagnosis, wording};
-use base::rows::{Kind, Op, Outcome, Role, Stall, Symptom, Verdict, When, word};
+use base::rows::{Kind, Op, Outcome, Race, Role, Stall, Symptom, Verdict, When, word};
 use brokers::stage::Setting;
 use messages::owned::{ProduceRequest, Request as _};
 use show::text::counted;
@@ -35,7 +35,12 @@ pub(super) fn of(bug: &[&Outcome]) -> String {
         _ if one.is_of_load() => one.case.rsplit('/').next().unwrap_or_default().to_owned(),
         _ => one.failed_api().to_owned(),
     };
-    sentence.unwrap_or_else(|| format!("{}: {}", subject(), in_words_of_judge(one)))
+    let sentence = sentence.unwrap_or_else(|| format!("{}: {}", subject(), in_words_of_judge(one)));
+    match one.race() {
+        Some(Race::InParallel) => format!("{sentence}, and fails only while other requests run"),
+        Some(Race::AtTimes) => format!("{sentence}, but only at times"),
+        None => sentence,
+    }
 }
 
 /// Whether the case of a broker's first check names what is wrong. Otherwise that case has only met the bug on its way.
@@ -45,6 +50,7 @@ pub(super) fn is_about_its_case(bug: &[&Outcome]) -> bool {
         symptom.origin().is_some_and(|origin| origin.step < symptom.step || !symptom.only_in.is_empty())
     };
     let is_aside = one.blames_helper() || one.broken_invariant().is_some() || one.is_of_load();
+    let is_aside = is_aside || one.race().is_some();
     !is_aside && !one.symptom().is_some_and(has_earlier_cause) && !diagnosis::is_widespread(bug)
 }
 
@@ -74,7 +80,7 @@ fn of_broker(bug: &[&Outcome]) -> Option<String> {
     let does = match way {
         Way::Error(code) => match &expected {
             Some(expected) => format!("answers {request} with {} instead of {expected}", error_names(&[code])),
-            None if one.wrong_field()?.wants_success() => {
+            None if one.wrong_field().is_none_or(|field| field.wants_success()) => {
                 format!("refuses a valid {request} with {}", error_names(&[code]))
             }
             None => format!("answers {request} with {}", error_names(&[code])),
@@ -132,7 +138,7 @@ fn conditions(bug: &[&Outcome]) -> String {
     let origin = bug[0].symptom().and_then(Symptom::origin);
     let is_of_setting = origin.is_some_and(|origin| origin.step.is_none() && origin.api != ProduceRequest::API);
     match (&proven[..], &seen[..]) {
-        _ if is_of_setting => String::new(),
+        _ if is_of_setting || bug[0].race().is_some() => String::new(),
         ([], seen) if seen.is_empty() || has_effect => String::new(),
         ([], seen) => format!(" {}", seen.join(" and ")),
         (proven, _) => format!(", only {}", proven.join(" and ")),

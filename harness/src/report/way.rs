@@ -26,6 +26,10 @@ impl<'a> Way<'a> {
             return Some(Way::of_field(&field));
         }
         let symptom = outcome.symptom().filter(|_| outcome.role == Role::Broker && !outcome.is_of_load())?;
+        let refusal = symptom.value.as_ref().filter(|_| symptom.kind == Kind::RefusesSetup);
+        if let Some(code) = refusal.and_then(|code| code.parse().ok()) {
+            return Some(Way::Error(code));
+        }
         Some(match symptom.fields.first() {
             Some(field) if symptom.kind == Kind::BrokenInvariant => Way::Value(field),
             _ => Way::Whole(symptom.kind),

@@ -3,7 +3,7 @@
 use shell_words::quote;
 
 pub use base::rows::word;
-use base::rows::{Class, Outcome, PROGRAM, Peer, Role, Verdict};
+use base::rows::{Class, Outcome, PROGRAM, Peer, Role, Run, Verdict};
 use base::shell;
 use show::text::{counted, visible_line};
 
@@ -127,6 +127,16 @@ pub fn replay(program: &str, outcome: &Outcome, peer: &Peer) -> String {
             format!("{program} replay {case} --peer {name}{}", options(&peer.options))
         }
     }
+}
+
+/// The command that runs the cases of `selection` on a broker again.
+pub(super) fn repeat_run(run: &Run, peer: &Peer, selection: &str) -> String {
+    if peer.certified {
+        return certify(&run.program(), peer, selection);
+    }
+    let more =
+        options(&peer.options) + &options(&Vec::from_iter((!selection.is_empty()).then(|| selection.to_owned())));
+    format!("{} matrix --role broker --peer {}{more}", run.program(), shell::quote(&peer.peer))
 }
 
 /// The `certify` command that judged `peer`, with `more` options added.

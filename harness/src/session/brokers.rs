@@ -7,16 +7,19 @@ mod deaths;
 mod finished;
 mod formats;
 mod notices;
+mod overlap;
 mod topics;
 
 use self::deaths::Deaths;
 use self::finished::{Finished, LateJudge};
 use self::formats::Formats;
 use self::notices::Notices;
+pub(crate) use self::overlap::OVERLAP;
 use self::topics::Budget;
 use super::{Session, others_go_on, show_case};
 use base::parallel::{in_parts, locked};
 use base::peer::{self, PeerVersion, time_limit};
+use base::rows::attempts::races::Races;
 use base::rows::attempts::{self, Attempt, Ran, RepeatTime};
 use base::rows::{Class, Done, Outcome, Peer, Role};
 use base::secrets::Secrets;
@@ -122,6 +125,7 @@ pub(super) struct Schedule<'s> {
     facts: OnceLock<Facts>,
     formats: Formats<'s>,
     deaths: Deaths<'s>,
+    races: Mutex<Races>,
     repeat_time: RepeatTime,
     notices: Notices,
 }
@@ -139,6 +143,7 @@ impl<'s> Schedule<'s> {
             facts: OnceLock::new(),
             formats: Formats::default(),
             deaths: Deaths::default(),
+            races: Mutex::default(),
             repeat_time: RepeatTime::for_jobs(1),
             notices: Notices::default(),
         }
@@ -163,7 +168,7 @@ impl<'s> Schedule<'s> {
         };
         let may_start = || starts.load(Ordering::Relaxed) < STARTS;
         let most = peer.manifest.cases_per_start.unwrap_or(usize::MAX);
-        let (mut parallel, mut running) = (self.take_parallel(), None);
+        let (mut parallel, mut running) = (self.take_parallel(false), None);
         while !parallel.is_empty() && !self.session.stopped() {
             let mut started = start(None)?;
             let later = parallel.split_off(most.min(parallel.len()));
@@ -215,8 +220,14 @@ impl<'s> Schedule<'s> {
         self.follow(broker);
         broker.limit(self.session.time_limit(Role::Broker));
         let mut crashed = None;
-        if jobs > 1 {
-            let (suspects, unasked) = self.run_parallel(lease.target(), self.take_parallel(), jobs, leeway.most_topics);
+        let needs_sample = jobs < OVERLAP && self.consents.contains(&Consent::Writes);
+        let phases = [needs_sample.then_some((true, OVERLAP)), (jobs > 1).then_some((false, jobs))];
+        for (is_sample, jobs) in phases.into_iter().flatten() {
+            let checks = self.take_parallel(is_sample);
+            if is_sample && checks.is_empty() {
+                continue;
+            }
+            let (suspects, unasked) = self.run_parallel(lease.target(), checks, jobs, leeway.most_topics);
             locked(&self.serial).extend(unasked);
             if !suspects.is_empty() {
                 let why = "it stopped serving while cases ran in parallel";
@@ -227,7 +238,15 @@ impl<'s> Schedule<'s> {
                         "{why}. Check the network. If the broker is down, restart it and run again with --jobs 1 --case '{{{cases}}}'"
                     ));
                 }
+                break;
             }
+        }
+        if leeway.most_topics.is_none_or(|most| most > 2 * OVERLAP) && !broker.is_gone() {
+            let (mut serial, target) = (locked(&self.serial), lease.target());
+            let tried =
+                serial.iter_mut().filter_map(|check| Some((check.case, check.version, check.parallel.as_mut()?)));
+            let seed = |job| self.session.plan.seed.wrapping_add(1 + job as u64);
+            overlap::mark_limits(tried, |job| self.connect(target, seed(job)).ok());
         }
         let turn = Turn { cases: 0, most: usize::MAX, may_start: &|| false, at_work: &AtomicUsize::new(1) };
         let given_up = self.run_serial(broker, &mut None, turn).or(broker.lack_of_room());
@@ -300,15 +319,18 @@ impl<'s> Schedule<'s> {
         self.facts.get_or_init(|| broker.facts().clone());
     }
 
-    /// Takes the checks that can run in parallel from the serial queue.
-    fn take_parallel(&self) -> Queue<'s> {
+    /// Takes the checks that can run in parallel from the serial queue, or a sample of them.
+    fn take_parallel(&self, is_sample: bool) -> Queue<'s> {
         const WORTH_IT: usize = 30;
         let mut serial = locked(&self.serial);
-        let can = |check: &Check| self.can_run_in_parallel(check.case);
-        if serial.iter().filter(|check| can(check)).count() < WORTH_IT {
+        let can = |check: &Check| check.parallel.is_none() && self.can_run_in_parallel(check.case);
+        let count = serial.iter().filter(|check| can(check)).count();
+        if count < WORTH_IT {
             return Queue::new();
         }
-        let (mut parallel, rest): (Queue, Queue) = serial.drain(..).partition(can);
+        let mut sample = overlap::sample(count);
+        let is_taken = |check: &Check| can(check) && (!is_sample || sample.next() == Some(true));
+        let (mut parallel, rest): (Queue, Queue) = serial.drain(..).partition(is_taken);
         *serial = rest;
         // Start the cases that sleep early, so that the phase does not end with idle threads. The oracle comes last: its
         // pauses are too short while a new broker creates its internal topics.
@@ -443,6 +465,7 @@ impl<'s> Schedule<'s> {
     }
 
     fn write(&self, Finished { facts, outcome, attempts, transcripts, .. }: Finished, secrets: &Secrets) {
+        locked(&self.races).note(&attempts, &outcome);
         self.session.recorder.exchanged(&self.peer, &facts, attempts::recorded(&attempts, transcripts));
         self.session.recorder.outcome(outcome.without(secrets));
     }
@@ -467,6 +490,7 @@ impl<'s> Schedule<'s> {
         for check in self.formats.settle(&judge) {
             self.write(check, &secrets);
         }
+        self.session.recorder.settle(&self.peer, &locked(&self.races));
         self.redact_earlier_rows(&secrets);
     }
 

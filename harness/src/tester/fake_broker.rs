@@ -12,6 +12,7 @@ mod legal;
 mod multiplied;
 #[cfg(test)]
 mod pairs;
+mod races;
 mod rare;
 mod records;
 mod topics;
@@ -32,6 +33,7 @@ pub use clients::server::ScriptFile as Script;
 pub use fault::Fault;
 pub(crate) use hunted::{hunt, hunt_all};
 pub(crate) use legal::{check_legal, legal_variants};
+pub use races::RACES;
 pub(crate) use rare::{RARE, check_rare};
 
 use base::peer::{Listeners, Login};

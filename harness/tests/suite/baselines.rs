@@ -37,7 +37,7 @@ fn the_baseline_can_decide_the_exit_code_of_a_profile_in_each_role() {
         assert_eq!(read("new/badge.json"), read("old/badge.json"));
         assert!(read("new/certificate.json").contains("not-conformant") && !read("new/junit.xml").contains("<failure"));
         assert!(unpack(&folder.join("b.zip"))["junit.xml"].contains("<failure"));
-        assert_eq!(run(folder, "verify b.zip").0, 0, "{role}");
+        assert_eq!(run(folder, "verify b.zip").0, 1, "{role}: a baseline meets no profile");
         let (code, said) = certify(guard, &worse);
         assert!(code == 1 && read("new/junit.xml").contains("<failure"), "{said}");
     }

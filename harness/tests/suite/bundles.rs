@@ -50,7 +50,7 @@ fn one_more_byte_in_any_page_is_refused() {
 fn a_green_page_is_refused_whichever_release_the_bundle_claims() {
     for suite in sample(["9.0.0", "0.1.0", "0.3.1"]) {
         let (faulty, sound) = (of_release(&FAULTY, suite), of_release(&SOUND, suite));
-        assert_eq!(verify(&faulty).0, 0, "{suite}");
+        assert!(verify(&faulty).1.contains("core@2027.1: not met"), "{suite}");
         for name in sample(PAGES) {
             assert_refused(verify(&with(&faulty, name, &sound[name])), "b.zip: its ");
         }
@@ -86,7 +86,7 @@ fn what_cannot_be_checked_is_named_and_never_called_unchanged() {
 fn a_failing_bundle_of_the_last_release_verifies_until_its_failure_is_hidden() {
     let mut files = unpack(format!("{RELEASE}/failed-certificate.zip").as_ref());
     let (code, said) = verify(&files);
-    assert!(code == 0 && said.contains(" is not conformant to core"), "{said}");
+    assert!(code == 1 && said.contains("Its transcripts ") && said.contains(" is not conformant to core"), "{said}");
     files.retain(|name, _| name.ends_with(".jsonl"));
     edit(&mut files, "results.jsonl", |line| {
         line.as_object_mut().unwrap().remove("profiles");
@@ -155,6 +155,9 @@ fn verify_can_demand_a_profile() {
         ("sound.zip --profile core,transactions@2027.1", 1, "not for transactions"),
         ("sound.zip --profile kore", 2, "choose from core"),
         ("faulty.zip --profile core@2027.1", 1, "not met (not conformant to core)"),
+        ("sound.zip", 0, "own profiles, core@2027.1: met"),
+        ("faulty.zip", 1, "own profiles, core@2027.1: not met"),
+        ("plain.zip", 0, "claims no profile"),
         ("plain.zip --profile core", 1, "has no certificate"),
     ] {
         let (code, said) = run(folder.path(), &format!("verify {words}"));

@@ -28,6 +28,12 @@ fn way_to_fail(outcome: &Outcome) -> Option<(Kind, &[String], Option<&str>)> {
     outcome.symptom().map(|symptom| (symptom.kind, &symptom.fields[..], symptom.value.as_deref()))
 }
 
+/// A race strikes any request of its API, in a step or in the setup.
+fn race(outcome: &Outcome) -> Option<(&str, Option<&str>)> {
+    outcome.race()?;
+    Some((outcome.failed_api(), outcome.symptom()?.value.as_deref()))
+}
+
 impl Fault<'_> {
     fn is_in_the_way_of(&self, profile: &Profile, outcome: &Outcome) -> bool {
         self.profile.name != profile.name && self.rule.is_some_and(|rule| rule.is_needed_by(&outcome.case))
@@ -35,6 +41,9 @@ impl Fault<'_> {
 
     /// `rule` is the one that the violation breaks.
     fn is_same_as(&self, violation: &Outcome, rule: Option<&Rule>) -> bool {
+        if self.outcome.race().is_some() || violation.race().is_some() {
+            return race(self.outcome) == race(violation);
+        }
         // The rule of a case says nothing about its helping steps, so those have to fail in the same way.
         let is_alike = || match violation.blames_helper() {
             true => way_to_fail(self.outcome) == way_to_fail(violation),
@@ -47,7 +56,7 @@ impl Fault<'_> {
 impl<'o> Blame<'o> {
     /// Takes the violations of all profiles in their order, which starts with `core`.
     pub fn of(violations: impl Iterator<Item = (&'static Profile, &'o Outcome)>) -> Blame<'o> {
-        let own = violations.filter(|(_, outcome)| !outcome.blames_helper());
+        let own = violations.filter(|(_, outcome)| !outcome.blames_helper() || outcome.race().is_some());
         let all =
             Vec::from_iter(own.map(|(profile, outcome)| Fault { profile, outcome, rule: Rule::of_outcome(outcome) }));
         let is_shown = |fault: &&Fault| !all.iter().any(|other| other.is_in_the_way_of(fault.profile, fault.outcome));

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::case::bundled;
 use crate::parallel::locked;
 use crate::pattern::{alternatives, matches};
-use crate::rows::{Contradiction, Kind, Outcome, Role};
+use crate::rows::{Contradiction, Kind, Outcome, Race, Role};
 use crate::spec::{self, Statement};
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -117,6 +117,10 @@ impl Rule {
             return of_case().filter(|_| !outcome.blames_helper() && !outcome.always_must);
         };
         let of_symptom = || Rule::of_symptom(outcome.role, symptom.kind);
+        // The case passes alone, so its own rule holds.
+        if symptom.race == Some(Race::InParallel) {
+            return Rule::of_case("broker/stress/v0/wrong-answer");
+        }
         if symptom.kind == Kind::BrokenInvariant {
             return Rule::of_invariant(symptom.call.as_ref()?);
         }

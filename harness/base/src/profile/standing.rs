@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::blame::Blame;
 use super::{Check, Edition, Load, Profile};
 use crate::pattern::matches;
-use crate::rows::{Level, Outcome, Peer, Reason, Role, Run, Verdict};
+use crate::rows::{Level, Outcome, Peer, Reason, Role, Run, Timeline, Verdict};
 
 /// How a profile ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,12 +53,16 @@ pub struct Standing<'o> {
     pub absence: Option<Outcome>,
     /// Whether the process id belongs to the setup that the profile needs, and the run lacks it.
     is_unmeasured: bool,
+    /// Whether it has only checks under load, and the run's load was a shorter one for another purpose.
+    is_short: bool,
     /// The checks that break a `must`.
     pub violations: Vec<&'o Outcome>,
     /// The number of checks that break an invariant which is younger than the edition, by its name.
     pub later: BTreeMap<&'o str, usize>,
     /// The number of checks that fail only because of a fault in another profile, by the name of that.
     pub not_shown: BTreeMap<&'static str, usize>,
+    /// The number of checks that are not applicable only because of the run's options, by reason.
+    pub left_out: BTreeMap<String, usize>,
     /// What the profile needs and the peer lacks.
     pub lacks: BTreeSet<String>,
     /// The ids of the checks that need an API among those.
@@ -77,6 +81,9 @@ pub struct Standing<'o> {
 
 /// The outcomes of one peer by case id. A codec has one for each operation.
 type ById<'o> = HashMap<&'o str, Vec<&'o Outcome>>;
+
+/// With fewer topics at a time, too few cases overlap to show a race.
+pub const FEWEST_TOPICS: usize = 10;
 
 const ABSENT: &str = "the run left them out";
 const UNSTEADY: &str = "they failed once and passed on a retry";
@@ -106,9 +113,11 @@ impl<'o> Standing<'o> {
             profile,
             absence: None,
             is_unmeasured: profile.needs_setup && profile.needs_pid() && !peer.has_pid(),
+            is_short: profile.lacks_time(peer) && peer.why.is_none() && !run.partial,
             violations: Vec::new(),
             later: BTreeMap::new(),
             not_shown: BTreeMap::new(),
+            left_out: BTreeMap::new(),
             lacks: BTreeSet::new(),
             lacking: BTreeSet::new(),
             gaps: BTreeMap::new(),
@@ -206,15 +215,23 @@ impl<'o> Standing<'o> {
             }
             // The profile also has the case without its settings, and that one counts.
             (Verdict::Unsupported, Some(Reason::BaseFailed)) if outcome.role == Role::Broker => self.inapplicable += 1,
-            (Verdict::Unsupported, _) if check.is_optional || is_by_choice(outcome) => self.inapplicable += 1,
+            (Verdict::Unsupported, _) if check.is_optional || is_by_choice(outcome) => self.leave_out(outcome),
             (Verdict::Unsupported, Some(Reason::LacksApi)) => {
                 self.lacks.insert(outcome.api.clone());
                 self.lacking.insert(&check.id);
             }
-            (Verdict::NotRun, _) if may_be_left_out(self.profile, check, outcome) => self.inapplicable += 1,
+            (Verdict::NotRun, _) if may_be_left_out(self.profile, check, outcome) => self.leave_out(outcome),
             (Verdict::Flaky, _) if outcome.level != Level::Must && outcome.rate().is_some() => self.tolerated += 1,
             (Verdict::Flaky, _) => self.add_gap(UNSTEADY, check),
             _ => self.add_gap(detail_of(outcome), check),
+        }
+    }
+
+    fn leave_out(&mut self, outcome: &Outcome) {
+        self.inapplicable += 1;
+        let names_an_option = detail_of(outcome).split(' ').any(|word| word.starts_with("--"));
+        if names_an_option {
+            *self.left_out.entry(detail_of(outcome).to_owned()).or_default() += 1;
         }
     }
 
@@ -252,6 +269,8 @@ impl<'o> Standing<'o> {
             Conformance::NotTested
         } else if !self.violations.is_empty() || !self.lacks.is_empty() {
             Conformance::NotConformant
+        } else if self.is_short {
+            Conformance::NotTested
         } else if !self.gaps.is_empty() || self.doubt.is_some() {
             Conformance::Incomplete
         } else {
@@ -271,14 +290,26 @@ impl<'o> Standing<'o> {
 
     /// Whether the checks of the workload are all that keeps the peer from the profile.
     pub fn lacks_only_load(&self) -> bool {
-        let is_of_load = |id: &&str| id.split('/').nth(1) == Some("stress");
-        let has_only_load = self.gaps.iter().all(|(why, ids)| why == ABSENT && ids.iter().all(is_of_load));
+        let has_only_load = self.gaps.iter().all(|(why, ids)| why == ABSENT && ids.iter().all(|id| is_of_load(id)));
         self.conformance() == Conformance::Incomplete && self.doubt.is_none() && has_only_load
     }
 
     /// Whether the run has any check of the profile.
     pub fn was_tried(&self) -> bool {
         self.gaps.get(ABSENT).is_none_or(|ids| ids.len() < self.profile.checks().len())
+    }
+}
+
+fn is_of_load(id: &str) -> bool {
+    id.split('/').nth(1) == Some("stress")
+}
+
+impl Profile {
+    /// Whether it has only checks under load, and needs a longer load than the peer had.
+    pub fn lacks_time(&self, peer: &Peer) -> bool {
+        let is_shorter = |(load, timeline): (Load, &Timeline)| timeline.seconds() < load.seconds;
+        self.load.zip(peer.timeline.as_ref()).is_some_and(is_shorter)
+            && self.checks().iter().all(|check| is_of_load(&check.id))
     }
 }
 
@@ -349,13 +380,17 @@ fn too_little(profile: &Profile, peer: &Peer) -> Option<String> {
     if profile.needs_pid() && !peer.has_pid() {
         return Some("the broker's memory was not measured: run on its machine, and add --pid".to_owned());
     }
+    let most_topics = peer.options.iter().find_map(|option| option.strip_prefix("--max-topics ")?.parse().ok());
+    if most_topics.is_some_and(|most: usize| most < FEWEST_TOPICS) {
+        return Some(format!("too few cases overlapped to show a race: raise --max-topics to {FEWEST_TOPICS}"));
+    }
     too_light(profile.load?, peer)
 }
 
 /// Says why a run of `stress` is too small to count.
 fn too_light(load: Load, peer: &Peer) -> Option<String> {
     let timeline = peer.timeline.as_ref()?;
-    let seconds = timeline.step_seconds.saturating_mul(timeline.written.len() as u64);
+    let seconds = timeline.seconds();
     let records = timeline.written.iter().copied().fold(0, u64::saturating_add);
     (seconds < load.seconds || records < load.records).then(|| {
         format!("the load wrote {records} records in {seconds} s, and needs {} in {} s", load.records, load.seconds)
@@ -462,6 +497,36 @@ mod tests {
             Conformance::Incomplete
         );
         assert_eq!(conformance_of(&certified(&[]), "core", |_| true), Conformance::Conformant);
+    }
+
+    #[test]
+    fn no_option_leaves_checks_out_in_silence() {
+        let with_topics = |most| Peer {
+            options: vec![format!("--max-topics {most}")],
+            ..Peer::that_ran("p@1".to_owned(), Role::Broker)
+        };
+        assert_eq!(conformance_of(&with_topics(9), "groups", |_| true), Conformance::Incomplete);
+        let without_room = |outcome: &mut Outcome| {
+            if outcome.case.contains("/setting-9-") {
+                (outcome.verdict, outcome.detail) = (Verdict::Unsupported, Some("--max-topics has no room".to_owned()));
+            }
+            true
+        };
+        let found = judged(&with_topics(10), "core", without_room, |one| (one.conformance(), one.left_out.clone()));
+        assert_eq!(found.0, Conformance::Conformant);
+        assert_eq!(Vec::from_iter(found.1.keys()), ["--max-topics has no room"]);
+    }
+
+    #[test]
+    fn the_short_load_of_core_does_not_test_the_profile_load() {
+        let after = |seconds, why: Option<&str>| Peer {
+            timeline: Some(Timeline { step_seconds: 1, written: vec![2000; seconds], ..Timeline::default() }),
+            why: why.map(str::to_owned),
+            ..Peer::that_ran("p@1".to_owned(), Role::Broker)
+        };
+        assert_eq!(conformance_of(&after(6, None), "load", |_| true), Conformance::NotTested);
+        assert_eq!(conformance_of(&after(6, Some("it is gone")), "load", |_| true), Conformance::Incomplete);
+        assert_eq!(conformance_of(&after(30, None), "load", |_| true), Conformance::Conformant);
     }
 
     #[test]

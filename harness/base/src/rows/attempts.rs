@@ -1,6 +1,7 @@
 //! Decides when a check gets another attempt, and what its attempts add up to. All roles and `rejudge` share these
 //! rules. See "Retries" in docs/maintainers/judging.md.
 
+pub mod races;
 #[cfg(test)]
 mod tests;
 
@@ -8,7 +9,7 @@ use std::cmp::Reverse;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use super::{Circumstances, Class, Done, First, Outcome, Rate, Reason, Role, Verdict};
+use super::{Circumstances, Class, Done, First, Level, Outcome, Rate, Reason, Role, Verdict};
 use crate::interrupt::interrupted;
 use crate::parallel::locked;
 use crate::starvation;
@@ -180,18 +181,24 @@ fn next_retry(so_far: &[Attempt], last: &Attempt) -> Option<Ran> {
 
 /// Repeats a check that has both passed and failed.
 fn next_of_race(so_far: &[Attempt]) -> Option<Ran> {
-    let fault = worst_fault(so_far.iter().filter(|attempt| !attempt.shares_a_death()), so_far)?;
+    let Some(fault) = worst_fault(so_far.iter().filter(|attempt| !attempt.shares_a_death()), so_far) else {
+        // Some more attempts show whether a refused setup needs other requests.
+        return (so_far.iter().any(Attempt::was_refused) && so_far.len() <= RUNS).then_some(Ran::Alone);
+    };
     let repeats = so_far.iter().skip_while(|attempt| !attempt.passes());
     let spent: u64 = repeats.map(|attempt| attempt.outcome.elapsed_ms).sum();
     let has_time = spent < if fault.recurs_in(so_far) { RATE_MS } else { SEARCH_MS };
     (has_time && so_far.len() < SAMPLE).then_some(if fault.outcome.stalls() { Ran::Patiently } else { Ran::Alone })
 }
 
-/// The fault that a check shows: one that fails before one that differs, then one that recurs, then the most severe.
+/// The fault that a check shows: a `must`, then one that fails before one that differs, then one that recurs, then the most
+/// severe. The `must` comes first, because with `--level should` a lesser deviation would otherwise hide it.
 fn worst_fault<'a>(among: impl Iterator<Item = &'a Attempt>, all: &[Attempt]) -> Option<&'a Attempt> {
     // A broker that has answered at once in another attempt was only busy.
     among.filter(|attempt| attempt.outcome.blames() && !attempt.outcome.is_only_late()).max_by_key(|attempt| {
-        (attempt.outcome.verdict == Verdict::Fail, attempt.recurs_in(all), Reverse(attempt.outcome.class))
+        let Outcome { level, verdict, class, .. } = attempt.outcome;
+        let fails = verdict == Verdict::Fail;
+        (fails && level == Level::Must, fails, attempt.recurs_in(all), Reverse(class))
     })
 }
 

@@ -17,6 +17,9 @@ pub struct Circumstances {
     pub death_recurs: bool,
     /// Whether connections were also lost at the plainest request, as on a bad network.
     pub bad_network: bool,
+    /// Whether the broker refused a topic or a partition only while the run had many.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub at_a_limit: bool,
 }
 
 impl Done {

@@ -48,6 +48,13 @@ pub struct Timeline {
     pub anomalies: Vec<Period>,
 }
 
+impl Timeline {
+    /// How long the load ran.
+    pub fn seconds(&self) -> u64 {
+        self.step_seconds.saturating_mul(self.written.len() as u64)
+    }
+}
+
 /// A part of a [`Timeline`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Period {

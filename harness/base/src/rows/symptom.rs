@@ -45,6 +45,25 @@ pub struct Symptom {
     /// The invariants that a broker had broken when a step failed, in the order of time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub contradictions: Vec<Contradiction>,
+    /// Set if the check passed its retries, but other checks of the broker had the same wrong answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub race: Option<Race>,
+    /// Whether the step waited for a change, and the response is that of a broker which has not applied it yet. Only the
+    /// search for races asks, so no file has it.
+    #[serde(skip)]
+    pub lacks_change: bool,
+    /// For a client: the API and the version of the request that the bytes in `sent` answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reply_to: Option<(String, i16)>,
+}
+
+/// When a broker's race shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Race {
+    /// Only while other cases run.
+    InParallel,
+    AtTimes,
 }
 
 /// The first response of a check that breaks one invariant.
@@ -118,6 +137,9 @@ impl From<Kind> for Symptom {
             text: None,
             underlying: None,
             contradictions: Vec::new(),
+            race: None,
+            lacks_change: false,
+            reply_to: None,
         }
     }
 }

@@ -102,6 +102,7 @@ impl Judge<'_> {
             symptom: Symptom {
                 kind,
                 step: Some(index + 1),
+                lacks_change: may_be_early && step.within_ms > 0,
                 text: (!place.is_empty()).then_some(text),
                 ..mismatch.symptom.in_request(&request.api)
             },

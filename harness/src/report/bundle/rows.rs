@@ -36,9 +36,10 @@ pub fn read(rows: impl BufRead) -> anyhow::Result<Results> {
             if (*first_role, &**first) == (role, name) { Ok(()) } else { Err(anyhow!("a bundle has only one peer")) }
         };
         match row {
-            // Nothing that a bundle names is ever started, so only the selection of cases stays, and the author's statement.
+            // Nothing that a bundle names is ever started, so only the options stay that a report shows.
             Row::Run(run) => {
-                let statement = selection::quoted(run, &selection::STATEMENT).join(" ");
+                let statement =
+                    [selection::quoted(run, &selection::STATEMENT), selection::deciding(run)].concat().join(" ");
                 let options = format!("{} {statement}", selection::options(run));
                 let options = Some(options.trim()).filter(|options| !options.is_empty());
                 run.command = options.map(|options| format!("{PROGRAM} {options}"));

@@ -9,6 +9,7 @@ use crate::report::BADGE;
 use crate::report::profiles::UNTESTED;
 use crate::report::score::Score;
 use crate::report::words::ranges;
+use base::case::history::Release;
 use base::rows::{Outcome, Verdict};
 
 impl Issued<'_> {
@@ -17,6 +18,8 @@ impl Issued<'_> {
         let held: Certificate = base::format::from_json(json).map_err(anyhow::Error::msg).context(JSON)?;
         ensure!(held.subject() == self.certificate.subject(), "its certificate is for other results");
         let has_own_context = held.context.is_none() || held.context == self.certificate.context;
+        let lists_options = Release::named(&held.suite) >= Release::named("0.6.0");
+        let has_own_context = has_own_context && (!lists_options || held.options == self.certificate.options);
         ensure!(has_own_context, "its certificate says other things about the run than its results");
         let is_limit = |text: &String| UNTESTED.contains(&(held.role, text));
         ensure!(

@@ -139,6 +139,18 @@ fn a_fault_beside_other_cases_is_at_least_flaky() {
 }
 
 #[test]
+fn a_stricter_level_does_not_hide_a_must_behind_a_should() {
+    let of = |verdict, class, level| {
+        let outcome = Outcome { role: Role::Broker, verdict, class, level, ..outcome(json!(0), String::new()) };
+        Attempt::new(outcome, Ran::Alone)
+    };
+    let should = of(Verdict::Fail, Some(Class::WrongValue), Level::Should);
+    let must = of(Verdict::Fail, Some(Class::WrongAnswer), Level::Must);
+    let settled = settle(&[must, of(Verdict::Pass, None, Level::Must), should.clone(), should]);
+    assert_eq!((settled.verdict, settled.level), (Verdict::Flaky, Level::Must));
+}
+
+#[test]
 fn no_retry_forgives_a_response_that_breaks_the_protocol() {
     let pass = Outcome { role: Role::Broker, verdict: Verdict::Pass, ..outcome(json!(0), String::new()) };
     let fail = |class: Class| Outcome {

@@ -85,7 +85,7 @@ def render(matrix: dict[str, Any], dates: dict[str, str]) -> str:
     edition = next(one["edition"] for peer in matrix["peers"] for one in peer.get("summary", {}).get("profiles", []))
     first, last = min(line.date for line in lines), max(line.date for line in lines)
     when = f"on {last}" if first == last else f"from {first} to {last}"
-    key = f"We ran edition {edition} of `core` {when}. One bug counts as one fault, however many tests it fails."
+    key = f"We ran edition {edition} of `core` {when}. Tests that fail with the same symptom count as one fault."
     whole = "\n".join(f"## {ROLES[role]}\n\n{of_role(some)}" for role, some in by_role.items() if some)
     return section("matrix-head", f"{head(by_role)}\n{key}\n") + section("matrix", whole)
 

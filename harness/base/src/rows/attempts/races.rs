@@ -16,6 +16,9 @@ pub const WITNESSES: usize = 3;
 /// An attempt that took so much longer than one that passes has met a stall, in which a timer may have run out.
 const DELAY_MS: u64 = 3000;
 
+/// Beside the retriable errors, these say that a group is busy, or that a limit is reached.
+const LEGAL_ERRORS: [ErrorCode; 2] = [ErrorCode::REBALANCE_IN_PROGRESS, ErrorCode::POLICY_VIOLATION];
+
 /// What is wrong with a response, apart from its case.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WrongAnswer {
@@ -32,14 +35,17 @@ impl Attempt {
         let symptom = outcome.symptom().filter(|symptom| outcome.role == Role::Broker && !symptom.lacks_change)?;
         // The invariants that bind count at once, and the others are about time.
         let is_wrong = outcome.blames() && symptom.kind != Kind::BrokenInvariant && !symptom.kind.is_choice();
+        // Of the numbers, a symptom keeps only error codes.
+        let error = symptom.value.as_ref().and_then(|value| value.parse::<i16>().ok()).filter(|code| *code != 0);
         let code = match symptom.kind {
             Kind::RefusesSetup if outcome.verdict == Verdict::NotRun => Some(refusal_of(outcome)?),
+            // A precondition of the case got an error.
+            Kind::WrongValue if outcome.verdict == Verdict::NotRun && outcome.blocked_by.is_none() => Some(error?),
             _ if !is_wrong || outcome.is_cut_off() || outcome.severity == Some(1) => return None,
-            // Of the numbers, a symptom keeps only error codes.
-            _ => symptom.value.as_ref().and_then(|value| value.parse().ok()).filter(|code| *code != 0),
+            _ => error,
         };
         match code.map(ErrorCode) {
-            Some(code) if code.is_retriable() || code == ErrorCode::REBALANCE_IN_PROGRESS => None,
+            Some(code) if code.is_retriable() || LEGAL_ERRORS.contains(&code) => None,
             Some(code) => Some(WrongAnswer::Error(outcome.failed_api().to_owned(), code.0)),
             None => Some(WrongAnswer::Other(Cause::of(outcome))),
         }
@@ -109,6 +115,7 @@ impl Outcome {
     fn refusal(&self, answer: &WrongAnswer) -> Option<i16> {
         match (self.symptom()?.kind, answer) {
             (Kind::RefusesSetup | Kind::UnmetPrecondition, WrongAnswer::Error(_, code)) => Some(*code),
+            (_, WrongAnswer::Error(_, code)) if self.verdict == Verdict::NotRun => Some(*code),
             _ => None,
         }
     }

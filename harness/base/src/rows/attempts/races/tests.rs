@@ -62,6 +62,8 @@ fn the_same_wrong_answer_in_three_checks_is_a_fault() {
     let mut in_a_precondition = with(wrong("ErrorCode", 37), "verdict", "differs");
     in_a_precondition["about"]["symptom"]["kind"] = json!("unmet-precondition");
     assert_eq!(settled(thrice(in_a_precondition), 5), [FAULT; 3]);
+    let unjudged = with(with(wrong("ErrorCode", -1), "verdict", "not-run"), "got", json!({}));
+    assert_eq!(settled(thrice(unjudged), 5), [FAULT; 3]);
     assert_eq!(settled(thrice(wrong("NumPartitions", 2)), 5), [FAULT; 3]);
     assert_eq!(settled(in_parallel([refused(37), refused(37), refused(38)]), 5), [FLAKY; 3]);
 }

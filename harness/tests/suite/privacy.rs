@@ -132,7 +132,8 @@ fn owned_broker() -> String {
 #[test]
 fn the_report_of_a_broker_names_nothing_of_its_owner_and_still_verifies() {
     let (user, broker) = (User::new(), owned_broker());
-    std::fs::write(user.folder().join(format!("{MARK}.properties")), format!("ssl.key.password={PASSWORD}")).unwrap();
+    let config = format!("security.protocol=PLAINTEXT\nssl.key.password={PASSWORD}");
+    std::fs::write(user.folder().join(format!("{MARK}.properties")), config).unwrap();
     let cases = "--case 'broker/metadata/v12/null-asks*' --case 'broker/describe-configs/v4/broker-*' \
                  --case 'broker/{list-{groups,transactions},describe-{log-dirs,client-quotas,acls,user*}}/*/harmless-request'";
     let certify = format!("kafka-conform certify broker {broker} --allow-writes --config {MARK}.properties {cases}");

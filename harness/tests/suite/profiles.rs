@@ -134,7 +134,10 @@ fn a_conformant_broker_gets_a_certificate_that_verifies() {
         "{said}"
     );
     let (code, said) = verify(&FAULTY);
-    assert!(code == 1 && said.contains("b.zip is unchanged") && said.contains(" is not conformant to core"), "{said}");
+    assert!(
+        code == 1 && said.contains("give the same verdict") && said.contains(" is not conformant to core"),
+        "{said}"
+    );
 }
 
 #[test]

@@ -1059,7 +1059,8 @@ fn broker_matrix(folder: &Path, maven: &str, java: &str) -> Command {
     std::fs::create_dir(path("vectors")).unwrap();
     std::fs::write(path("vectors/rules.json"), "").unwrap();
     for (tool, does) in [("java", java), ("mvn", maven)] {
-        let version = "case \"$*\" in *-version*) echo 'openjdk version \"17\"' >&2; exit 0;; esac";
+        let versions = "openjdk version \"99\", Apache Maven 99, Java version: 99";
+        let version = format!("case \"$*\" in *-version*) echo '{versions}' >&2; exit 0;; esac");
         std::fs::write(path(tool), format!("#!/bin/sh\n{version}\n{does}\n")).unwrap();
         std::fs::set_permissions(path(tool), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     }

@@ -174,6 +174,14 @@ fn files_of_format_12_have_the_cause_of_a_finding_and_a_score() {
 }
 
 #[test]
+fn a_bundle_of_format_13_has_a_race_its_options_and_a_stand_in() {
+    let folder = tempfile::tempdir().unwrap();
+    let (code, printed, said) = suite(folder.path(), &["verify", &format!("{RELEASES}/format-13/certificate.zip")]);
+    let parts = ["fails only while other requests run", "options of the run: --jobs 1", "sample 1.0 at ADDRESS."];
+    assert!(code == Some(1) && parts.iter().all(|part| printed.contains(part)), "{printed}{said}");
+}
+
+#[test]
 fn the_histories_and_the_client_recordings_of_releases_pass_again() {
     let folder = tempfile::tempdir().unwrap();
     for name in [

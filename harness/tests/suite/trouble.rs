@@ -137,7 +137,8 @@ fn run(row: Row, trouble: Trouble, often: Often) -> Ended {
     }
     let code = child.wait().unwrap().code().unwrap();
     assert!(relay.has_struck(), "{line} sent no {api}: {}", output());
-    let has_journal = fs::read_dir(folder.join("kafka-conform")).is_ok_and(|mut files| files.next().is_some());
+    let has_journal =
+        fs::read_dir(folder.join("kafka-conform")).is_ok_and(|files| files.flatten().any(|one| one.path().is_file()));
     let left = if starts_broker(row) { 0 } else { count_resources(plain) };
     Ended { code, output: output(), left, has_journal }
 }

@@ -54,7 +54,11 @@ pub(super) fn is_ordinary(word: &str) -> bool {
     static KNOWN: LazyLock<HashSet<&str>> = LazyLock::new(|| {
         let files = ["spec/", "vectors/broker/", "vectors/configs.toml"].into_iter().flat_map(compiled_in::files);
         let errors = (-1..).map_while(show::error_name);
-        files.flat_map(|file| split(file.text()).map(|(_, word)| word)).chain(errors).collect()
+        files
+            .flat_map(|file| split(file.text()).map(|(_, word)| word))
+            .chain(errors)
+            .chain(["SASL_SSL", "SASL_PLAINTEXT"])
+            .collect()
     });
     let number = word.split("-IV").next().unwrap_or(word);
     let is_number = number.parse::<f64>().is_ok() || number.split('.').all(|part| part.parse::<u16>().is_ok());

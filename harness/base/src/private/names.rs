@@ -109,11 +109,15 @@ impl Names {
         }
     }
 
+    /// Replaces bytes that are a name as a whole. Returns whether they are.
+    pub(crate) fn in_whole(&self, bytes: &mut [u8]) -> bool {
+        self.stand_ins.get(bytes).inspect(|stand_in| bytes.copy_from_slice(&stand_in.bytes)).is_some()
+    }
+
     /// Replaces a string that is a name, or else the names within it.
     pub(crate) fn in_name(&mut self, string: &mut [u8]) {
-        match self.stand_ins.get(string) {
-            Some(stand_in) => string.copy_from_slice(&stand_in.bytes),
-            None => self.in_bytes(string),
+        if !self.in_whole(string) {
+            self.in_bytes(string);
         }
     }
 

@@ -189,8 +189,28 @@ pub fn hide(kind: MessageKind, api: Option<Api>, frame: &mut [u8]) {
     let (part, end) = api.and_then(|api| Part::of_frame(kind, api, frame)).unwrap_or_default();
     let names = &mut private::names();
     part.each_leaf(&mut |leaf| match leaf.tells {
+        // The random bytes of an id may look like a short name with its length.
+        _ if leaf.is_id => _ = names.in_whole(&mut frame[leaf.place.clone()]),
         Tells::Listener | Tells::Within(_) | Tells::Nothing => names.in_bytes(&mut frame[leaf.place.clone()]),
         _ => names.in_name(&mut frame[leaf.place.clone()]),
     });
     names.in_bytes(&mut frame[end..]);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_name_is_replaced_as_a_name_and_not_within_an_id() {
+        // DeleteTopics version 6, for the topic `~` with an id that has the bytes of that name.
+        let frame = |name: u8| {
+            [&[0, 0, 0, 36, 0, 20, 0, 6, 0, 0, 0, 1, 255, 255, 0, 2, 2, name][..], &[2, b'~'].repeat(8), &[0; 6]]
+                .concat()
+        };
+        let mut shown = frame(b'~');
+        private::names().learn(b"~");
+        hide(MessageKind::Request, api_of(&frame(b'~')), &mut shown);
+        assert_eq!(shown, frame(b'B'));
+    }
 }

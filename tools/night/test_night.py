@@ -114,6 +114,13 @@ class Shards(unittest.TestCase):
             self.assertFalse(Path(name, "a/said").exists())
 
 
+class Claims(unittest.TestCase):
+    def test_no_table_says_that_a_fault_is_one_bug_while_the_manual_denies_it(self):
+        self.assertIn("One bug can therefore appear as several findings", (ROOT / "docs/reading.md").read_text())
+        for name in "README.md", "docs/matrix.md", "tools/night/table.py":
+            self.assertRegex((ROOT / name).read_text(), r"the same symptom count as one fault", name)
+
+
 class Releases(unittest.TestCase):
     def test_a_fix_and_a_regression_are_news(self):
         news = releases.compare(run("c@1", LOSES), run("c@2", STALLS))

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::io::{Cursor, Write as _};
 use std::net::SocketAddr;
 
+use base::capture::{self, Capture};
+use base::rows::Results;
 use codec::{MessageKind, hex};
-use kafka_conform::capture::{self, Capture};
 use kafka_conform::cmd::properties;
 use kafka_conform::report::matrix::Matrix;
 use kafka_conform::report::{self, bundle};
-use kafka_conform::rows::Results;
 use serde_json::Value as Json;
 use sha2::{Digest as _, Sha256};
 use show::{Alone, Message, Parts, pasted};
@@ -230,7 +230,7 @@ fn any_results(rows: &[u8]) {
     parsed(matrix.to_json().as_bytes());
     parsed(report::success::of(&matrix).badge().as_bytes());
     report::markdown::render(&matrix, &cases);
-    report::junit::render_with_cases(&matrix, &cases);
+    report::junit::render(&matrix, &cases);
     let page = report::html::render(&matrix, &cases);
     assert!(!page.contains("<hostile"), "text of the rows became markup");
     assert!(report::diff(&results, &results).is_empty(), "a run differs from itself");

@@ -585,7 +585,15 @@ mod tests {
             let noted = remarks.clone();
             let listener = Box::new(move |event: crate::proxy::Event| noted.lock().unwrap().extend(event.remarks));
             let (host, listen) = (address.ip().to_string(), "127.0.0.1:0".parse().unwrap());
-            let proxy = Proxy::start(definitions::bundled(), (&host, address.port()), listen, false, listener).unwrap();
+            let proxy = Proxy::start(
+                Default::default(),
+                definitions::bundled(),
+                (&host, address.port()),
+                listen,
+                false,
+                listener,
+            )
+            .unwrap();
             message.insert("bootstrap".to_owned(), proxy.address().to_string().into());
             message.insert("timeout_ms".to_owned(), 5000.into());
             Shown::of(&FakeClient::new("").drive(&message.into()))

@@ -3,9 +3,7 @@
 pub mod all_cases;
 pub mod cmd;
 pub mod codecs;
-mod compat;
 pub mod explorer;
-mod exports;
 pub mod interop;
 pub mod proxy;
 pub mod record;
@@ -14,6 +12,4 @@ pub mod session;
 mod stress;
 pub mod tester;
 
-pub use compat::application;
 use data as _;
-pub use exports::*;

@@ -144,18 +144,9 @@ struct Shared {
 
 impl Proxy {
     /// Listens at an address for clients of the broker at `host` and `port`.
+    ///
+    /// The proxy adds the TLS and the login of `access`, so its clients need neither.
     pub fn start(
-        protocol: &'static Protocol,
-        (host, port): (&str, u16),
-        listen: SocketAddr,
-        keeps_frames: bool,
-        listener: Listener,
-    ) -> io::Result<Proxy> {
-        Proxy::start_with(Access::default(), protocol, (host, port), listen, keeps_frames, listener)
-    }
-
-    /// Like [`Proxy::start`]. The proxy adds the TLS and the login of `access`, so its clients need neither.
-    pub fn start_with(
         access: Access,
         protocol: &'static Protocol,
         (host, port): (&str, u16),

@@ -456,17 +456,7 @@ impl<'a> Session<'a> {
     }
 
     /// Judges an external broker. `reached` holds the arguments that `certify broker` needs to connect again.
-    pub fn certify_broker(
-        self,
-        target: live::Target,
-        reached: Vec<String>,
-        consents: BTreeSet<Consent>,
-    ) -> anyhow::Result<Results> {
-        self.certify_broker_with(target, reached, consents, Leeway::default())
-    }
-
-    /// Like [`Session::certify_broker`]. The owner may allow more, or less.
-    pub(crate) fn certify_broker_with(
+    pub(crate) fn certify_broker(
         self,
         target: live::Target,
         reached: Vec<String>,

@@ -63,7 +63,6 @@ pub struct ApiFacts {
     pub answers: BTreeMap<Nesting, Nesting>,
     /// Whether clients accept several results for one resource.
     #[serde(default)]
-    #[doc(hidden)]
     pub may_repeat_results: bool,
     #[serde(default, deserialize_with = "ranges")]
     alike: Vec<codec::VersionRange>,
@@ -76,11 +75,9 @@ pub struct ApiFacts {
     pub retriable: Vec<i64>,
     /// Whether a client discards the values beside a fatal error.
     #[serde(default)]
-    #[doc(hidden)]
     pub values_need_success: bool,
     /// Error codes that a broker gives until an earlier change has taken effect.
     #[serde(default)]
-    #[doc(hidden)]
     pub earlier_errors: Vec<i64>,
     /// The request fields that a broker config bounds.
     #[serde(default)]
@@ -313,7 +310,6 @@ fn ranges<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Vec<codec::Versio
 
 impl ApiFacts {
     /// Whether `field` is an enum of the request that has no such value.
-    #[doc(hidden)]
     pub fn is_undefined(&self, field: &str, value: i64) -> bool {
         self.request_highest.get(field).is_some_and(|highest| !(0..=*highest).contains(&value))
     }
@@ -385,7 +381,6 @@ impl ApiFacts {
 
     /// Whether a request of a case could harm other users on a faulty broker. `body` still has its variables, which stand
     /// for scratch names. It is `None` for raw or malformed bytes.
-    #[doc(hidden)]
     pub fn is_disruptive(&self, body: Option<&Json>) -> bool {
         if self.access == Access::BrokerWrite && self.read_if.is_empty() {
             return true;
@@ -397,7 +392,6 @@ impl ApiFacts {
     }
 
     /// Whether clients send the request again after this error.
-    #[doc(hidden)]
     pub fn is_retriable(&self, code: i64) -> bool {
         i16::try_from(code).is_ok_and(|code| codec::ErrorCode(code).is_retriable()) || self.retriable.contains(&code)
     }

@@ -50,7 +50,6 @@ pub struct Captured {
     /// Number of the packet in which it starts, from 1, as Wireshark counts.
     pub packet: usize,
     /// When that packet was captured.
-    #[doc(hidden)]
     pub time: Option<DateTime<Utc>>,
     /// The sender.
     pub from: SocketAddr,
@@ -189,7 +188,6 @@ pub fn stream(
 }
 
 /// Visits each window, and returns the last one. An invalid packet ends the capture with an error, after those before it.
-#[doc(hidden)]
 pub fn windows(
     file: &mut dyn Read,
     ports: &[u16],

@@ -86,7 +86,6 @@ impl Judgement {
     }
 
     /// A check that the suite did not run. A recording may have been edited, so no verdict on the peer counts here.
-    #[doc(hidden)]
     pub fn unasked(verdict: Verdict, why: impl Into<String>) -> Judgement {
         match verdict {
             Verdict::Unsupported | Verdict::NotRun | Verdict::AdapterGap | Verdict::HarnessError => {
@@ -102,31 +101,26 @@ impl Judgement {
     }
 
     /// Like [`Judgement::against`], with what the judge found as data. The role's judge ends with [`Judgement::placed`].
-    #[doc(hidden)]
     pub fn showing(class: Class, symptom: impl Into<Symptom>) -> Judgement {
         let symptom = symptom.into();
         let judgement = Judgement::against(class, symptom.sentence());
         judgement.with_symptom(Symptom { text: None, ..symptom })
     }
 
-    #[doc(hidden)]
     pub fn with_symptom(mut self, symptom: Symptom) -> Judgement {
         self.about.get_or_insert_with(|| About::of_case("", 0)).symptom = Some(symptom.into());
         self
     }
 
-    #[doc(hidden)]
     pub fn symptom(&self) -> Option<&Symptom> {
         self.about.as_ref()?.symptom.as_deref()
     }
 
-    #[doc(hidden)]
     pub fn symptom_mut(&mut self) -> Option<&mut Symptom> {
         self.about.as_mut()?.symptom.as_deref_mut()
     }
 
     /// Notes what a check that breaks a `must` of the invariants gives otherwise, at this version.
-    #[doc(hidden)]
     pub fn over(mut self, invariant: &str, otherwise: &Judgement, version: ApiVersion) -> Judgement {
         let underlying = Underlying {
             invariant: invariant.to_owned(),
@@ -145,14 +139,12 @@ impl Judgement {
     }
 
     /// Names the request that the judgement is about, if there is one.
-    #[doc(hidden)]
     pub fn about_request(self, request: Option<About>) -> Judgement {
         let Some(request) = request else { return self };
         Judgement { about: Some(About { symptom: self.about.and_then(|about| about.symptom), ..request }), ..self }
     }
 
     /// Completes a symptom with what its case is about.
-    #[doc(hidden)]
     pub fn placed(mut self, api: &str, version: ApiVersion, case_kind: Option<CaseKind>) -> Judgement {
         if let Some(about) = self.about.as_mut().filter(|about| about.symptom.is_some()) {
             about.case_kind = case_kind;

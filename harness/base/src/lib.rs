@@ -6,7 +6,7 @@
     missing_docs,
     clippy::new_without_default,
     clippy::should_implement_trait,
-    reason = "only `kafka_conform` has an API"
+    reason = "the crate is a part of the program, and has no API"
 )]
 
 pub mod api;

@@ -171,19 +171,16 @@ pub struct Peer {
 
 impl Peer {
     /// Its role and name, as [`Run::submitted`] has them.
-    #[doc(hidden)]
     pub fn in_role(&self) -> String {
         format!("{}/{}", self.role.name(), self.peer)
     }
 
     /// Whether the suite knew its process, as it does for each broker that it starts.
-    #[doc(hidden)]
     pub fn has_pid(&self) -> bool {
         !self.certified || self.options.iter().any(|option| option.starts_with("--pid "))
     }
 
     /// A peer that ran, and of which nothing else is known.
-    #[doc(hidden)]
     pub fn that_ran(peer: String, role: Role) -> Peer {
         Peer {
             peer,
@@ -300,7 +297,6 @@ impl Verdict {
     }
 
     /// The verdict before known deviations were marked.
-    #[doc(hidden)]
     pub fn without_known(self) -> Verdict {
         match self {
             Verdict::Known => Verdict::Fail,
@@ -492,19 +488,16 @@ impl Outcome {
     }
 
     /// Whether its case is a whole session of a client, and not a single call.
-    #[doc(hidden)]
     pub fn is_of_session(&self) -> bool {
         self.case_kind() == Some(CaseKind::Session)
     }
 
     /// Whether the workload of `stress` gave it, and not a case with requests of its own.
-    #[doc(hidden)]
     pub fn is_of_load(&self) -> bool {
         self.api == LOAD_API
     }
 
     /// Fails a check that the judge left without a verdict. The judge's reason becomes the message of the symptom.
-    #[doc(hidden)]
     pub fn fail_because(&mut self, kind: Kind) {
         let (case_kind, reason) = (self.case_kind(), self.detail.take().unwrap_or_default());
         self.detail = Some(format!("{} {reason}", kind.sentence()));

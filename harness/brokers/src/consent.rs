@@ -11,7 +11,6 @@ use base::driver::consent::{of_bytes, of_request};
 
 impl Case {
     /// Whether the case could cost other people's records or disturb their clients, also on a faulty broker.
-    #[doc(hidden)]
     pub fn may_harm_others(&self) -> bool {
         let is_disruptive = |step: &Step| {
             let body = if let Send::Value(body) = &step.send { Some(body) } else { None };

@@ -16,7 +16,6 @@ const FORMAT_CASE: &str = "harmless-request";
 
 impl super::Case {
     /// Whether it is the case that requires the responses of its API to be well-formed.
-    #[doc(hidden)]
     pub fn is_about_format(&self) -> bool {
         self.head.slug.starts_with(FORMAT_CASE)
     }

@@ -3,7 +3,7 @@
 //!
 //! Internal to `kafka-conform`: any release may change it.
 
-#![allow(missing_docs, reason = "only `kafka_conform` has an API")]
+#![allow(missing_docs, reason = "the crate is a part of the program, and has no API")]
 
 mod boundaries;
 mod catalogue;
@@ -107,10 +107,8 @@ pub struct Case {
     /// Each string of the case that contains a `$`, parsed.
     templates: BTreeMap<String, Template>,
     /// Whether it declares that it harms other users even on a correct broker. See also [`Case::may_harm_others`].
-    #[doc(hidden)]
     pub is_disruptive: bool,
     /// The settings in which it runs.
-    #[doc(hidden)]
     pub settings: BTreeSet<stage::Setting>,
     /// How the names `$group` and `$transaction` end.
     names_end: String,
@@ -139,7 +137,6 @@ impl Case {
     }
 
     /// The kind of its input, if no correct client sends that.
-    #[doc(hidden)]
     pub fn input(&self) -> Option<&'static str> {
         let is_hostile = self.consent == Consent::Hostile;
         if self.is_varied() {
@@ -184,13 +181,11 @@ impl Case {
     }
 
     /// Whether the case kills a node, so that no other case can run beside it.
-    #[doc(hidden)]
     pub fn kills(&self) -> bool {
         self.steps.iter().any(|step| step.before.and_then(Upset::victim).is_some())
     }
 
     /// Whether the case needs that no user has a quota, which other cases give to their scratch users.
-    #[doc(hidden)]
     pub fn minds_other_quotas(&self) -> bool {
         const ANY_NAME: i64 = 2;
         let Some(Step { send: Send::Value(body), .. }) = self.steps.first() else { return false };

@@ -75,8 +75,6 @@ pub(crate) use self::repeating::Repeating;
 pub use self::scratch::{new_run_id, scratch_prefix};
 use self::staging::Staging;
 use self::traces::Traces;
-pub use super::search::fuzz::{Fault, Fuzzer};
-pub use super::search::pair::{Pair, persistent};
 use crate::judge::Judge;
 use crate::transcript::{Facts, FailedRequest, Why};
 use crate::{Case, Consent, Listener, Token};
@@ -145,7 +143,6 @@ impl Target {
     }
 
     /// The start of the scratch names of one case. `case` distinguishes the cases of a run.
-    #[doc(hidden)]
     pub fn scratch_prefix(&self, case: [u8; 6]) -> String {
         self.access.prefix.clone() + &scratch_prefix(self.run_id.as_deref(), case)
     }
@@ -216,10 +213,8 @@ pub struct LiveBroker<'p> {
     /// Whether the last request that was lost got a TLS alert.
     wants_tls: Cell<bool>,
     /// Whether disruptive cases run: the suite has started the broker, or its owner allows them. No consent implies it.
-    #[doc(hidden)]
     pub may_disrupt: Cell<bool>,
     /// The most scratch topics that the owner allows at one time.
-    #[doc(hidden)]
     pub most_topics: Cell<Option<usize>>,
 }
 
@@ -326,7 +321,6 @@ impl<'p> LiveBroker<'p> {
     }
 
     /// Returns a client of this broker's cluster, with the same login and consents.
-    #[doc(hidden)]
     pub fn driver(&self) -> Driver {
         Driver::new(vec![Node::new(
             vec![self.address],
@@ -336,7 +330,6 @@ impl<'p> LiveBroker<'p> {
     }
 
     /// What all connections to this broker have seen.
-    #[doc(hidden)]
     pub fn watch(&self) -> &Watch {
         &self.target.access.security.watch
     }

@@ -10,7 +10,6 @@ pub fn files<'t>(select: impl Fn(&str) -> bool) -> Vec<(&'t str, &'t str)> {
 }
 
 impl Case {
-    #[doc(hidden)]
     pub fn is_of_oracle(&self) -> bool {
         self.head.slug.starts_with("oracle-")
     }

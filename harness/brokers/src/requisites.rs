@@ -22,7 +22,6 @@ pub struct Requisites<'c> {
 }
 
 impl Case {
-    #[doc(hidden)]
     pub fn requisites(&self) -> Requisites<'_> {
         let consents = self.needs().into_iter().filter_map(|consent| consent.option());
         let of_listener = self.listener.map(|listener| match listener {

@@ -35,7 +35,6 @@ pub struct Facts {
 
 impl Facts {
     /// Whether `advertised` is what `listed` says. A recording may have been edited.
-    #[doc(hidden)]
     pub fn is_consistent(&self) -> bool {
         let number = |api: &Json, name: &str| api[name].as_i64().and_then(|number| i16::try_from(number).ok());
         let range = |api| Some((number(api, "ApiKey")?, (number(api, "MinVersion")?, number(api, "MaxVersion")?)));
@@ -85,14 +84,12 @@ impl Transcript {
     }
 
     /// The transcript of a check that could not run, because its broker did not start again.
-    #[doc(hidden)]
     pub fn without_broker() -> Transcript {
         let stopped = Stopped::Unasked(Verdict::NotRun, format!("{BROKER_GONE}: it did not start again"));
         Transcript { stopped: Some(stopped), reason: Some(Reason::BrokerGone), ..Transcript::default() }
     }
 
     /// Records a response that broke the protocol outside the steps of any case.
-    #[doc(hidden)]
     pub fn of_breach(breach: &Witnessed, secrets: &Secrets) -> Transcript {
         let why = if breach.kind == Some(Breach::OtherId) { Why::OtherId } else { Why::Misread };
         let seen = Seen {

@@ -15,7 +15,6 @@ impl Case {
     }
 
     /// Whether it follows a written case up to a step, and then sends something else.
-    #[doc(hidden)]
     pub fn is_varied(&self) -> bool {
         self.varied_slug().is_some()
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use super::fillers::realistic;
-use super::scripted_broker::{Reply, Script, honest};
+use super::server::{Reply, Script, honest};
 use super::{ClientCase, advertised_always, bootstrap, has_any_version, operation_facts, operations};
 use super::{read_case, read_drive};
 use crate::server::changes::{is_long, known};

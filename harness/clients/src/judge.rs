@@ -14,7 +14,7 @@ use serde_json::{Value as Json, json};
 use super::compare::{Deviation, deviation, differs, in_fixed_order};
 use super::record::{Driven, Record};
 use super::{ClientCase, Due, bootstrap, has_any_version};
-use crate::scripted_broker::ServedRequest;
+use crate::server::ServedRequest;
 use base::case::expect::{Path, map_text};
 use base::judge::Judgement;
 use base::peer::{self, Answer, Said};

@@ -5,7 +5,7 @@
 //!
 //! Internal to `kafka-conform`: any release may change it.
 
-#![allow(missing_docs, reason = "only `kafka_conform` has an API")]
+#![allow(missing_docs, reason = "the crate is a part of the program, and has no API")]
 
 mod compare;
 pub mod derived;
@@ -16,10 +16,8 @@ mod lint;
 mod record;
 mod records;
 mod run;
-pub mod scripted_broker;
 pub mod server;
 pub mod sessions;
-pub mod tls;
 mod versions;
 
 #[cfg(test)]
@@ -36,9 +34,9 @@ pub use record::Record;
 pub use run::check_operations;
 pub use run::{Client, Drive, run};
 
-use crate::scripted_broker::{Reply, Script};
 use crate::server::model::{self, login::Sasl};
-use crate::tls::Certificate;
+use crate::server::tls::Certificate;
+use crate::server::{Reply, Script};
 use base::api::{self, ApiFacts};
 use base::case::Lint;
 use base::case::expect::{Matcher, Path};
@@ -251,7 +249,6 @@ impl AsRef<Head> for ClientCase {
 
 impl ClientCase {
     /// The kind of its input, if no correct broker sends that.
-    #[doc(hidden)]
     pub fn input(&self) -> Option<&'static str> {
         let is_damaged = |reply: &Reply| {
             let is_changed = reply.truncate > 0 || reply.change.is_some() || reply.tail.is_some();
@@ -261,7 +258,6 @@ impl ClientCase {
     }
 
     /// Whether the case is about the list of results or what identifies one. A client may hang if a result is missing.
-    #[doc(hidden)]
     pub fn may_lack_a_result(&self) -> bool {
         let is_key = |field: &str| self.operation.facts.same_by.iter().any(|key| key == field);
         let is_it = |field: &str| field == self.operation.results_in() || is_key(field);

@@ -12,9 +12,9 @@ use serde_json::{Value as Json, json};
 use self::baseline::Baselines;
 use super::compare::is_failure;
 use super::record::{Driven, Record};
-use super::tls::AUTHORITY;
+use super::server::tls::AUTHORITY;
 use super::{ClientCase, Due, Operation, bootstrap, derived, names, operation_facts, operations as all_operations};
-use crate::scripted_broker::ScriptedBroker;
+use crate::server::Server;
 use crate::server::{Reply, Script};
 use base::api;
 use base::peer::{self, Answer, CLOSE, OperationSupport, Said};
@@ -249,7 +249,7 @@ fn meet_version(
         |facts: &api::ApiFacts| json!({ facts.results_in(): sample.map(of_sample).into_iter().collect::<Vec<_>>() });
     let reply = Reply { api: api.to_owned(), value: api::named(api).map(value), ..Reply::default() };
     let script = Script { caps, topics: vec!["t".to_owned()], replies: vec![reply], ..Script::default() };
-    let broker = ScriptedBroker::start(protocol, script)?;
+    let broker = Server::start(protocol, script)?;
     let resources: Vec<&Json> = sample.into_iter().collect();
     let message = json!({
         "op": operation, "bootstrap": broker.address().to_string(), "resources": resources, "timeout_ms": 5000,
@@ -332,7 +332,7 @@ fn play(
     for reply in script.replies.iter_mut().filter(|reply| reply.delay_ms > case.operation.timeout_ms) {
         reply.delay_ms = reply.delay_ms.saturating_add((factor - 1) * case.operation.timeout_ms);
     }
-    let broker = match ScriptedBroker::start(protocol, script) {
+    let broker = match Server::start(protocol, script) {
         Ok(broker) => broker,
         Err(error) => {
             return Some(Record::Unasked(Verdict::HarnessError, format!("the scripted broker did not start: {error}")));

@@ -44,7 +44,6 @@ impl Client {
     }
 
     /// The record of a check that [`Client::checks`] has left out.
-    #[doc(hidden)]
     pub fn passed_over(&self, (case, version): Check) -> Record {
         let why = "the client meets this case at the highest plain and the highest flexible version that it speaks";
         match case.calls().find_map(|call| self.lacks(&call, version)) {

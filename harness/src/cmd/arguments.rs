@@ -31,10 +31,7 @@ fn collect(command: &Command, matches: &ArgMatches, private: &mut Arguments) {
         };
         let values = Vec::from_iter(values.map(|value| value.to_string_lossy().into_owned()));
         match (["FILE", "DIR", "USER", "COMMAND"].into_iter().find(|kind| name == kind), argument.get_long()) {
-            (Some(kind), Some(long)) => {
-                let names = argument.get_all_aliases().into_iter().flatten().chain([long]);
-                private.options.extend(names.map(|name| (format!("--{name}"), kind)));
-            }
+            (Some(kind), Some(long)) => private.options.extend([(format!("--{long}"), kind)]),
             (Some(kind), None) => private.has_program |= kind == "COMMAND",
             _ if name.contains("HOST:PORT") => {
                 private.addresses.extend(values.iter().filter(|value| value.contains(':')).cloned());

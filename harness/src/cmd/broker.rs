@@ -23,7 +23,7 @@ A script has the format of `broker` in a client case (see docs/maintainers/write
       { \"api\": \"ListGroups\", \"close\": true } ] }")]
 pub struct Args {
     /// The port to listen on at 127.0.0.1; 0 picks a free port
-    #[arg(long = "listen", alias = "port", value_name = "PORT", default_value_t = 0, value_parser = super::options::local_port)]
+    #[arg(long = "listen", value_name = "PORT", default_value_t = 0, value_parser = super::options::local_port)]
     port: u16,
     /// Set the supported versions of an API, such as DescribeConfigs=0-1 or DescribeConfigs=none; repeatable
     #[arg(long, value_name = "API=RANGE", value_parser = cap)]

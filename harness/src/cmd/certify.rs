@@ -140,7 +140,7 @@ struct FileArgs {
     #[command(flatten)]
     statement: Statement,
     /// Read known deviations from this file of [[known]] entries (see docs/known-deviations.md)
-    #[arg(long, alias = "declared", value_name = "FILE")]
+    #[arg(long, value_name = "FILE")]
     known: Option<PathBuf>,
     /// Add this run's failures to a file that you can edit and pass to --known. Its entries and comments stay
     #[arg(long, value_name = "FILE")]
@@ -453,7 +453,7 @@ fn broker(args: BrokerArgs) -> CommandResult {
     let given = consents.clone();
     let (folder, mut results) = judged(&cases, &plan, selected, &args.select, |session| {
         output::tell(session.about());
-        session.certify_broker_with(target.clone(), reached, given, leeway)
+        session.certify_broker(target.clone(), reached, given, leeway)
     })?;
     let mut lacking = lacking(&results, &cases, &consents, terms.claim.is_some() && !args.allow_any_writes);
     match terms.claim.as_ref().and_then(Claim::load) {

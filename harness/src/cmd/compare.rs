@@ -37,7 +37,7 @@ Exit codes: 0 all codecs agree on a value, or all reject the bytes; 1 they disag
 3 too few codecs could run.")]
 pub struct Args {
     /// The API and its side, such as DescribeConfigsResponse; or RecordBatch, whose version is the magic
-    #[arg(long = "api", alias = "message", value_name = "API")]
+    #[arg(long = "api", value_name = "API")]
     message: String,
     /// The version of the message
     #[arg(long, value_parser = version, allow_hyphen_values = true)]

@@ -16,11 +16,12 @@ use base::rows::{Done, Level, Role, kept};
 use base::secrets::Secrets;
 use brokers::judge::Judge;
 use brokers::lease::Lease;
-use brokers::live::{LiveBroker, Pair, Settings, new_run_id, persistent};
+use brokers::live::{LiveBroker, Settings, new_run_id};
 use brokers::message::Request;
 use brokers::releases::{self, Change};
 use brokers::search::difference::{Difference, Found, advertised, in_case, of_versions};
 use brokers::search::harvest::read_counters;
+use brokers::search::pair::{Pair, persistent};
 use brokers::transcript::{Facts, Transcript};
 use brokers::{Case, Consent};
 use codec::{ApiVersion, Protocol, VersionRange, hex};
@@ -65,7 +66,7 @@ pub struct Args {
     #[arg(value_name = "NAME|HOST:PORT|DIR")]
     other: String,
     /// The number of requests to generate. They change nothing on a broker
-    #[arg(long = "inputs", alias = "generated", value_name = "N", default_value_t = 1000)]
+    #[arg(long = "inputs", value_name = "N", default_value_t = 1000)]
     generated: u64,
     /// Send the requests of these cases, by id or glob; repeatable. Defaults to all cases
     #[arg(long, value_name = "ID|GLOB", value_parser = super::selection::case_id)]

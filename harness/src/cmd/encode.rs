@@ -38,7 +38,7 @@ pub struct Args {
     #[arg(long)]
     response: bool,
     /// Name or key of the API, or the name of one of its messages
-    #[arg(long, alias = "message")]
+    #[arg(long)]
     api: Option<String>,
     /// Version of the API
     #[arg(long, value_parser = version, allow_hyphen_values = true)]

@@ -43,7 +43,7 @@ enum What {
         #[arg(long, value_name = "N", requires = "check", conflicts_with = "stress")]
         sequences: Option<u64>,
         /// The port to listen on; 0 picks a free port
-        #[arg(long = "listen", alias = "port", value_name = "PORT", default_value_t = 0, value_parser = super::options::local_port)]
+        #[arg(long = "listen", value_name = "PORT", default_value_t = 0, value_parser = super::options::local_port)]
         port: u16,
     },
     /// Run a small client as an adapter, correct except for the chosen fault

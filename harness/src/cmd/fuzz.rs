@@ -9,7 +9,8 @@ use base::output;
 use base::rows::{Level, Role, kept};
 use brokers::Consent;
 use brokers::lease::Lease;
-use brokers::live::{Fault, Fuzzer, Settings};
+use brokers::live::Settings;
+use brokers::search::fuzz::{Fault, Fuzzer};
 use codec::hex;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
@@ -75,7 +76,7 @@ struct BrokerArgs {
     #[arg(long, value_name = "N", default_value_t = 60)]
     seconds: u64,
     /// Stop after N requests, with no time limit
-    #[arg(long = "inputs", alias = "requests", value_name = "N", conflicts_with = "seconds")]
+    #[arg(long = "inputs", value_name = "N", conflicts_with = "seconds")]
     requests: Option<u64>,
     /// Seed for the requests. The same seed generates the same requests
     #[arg(long, value_name = "N", default_value_t = 1)]

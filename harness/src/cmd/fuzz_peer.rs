@@ -52,7 +52,7 @@ pub struct Args {
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(super) seed: u32,
     /// Fuzz only this API, or only one of its messages, such as MetadataResponse. A codec also has RecordBatch
-    #[arg(long = "api", alias = "message", value_name = "API")]
+    #[arg(long = "api", value_name = "API")]
     pub(super) message: Option<String>,
     /// Fuzz only this version of the message
     #[arg(long, value_parser = version, allow_hyphen_values = true, requires = "message")]

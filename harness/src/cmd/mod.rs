@@ -9,7 +9,6 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-#[doc(hidden)]
 pub use access::properties;
 
 mod access;

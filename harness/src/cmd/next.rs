@@ -42,12 +42,9 @@ fn options(role: Role, arguments: &[String]) -> Vec<(String, Vec<String>)> {
     while let Some(word) = words.next() {
         let Some(option) = word.strip_prefix("--") else { continue };
         let (name, value) = option.split_once('=').map_or((option, None), |(name, value)| (name, Some(value)));
-        let is_named = |one: &&clap::Arg| {
-            one.get_long() == Some(name) || one.get_all_aliases().is_some_and(|aliases| aliases.contains(&name))
-        };
-        let Some(argument) = command.get_arguments().find(is_named) else { continue };
+        let Some(argument) = command.get_arguments().find(|one| one.get_long() == Some(name)) else { continue };
         let value = (value.is_none() && argument.get_action().takes_values()).then(|| words.next()).flatten();
-        let name = argument.get_long().unwrap_or(name).to_owned();
+        let name = name.to_owned();
         options.push((name, std::iter::once(word).chain(value).cloned().collect()));
     }
     options
@@ -59,9 +56,9 @@ mod tests {
 
     #[test]
     fn a_command_keeps_each_option_that_it_has_a_use_for() {
-        let given = "certify broker h:1 --allow-writes --baseline 'last night' --max-topics=5 --declared k.toml --details \
+        let given = "certify broker h:1 --allow-writes --baseline 'last night' --max-topics=5 --known k.toml --details \
                      --case a --skip b --out site --record kept";
-        let kept = "--baseline 'last night' '--max-topics=5' --declared k.toml --details";
+        let kept = "--baseline 'last night' '--max-topics=5' --known k.toml --details";
         for (more, added) in [
             ("", format!("{kept} --case a --skip b --out site")),
             ("--only-failed site ", format!("{kept} --skip b")),

@@ -22,7 +22,7 @@ use std::path::PathBuf;
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform vectors promote fuzz/artifacts/decode/crash-1f2e
-  kafka-conform vectors promote body.bin --message DescribeConfigsResponse --version 4 --write
+  kafka-conform vectors promote body.bin --api DescribeConfigsResponse --version 4 --write
 
 Exit codes: 0 other codecs confirm the case: two families if it is valid, otherwise one; 1 they do not, or the bytes
 make no new case; 2 usage error.")]
@@ -31,7 +31,7 @@ pub struct Args {
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// Their message. By default, the file is an input of the fuzz target `decode`, which names message and version
-    #[arg(long = "api", alias = "message", value_name = "API", requires = "version")]
+    #[arg(long = "api", value_name = "API", requires = "version")]
     message: Option<String>,
     /// The version of the message
     #[arg(long, value_name = "N", requires = "message", value_parser = version)]

@@ -50,7 +50,7 @@ pub struct Args {
     #[arg(long, value_name = "HOST:PORT")]
     upstream: String,
     /// The address to listen on; port 0 picks a free port
-    #[arg(long, alias = "port", value_name = "[IP:]PORT", default_value = "127.0.0.1:0", value_parser = super::options::listen)]
+    #[arg(long, value_name = "[IP:]PORT", default_value = "127.0.0.1:0", value_parser = super::options::listen)]
     listen: SocketAddr,
     /// Print every message, decoded
     #[arg(long)]
@@ -93,7 +93,7 @@ pub fn run(args: Args) -> CommandResult {
     let listener = Box::new(move |event| drop(sender.send(event)));
     let keeps_frames = args.show || args.pcap.is_some();
     let watch = access.security.watch.clone();
-    let proxy = Proxy::start_with(access, definitions::bundled(), (&host, port), args.listen, keeps_frames, listener);
+    let proxy = Proxy::start(access, definitions::bundled(), (&host, port), args.listen, keeps_frames, listener);
     let proxy = proxy.map_err(|error| anyhow::anyhow!("cannot listen on {}: {error}", args.listen))?;
     let create = |path| capture::Writer::new(writer::write(path, Kind::Capture, "")?);
     let file = args.pcap.as_deref().map(create).transpose().map_err(unwritable)?;

@@ -39,9 +39,6 @@ pub struct Args {
     /// The form of the outcomes. The default is text on a terminal, and JSON otherwise
     #[arg(long, value_enum)]
     format: Option<Format>,
-    /// The same as --format json
-    #[arg(long, conflicts_with = "format", hide = true)]
-    json: bool,
 }
 
 /// Runs the command.
@@ -69,7 +66,7 @@ pub fn run(mut args: Args) -> CommandResult {
     let session = Session::new(&cases, &plan, selected, Recorder::in_memory(), ProgressDrawTarget::stderr());
     let results = session.run(&peers)?;
     let (infos, program) = (cases.infos(), results.run.program());
-    let is_text = args.format.map_or(!args.json && std::io::stdout().is_terminal(), |format| format == Format::Text);
+    let is_text = args.format.map_or(std::io::stdout().is_terminal(), |format| format == Format::Text);
     for outcome in &results.outcomes {
         let text = match results.peers.iter().find(|peer| peer.peer == outcome.peer && peer.role == outcome.role) {
             Some(peer) if is_text => {

@@ -233,7 +233,7 @@ pub fn run(args: Args) -> CommandResult {
                 let manifests = manifests(&[])?;
                 let manifests: Vec<&Manifest> = manifests.iter().map(|manifest| &**manifest).collect();
                 let cases = infos_of(&results, &cases_of(&results)?);
-                text = report::issues::render_matrix(&matrix, &cases, &manifests, private);
+                text = report::issues::render(&matrix, &cases, &manifests, private);
             }
             output::result(&text, || {
                 let finding = |row, finding: report::findings::Finding| {

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-pub use super::diagnosis::size;
+use super::diagnosis::size;
 use super::harm::Harm;
 use super::matrix::Row;
 use super::words::{self, rank};

@@ -16,26 +16,7 @@ use show::text::{counted, visible, visible_line};
 
 /// Renders each fault of a run as a Markdown section, worst first. If an unreported fault is severe, the
 /// steps to reproduce it are for the maintainers only, and appear only if `told` is true.
-pub fn render(results: &Results, manifests: &[&Manifest], told: bool) -> String {
-    render_with_cases(results, &BTreeMap::new(), manifests, told)
-}
-
-/// Like [`render`], with the requirement and its basis from `cases`.
-pub fn render_with_cases(
-    results: &Results,
-    cases: &BTreeMap<String, CaseInfo>,
-    manifests: &[&Manifest],
-    told: bool,
-) -> String {
-    render_matrix(&Matrix::of(results), cases, manifests, told)
-}
-
-pub(crate) fn render_matrix(
-    matrix: &Matrix,
-    cases: &BTreeMap<String, CaseInfo>,
-    manifests: &[&Manifest],
-    told: bool,
-) -> String {
+pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>, manifests: &[&Manifest], told: bool) -> String {
     let mut faults: Vec<(&Row, Finding)> =
         matrix.rows().flat_map(|row| findings::of(row).into_iter().map(move |finding| (row, finding))).collect();
     faults.retain(|(_, finding)| finding.is_fault());

@@ -24,12 +24,7 @@ const EVIDENCE: usize = 4 << 10;
 /// Renders `junit.xml`. `fail`, `unexpected-pass` and `harness-error` are failures. `known`, `adapter-gap`, `flaky` and
 /// peers that did not run are skipped, with the reason. `differs` succeeds, with the evidence in its output. Checks
 /// that were not judged are omitted. A failure that the baseline has too is skipped, and an incomplete run is an error.
-pub fn render(matrix: &Matrix) -> String {
-    render_with_cases(matrix, &BTreeMap::new())
-}
-
-/// Like [`render`], with the basis of each `must` from `cases`.
-pub fn render_with_cases(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
+pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
     let mut report = Report::new("kafka-conform");
     report.add_test_suites(matrix.rows().map(|row| suite(row, cases)));
     if let Some(why) = success::of(matrix).incomplete {

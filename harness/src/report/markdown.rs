@@ -8,7 +8,7 @@ use super::cells::Cells;
 use super::matrix::{Counts, Matrix, RoleMatrix, Row};
 use super::success::{self, Success};
 pub(crate) use super::words::markdown_text as text;
-pub use super::words::ranges;
+use super::words::ranges;
 use super::words::{deviates, plural, sign, word};
 use super::{NON_AFFILIATION, basis, exchanges, findings, shut_out, verdict};
 use base::case::input::Input;

@@ -137,7 +137,7 @@ pub(crate) fn write_with(
 
 /// Replaces `junit.xml` in a report. CI systems decide by it, so it has to agree with the exit code.
 pub(crate) fn replace_junit(out: &Path, results: &Results, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
-    folder::write(out, JUNIT, junit::render_with_cases(&Matrix::of(&results.shared()), cases)).map(drop)
+    folder::write(out, JUNIT, junit::render(&Matrix::of(&results.shared()), cases)).map(drop)
 }
 
 /// What renders each of [`PAGES`].
@@ -151,7 +151,7 @@ fn pages<'p>(
     [
         Box::new(|| matrix.to_json()),
         Box::new(|| markdown::render(matrix, cases)),
-        Box::new(|| junit::render_with_cases(matrix, cases)),
+        Box::new(|| junit::render(matrix, cases)),
         Box::new(|| html::render_dated(matrix, cases, dates)),
         Box::new(move || issued.map_or_else(|| success.badge(), certificate::Issued::badge)),
     ]

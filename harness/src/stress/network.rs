@@ -89,7 +89,7 @@ impl Network {
         let host = target.host.clone().unwrap_or_else(|| address.ip().to_string());
         let upstream = (&*host, address.port());
         let proxy =
-            Proxy::start_with(target.access.clone(), definitions::bundled(), upstream, listen, false, Box::new(drop))?;
+            Proxy::start(target.access.clone(), definitions::bundled(), upstream, listen, false, Box::new(drop))?;
         let shared = state.clone();
         proxy.tamper(Box::new(move |frame, broker| locked(&shared).fate(frame, broker)));
         let direct = Node::new(Vec::new(), target.access.security.clone(), [Consent::Describe, Consent::Writes].into());

@@ -11,7 +11,7 @@ use crate::all_cases::Cases;
 use crate::codecs::{Files, Vectors};
 use base::case::bundled;
 use clients::ClientCase;
-use clients::scripted_broker::{Script, converse};
+use clients::server::{Script, converse};
 
 /// The fuzz target `json`. The first byte selects a loader and the rest is its input. Definitions, rules, sources,
 /// cases and values must either be rejected or load into something usable.

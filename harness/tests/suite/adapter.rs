@@ -2,8 +2,8 @@
 //! no process running.
 
 use crate::binary;
-use kafka_conform::peer::time_limit::WaitsLeft;
-use kafka_conform::peer::{Adapter, Answer, LINE_LIMIT, Launch, PeerVersion, manifests};
+use base::peer::time_limit::WaitsLeft;
+use base::peer::{Adapter, Answer, LINE_LIMIT, Launch, PeerVersion, manifests};
 use rustix::process::{Pid, Signal};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;

@@ -8,12 +8,12 @@ use std::sync::{Mutex, PoisonError};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use base::case::expect::{Expect, Matcher};
+use base::peer::{Broker, Manifest, PeerVersion, manifests};
+use base::rows::{Level, Outcome, Verdict};
+use brokers::live::{self, LiveBroker, Settings, Target, Unreachable};
+use brokers::{Case, Consent};
 use kafka_conform::all_cases::Cases;
-use kafka_conform::brokers::live::{self, LiveBroker, Settings, Target, Unreachable};
-use kafka_conform::brokers::{Case, Consent};
-use kafka_conform::case::expect::{Expect, Matcher};
-use kafka_conform::peer::{Broker, Manifest, PeerVersion, manifests};
-use kafka_conform::rows::{Level, Outcome, Verdict};
 use rustix::process::{Pid, Signal, kill_process};
 
 const NAME: &str = "apache-kafka";
@@ -224,7 +224,7 @@ fn cases_that_need_no_consent_create_no_topic() {
 #[ignore = "needs Java and Maven"]
 fn every_config_that_can_be_altered_has_a_row_or_a_reason() {
     use messages::owned::{DescribeConfigsResponse, Message as _};
-    let table: toml::Table = kafka_conform::case::bundled::text("configs.toml").parse().unwrap();
+    let table: toml::Table = base::case::bundled::text("configs.toml").parse().unwrap();
     let section = |name: &str| table[name].as_table().unwrap();
     let broker = start("4.4.0", "");
     // Creates the topic "1". The node has that name too.

@@ -41,10 +41,7 @@ const LAYERS: [(&str, &str); 4] = [
     ),
     ("harness/brokers/src", "history *"),
     ("harness/clients/src", "server *"),
-    (
-        "harness/src",
-        "codecs all_cases proxy interop report record session stress explorer tester cmd compat exports lib main",
-    ),
+    ("harness/src", "codecs all_cases proxy interop report record session stress explorer tester cmd lib main"),
 ];
 
 /// Each source of the harness, by its path below `src`, without tests and comment lines.
@@ -106,9 +103,7 @@ fn imports(folder: &str) -> BTreeSet<(Vec<String>, Vec<String>)> {
     let modules: BTreeSet<&Vec<String>> = sources.iter().map(|(module, _)| module).collect();
     let mut imports = BTreeSet::new();
     for (own, code) in &sources {
-        // These keep the public path of an item that has moved.
-        let lines = code.lines().filter(|line| !line.starts_with("pub use super::"));
-        for path in paths_in(&lines.collect::<Vec<_>>().join("\n")) {
+        for path in paths_in(code) {
             let mut target = own.clone();
             for name in path.split("::") {
                 match name {
@@ -210,12 +205,11 @@ fn version_arithmetic_is_in_layouts_and_the_header_exceptions_only() {
 
 #[test]
 fn only_the_listed_places_name_an_api() {
-    const EXEMPT: [&str; 5] = [
+    const EXEMPT: [&str; 4] = [
         // These are cases, like the files in vectors/.
         "tables/",
         // The suite itself as a broker, and as a peer that is wrong on purpose.
         "server/model/",
-        "server/json_model.rs",
         "tester/",
         // Every conversation may cite ApiVersions.
         "case/cite.rs",

@@ -1,11 +1,11 @@
 //! Tests of `vectors export` and `vectors attest`. They use real codecs if Java, Maven and Go are installed.
 
+use base::peer::{Adapter, PeerVersion, manifests};
 use definitions::bundled;
 use indicatif::{MultiProgress, ProgressDrawTarget};
 use kafka_conform::all_cases::Cases;
 use kafka_conform::codecs::attest::{Attestation, Change, Counts, Standing, attest, rewrite};
 use kafka_conform::codecs::{Expected, Vector};
-use kafka_conform::peer::{Adapter, PeerVersion, manifests};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead as _, BufReader};
@@ -145,7 +145,7 @@ fn a_shim_finds_every_message_that_its_library_has() {
 fn no_shim_checks_the_size_of_a_frame_for_its_library() {
     let _building = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
     let case = "codec/describe-configs-request/v4/frame-size-past-end";
-    let output = run(&["replay", case, "--peer", "kafka-protocol", "--json"]);
+    let output = run(&["replay", case, "--peer", "kafka-protocol", "--format", "json"]);
     let outcome: Json = serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"));
     assert_eq!(outcome["verdict"], "unsupported", "{outcome}");
 }

@@ -1,13 +1,13 @@
 //! Tests of how record batches are judged.
 
 use crate::binary;
+use base::peer::Handshake;
+use base::rows::{Class, Level, Op, Verdict};
 use codec::{hex, parse_hex};
 use kafka_conform::all_cases::Cases;
 use kafka_conform::codecs::attest::families;
 use kafka_conform::codecs::judge::{self, Observation};
 use kafka_conform::codecs::{Expected, Vector};
-use kafka_conform::peer::Handshake;
-use kafka_conform::rows::{Class, Level, Op, Verdict};
 use serde_json::{Value as Json, json};
 use std::process::Command;
 use std::time::Duration;

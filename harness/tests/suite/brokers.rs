@@ -1,8 +1,8 @@
 //! Brokers that the suite starts from a manifest.
 
 use crate::binary;
-use kafka_conform::peer::{Broker, PeerVersion, manifests};
-use kafka_conform::rows::{Class, Results, Verdict};
+use base::peer::{Broker, PeerVersion, manifests};
+use base::rows::{Class, Results, Verdict};
 use kafka_conform::tester::fake_broker;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -18,7 +18,7 @@ fn two_brokers_are_compared_and_one_that_is_wrong_stands_out() {
         let brokers = [start(None), start(fault)];
         // Few generated requests are about a topic's configs.
         let case = "broker/describe-configs/*/topic-without-overrides";
-        let options = ["--allow-writes", "--generated", "200", "--case", case];
+        let options = ["--allow-writes", "--inputs", "200", "--case", case];
         let output = Command::new(binary()).arg("diff-brokers").args(brokers).args(options).output().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         (output.status.code(), text, String::from_utf8(output.stderr).unwrap())
@@ -106,7 +106,7 @@ fn fuzz(fault: Option<&str>, requests: &str) -> (Option<i32>, String) {
     let mut broker = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let mut address = String::new();
     BufReader::new(broker.stdout.take().unwrap()).read_line(&mut address).unwrap();
-    let options = ["--allow-hostile", "--allow-any-writes", "--requests", requests];
+    let options = ["--allow-hostile", "--allow-any-writes", "--inputs", requests];
     let output = Command::new(binary()).args(["fuzz", "broker", address.trim()]).args(options).output().unwrap();
     broker.kill().unwrap();
     broker.wait().unwrap();

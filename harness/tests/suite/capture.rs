@@ -1,8 +1,8 @@
 //! `decode` on packet captures. The capture in `tests/captures` is of Apache Kafka 3.9.2 and its Java client on loopback; the
 //! others are made of its packets.
 
+use base::capture::{self, Capture};
 use etherparse::{PacketBuilder, SlicedPacket, TcpHeader, TransportSlice};
-use kafka_conform::capture::{self, Capture};
 use serde_json::{Value as Json, json};
 use std::process::{Command, Output};
 

@@ -1,10 +1,10 @@
 //! Clients at the versions that they speak.
 
 use crate::binary;
+use base::rows::{Class, Outcome, Results, Verdict};
+use clients::{self, Client, ClientCase};
 use codec::MessageKind;
 use kafka_conform::all_cases::Cases;
-use kafka_conform::clients::{self, Client, ClientCase};
-use kafka_conform::rows::{Class, Outcome, Results, Verdict};
 use kafka_conform::tester::fake_client::FakeClient;
 use std::collections::BTreeSet;
 use std::process::Command;

@@ -945,7 +945,7 @@ fn compare_shows_the_first_field_that_codecs_read_in_another_way() {
     let folder = faulty_codec("null-text-empty");
     let compare = |bytes: &str| {
         let named = ["--peer", "reference", "--peer", "wrong", "--adapters", folder.path().to_str().unwrap()];
-        let asked = ["compare", "--message", "DescribeConfigsResponse", "--version", "1", bytes];
+        let asked = ["compare", "--api", "DescribeConfigsResponse", "--version", "1", bytes];
         let output = run(&[&asked[..], &named].concat());
         (output.status.code(), stdout(&output).to_owned() + stderr(&output))
     };
@@ -957,15 +957,15 @@ fn compare_shows_the_first_field_that_codecs_read_in_another_way() {
         code == Some(0) && text.contains("reference, wrong@1\n") || text.contains("wrong@1, reference\n"),
         "{text}"
     );
-    check_failure(&["compare", "--message", "DescribeConfigs", "--version", "1", "00"], 2, &["has two messages"]);
-    check_failure(&["compare", "--message", "FetchRequest", "--version", "99", "00"], 2, &["has no version 99"]);
+    check_failure(&["compare", "--api", "DescribeConfigs", "--version", "1", "00"], 2, &["has two messages"]);
+    check_failure(&["compare", "--api", "FetchRequest", "--version", "99", "00"], 2, &["has no version 99"]);
 }
 
 #[test]
 fn fuzz_codec_shows_no_secret_of_the_environment() {
     const SECRET: &str = "open-sesame-42";
     let codec = format!("'{}' fake codec --fault unknown-tags-refused | sed -u 's/\"error\":\"/&{SECRET} /'", binary());
-    let options = ["--message", "DescribeConfigsResponse", "--inputs", "400", "--", "sh", "-c", &codec];
+    let options = ["--api", "DescribeConfigsResponse", "--inputs", "400", "--", "sh", "-c", &codec];
     let output = command(&[&["fuzz", "codec"], &options[..]].concat()).env("MY_TOKEN", SECRET).output().unwrap();
     let text = stdout(&output);
     // A cause has no digits.
@@ -974,7 +974,7 @@ fn fuzz_codec_shows_no_secret_of_the_environment() {
 
 #[test]
 fn fuzz_codec_shows_a_fault_and_the_command_that_shows_it_again() {
-    let (binary, few) = (binary(), ["--message", "DescribeConfigsResponse", "--inputs", "400"]);
+    let (binary, few) = (binary(), ["--api", "DescribeConfigsResponse", "--inputs", "400"]);
     let fuzz = |options: &[&str], fault: &str| {
         let codec = ["--", &binary, "fake", "codec", "--fault", fault];
         let output = run(&[&["fuzz", "codec"], options, &codec].concat());
@@ -1004,7 +1004,7 @@ fn a_search_that_is_interrupted_is_no_success() {
         started.display()
     );
     let mut suite = command(&["fuzz", "codec", "--seconds", "600", "--", "sh", "-c", &codec]).spawn().unwrap();
-    while std::fs::read(&started).map_or(0, |said| said.len()) < kafka_conform::parallel::cores() {
+    while std::fs::read(&started).map_or(0, |said| said.len()) < base::parallel::cores() {
         assert!(suite.try_wait().unwrap().is_none());
         std::thread::sleep(std::time::Duration::from_millis(10));
     }

@@ -1,13 +1,13 @@
 //! Compares the bundled definitions with Apache Kafka's. Every layout must match a released kafka-clients jar, and the
 //! codec must support everything that those jars define.
 
+use base::api;
+use base::case::expect;
 use codec::{
     ApiKey, ApiVersion, Element, Field, Layout, MessageKind, MessageSpec, Protocol, StructLayout, WireType, encode,
     properties,
 };
 use definitions::{bundled, bundled_texts};
-use kafka_conform::api;
-use kafka_conform::case::expect;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::io::Read as _;

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
+use base::rows::Outcome;
 use kafka_conform::report::findings::{self, Finding};
-use kafka_conform::rows::Outcome;
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 
@@ -136,7 +136,7 @@ fn a_finding_in_a_setting_has_the_offsets_that_were_on_the_wire() {
     let frame = |sent, bytes| json!({ "connection": 0, "sent": sent, "bytes": bytes, "note": "step 1" });
     let frames = [frame(true, encoded("--request", &json!({}))), frame(false, encoded("--response", &start_is_0))];
     outcome.frames = serde_json::from_value(json!(frames)).unwrap();
-    let results = kafka_conform::rows::Results { run: Default::default(), peers: Vec::new(), outcomes: vec![outcome] };
+    let results = base::rows::Results { run: Default::default(), peers: Vec::new(), outcomes: vec![outcome] };
     let said = kafka_conform::report::terminal::summary(&results, &Default::default(), None);
     assert!(said.contains("Offset 0, expected 1000"), "{said}");
 }

@@ -96,7 +96,7 @@ fn a_capture_names_mistakes_and_counts_what_it_skips() {
     let read = |headers: &[&str]| {
         let file = tempfile::NamedTempFile::new().unwrap();
         let (client, broker) = ("127.0.0.1:50000".parse().unwrap(), "127.0.0.1:9092".parse().unwrap());
-        let mut writer = kafka_conform::capture::Writer::new(file.as_file()).unwrap();
+        let mut writer = base::capture::Writer::new(file.as_file()).unwrap();
         writer.open(client, broker).unwrap();
         headers
             .iter()

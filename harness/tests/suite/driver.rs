@@ -1,14 +1,12 @@
-//! The suite's own client, as the commands and the library expose it.
+//! The suite's own client, as the commands use it.
 
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use codec::{AbsentFields, MessageKind, Value};
-use kafka_conform::application::Application;
-use kafka_conform::brokers::live::{LiveBroker, Target};
+use base::peer::{Adapter, Answer, PeerVersion, manifests};
+use brokers::live::{LiveBroker, Target};
+use clients::server::model::login::{PASSWORD, USER};
 use kafka_conform::interop::settings;
-use kafka_conform::model::login::{PASSWORD, USER};
-use kafka_conform::peer::{Adapter, Answer, PeerVersion, manifests};
 use kafka_conform::tester::{fake_broker, fake_client::FakeClient};
 use serde_json::{Value as Json, json};
 
@@ -30,29 +28,6 @@ fn values(result: &Json) -> Vec<&str> {
         .flat_map(|part| part["Records"].as_array().unwrap())
         .map(|one| one["Value"].as_str().unwrap())
         .collect()
-}
-
-#[test]
-fn an_application_works_through_a_function_on_json() {
-    let (broker, protocol) = (with_topic(fake_broker::start(0, None).unwrap().0, 1), definitions::bundled());
-    let run = |message: Json| {
-        let application = Application { message: &message, deadline: Instant::now() + Duration::from_secs(60) };
-        let done = application.run(&mut |api, body| {
-            let [request, response] =
-                [MessageKind::Request, MessageKind::Response].map(|kind| protocol.api(api, kind).unwrap());
-            let layout = protocol.layout(&request.name, broker.facts().highest(protocol, api).unwrap()).unwrap();
-            let body = Value::from_json(&layout, &records::packed(request, body)?, AbsentFields::Drop).unwrap();
-            records::unpacked(response, broker.answer_to(api, &body.to_json())?)
-        });
-        done.unwrap()
-    };
-    let resources = json!([{ "Topic": "t", "Partition": 0, "Records": [{ "Value": "a" }, { "Value": "b" }] }]);
-    assert_eq!(
-        run(json!({ "op": "produce", "resources": resources, "transactional_id": "x" }))["Responses"][0]["BaseOffset"],
-        0
-    );
-    let consume = json!({ "op": "consume", "resources": [{ "Topic": "t" }], "group": "g", "read_committed": true });
-    assert_eq!([values(&run(consume.clone())), values(&run(consume))], [["a"], ["b"]]);
 }
 
 #[test]

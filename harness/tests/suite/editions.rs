@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use kafka_conform::rows::{Results, Verdict};
+use base::rows::{Results, Verdict};
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
@@ -153,7 +153,7 @@ fn outline(record: &Json, exchange: &Json) -> String {
         None => vec![piece[0].as_u64().unwrap() as u8; piece[1].as_u64().unwrap() as usize],
     };
     let frame = Vec::from_iter(pieces.iter().flat_map(bytes));
-    let api = &kafka_conform::api::with_key(i16::from_be_bytes([frame[4], frame[5]])).unwrap().name;
+    let api = &base::api::with_key(i16::from_be_bytes([frame[4], frame[5]])).unwrap().name;
     let purpose = exchange["purpose"].as_object().map_or("setup", |purpose| purpose.keys().next().unwrap());
     match frame.len() / 1000 {
         0 => format!("{purpose}:{api}"),

@@ -2,8 +2,8 @@
 
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 
-use kafka_conform::brokers::live::{LiveBroker, Settings, Target};
-use kafka_conform::rows::Level;
+use base::rows::Level;
+use brokers::live::{LiveBroker, Settings, Target};
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;

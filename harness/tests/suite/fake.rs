@@ -2,10 +2,10 @@
 //! fault with `fake codec --check`.
 
 use crate::binary;
+use base::case::cite;
+use base::rows::Class;
 use definitions::bundled;
 use kafka_conform::all_cases::Cases;
-use kafka_conform::case::cite;
-use kafka_conform::rows::Class;
 use kafka_conform::tester::fake_broker;
 use kafka_conform::tester::fake_codec::{Due, FAULTS, Fault, Found, Switch, check};
 use std::collections::BTreeSet;

@@ -1,17 +1,17 @@
 //! Tests of the codec judge: the verdict for each observation, the errors for broken case files, and our own codec.
 
+use base::case::cite;
+use base::case::file::Head;
+use base::case::ids::Ids;
+use base::peer::{Answer, Handshake, LINE_LIMIT, VALUES_LIMIT};
+use base::rows::{Class, EVIDENCE_KEPT, Level, Op, Outcome, Verdict};
+use brokers::releases;
 use cases::{Derived, derive};
 use codec::Protocol;
 use kafka_conform::all_cases::{Cases, Texts};
-use kafka_conform::brokers::releases;
-use kafka_conform::case::cite;
-use kafka_conform::case::file::Head;
-use kafka_conform::case::ids::Ids;
 use kafka_conform::codecs::judge::{self, Observation};
 use kafka_conform::codecs::reference;
 use kafka_conform::codecs::{Allowed, Expected, Files, Vector, Vectors};
-use kafka_conform::peer::{Answer, Handshake, LINE_LIMIT, VALUES_LIMIT};
-use kafka_conform::rows::{Class, EVIDENCE_KEPT, Level, Op, Outcome, Verdict};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -432,7 +432,7 @@ fn case_ids_are_unique_and_every_case_says_what_and_why() {
 
 #[test]
 fn the_schema_of_codec_cases_has_the_rules() {
-    let schema: Json = serde_json::from_str(kafka_conform::case::bundled::text("codec.schema.json")).unwrap();
+    let schema: Json = serde_json::from_str(base::case::bundled::text("codec.schema.json")).unwrap();
     let listed = schema.pointer("/$defs/case/properties/rule/enum").unwrap().as_array().unwrap();
     let listed: BTreeSet<&str> = listed.iter().map(|rule| rule.as_str().unwrap()).collect();
     assert_eq!(listed, Cases::shared().vectors.rules.keys().map(String::as_str).collect());
@@ -456,8 +456,7 @@ pub fn lints(case: Json) -> Vec<String> {
 
 #[test]
 fn rules_and_sources_are_there_once() {
-    let (rules, sources) =
-        (kafka_conform::case::bundled::text("rules.json"), kafka_conform::case::bundled::text("sources.json"));
+    let (rules, sources) = (base::case::bundled::text("rules.json"), base::case::bundled::text("sources.json"));
     let load = |rules: &Json, sources: &Json| {
         let files = Files::read(&[]);
         let loaded = Vectors::load(definitions::bundled(), &rules.to_string(), &sources.to_string(), &files);
@@ -658,7 +657,7 @@ fn prefixes_and_recipes_are_written_out() {
 
 fn derived(message: &str, version: i16) -> Vec<Derived> {
     let protocol = definitions::bundled();
-    let many = kafka_conform::api::codec_cases(message);
+    let many = base::api::codec_cases(message);
     derive(protocol, protocol.message(message).unwrap(), codec::ApiVersion(version), many).unwrap()
 }
 
@@ -962,7 +961,7 @@ fn an_id_of_a_broker_or_client_case_ignores_only_wording_and_versions() {
     });
     let of = |case: Json| {
         let file = json!({ "api": "AlterConfigs", "cases": [case] }).to_string();
-        kafka_conform::case::file::contents("broker", &[("alter-configs.json", &file)]).unwrap()
+        base::case::file::contents("broker", &[("alter-configs.json", &file)]).unwrap()
     };
     let with = |pointer: &str, value: Json| {
         let mut case = good.clone();

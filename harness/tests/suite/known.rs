@@ -1,8 +1,8 @@
 //! A known deviation excuses only its own fault.
 
 use super::binary;
-use kafka_conform::peer::{Known, manifests};
-use kafka_conform::rows::Class;
+use base::peer::{Known, manifests};
+use base::rows::Class;
 use kafka_conform::tester::fake_broker;
 use std::collections::BTreeMap;
 use std::path::Path;

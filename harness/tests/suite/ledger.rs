@@ -78,7 +78,7 @@ fn a_message_that_nobody_confirms_takes_what_was_changed_of_it_with_it() {
 fn ids_stay_whatever_is_derived_anew() {
     let spec = bundled().message(MESSAGE).unwrap();
     let version = spec.valid_versions.iter().last().unwrap();
-    let mut cases = derive(bundled(), spec, version, kafka_conform::api::codec_cases(&spec.name)).unwrap();
+    let mut cases = derive(bundled(), spec, version, base::api::codec_cases(&spec.name)).unwrap();
     let mut section = Default::default();
     record(&mut section, version.0, &cases, |_| false);
     let first = section.clone();

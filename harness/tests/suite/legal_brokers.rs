@@ -1,9 +1,9 @@
 //! A broker gets no blame for what the protocol allows, and no retry forgives what it forbids. Each test scripts the model.
 
+use base::rows::{Class, Level, Outcome, Verdict};
+use brokers::Consent;
+use brokers::live::{LiveBroker, Settings, Target};
 use kafka_conform::all_cases::Cases;
-use kafka_conform::brokers::Consent;
-use kafka_conform::brokers::live::{LiveBroker, Settings, Target};
-use kafka_conform::rows::{Class, Level, Outcome, Verdict};
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 
@@ -176,12 +176,12 @@ fn other_cases_go_on_below_a_version_with_malformed_responses() {
 
 #[test]
 fn two_nodes_of_one_cluster_are_not_compared() {
-    use kafka_conform::clients::scripted_broker::{Script, ScriptedBroker};
+    use clients::server::{Script, Server};
     let protocol = definitions::bundled();
-    let cluster = ScriptedBroker::start(protocol, Script { nodes: [1, 2].into(), ..Script::of_all(protocol) }).unwrap();
+    let cluster = Server::start(protocol, Script { nodes: [1, 2].into(), ..Script::of_all(protocol) }).unwrap();
     let [one, other] = [1, 2].map(|node| cluster.addresses()[&node].to_string());
     let folder = tempfile::tempdir().unwrap();
-    let arguments = ["diff-brokers", &one, &other, "--generated", "0", "--case", "broker/api-versions/v0/answered"];
+    let arguments = ["diff-brokers", &one, &other, "--inputs", "0", "--case", "broker/api-versions/v0/answered"];
     let (code, _, said) = crate::promises::suite(folder.path(), &arguments);
     assert!(code == Some(3) && said.contains("nodes of one cluster"), "{said}");
 }

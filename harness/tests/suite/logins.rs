@@ -7,8 +7,8 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 
-use kafka_conform::brokers::live::{Access, Options, Pem};
-use kafka_conform::peer::time_limit::Urgency;
+use base::peer::time_limit::Urgency;
+use brokers::live::{Access, Options, Pem};
 use kafka_conform::tester::fake_broker;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};

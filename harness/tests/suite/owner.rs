@@ -7,7 +7,7 @@ use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use kafka_conform::peer::{Broker, Manifest, PeerVersion, manifests};
+use base::peer::{Broker, Manifest, PeerVersion, manifests};
 
 use crate::apache_kafka::build;
 

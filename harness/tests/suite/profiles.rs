@@ -5,8 +5,8 @@ use std::io::{Cursor, Read as _, Write as _};
 use std::path::Path;
 use std::sync::LazyLock;
 
+use brokers::Consent;
 use kafka_conform::all_cases::Cases;
-use kafka_conform::brokers::Consent;
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
@@ -533,8 +533,7 @@ fn digest_of_musts(name: &str) -> String {
             let [case, versions, ..] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
             for version in versions.split(',').flat_map(|range| range.parse::<codec::VersionRange>().unwrap().iter()) {
                 let id = format!("{role}/{}", case.replacen('/', &format!("/v{version}/"), 1));
-                let is_withdrawn =
-                    withdrawn.iter().any(|glob| kafka_conform::pattern::matches(glob.as_str().unwrap(), &id));
+                let is_withdrawn = withdrawn.iter().any(|glob| base::pattern::matches(glob.as_str().unwrap(), &id));
                 let is_must = listed.get(&id).is_some_and(|case| case["level"] == "must");
                 assert!(is_must || is_withdrawn, "{id} is gone or no longer a must: add an erratum");
             }

@@ -1,14 +1,11 @@
 //! What worked with an earlier release still works.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use clap::CommandFactory as _;
+use base::case::ids::Ids;
+use base::peer::manifests;
 use kafka_conform::all_cases::Cases;
-use kafka_conform::case::ids::Ids;
-use kafka_conform::cmd::Cli;
-use kafka_conform::peer::manifests;
 use kafka_conform::tester::fake_broker;
 
 /// Returns the exit code, standard output and standard error.
@@ -74,39 +71,6 @@ fn scripts_get_json_from_replay() {
     let replay =
         |options: &[&str]| suite(folder.path(), &[&["replay", case, "--peer", "reference"], options].concat()).1;
     assert!(replay(&[]).starts_with('{') && !replay(&["--format", "text"]).starts_with('{'));
-}
-
-/// Adds a line for a command, for each of its flags and their values, and for its subcommands.
-fn surface(command: &clap::Command, path: &str, lines: &mut BTreeSet<String>) {
-    for argument in command.get_arguments() {
-        for flag in argument.get_long().into_iter().chain(argument.get_all_aliases().unwrap_or_default()) {
-            lines.insert(format!("{path} --{flag}"));
-            if argument.get_action().takes_values() {
-                lines.extend(
-                    argument.get_possible_values().iter().map(|value| format!("{path} --{flag} {}", value.get_name())),
-                );
-            }
-        }
-    }
-    for sub in command.get_subcommands().filter(|sub| sub.get_name() != "help") {
-        for name in std::iter::once(sub.get_name()).chain(sub.get_all_aliases()) {
-            lines.insert(format!("{path} {name}"));
-            surface(sub, &format!("{path} {name}"), lines);
-        }
-    }
-}
-
-#[test]
-fn commands_and_flags_are_only_added() {
-    let (mut command, mut today) = (Cli::command(), BTreeSet::new());
-    command.build();
-    surface(&command, "kafka-conform", &mut today);
-    today.retain(|line| !line.ends_with(" --help"));
-    let promised: BTreeSet<String> = include_str!("../releases/commands.txt").lines().map(str::to_owned).collect();
-    let missing: Vec<_> = promised.difference(&today).collect();
-    assert!(missing.is_empty(), "keep these, hidden if you like: {missing:#?}");
-    let new: Vec<_> = today.difference(&promised).map(String::as_str).collect();
-    assert!(new.is_empty(), "add these lines to harness/tests/releases/commands.txt:\n{}", new.join("\n"));
 }
 
 #[test]

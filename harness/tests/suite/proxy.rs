@@ -11,10 +11,10 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use base::capture;
+use brokers::live::{LiveBroker, Target, new_run_id, scratch_prefix};
+use clients::server::{Reply, Script, Server};
 use codec::{AbsentFields, ApiVersion, FrameLayout, MessageKind, Value, decode_frame, encode_frame};
-use kafka_conform::brokers::live::{LiveBroker, Target, new_run_id, scratch_prefix};
-use kafka_conform::capture;
-use kafka_conform::clients::scripted_broker::{Reply, Script, ScriptedBroker};
 use kafka_conform::interop::{self, Cluster, Shown};
 use kafka_conform::proxy::{Event, Proxy, What};
 use kafka_conform::tester::fake_broker;
@@ -39,7 +39,11 @@ fn proxy(broker: SocketAddr) -> (Proxy, Events) {
     let listener = Box::new(move |event| noted.lock().unwrap().push(event));
     let host = broker.ip().to_string();
     let listen = "127.0.0.1:0".parse().unwrap();
-    (Proxy::start(definitions::bundled(), (&host, broker.port()), listen, true, listener).unwrap(), events)
+    (
+        Proxy::start(Default::default(), definitions::bundled(), (&host, broker.port()), listen, true, listener)
+            .unwrap(),
+        events,
+    )
 }
 
 /// Waits for about `count` remarks and returns them.
@@ -100,13 +104,13 @@ fn body(api: &str, version: i16, answer: &[u8]) -> Json {
     decode_frame(&layout(api, version, MessageKind::Response), answer).unwrap().body().value().to_json()
 }
 
-fn scripted(script: impl FnOnce(&mut Script)) -> ScriptedBroker {
+fn scripted(script: impl FnOnce(&mut Script)) -> Server {
     let mut own = Script::of_all(definitions::bundled());
     script(&mut own);
-    ScriptedBroker::start(definitions::bundled(), own).unwrap()
+    Server::start(definitions::bundled(), own).unwrap()
 }
 
-fn replies(reply: Json) -> ScriptedBroker {
+fn replies(reply: Json) -> Server {
     scripted(|script| script.replies = vec![serde_json::from_value::<Reply>(reply).unwrap()])
 }
 
@@ -282,7 +286,8 @@ fn an_address_that_leads_to_the_proxy_stays() {
     let node = json!({ "NodeId": 1, "Host": "127.0.0.1", "Port": listen.port() });
     let broker = replies(json!({ "api": "Metadata", "value": { "Brokers": [node], "Topics": [] } }));
     let upstream = ("127.0.0.1", broker.address().port());
-    let proxy = Proxy::start(definitions::bundled(), upstream, listen, false, Box::new(|_| {})).unwrap();
+    let proxy =
+        Proxy::start(Default::default(), definitions::bundled(), upstream, listen, false, Box::new(|_| {})).unwrap();
     let answer = ask(&mut connect(proxy.address()), &request("Metadata", 1, 1, json!({ "Topics": [] })));
     assert_eq!(body("Metadata", 1, &answer)["Brokers"][0]["Port"], listen.port());
 }
@@ -589,12 +594,12 @@ fn interop_does_not_blame_a_client_if_the_suite_cannot_read() {
 }
 
 /// The nodes that received a request of this API.
-fn receivers(broker: &ScriptedBroker, api: &str) -> Vec<i32> {
+fn receivers(broker: &Server, api: &str) -> Vec<i32> {
     broker.exchanges().iter().filter(|one| one.is_of(definitions::bundled(), api)).map(|one| one.node).collect()
 }
 
 /// Three nodes. Node 1 leads topic `t`.
-fn cluster(replies: Json) -> ScriptedBroker {
+fn cluster(replies: Json) -> Server {
     scripted(|script| (script.nodes, script.replies) = ([1, 2, 3].into(), serde_json::from_value(replies).unwrap()))
 }
 

@@ -4,9 +4,9 @@ use std::io::Read as _;
 use std::path::Path;
 use std::process::Command;
 
+use base::pattern::matches;
 use base64::Engine as _;
 use kafka_conform::all_cases::Cases;
-use kafka_conform::pattern::matches;
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 

@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use base::rows::{Aspect, Outcome, Results, Role};
 use kafka_conform::report::findings;
-use kafka_conform::rows::{Aspect, Outcome, Results, Role};
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 
@@ -186,7 +186,7 @@ fn a_read_only_run_names_the_clients_that_cannot_join_a_group() {
 
 #[test]
 fn the_versions_of_each_bundled_client_are_on_record() {
-    let recorded: toml::Table = kafka_conform::case::bundled::text("client-versions.toml").parse().unwrap();
+    let recorded: toml::Table = base::case::bundled::text("client-versions.toml").parse().unwrap();
     let mut clients = kafka_conform::session::candidates(&[]).unwrap();
     clients.retain(|one| one.role().name() == "client" && one.is_in_all());
     let mut names = Vec::from_iter(recorded.keys().cloned());

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use base::rows::{At, Basis, CaseInfo, Class, Level, Op, Outcome, Peer, Results, Role, Run, Status, Verdict};
 use kafka_conform::report::{self, terminal};
-use kafka_conform::rows::{At, Basis, CaseInfo, Class, Level, Op, Outcome, Peer, Results, Role, Run, Status, Verdict};
 use serde_json::{Value as Json, json};
 
 const HOSTILE: &str = "<script>alert('x')</script> & \"quoted\" | `tick` \u{1b}[31mred\u{0} ]]>\u{ffff}";
@@ -257,7 +257,7 @@ fn every_report_shows_the_basis_of_a_must() {
         let mut texts = pages.map(|name| std::fs::read_to_string(out.path().join(name)).unwrap()).to_vec();
         assert!(texts.iter().all(|text| !text.contains("<b>records")));
         texts.push(report::failure::text(&results.outcomes[0], cases.values().next(), ""));
-        texts.push(report::issues::render_with_cases(&results, &cases, &[], false));
+        texts.push(report::issues::render(&report::Matrix::of(&results), &cases, &[], false));
         texts
     };
     let says = ["source states this rule.", "A consumer skips", "does not say whether", "a must in every case"];
@@ -749,11 +749,11 @@ fn a_new_broker_finding_names_its_case() {
 fn a_declared_deviation_is_never_hidden() {
     let entry = json!([{ "cases": ["*/mine"], "count": 1, "version": "1", "class": "wrong-answer",
         "why": "By design", "reported": "never", "declared": "2026-01-31" }]);
-    let entries: Vec<kafka_conform::peer::Known> = serde_json::from_value(entry).unwrap();
+    let entries: Vec<base::peer::Known> = serde_json::from_value(entry).unwrap();
     for verdict in [Verdict::Fail, Verdict::Differs] {
         let worse = ('a'..='z').map(String::from).map(|name| of_broker("Fetch", &name, Verdict::Fail, &name));
         let mut results = certified_broker(worse.chain([of_broker("Fetch", "mine", verdict, "seen")]).collect());
-        kafka_conform::peer::mark_known(&mut results, "mine", &entries, true);
+        base::peer::mark_known(&mut results, "mine", &entries, true);
         // The page has it among the findings and in its area.
         for (text, times) in [(summary(&results), 1), (broker_page(&results), 2)] {
             assert!(text.contains("By design ("), "{text}");
@@ -1153,7 +1153,7 @@ fn a_stored_reason_counts_whatever_the_words_are() {
     use report::success::State::{Failed, Incomplete, Passed};
     let broker = || peer("b@1", Role::Broker, "go");
     assert_eq!(success(broker(), Verdict::NotRun, None), Passed);
-    assert_eq!(success(broker(), Verdict::NotRun, Some(kafka_conform::rows::Reason::BrokerGone)), Incomplete);
+    assert_eq!(success(broker(), Verdict::NotRun, Some(base::rows::Reason::BrokerGone)), Incomplete);
     // A config that was not restored outweighs a failure.
     let stopped = || Peer { why: Some("other words".into()), ..broker() };
     assert_eq!(success(stopped(), Verdict::Fail, None), Failed);

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use kafka_conform::rows::{Class, Outcome, Results, Verdict};
+use base::rows::{Class, Outcome, Results, Verdict};
 use std::io::{Read as _, Write as _};
 
 /// A server's reaction to a request.

@@ -50,7 +50,7 @@ fn files_obey_their_published_schemas() {
 /// The schema and the loader must agree on which keys the manual makes optional in a codec case.
 #[test]
 fn schema_and_lint_take_the_same_codec_cases() {
-    let schema: Json = serde_json::from_str(kafka_conform::case::bundled::text("codec.schema.json")).unwrap();
+    let schema: Json = serde_json::from_str(base::case::bundled::text("codec.schema.json")).unwrap();
     let validator = jsonschema::validator_for(&schema).unwrap();
     let valid = json!({
         "id": "no-resources", "rule": "well-formed", "versions": "4", "cite": ["DescribeConfigsRequest.Resources"],

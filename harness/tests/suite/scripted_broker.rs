@@ -6,8 +6,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
+use clients::server::{Reply, Script, Server};
 use codec::{ApiKey, ApiVersion, VersionRange, parse_hex};
-use kafka_conform::clients::scripted_broker::{Reply, Script, ScriptedBroker};
 use serde_json::{Value as Json, json};
 
 /// `ApiVersions` v0, correlation id 7, client id "test".
@@ -31,15 +31,12 @@ fn describe_value() -> Json {
     ] })
 }
 
-fn broker(replies: &[Json]) -> ScriptedBroker {
+fn broker(replies: &[Json]) -> Server {
     let range = |text: &str| text.parse::<VersionRange>().unwrap();
     let caps = BTreeMap::from([(3, range("0-1")), (18, range("0-3")), (32, range("0-4"))]);
     let replies = replies.iter().map(|reply| serde_json::from_value::<Reply>(reply.clone()).unwrap()).collect();
-    ScriptedBroker::start(
-        definitions::bundled(),
-        Script { caps, topics: vec!["t".into()], replies, ..Script::default() },
-    )
-    .unwrap()
+    Server::start(definitions::bundled(), Script { caps, topics: vec!["t".into()], replies, ..Script::default() })
+        .unwrap()
 }
 
 fn describe_reply(extra: Json) -> Vec<Json> {
@@ -48,7 +45,7 @@ fn describe_reply(extra: Json) -> Vec<Json> {
     vec![reply]
 }
 
-fn connect(broker: &ScriptedBroker) -> TcpStream {
+fn connect(broker: &Server) -> TcpStream {
     let socket = TcpStream::connect(broker.address()).unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(120))).unwrap();
     socket
@@ -80,7 +77,7 @@ fn metadata_lists_a_topic_once_it_is_created() {
         let reply = json!({ "api": "CreateTopics", "value": { "Topics": [{ "Name": "n", "ErrorCode": code }] } });
         let script =
             Script { caps: caps.clone(), replies: vec![serde_json::from_value(reply).unwrap()], ..Script::default() };
-        let broker = ScriptedBroker::start(definitions::bundled(), script).unwrap();
+        let broker = Server::start(definitions::bundled(), script).unwrap();
         let mut socket = connect(&broker);
         send(&mut socket, &format!("{create} {validate_only}"));
         assert!(!read(&mut socket).is_empty());
@@ -102,7 +99,7 @@ fn plain(hex: &str) -> String {
 }
 
 #[track_caller]
-fn check(broker: &ScriptedBroker, request: &str, answer: &str) {
+fn check(broker: &Server, request: &str, answer: &str) {
     let mut socket = connect(broker);
     send(&mut socket, request);
     assert_eq!(codec::hex(&read(&mut socket)), plain(answer));
@@ -442,7 +439,7 @@ fn a_request_of_very_many_values_is_not_recorded() {
 fn a_flood_is_cut_off() {
     let caps = BTreeMap::from([(3, "0-12".parse().unwrap()), (18, "0-3".parse().unwrap())]);
     let script = Script { caps, ..Script::default() };
-    let broker = ScriptedBroker::start(definitions::bundled(), script).unwrap();
+    let broker = Server::start(definitions::bundled(), script).unwrap();
     // Header v2 without a client id; a compact count of 5,001 (5,000 elements); options and no tags.
     let start = parse_hex("0003 0009 00000007 ffff 00 8927").unwrap();
     let body = [start, [1, 0].repeat(5_000), vec![0; 4]].concat();

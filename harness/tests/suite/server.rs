@@ -5,8 +5,6 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use codec::{AbsentFields, ApiVersion, ErrorCode, MessageKind, Value};
-use kafka_conform::model::Model;
-use kafka_conform::model::login::{Heard, Sasl, Stage};
 use kafka_conform::tester::fake_broker::{Script, play};
 use serde_json::{Value as Json, json};
 
@@ -182,32 +180,6 @@ fn an_api_that_the_model_lacks_closes_the_connection_unless_the_script_answers_i
     assert_eq!(ask(node, "ShareGroupDescribe", 1, &json!({})).unwrap()["Groups"][0]["GroupId"], "g");
     assert_eq!(ask(node, "ShareGroupDescribe", 1, &json!({})), None);
     assert_eq!(ask(node, "DescribeQuorum", 0, &json!({})), None);
-}
-
-#[test]
-fn the_public_model_takes_and_returns_json() {
-    let mut model = Model::new(9092);
-    model.add_topic("t", 1);
-    let fetch = json!({ "MinBytes": 1, "MaxWaitMs": 500, "Topics": [{ "Topic": "t", "Partitions": [{}] }] });
-    model.answer("Fetch", ApiVersion(11), &fetch);
-    assert_eq!(model.waits_ms, 500);
-    let write = json!({ "Acks": 0, "TopicData": [{ "Name": "t", "PartitionData": [{ "Records": batch() }] }] });
-    assert_eq!(model.answer("Produce", ApiVersion(9), &write), Json::Null);
-    let read = model.answer("Fetch", ApiVersion(11), &fetch);
-    assert_eq!(
-        (&read["Responses"][0]["Partitions"][0]["Records"][0]["Records"][0]["Value"], model.waits_ms),
-        (&json!("a"), 0)
-    );
-
-    let (sasl, mut stage): (Sasl, _) =
-        (serde_json::from_value(json!({ "mechanisms": ["PLAIN"] })).unwrap(), Stage::Stranger);
-    let mut hear = |api, asked: Json| stage.hear(&sasl, api, ApiVersion(1), &asked);
-    assert!(matches!(hear("Metadata", json!({})), Heard::Closed));
-    let token = json!({ "AuthBytes": { "hex": codec::hex(b"\0conform\0a-password") } });
-    for (api, asked) in [("SaslHandshake", json!({ "Mechanism": "PLAIN" })), ("SaslAuthenticate", token)] {
-        assert!(matches!(hear(api, asked), Heard::Answered(body) if code(&body) == ErrorCode::NONE), "{api}");
-    }
-    assert!(matches!(hear("Metadata", json!({})), Heard::Served));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Sessions of clients, through the commands.
 
 use crate::binary;
-use kafka_conform::rows::{Outcome, Results, Role, Verdict};
+use base::rows::{Outcome, Results, Role, Verdict};
 use std::path::Path;
 use std::process::Command;
 

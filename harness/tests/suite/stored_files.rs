@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use kafka_conform::rows::Results;
+use base::rows::Results;
 use kafka_conform::tester::fake_broker;
 use serde_json::Value as Json;
 
@@ -360,7 +360,7 @@ fn a_file_of_a_newer_release_gets_an_error_that_says_so() {
 
 #[test]
 fn a_manifest_gets_the_checks_of_its_list() {
-    let all = kafka_conform::peer::manifests(&[Path::new(RELEASES).join("format-11/listed")]).unwrap();
+    let all = base::peer::manifests(&[Path::new(RELEASES).join("format-11/listed")]).unwrap();
     let sample = all.iter().find(|manifest| manifest.name == "sample").unwrap();
     let expected = [0, 1, 2].map(|version| format!("broker/alter-configs/v{version}/bad-value-is-an-error"));
     assert_eq!(sample.known[0].cases, expected);

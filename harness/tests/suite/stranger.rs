@@ -11,13 +11,13 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use base::case::expect::Expect;
+use base::rows::{Class, Level, Outcome, Results, Verdict};
+use brokers::live::{self, Settings, Target};
+use brokers::{Case, Consent};
 use codec::{AbsentFields, ApiKey, ApiVersion, MessageKind, Value, decode_frame, encode_frame};
 use definitions::bundled;
 use kafka_conform::all_cases::Cases;
-use kafka_conform::brokers::live::{self, Settings, Target};
-use kafka_conform::brokers::{Case, Consent};
-use kafka_conform::case::expect::Expect;
-use kafka_conform::rows::{Class, Level, Outcome, Results, Verdict};
 use serde_json::{Value as Json, json};
 
 /// The broker's state.
@@ -626,8 +626,7 @@ fn generated_requests_change_nothing_without_consent() {
     let stranger = Stranger::start(owned());
     let address = stranger.address.to_string();
     let mut diff = Command::new(crate::binary());
-    let output =
-        diff.args(["diff-brokers", &address, &address, "--generated", "1500", "--case", ANY]).output().unwrap();
+    let output = diff.args(["diff-brokers", &address, &address, "--inputs", "1500", "--case", ANY]).output().unwrap();
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert_eq!(*stranger.state(), owned());
 }

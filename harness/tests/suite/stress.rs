@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use kafka_conform::brokers::live::{LiveBroker, Settings, Target};
-use kafka_conform::rows::{Level, Results, Verdict};
+use base::rows::{Level, Results, Verdict};
+use brokers::live::{LiveBroker, Settings, Target};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
@@ -32,8 +32,7 @@ impl Broker {
     }
 
     fn topics(&self) -> usize {
-        let settings =
-            Settings { seed: 1, consents: [kafka_conform::brokers::Consent::Describe].into(), level: Level::Must };
+        let settings = Settings { seed: 1, consents: [brokers::Consent::Describe].into(), level: Level::Must };
         let target = Target::new(vec![self.address.parse().unwrap()], "broker");
         let broker = LiveBroker::connect(target, definitions::bundled(), settings).unwrap();
         broker.answer_to("Metadata", &json!({ "Topics": null })).unwrap()["Topics"].as_array().unwrap().len()
@@ -299,7 +298,7 @@ fn a_stored_history_is_judged_again() {
 #[test]
 #[ignore = "needs Java and Maven"]
 fn slow_share_fetches_under_a_quota_are_no_undelivered_records() {
-    use kafka_conform::brokers::Consent;
+    use brokers::Consent;
     let (folder, kafka) = (tempfile::tempdir().unwrap(), crate::apache_kafka::start("4.4.0", ""));
     let settings = Settings { seed: 1, consents: Consent::ALL.into(), level: Level::Must };
     let admin =

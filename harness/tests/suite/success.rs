@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use base::rows::{Results, Verdict};
 use kafka_conform::all_cases::Cases;
 use kafka_conform::report::{self, bundle};
-use kafka_conform::rows::{Results, Verdict};
 use serde_json::{Value as Json, json};
 
 use crate::binary;
@@ -234,8 +234,7 @@ fn no_command_succeeds_after_judging_nothing() {
         &[&["replay", case], &mine[..]].concat(),
         &["fuzz", "codec", "--inputs", "20", "--", "sh", "peer"],
         &["fuzz", "codec", "--inputs", "0", "--", &binary, "fake", "codec"],
-        &[&["compare", "--message", "MetadataRequest", "--version", "0", "--peer", "reference", "00"], &mine[..]]
-            .concat(),
+        &[&["compare", "--api", "MetadataRequest", "--version", "0", "--peer", "reference", "00"], &mine[..]].concat(),
     ];
     for arguments in commands {
         let (code, said) = suite(folder, arguments);
@@ -316,7 +315,7 @@ fn findings_quote_a_peer_as_text() {
     let hostile = json!({ "verdict": "fail", "class": "wrong-value", "peer": MARKUP, "api": MARKUP, "detail": MARKUP });
     let results = Results::from_jsonl(lines([run_row(), outcome_row(MARKUP, hostile)]).as_bytes()).unwrap();
     assert_eq!(results.outcomes[0].verdict, Verdict::Fail);
-    let text = report::issues::render(&results, &[], false);
+    let text = report::issues::render(&report::Matrix::of(&results), &Default::default(), &[], false);
     // The fence of a code span is longer than each run of backticks in it.
     assert!(text.matches("````").count() == 2 && !text.contains("`````"), "{text}");
     let outside_code: String = text.split("````").step_by(2).collect();

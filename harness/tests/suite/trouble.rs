@@ -17,11 +17,11 @@ use std::path::Path;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
+use base::rows::Level;
+use brokers::Consent;
+use brokers::live::{LiveBroker, Settings, Target};
 use clap::CommandFactory as _;
-use kafka_conform::brokers::Consent;
-use kafka_conform::brokers::live::{LiveBroker, Settings, Target};
 use kafka_conform::cmd::Cli;
-use kafka_conform::rows::Level;
 use kafka_conform::tester::fake_broker;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;

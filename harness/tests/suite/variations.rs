@@ -1,9 +1,9 @@
 //! Only harm fails a variation of a case, and no missing precondition goes unmentioned.
 
+use base::rows::{Level, Outcome, Reason, Verdict};
+use brokers::live::{Access, LiveBroker, Settings, Target};
+use brokers::{Consent, Send};
 use kafka_conform::all_cases::Cases;
-use kafka_conform::brokers::live::{Access, LiveBroker, Settings, Target};
-use kafka_conform::brokers::{Consent, Send};
-use kafka_conform::rows::{Level, Outcome, Reason, Verdict};
 use kafka_conform::tester::fake_broker::{self, FAULTS};
 use serde_json::{Value as Json, json};
 

@@ -42,14 +42,12 @@ impl Blocker {
     }
 
     /// Looks up an error code in all APIs.
-    #[doc(hidden)]
     pub fn with_code(code: i16) -> Option<&'static Blocker> {
         let own = super::all().iter().flat_map(|facts| &facts.blockers);
         own.chain(&*OF_ANY_API).find(|blocker| blocker.code == code)
     }
 
     /// Whether it depends on who asks. The others come from the state or the settings of a cluster.
-    #[doc(hidden)]
     pub fn is_of_user(&self) -> bool {
         OF_ANY_API.iter().any(|blocker| blocker.code == self.code)
     }

@@ -34,13 +34,11 @@ fn range<'de, D: Deserializer<'de>>(from: D) -> Result<VersionRange, D::Error> {
 
 impl ApiFacts {
     /// The globs of the slugs of cases that keep their meaning only at some versions.
-    #[doc(hidden)]
     pub fn bound_cases(&self) -> impl Iterator<Item = &String> {
         self.bound.iter().flat_map(|bound| &bound.cases)
     }
 
     /// The versions at which a request of the case `slug` has the same effect as at `named`.
-    #[doc(hidden)]
     pub fn alike(&self, named: ApiVersion, slug: &str, body: &Json) -> Option<VersionRange> {
         let binds = |bound: &&Bound| {
             bound.cases.iter().any(|glob| matches(glob, slug)) || bound.request.iter().any(|form| form.fits(body))
@@ -50,7 +48,6 @@ impl ApiFacts {
     }
 
     /// The error codes that `named` has and `sent` lacks, each after the code that stands for it at `sent`.
-    #[doc(hidden)]
     pub fn older_errors(&self, named: ApiVersion, sent: ApiVersion) -> impl Iterator<Item = (i16, i16)> {
         let is_between = move |error: &&NewError| sent.0 < error.since && error.since <= named.0;
         self.new_errors.iter().filter(is_between).map(|error| (error.before, error.code))

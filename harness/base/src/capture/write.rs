@@ -36,7 +36,6 @@ impl<W: Write> Writer<W> {
     }
 
     /// Gives each packet the time zero, so that the same traffic gives the same file.
-    #[doc(hidden)]
     pub fn without_times(self) -> Writer<W> {
         Writer { clock: || UNIX_EPOCH, ..self }
     }

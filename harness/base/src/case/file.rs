@@ -108,7 +108,6 @@ struct RawHead {
 
 impl Head {
     /// Removes the common keys from `case` and parses them. The role parses the remaining keys.
-    #[doc(hidden)]
     pub fn take(role: Role, file: &str, api: &str, case: &mut Map<String, Json>) -> Result<Head, Wrong> {
         const KEYS: [&str; 7] = ["id", "versions", "level", "cite", "stated", "harm", "requires"];
         let own: Map<String, Json> = KEYS.iter().filter_map(|key| case.remove_entry(*key)).collect();
@@ -131,7 +130,6 @@ impl Head {
     }
 
     /// Returns the subject of a check of this case at `version`.
-    #[doc(hidden)]
     pub fn subject(&self, protocol: &Protocol, version: ApiVersion, op: Op) -> Subject {
         let request = protocol.api(&self.api, MessageKind::Request);
         Subject {
@@ -156,7 +154,6 @@ impl Head {
     }
 
     /// Returns all lint errors. `about` returns how the case uses a cited message.
-    #[doc(hidden)]
     pub fn lint(&self, protocol: &Protocol, about: &dyn Fn(&MessageSpec) -> About) -> Vec<Wrong> {
         let mut wrong = Vec::new();
         let mut say = |place: &str, what: &str| wrong.push((place.to_owned(), what.to_owned()));

@@ -21,7 +21,6 @@ pub struct Release(Vec<u64>);
 
 impl Release {
     /// The first two releases both called themselves 0.1.0, so they go by their commits.
-    #[doc(hidden)]
     pub fn named(name: &str) -> Release {
         Release(match name {
             "b277411" => vec![0, 0],

@@ -27,7 +27,6 @@ pub struct Lint {
 
 impl Lint {
     /// An error without a place in the case.
-    #[doc(hidden)]
     pub fn of(file: &str, case: &str, what: impl ToString) -> Lint {
         Lint { file: file.to_owned(), case: case.to_owned(), place: String::new(), what: what.to_string() }
     }

@@ -21,16 +21,13 @@ pub struct Rule {
     /// The source of the rule.
     pub authority: String,
     /// See [`Rule::basis`].
-    #[doc(hidden)]
     pub stated: Option<bool>,
     /// See [`Rule::basis`].
-    #[doc(hidden)]
     pub harm: Option<String>,
 }
 
 impl Rule {
     /// The bundled rule with this id.
-    #[doc(hidden)]
     pub fn bundled(id: &str) -> Option<&'static Rule> {
         static RULES: LazyLock<Vec<Rule>> =
             LazyLock::new(|| serde_json::from_str(super::bundled::text("rules.json")).unwrap_or_default());

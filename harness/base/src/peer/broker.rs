@@ -210,13 +210,11 @@ impl Broker {
     }
 
     /// Returns the means to break and heal its nodes.
-    #[doc(hidden)]
     pub fn control(&self) -> Arc<dyn Control> {
         Arc::new(OfStarted(Arc::downgrade(&self.processes)))
     }
 
     /// Whether one of its processes has exited by itself.
-    #[doc(hidden)]
     pub fn has_exited(&self) -> bool {
         self.processes.all.iter().any(Node::has_exited) || self.behind.as_deref().is_some_and(Broker::has_exited)
     }

@@ -108,7 +108,6 @@ impl PeerVersion {
     }
 
     /// Like `build_if_changed`, but first says which tool is missing.
-    #[doc(hidden)]
     pub fn prepare(&self) -> anyhow::Result<()> {
         match self.missing_tool() {
             Some(missing) => Err(anyhow::Error::msg(missing)),

@@ -29,7 +29,6 @@ impl Manifest {
     }
 
     /// Refreshes the list from those outcomes that are of this peer. Returns `None` if there is none, or no listed entry.
-    #[doc(hidden)]
     pub fn write_known_list(&self, outcomes: &[Outcome]) -> anyhow::Result<Option<(PathBuf, Changes)>> {
         let entries = self.listed_as.iter().zip(&self.known).filter_map(|(id, entry)| Some((id.as_deref()?, entry)));
         let entries = Vec::from_iter(entries);

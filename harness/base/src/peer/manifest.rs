@@ -29,7 +29,6 @@ pub struct Manifest {
     /// Its name; rows are `name@version`.
     pub name: String,
     /// The name of the product, if its users know it by another.
-    #[doc(hidden)]
     pub title: Option<String>,
     /// The address of the product's source code.
     pub repository: Option<String>,
@@ -104,16 +103,13 @@ pub struct Manifest {
     /// The gaps that its adapter may report.
     pub(super) gaps: Option<Vec<super::Gap>>,
     /// Set for a peer that only `interop --application` runs. It has no role.
-    #[doc(hidden)]
     pub application: Option<Application>,
     /// How to find and build the releases that `versions` lacks.
     pub(super) releases: Option<Releases>,
     /// How a broker runs as several nodes. That makes another peer, whose name ends with `-cluster`.
-    #[doc(hidden)]
     pub cluster: Option<Cluster>,
     /// For such a peer: the name of the broker whose build it uses.
     #[serde(skip)]
-    #[doc(hidden)]
     pub cluster_of: Option<String>,
     /// The location of its files. `None` for an adapter that is known only by its command.
     #[serde(skip)]
@@ -190,21 +186,18 @@ impl Manifest {
     }
 
     /// `None` if any gap is allowed, as in a user's manifest without the key.
-    #[doc(hidden)]
     pub fn allowed_gaps(&self) -> Option<&[super::Gap]> {
         let is_bundled = self.home.as_ref().is_some_and(|home| !home.is_outside);
         self.gaps.as_deref().or(is_bundled.then_some(&[]))
     }
 
     /// How many nodes a broker has, and how many processes serve them.
-    #[doc(hidden)]
     pub fn nodes_and_processes(&self) -> (usize, usize) {
         let cluster = self.cluster.as_ref().filter(|_| self.cluster_of.is_some());
         cluster.map_or((1, 1), |cluster| (cluster.nodes, if cluster.one_process { 1 } else { cluster.nodes }))
     }
 
     /// Whether this is the name of its product, in any case and with hyphens for spaces.
-    #[doc(hidden)]
     pub fn is_titled(&self, product: &str) -> bool {
         let plain = |title: &str| title.to_lowercase().replace(' ', "-");
         self.title.as_deref().map(plain) == Some(plain(product))

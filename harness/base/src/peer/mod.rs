@@ -382,13 +382,11 @@ impl Adapter {
     }
 
     /// What the peer's sessions can do.
-    #[doc(hidden)]
     pub fn features(&self) -> &BTreeSet<session::Feature> {
         &self.features
     }
 
     /// Whether its process has survived the last request.
-    #[doc(hidden)]
     pub fn is_running(&self) -> bool {
         self.running.is_some()
     }
@@ -442,7 +440,6 @@ impl Adapter {
 
     /// Like [`Adapter::ask`], for a call of a session. Its faults make clients wait, so a timeout holds up no other adapter
     /// and uses no budget.
-    #[doc(hidden)]
     pub fn call(&mut self, request: Json, deadline: Duration) -> Answer {
         self.exchange(request, |running, _, request, id| running.exchange(request, deadline, id))
     }
@@ -509,7 +506,6 @@ impl Adapter {
     }
 
     /// Like `stop`, but the next request starts a fresh process.
-    #[doc(hidden)]
     pub fn end_process(&mut self) -> bool {
         let Some(mut running) = self.running.take() else { return true };
         running.send(&json!({ "op": "stop" }));

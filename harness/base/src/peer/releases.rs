@@ -18,13 +18,11 @@ const FIND_DEADLINE: Duration = Duration::from_secs(5 * 60);
 
 impl Manifest {
     /// Whether releases can be built that the manifest does not pin.
-    #[doc(hidden)]
     pub fn follows_releases(&self) -> bool {
         self.releases.is_some()
     }
 
     /// The manifest with one more version.
-    #[doc(hidden)]
     pub fn with_version(&self, version: &str) -> Manifest {
         let mut manifest = self.clone();
         if !self.versions.iter().any(|own| own == version) {
@@ -36,7 +34,6 @@ impl Manifest {
     }
 
     /// Asks the peer's package manager which version `wanted` means, unless that version is built.
-    #[doc(hidden)]
     pub fn find_release(&self, wanted: &str) -> anyhow::Result<String> {
         let releases = self.releases.as_ref().context("its manifest has no table [releases]")?;
         ensure!(wanted == LATEST || is_version(wanted), "{wanted:?} is no version");

@@ -17,7 +17,6 @@ pub enum Aspect {
 
 impl Aspect {
     /// The aspect of a case that has this kind of invalid input, or none.
-    #[doc(hidden)]
     pub fn of(input: Option<&str>) -> Aspect {
         if input.is_some() { Aspect::Robustness } else { Aspect::Compatibility }
     }
@@ -41,7 +40,6 @@ pub struct About {
     pub(crate) case_kind: Option<CaseKind>,
     /// Whether the API and the version are only those of the case, because the judge named no request.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[doc(hidden)]
     pub assumed: bool,
 }
 
@@ -56,7 +54,6 @@ pub enum CaseKind {
 }
 
 impl About {
-    #[doc(hidden)]
     pub fn new(api: impl Into<String>, version: i16) -> About {
         About { api: api.into(), version, rate: None, symptom: None, case_kind: None, assumed: false }
     }
@@ -67,7 +64,6 @@ impl About {
 }
 
 impl Outcome {
-    #[doc(hidden)]
     pub fn symptom(&self) -> Option<&Symptom> {
         self.about.as_ref()?.symptom.as_deref()
     }
@@ -81,25 +77,21 @@ impl Outcome {
     }
 
     /// Whether the judge named the request that the outcome is about.
-    #[doc(hidden)]
     pub fn names_request(&self) -> bool {
         self.about.as_ref().is_some_and(|about| !about.assumed)
     }
 
     /// The API and the version that get the credit or the blame.
-    #[doc(hidden)]
     pub fn column(&self) -> (&str, i16) {
         self.about.as_ref().map_or((&self.api, self.version), |about| (&about.api, about.version))
     }
 
     /// Whether a helping step failed, so that the outcome says nothing about the API of its case.
-    #[doc(hidden)]
     pub fn blames_helper(&self) -> bool {
         self.column().0 != self.api
     }
 
     /// The kind of invalid input that led to the outcome. A helping step is valid in every case.
-    #[doc(hidden)]
     pub fn invalid_input(&self) -> Option<&str> {
         self.input.as_deref().filter(|_| !self.blames_helper())
     }

@@ -147,7 +147,6 @@ impl Outcome {
     }
 
     /// The cause without the API.
-    #[doc(hidden)]
     pub fn gist(&self) -> String {
         if let Some(field) = self.wrong_field() {
             return match field.error() {
@@ -167,7 +166,6 @@ impl Outcome {
     }
 
     /// The API of the request at which a check failed. In a broker's case, it may be that of another step.
-    #[doc(hidden)]
     pub fn failed_api(&self) -> &str {
         match self.symptom() {
             Some(Symptom { api: Some(api), .. }) if self.role == Role::Broker => api,
@@ -177,7 +175,6 @@ impl Outcome {
     }
 
     /// The detail, without the step or call that it names.
-    #[doc(hidden)]
     pub fn what_happened(&self) -> &str {
         match self.symptom() {
             Some(symptom) => symptom.text.as_deref().unwrap_or(self.judged_detail()),
@@ -186,18 +183,15 @@ impl Outcome {
     }
 
     /// The sentence of the invariant that a broker broke, if that is the deviation.
-    #[doc(hidden)]
     pub fn broken_invariant(&self) -> Option<&str> {
         self.symptom().filter(|symptom| symptom.kind == Kind::BrokenInvariant).and(self.want.as_ref()?.as_str())
     }
 
     /// The number of the step or call at which a check failed.
-    #[doc(hidden)]
     pub fn failed_step(&self) -> usize {
         self.symptom().map_or_else(|| untyped::step(self), |symptom| symptom.step).unwrap_or(1)
     }
 
-    #[doc(hidden)]
     pub fn case_kind(&self) -> Option<CaseKind> {
         match self.about.as_deref() {
             Some(about) if about.symptom.is_some() => about.case_kind,
@@ -213,7 +207,6 @@ impl Outcome {
     }
 
     /// The wrong field that the detail of a broker's outcome names.
-    #[doc(hidden)]
     pub fn wrong_field(&self) -> Option<WrongField<'_>> {
         let values = self.got.as_ref().filter(|_| self.role == Role::Broker)?.get("values")?.as_object()?;
         let is_named = |path: &String| match self.symptom() {

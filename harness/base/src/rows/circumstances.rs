@@ -32,7 +32,6 @@ impl Done {
     }
 
     /// Leaves only the input of the role's judge in the record.
-    #[doc(hidden)]
     pub fn take_circumstances(&mut self) -> Circumstances {
         let stored = self.record.as_object_mut().and_then(|record| record.remove(KEY));
         stored.and_then(|json| serde_json::from_value(json).ok()).unwrap_or_default()

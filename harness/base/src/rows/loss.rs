@@ -26,7 +26,6 @@ impl Outcome {
     }
 
     /// Whether it harms data, and its repeats have not shown that to be a single event.
-    #[doc(hidden)]
     pub fn keeps_harming_data(&self) -> bool {
         let is_single =
             self.verdict == Verdict::Flaky || self.rate().is_some_and(|rate| rate.faults == 1 && rate.attempts > 1);

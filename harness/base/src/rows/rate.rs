@@ -41,13 +41,11 @@ impl fmt::Display for Rate {
 }
 
 impl Outcome {
-    #[doc(hidden)]
     pub fn rate(&self) -> Option<Rate> {
         self.about.as_ref()?.rate
     }
 
     /// Whether its check may as well pass. A busy machine can hide that a client retries without a pause.
-    #[doc(hidden)]
     pub fn is_unsteady(&self) -> bool {
         self.verdict == Verdict::Flaky
             || self.rate().is_some_and(|rate| rate.faults < rate.attempts)

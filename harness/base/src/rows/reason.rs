@@ -29,7 +29,6 @@ pub enum Reason {
 
 impl Outcome {
     /// The reason, also for a row of an earlier release.
-    #[doc(hidden)]
     pub fn reason(&self) -> Option<Reason> {
         self.reason.or_else(|| self.reason_in_old_file())
     }
@@ -57,7 +56,6 @@ impl Outcome {
 
 impl Peer {
     /// [`Peer::unrestored`], also for a row of an earlier release, which has it only in the words of `why`.
-    #[doc(hidden)]
     pub fn is_unrestored(&self) -> bool {
         self.unrestored || self.why.as_ref().is_some_and(|why| why.contains(NOT_RESTORED))
     }

@@ -8,7 +8,6 @@ const KEY: &str = "outcome";
 
 impl Done {
     /// Leaves out the evidence, which the record has already.
-    #[doc(hidden)]
     pub fn set_outcome(&mut self, outcome: &Outcome) {
         let want = outcome.broken_invariant().map(Into::into);
         let bare =
@@ -20,7 +19,6 @@ impl Done {
     }
 
     /// Removes it from the record. Formats before 11 have none.
-    #[doc(hidden)]
     pub fn take_outcome(&mut self) -> Option<Outcome> {
         let stored: Outcome = serde_json::from_value(self.record.as_object_mut()?.remove(KEY)?).ok()?;
         ((&stored.case, stored.op) == (&self.case, self.op)).then_some(stored)

@@ -55,13 +55,11 @@ impl Results {
     }
 
     /// Each outcome with the name of its peer.
-    #[doc(hidden)]
     pub fn named(&self) -> impl Iterator<Item = Named<'_>> {
         self.outcomes.iter().map(|outcome| (&*outcome.peer, outcome))
     }
 
     /// Like [`Results::lines`], with these outcomes in place of its own.
-    #[doc(hidden)]
     pub fn lines_with<'a>(&self, outcomes: impl Iterator<Item = Named<'a>>) -> impl Iterator<Item = String> {
         std::iter::once(Row::Run(self.run.clone()))
             .chain(self.peers.iter().cloned().map(Row::Peer))
@@ -76,19 +74,16 @@ impl Results {
     }
 
     /// Like [`Results::from_jsonl`]. `admit` may shorten or reject each row before it is kept.
-    #[doc(hidden)]
     pub fn from_jsonl_with(rows: impl BufRead, admit: Admit) -> anyhow::Result<Results> {
         Results::read(rows, admit, &mut Some)
     }
 
     /// Like [`Results::from_jsonl`], but leaves the outcomes that repeat earlier ones to `repeats`.
-    #[doc(hidden)]
     pub fn from_jsonl_counting(rows: impl BufRead, repeats: &mut Repeats) -> anyhow::Result<Results> {
         Results::from_jsonl_counting_with(rows, &mut |_| Ok(()), repeats)
     }
 
     /// Like [`Results::from_jsonl_counting`]. `admit` may shorten or reject each row first.
-    #[doc(hidden)]
     pub fn from_jsonl_counting_with(
         rows: impl BufRead,
         admit: Admit,

@@ -31,7 +31,6 @@ impl Outcome {
     }
 
     /// The name of the invariant whose `must` it breaks.
-    #[doc(hidden)]
     pub fn broken_must_invariant(&self) -> Option<&str> {
         let symptom = self.symptom().filter(|_| self.level == Level::Must)?;
         // Formats before 11 have no underlying result.
@@ -40,7 +39,6 @@ impl Outcome {
     }
 
     /// Whether it differs only in a precondition, and so says nothing about the subject of its case.
-    #[doc(hidden)]
     pub fn lacks_precondition(&self) -> bool {
         self.symptom().is_some_and(|symptom| symptom.kind == Kind::UnmetPrecondition)
     }

@@ -263,7 +263,6 @@ impl Judge<'_> {
         }
     }
 
-    #[doc(hidden)]
     pub fn judge_record(&self, record: &Record) -> Judgement {
         self.judge_with(&record.transcript, &record.traffic(self.case))
     }

@@ -21,7 +21,6 @@ use base::wire::watch::Watch;
 /// The loaded TLS and login settings, which apply to each connection.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
-    #[doc(hidden)]
     pub security: Security,
     guest: Option<Login>,
     /// The additional listeners of a broker that the suite started.

@@ -123,7 +123,6 @@ pub fn run_time<'c>(checks: impl Iterator<Item = (&'c Case, usize)>, distance: D
 
 impl LiveBroker<'_> {
     /// Measures with two requests on one connection.
-    #[doc(hidden)]
     pub fn distance(&self) -> Distance {
         let timed = || {
             let began = Instant::now();
@@ -135,7 +134,6 @@ impl LiveBroker<'_> {
     }
 
     /// Returns a line for each kind of resource on which the broker says that the user lacks a right. It sends only reads.
-    #[doc(hidden)]
     pub fn missing_rights(&self) -> Vec<String> {
         let (name, mut driver) = (self.target.scratch_prefix([0; 6]), self.driver());
         let names = self.target.scratch_names();

@@ -79,7 +79,6 @@ impl LiveBroker<'_> {
     }
 
     /// Whether Metadata is answered, but with no broker in it.
-    #[doc(hidden)]
     pub fn lists_no_node(&self) -> bool {
         let is_empty =
             || self.own(|broker| admin::metadata(broker, Some(&[]))).is_ok_and(|listed| listed.brokers.is_empty());

@@ -10,7 +10,6 @@ impl LiveBroker<'_> {
     /// Checks that only scratch topics and internal topics hold records. The error says what to do.
     ///
     /// The owner may write at any time, so a success holds only for this moment. A refusal holds for the whole run.
-    #[doc(hidden)]
     pub fn check_no_owner_records(&self) -> Result<(), String> {
         if !self.is_external() {
             return Ok(());

@@ -88,7 +88,6 @@ impl LiveBroker<'_> {
 
     /// Whether an external broker no longer answers at all. The network or the login may be the cause, so a missing response
     /// then proves nothing. The broker counts as gone after `last`.
-    #[doc(hidden)]
     pub fn is_out_of_reach(&self, last: &str) -> bool {
         if self.is_external() && !self.is_gone() {
             self.after(self.presence(), last);
@@ -114,7 +113,6 @@ impl LiveBroker<'_> {
     }
 
     /// Whether some new connections are lost even at ApiVersions. Then no request of a case is to blame for that.
-    #[doc(hidden)]
     pub fn has_bad_network(&self) -> bool {
         /// So many probes miss a loss of one connection in twenty less than once in a hundred times.
         const PROBES: usize = 100;

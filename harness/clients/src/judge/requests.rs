@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::Judge;
 use crate::compare::{Deviation, deviation, differs, error_code, without_empty_keys};
-use crate::scripted_broker::{Request, ServedRequest};
+use crate::server::{Request, ServedRequest};
 use crate::{Due, OPTIONS, has_any_version};
 use base::api::Access;
 use base::case::expect::{Found, Matcher, Path};

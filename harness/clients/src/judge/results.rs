@@ -10,8 +10,8 @@ use super::{Judge, Shown};
 use crate::compare::{
     Deviation, Truth, deviation, differs, error_code, error_code_shown, in_fixed_order, is_failure, result_of,
 };
-use crate::scripted_broker::ServedRequest;
-use crate::tls::Certificate;
+use crate::server::ServedRequest;
+use crate::server::tls::Certificate;
 use crate::{Due, OPTIONS};
 use base::rows::{Class, Kind, Reason};
 use show::error_name;

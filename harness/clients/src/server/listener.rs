@@ -47,7 +47,6 @@ impl Server {
 
     /// Starts a cluster that answers with the whole model, and records nothing. The first node that is up listens on
     /// `port`, unless that is 0.
-    #[doc(hidden)]
     pub fn model(script: &ScriptFile, port: u16, fault: Option<&'static dyn Hook>) -> io::Result<Server> {
         Server::bind(definitions::bundled(), script.resolve().map_err(io::Error::other)?, port, Purpose::Broker(fault))
     }
@@ -58,7 +57,6 @@ impl Server {
     }
 
     /// Reads or changes the model between two requests. Those that wait see the change.
-    #[doc(hidden)]
     pub fn with_model<T>(&self, act: impl FnOnce(&mut Model) -> T) -> T {
         let mut state = self.shared.state();
         let result = act(&mut state.model);
@@ -138,7 +136,6 @@ impl Server {
     }
 
     /// Gives the first node another listener, which requires a login (`Stranger`) or a client certificate (`Tls`).
-    #[doc(hidden)]
     pub fn add_listener(&mut self, stage: Stage) -> io::Result<SocketAddr> {
         self.listen(self.shared.script.up()[0], listen_anew()?, stage)
     }

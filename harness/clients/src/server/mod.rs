@@ -7,7 +7,6 @@ mod bootstrap;
 pub mod changes;
 mod connection;
 mod hook;
-pub mod json_model;
 mod listener;
 pub mod model;
 mod record;

@@ -116,7 +116,6 @@ impl Reply {
     }
 
     /// The approximate size of its longest response, or 0 if it is of ordinary size.
-    #[doc(hidden)]
     pub fn longest(&self) -> usize {
         if self.has_long_string() { changes::LONG } else { self.sizes.iter().copied().max().unwrap_or(0) }
     }

@@ -77,7 +77,6 @@ pub struct ScriptFile {
 
 impl ScriptFile {
     /// A script that has this many nodes, and nothing else.
-    #[doc(hidden)]
     pub fn of_nodes(count: i32) -> ScriptFile {
         ScriptFile { nodes: (1..=count).collect(), ..ScriptFile::default() }
     }

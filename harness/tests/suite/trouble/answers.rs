@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
+use base::case::expect::Expect;
+use base::parallel::in_parts;
+use base::rows::{Level, Outcome, Verdict};
+use brokers::live::{LiveBroker, Settings, Target, new_run_id};
+use brokers::{Case, Consent};
 use codec::{ApiVersion, VersionRange};
 use kafka_conform::all_cases::Cases;
-use kafka_conform::brokers::live::{LiveBroker, Settings, Target, new_run_id};
-use kafka_conform::brokers::{Case, Consent};
-use kafka_conform::case::expect::Expect;
-use kafka_conform::parallel::in_parts;
-use kafka_conform::rows::{Level, Outcome, Verdict};
 use kafka_conform::tester::fake_broker;
 use messages::owned::{FetchResponse, Message as _};
 use records::{Budget, OwnedBatch};
@@ -65,7 +65,7 @@ fn a_fatal_error_in_any_step_of_core_is_never_a_plain_pass() {
         ("*/harmless-request* 1", "The request names nothing that exists, and the case judges only the format."),
         ("list-offsets/end-in-version-0 1", "The in-memory broker lacks this version."),
     ];
-    let profile = kafka_conform::case::bundled::text("profiles/2027.1/broker-core.txt");
+    let profile = base::case::bundled::text("profiles/2027.1/broker-core.txt");
     let mut steps = Vec::new();
     for line in profile.lines().filter(|line| !line.starts_with('#')) {
         let words = Vec::from_iter(line.split(' '));

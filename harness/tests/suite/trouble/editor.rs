@@ -25,7 +25,7 @@ impl Response {
     /// Overwrites each field of this name. Returns whether that changed anything.
     pub fn set(&mut self, field: &str, value: &[u8]) -> bool {
         let before = self.frame.clone();
-        let key = ApiKey(kafka_conform::api::named(self.api).unwrap().key);
+        let key = ApiKey(base::api::named(self.api).unwrap().key);
         let spec = definitions::bundled().api_by_key(key, codec::MessageKind::Response).unwrap();
         let version = codec::response_version(spec, self.version, &self.frame[8..]);
         set_field(&mut self.frame, (key, version), field, value);
@@ -71,7 +71,7 @@ fn carry(client: &TcpStream, broker: &TcpStream, edit: impl Fn(&mut Response)) {
         while let Some(frame) = read_frame(broker) {
             let correlation_id = id_at(&frame, 4);
             let (key, version) = open.lock().unwrap()[&correlation_id];
-            let api = &kafka_conform::api::with_key(key).unwrap().name;
+            let api = &base::api::with_key(key).unwrap().name;
             let mut response = Response { api, version, correlation_id, frame };
             edit(&mut response);
             if response.frame.is_empty() || write_frame(client, response.frame).is_none() {

@@ -71,7 +71,7 @@ fn a_codec_that_does_nothing_gets_no_success() {
         "fuzz codec --inputs 50 ADAPTER",
         "matrix --adapters idle --peer idle --case codec/heartbeat-response/**",
         "replay codec/heartbeat-response/v0/smallest --adapters idle --peer idle",
-        "compare --message HeartbeatResponse --version 0 --peer reference --adapters idle --peer idle 0007",
+        "compare --api HeartbeatResponse --version 0 --peer reference --adapters idle --peer idle 0007",
     ];
     check_adapter("codec", &lines);
 }

@@ -107,7 +107,7 @@ pub fn set_field(frame: &mut [u8], (key, version): (ApiKey, ApiVersion), field: 
 impl Relay {
     pub fn start(broker: SocketAddr, advertised: SocketAddr, api: &str, trouble: Trouble, often: Often) -> Arc<Relay> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let key = kafka_conform::api::named(api).unwrap().key;
+        let key = base::api::named(api).unwrap().key;
         let relay = Arc::new(Relay {
             address: listener.local_addr().unwrap(),
             advertised,

@@ -1,3 +1,0 @@
-//! The scripted broker's TLS certificates.
-
-pub use crate::server::tls::{AUTHORITY, Certificate};

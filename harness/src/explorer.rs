@@ -13,7 +13,7 @@ use base64::Engine as _;
 use codec::{ApiKey, ApiVersion, FrameLayout, MessageKind, MessageSpec, Protocol, Value, header_version};
 use show::{Message, Parts, error_name, message_html};
 
-use crate::all_cases::Cases;
+use crate::catalogue::{Catalogue, Sample, Selection};
 use crate::report::findings::{self, Finding};
 use crate::report::html::{self, link};
 use crate::report::matrix::{Matrix, Row};
@@ -330,7 +330,8 @@ pub fn write(out: &Path, results: Option<&Results>, decoder: Option<&[u8]>) -> a
             .map(|(_, apis)| spec.api_key.and_then(|key| apis.get(&key.0)).map_or("", |range| range))
             .collect(),
     };
-    let cases = Cases::bundled(protocol).map_err(|lints| anyhow::anyhow!("broken cases: {}", lints.join("; ")))?;
+    let cases = Catalogue::select(&Selection::of(Sample::Small))
+        .map_err(|lints| anyhow::anyhow!("broken cases: {}", lints.join("; ")))?;
     let cases = cases.list();
     let mut kips: BTreeMap<(u32, &str), BTreeSet<&str>> = BTreeMap::new();
     for case in &cases {

@@ -51,8 +51,8 @@ use base::interrupt::interrupted;
 use base::peer::{Answer, CLOSE, Said};
 use base::rows::Level;
 use brokers::Consent;
-use brokers::live::{LiveBroker, Settings, Target};
-use clients::operations;
+use brokers::run::{LiveBroker, Settings, Target};
+use clients::calls::operations;
 
 pub use cluster::Cluster;
 

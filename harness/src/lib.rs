@@ -1,6 +1,6 @@
 //! The conformance suite: cases, judges, peers and reports. The binary `kafka-conform` is a thin shell around it.
 
-pub mod all_cases;
+pub mod catalogue;
 pub mod cmd;
 pub mod codecs;
 pub mod explorer;

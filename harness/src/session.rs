@@ -8,11 +8,11 @@ mod crew;
 
 use self::brokers::Schedule;
 pub(crate) use self::brokers::{Leeway, OVERLAP};
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use crate::codecs::reference;
 use crate::record::Recorder;
 use crate::report::{ROWS, findings, folder, words};
-use ::brokers::{Consent, live};
+use ::brokers::{Consent, run};
 use base::interrupt::interrupted;
 use base::output;
 use base::parallel::{cores, locked};
@@ -62,7 +62,7 @@ impl Plan {
     }
 
     /// Returns the first row of the results.
-    pub fn row(&self, cases: &Cases, partial: bool) -> Run {
+    pub fn row(&self, cases: &Catalogue, partial: bool) -> Run {
         let mut words = Vec::from_iter(std::env::args_os().map(|argument| argument.to_string_lossy().into_owned()));
         // Commands are shown with the program as its user calls it. Whoever gives its whole path is a script.
         if let Some(program) = words.first_mut().filter(|program| program.starts_with('/')) {
@@ -197,7 +197,7 @@ pub struct Session<'a> {
     /// Definitions.
     pub protocol: &'static Protocol,
     /// Cases.
-    pub cases: &'a Cases,
+    pub cases: &'a Catalogue,
     /// The plan.
     pub plan: &'a Plan,
     /// The cases that the plan selects.
@@ -213,7 +213,7 @@ pub struct Session<'a> {
 impl<'a> Session<'a> {
     /// A run with the bundled definitions.
     pub(crate) fn new(
-        cases: &'a Cases,
+        cases: &'a Catalogue,
         plan: &'a Plan,
         selected: BTreeSet<String>,
         recorder: Recorder,
@@ -458,7 +458,7 @@ impl<'a> Session<'a> {
     /// Judges an external broker. `reached` holds the arguments that `certify broker` needs to connect again.
     pub(crate) fn certify_broker(
         self,
-        target: live::Target,
+        target: run::Target,
         reached: Vec<String>,
         consents: BTreeSet<Consent>,
         leeway: Leeway,
@@ -512,7 +512,7 @@ fn mark_with(results: &mut Results, candidates: &[Candidate], is_whole: &dyn Fn(
 }
 
 /// The ids of the loaded cases that are not selected, although others of their role are.
-pub(crate) fn left_out(cases: &Cases, selected: &BTreeSet<String>) -> Vec<String> {
+pub(crate) fn left_out(cases: &Catalogue, selected: &BTreeSet<String>) -> Vec<String> {
     let (chosen, others): (Vec<_>, Vec<_>) = cases.list().into_iter().partition(|case| selected.contains(&case.id));
     let roles = BTreeSet::from_iter(chosen.iter().map(|case| case.role));
     others.into_iter().filter(|case| roles.contains(&case.role)).map(|case| case.id).collect()
@@ -589,7 +589,7 @@ mod tests {
 
     #[test]
     fn a_run_whose_rows_cannot_be_written_stops_and_keeps_what_it_found() {
-        let cases = Cases::shared();
+        let cases = Catalogue::shared();
         let selected: BTreeSet<String> =
             cases.list().into_iter().filter(|case| case.role == Role::Codec).map(|case| case.id).collect();
         let all = selected.len();

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Deserializer, de};
 
-use super::numbers;
+use crate::case::numbers;
 use base::pattern::Globs;
 
 /// A change that is visible in responses.

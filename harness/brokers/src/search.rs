@@ -2,9 +2,9 @@
 
 pub mod difference;
 mod duel;
-pub(super) mod fuzz;
+pub mod fuzz;
 mod generated;
 pub mod harvest;
 pub mod hunt;
-pub(super) mod pair;
+pub mod pair;
 pub mod sequences;

@@ -24,7 +24,7 @@ pub(crate) use self::offsets::{FAR, OffsetMap};
 pub(crate) use self::places::Places;
 use self::session::Session;
 pub use self::setting::{FurtherTopic, Setting};
-use super::partition_fields::{PARTITION_INDEXES, PARTITION_LISTS, TOPIC_LISTS, TOPIC_NAMES};
+use crate::partition_fields::{PARTITION_INDEXES, PARTITION_LISTS, TOPIC_LISTS, TOPIC_NAMES};
 
 /// The APIs that name partitions in a way that the stage can renumber, or name none.
 pub(crate) const RENUMBERED: [&str; 24] = [

@@ -7,10 +7,10 @@ use std::time::Instant;
 use codec::Protocol;
 use serde::{Deserialize, Serialize};
 
-use super::invariants::{Checker, Early, Micros, Scope, Violation, Way};
-use super::stage::Setting;
-use super::transcript::{Received, Transcript};
-use super::{Case, Send};
+use crate::judge::invariants::{Checker, Early, Micros, Scope, Violation, Way};
+use crate::stage::Setting;
+use crate::transcript::{Received, Transcript};
+use crate::{Case, Send};
 use base::secrets::Secrets;
 
 /// The most bytes that the traffic of one attempt keeps. That holds 16 full batches, as they are written and read twice.

@@ -7,7 +7,8 @@ use codec::{ApiKey, ApiVersion, MessageKind, Protocol, VersionRange};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::{Template, substitute};
+use crate::case::Template;
+use crate::substitute;
 use base::api::Blocker;
 use base::api::NO_ID;
 use base::case::expect::map;

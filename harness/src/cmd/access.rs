@@ -13,7 +13,7 @@ use super::{Exit, Failure};
 use anyhow::{Context as _, anyhow, bail};
 use base::peer::Login;
 use base::{files, output};
-use brokers::live::{MECHANISMS, Options, Pem};
+use brokers::run::{MECHANISMS, Options, Pem};
 use config::{CHECKS_CERTIFICATE, CHECKS_NAME, Config, USE_A_COMMAND};
 use show::text::visible_line;
 use std::io::ErrorKind;

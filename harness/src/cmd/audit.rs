@@ -28,7 +28,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use show::text::visible_line;
 
 use super::{Exit, Failure, rejudge, saved_run};
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use crate::codecs::judge::{is_asked, operations};
 use crate::report::bundle::{self, Archive};
 use crate::report::certificate::{self, Certificate, Issued};
@@ -130,7 +130,7 @@ fn judged_again(stated: &Results, archive: &Archive, is_strict: bool) -> anyhow:
 }
 
 /// A profile names cases, so it would not miss one operation of a codec's case.
-fn has_each_operation(cases: &Cases, results: &Results) -> anyhow::Result<()> {
+fn has_each_operation(cases: &Catalogue, results: &Results) -> anyhow::Result<()> {
     let mut done: BTreeMap<&str, BTreeSet<Op>> = BTreeMap::new();
     for outcome in &results.outcomes {
         done.entry(&outcome.case).or_default().insert(outcome.op);
@@ -162,7 +162,7 @@ impl Audit {
         self.unconfirmed = self.compare_verdicts()?;
         self.certificate = self.check_certificate(archive)?;
         if self.judged.is_none() {
-            let history = archive.has(brokers::history::FILE).then_some(brokers::history::FILE);
+            let history = archive.has(brokers::stress::FILE).then_some(brokers::stress::FILE);
             for name in [ROWS].into_iter().chain(archive.transcripts()).chain(history) {
                 self.leave_unchecked(name, "the bundle has no transcripts that this release can judge");
             }

@@ -6,7 +6,7 @@ use std::path::Path;
 use show::text::{counted, visible_line};
 
 use super::{CommandResult, Exit, Failure, saved_run};
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use crate::report;
 use crate::report::matrix::Matrix;
 use crate::report::success::{self, State, is_judged};
@@ -96,7 +96,7 @@ pub(super) fn decide_alone(
     baseline: &Results,
     mut results: Results,
     guarded: &BTreeSet<&str>,
-    cases: &Cases,
+    cases: &Catalogue,
     folder: &Path,
 ) -> CommandResult {
     results.run.profiles.clear();

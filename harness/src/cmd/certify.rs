@@ -8,7 +8,7 @@ use super::only_failed::OnlyFailed;
 use super::options::{Details, warn_unused};
 use super::selection::cases_like;
 use super::{CommandResult, Exit, Failure};
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use crate::codecs::Vector;
 use crate::report;
 use crate::report::certificate::{self, Product};
@@ -24,7 +24,7 @@ use base::profile::{Claim, FEWEST_TOPICS, tolerate_later_invariants};
 use base::rows::{Results, Role, Verdict};
 use base::writer::{self, Kind};
 use base::{api, files, output, procfs};
-use brokers::live::{Access, Target, new_run_id};
+use brokers::run::{Access, Target, new_run_id};
 use brokers::{Case, Consent};
 use cases::HowMany;
 use serde::{Deserialize, Serialize};
@@ -221,7 +221,7 @@ impl FileArgs {
         let named: Vec<String> = known.iter().flat_map(|entry| entry.cases.clone()).collect();
         if !named.is_empty() {
             let ids: Vec<String> =
-                cases_like(&named, &select.vectors)?.catalogue().into_iter().map(|case| case.id).collect();
+                cases_like(&named, &select.vectors)?.list_with_load().into_iter().map(|case| case.id).collect();
             check_known(&known, &ids).map_err(wrong)?;
         }
         Ok(known)
@@ -465,7 +465,12 @@ fn broker(args: BrokerArgs) -> CommandResult {
 }
 
 /// The consents that the skipped cases lack, the mildest first. The suite suggests disruptive cases only if a profile needs them.
-fn lacking(results: &Results, cases: &Cases, consents: &BTreeSet<Consent>, with_disruptive: bool) -> Vec<&'static str> {
+fn lacking(
+    results: &Results,
+    cases: &Catalogue,
+    consents: &BTreeSet<Consent>,
+    with_disruptive: bool,
+) -> Vec<&'static str> {
     let skipped = results.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::NotRun);
     let skipped: BTreeSet<&str> = skipped.map(|outcome| &*outcome.case).collect();
     let is_skipped = |case: &&Case| case.head.versions.iter().any(|version| skipped.contains(&*case.head.id(version)));
@@ -538,7 +543,7 @@ impl Terms {
 fn end(
     folder: &Path,
     mut results: Results,
-    cases: &Cases,
+    cases: &Catalogue,
     select: &Select,
     files: &FileArgs,
     terms: &Terms,
@@ -657,7 +662,7 @@ mod tests {
         let harmless = cases.brokers.iter().filter(|case| !case.needs().contains(&Consent::Hostile));
         let ids: Vec<_> =
             harmless.flat_map(|case| case.head.versions.iter().map(|version| case.head.id(version))).collect();
-        let ids = [ids, brokers::history::broker_ids().collect()].concat();
+        let ids = [ids, brokers::stress::broker_ids().collect()].concat();
         let areas = base::api::areas();
         assert!(areas.iter().flat_map(|area| &area.needs).all(|need| areas.iter().any(|area| area.name == *need)));
         for glob in base::api::areas().iter().flat_map(|area| area.essential.iter().chain(&area.cases)) {

@@ -2,10 +2,10 @@
 
 use super::selection::{cases_like, loaded};
 use super::{CommandResult, Exit, Failure};
-use crate::all_cases::Cases;
+use crate::catalogue::{Catalogue, Sample, Selection};
 use crate::tester::coverage::{Coverage, measure};
 use base::output;
-use brokers::reach::Reach;
+use brokers::case::reach::Reach;
 
 /// Show what the codec cases or the broker cases do not test
 ///
@@ -51,7 +51,7 @@ pub fn run(args: Args) -> CommandResult {
         let is_header = super::message(protocol, name)?.api_key.is_none();
         patterns.push(if is_header { "codec/**".to_owned() } else { format!("codec/{}/**", cases::kebab(name)) });
     }
-    let cases = loaded(Cases::usual(protocol, &patterns, &[]), &[])?;
+    let cases = loaded(Catalogue::select(&Selection { sample: Sample::Small, ..Selection::like(&patterns) }), &[])?;
     let wanted = |message: &str| names.is_empty() || names.iter().any(|name| name == message);
     let covered = measure(protocol, &cases.vectors)?;
     let covered: Vec<_> = covered.into_iter().filter(|mutant| wanted(&mutant.message)).collect();

@@ -8,17 +8,17 @@ use super::matrix::{Select, select_cases};
 use super::selection::loaded;
 use super::side::{Side, side};
 use super::{Adapters, CommandResult, Failure};
-use crate::all_cases::Cases;
+use crate::catalogue::{Catalogue, Sample, Selection};
 use crate::record::{self, Line};
 use base::interrupt::{self, interrupted};
 use base::output;
 use base::rows::{Done, Level, Role, kept};
 use base::secrets::Secrets;
 use brokers::judge::Judge;
-use brokers::lease::Lease;
-use brokers::live::{LiveBroker, Settings, new_run_id};
 use brokers::message::Request;
 use brokers::releases::{self, Change};
+use brokers::run::lease::Lease;
+use brokers::run::{LiveBroker, Settings, new_run_id};
 use brokers::search::difference::{Difference, Found, advertised, in_case, of_versions};
 use brokers::search::harvest::read_counters;
 use brokers::search::pair::{Pair, persistent};
@@ -120,7 +120,8 @@ pub fn run(args: Args) -> CommandResult {
     let protocol = definitions::bundled();
     let select = Select { case: args.case.clone(), seed: args.seed, ..Select::default() };
     // The request generator takes strings from all cases, not only from the selected ones.
-    let cases = loaded(Cases::to_compare(protocol), &[])?;
+    let cases =
+        loaded(Catalogue::select(&Selection { sample: Sample::Comparable, ..Selection::like(["broker/**"]) }), &[])?;
     let selected = select_cases(&cases, &[Role::Broker], &select)?;
     let folders = [&args.one, &args.other].map(Path::new);
     if args.sequences.is_some() {

@@ -6,8 +6,8 @@ use super::side::side;
 use super::{Adapters, CommandResult, Failure};
 use base::interrupt;
 use base::output;
-use brokers::history;
-use brokers::live::{Options, durability_with_history};
+use brokers::run::{Options, durability_with_history};
+use brokers::stress;
 use indicatif::{ProgressBar, ProgressStyle};
 use show::text::{counted, visible};
 
@@ -58,7 +58,7 @@ pub fn run(args: Args) -> CommandResult {
         Ok(())
     };
     let scratch = tempfile::tempdir()?;
-    let history = scratch.path().join(history::FILE);
+    let history = scratch.path().join(stress::FILE);
     let kept = durability_with_history(&side.target, "conform-durability", args.kills, args.seed, &mut kill, &history);
     let killed = bar.position();
     bar.finish_and_clear();
@@ -90,8 +90,8 @@ pub fn run(args: Args) -> CommandResult {
     )?;
     if ending.has_findings {
         let folder = Select::default().folder()?;
-        let proof = folder.join(history::FILE);
-        crate::report::folder::write(&folder, history::FILE, std::fs::read(history)?)?;
+        let proof = folder.join(stress::FILE);
+        crate::report::folder::write(&folder, stress::FILE, std::fs::read(history)?)?;
         output::tell(format_args!("history: {}. `rejudge` makes a report of it", proof.display()));
     }
     ending.exit()

@@ -12,7 +12,7 @@ use base::interrupt::interrupted;
 use base::output;
 use base::rows::kept;
 use base::wire::watch::Witnessed;
-use brokers::lease::{Lease, Left};
+use brokers::run::lease::{Lease, Left};
 
 /// The maximum length of a printed request, in hex digits.
 const SHOWN: usize = 4000;

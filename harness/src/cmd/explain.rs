@@ -4,7 +4,7 @@ mod rules;
 
 use super::selection::{cases_like, unknown_case};
 use super::{CommandResult, Exit, Failure};
-use crate::all_cases::Listed;
+use crate::catalogue::Listed;
 use crate::codecs::Vector;
 use crate::report::{basis, words::word};
 use base::output;
@@ -39,7 +39,7 @@ pub fn run(args: Args) -> CommandResult {
         return result;
     }
     let cases = cases_like(std::slice::from_ref(&args.case), &args.vectors)?;
-    let list = cases.catalogue();
+    let list = cases.list_with_load();
     let Some(case) = list.iter().find(|case| case.id == args.case) else {
         return Err(unknown_case(&args.case));
     };

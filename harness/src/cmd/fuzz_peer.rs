@@ -16,7 +16,7 @@ use base::parallel::{cores, in_parts, locked};
 use base::peer::{Adapter, Answer, Launch, check_adapter, longest_line};
 use base::rows::{Role, Verdict, kept};
 use base::secrets::Secrets;
-use clients::Client;
+use clients::calls::Client;
 use codec::{ApiVersion, MessageSpec, hex};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value as Json, json};
@@ -170,7 +170,7 @@ fn fuzz(
             Box::new(fuzzer)
         } else {
             let client = Client::meet(protocol, &handshake.peer, &handshake.operations, &mut ask)?;
-            let fuzzer = clients::fuzz::Fuzzer::new(protocol, client, &wanted);
+            let fuzzer = clients::calls::fuzz::Fuzzer::new(protocol, client, &wanted);
             if aim.is_optional && fuzzer.is_empty() {
                 return Ok(None);
             }

@@ -13,7 +13,7 @@ use base::output;
 use base::pattern::{Globs, is_glob};
 use base::peer::{self, PeerVersion};
 use base::rows::{Class, Role};
-use brokers::lease::Lease;
+use brokers::run::lease::Lease;
 use std::path::PathBuf;
 
 /// Run real clients against real brokers, and show which pairs work together

@@ -3,7 +3,7 @@
 //! Java's `keytool` converts JKS and PKCS12 stores, because it reads every variant that Kafka's own tools read.
 
 use anyhow::{Context as _, anyhow, bail};
-use brokers::live::Pem;
+use brokers::run::Pem;
 use std::collections::HashMap;
 use std::path::Path;
 use std::process::Command;

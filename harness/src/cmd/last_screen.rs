@@ -4,21 +4,21 @@ use std::path::Path;
 
 use super::options::Details;
 use super::{CommandResult, Exit};
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use crate::report::matrix::Matrix;
 use crate::report::{self, success, terminal};
 use base::rows::Results;
 use base::{output, private};
 
 /// Writes the report to `folder`, prints the whole screen, and returns the exit status.
-pub(super) fn finish(results: &Results, cases: &Cases, folder: &Path, details: &Details) -> CommandResult {
+pub(super) fn finish(results: &Results, cases: &Catalogue, folder: &Path, details: &Details) -> CommandResult {
     let exit = show(results, cases, folder, details)?;
     conclude(results)?;
     Ok(exit)
 }
 
 /// Like [`finish`], for a command that has more lines to print before it calls [`conclude`].
-pub(super) fn show(results: &Results, cases: &Cases, folder: &Path, details: &Details) -> CommandResult {
+pub(super) fn show(results: &Results, cases: &Catalogue, folder: &Path, details: &Details) -> CommandResult {
     let infos = cases.infos();
     report::write(folder, results, &infos)?;
     // The results of a load come from its history, which has stand-ins.

@@ -34,7 +34,7 @@ pub struct Args {
 }
 
 /// Describes a case for `--format json`.
-pub(super) fn as_json(case: &crate::all_cases::Listed) -> serde_json::Value {
+pub(super) fn as_json(case: &crate::catalogue::Listed) -> serde_json::Value {
     let info = &case.info;
     serde_json::json!({ "id": case.id, "role": case.role, "level": case.level, "requires": info.requires, "cite": info.cite, "basis": info.basis })
 }
@@ -53,7 +53,7 @@ pub fn run(args: Args) -> CommandResult {
     let patterns: Vec<String> = args.glob.into_iter().collect();
     let cases = cases_like(&patterns, &args.vectors)?;
     let globs = globs(&patterns)?;
-    let list = cases.catalogue();
+    let list = cases.list_with_load();
     let of_profile = args.profile.as_ref().map(ids_of_profile).transpose()?;
     let inputs = cases.inputs();
     let of_brokers = cases.brokers.iter().filter(|_| output::is_json());

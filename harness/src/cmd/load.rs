@@ -17,11 +17,11 @@ use base::peer::Broker;
 use base::profile::{Edition, Load, Standing};
 use base::rows::{Peer, Results, Role, Run};
 use base::{output, progress};
-use brokers::history;
-use brokers::history::event::Part;
-use brokers::history::workload::Settings;
-use brokers::lease::Lease;
-use brokers::live::{Target, new_run_id};
+use brokers::run::lease::Lease;
+use brokers::run::{Target, new_run_id};
+use brokers::stress;
+use brokers::stress::event::Part;
+use brokers::stress::workload::Settings;
 
 /// Records in a second: a load that a small hosted cluster takes without a quota.
 const RATE: u64 = 2000;
@@ -126,7 +126,7 @@ fn run(
         output::tell(format_args!("{name}: the load did not run: {why:#}"));
         return Ok((None, unrestored));
     }
-    Ok((Some(history::judge(&folder.join(history::FILE))?.results), unrestored))
+    Ok((Some(stress::judge(&folder.join(stress::FILE))?.results), unrestored))
 }
 
 /// The arguments of `stress` that repeat the workload.

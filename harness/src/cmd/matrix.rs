@@ -6,7 +6,7 @@ use super::only_failed::OnlyFailed;
 use super::options::{Details, warn_unmatched, warn_unused};
 use super::selection::{cases_like, loaded, unknown_case};
 use super::{Adapters, CommandResult, Exit, Failure, globs, unknown_peer};
-use crate::all_cases::{Cases, Listed};
+use crate::catalogue::{Catalogue, Listed, Sample, Selection};
 use crate::record::Recorder;
 use crate::report;
 use crate::session::{Candidate, Plan, Session, Unwritten, left_out, open_results};
@@ -132,12 +132,13 @@ pub(super) const LATEST: &str = "latest";
 
 impl Select {
     /// Loads the cases that this run can select for `roles`, or for all roles if `roles` is empty.
-    pub fn cases(&self, roles: &[Role]) -> Result<Cases, Failure> {
+    pub fn cases(&self, roles: &[Role]) -> Result<Catalogue, Failure> {
         if !self.case.is_empty() {
             return cases_like(&self.case, &self.vectors);
         }
         let of_roles: Vec<String> = roles.iter().map(|role| format!("{}/**", role.name())).collect();
-        loaded(Cases::of_run(definitions::bundled(), &of_roles, &self.vectors), &self.vectors)
+        let selection = Selection { patterns: of_roles, outside: self.vectors.clone(), sample: Sample::Run };
+        loaded(Catalogue::select(&selection), &self.vectors)
     }
 
     /// Returns the folder of a new report.
@@ -227,12 +228,12 @@ pub(super) fn level(text: &str) -> anyhow::Result<Level> {
 }
 
 /// Ids of the cases that `--case` and `--skip` select.
-pub fn select_cases(cases: &Cases, roles: &[Role], select: &Select) -> Result<BTreeSet<String>, Failure> {
+pub fn select_cases(cases: &Catalogue, roles: &[Role], select: &Select) -> Result<BTreeSet<String>, Failure> {
     let list = cases.list();
     for text in select.case.iter().chain(&select.skip).filter(|text| !is_glob(text)) {
         let has = |list: &[Listed]| list.iter().any(|case| case.id == **text);
         // A skipped case may exist without having been loaded.
-        if !has(&list) && !has(&cases_like(std::slice::from_ref(text), &select.vectors)?.catalogue()) {
+        if !has(&list) && !has(&cases_like(std::slice::from_ref(text), &select.vectors)?.list_with_load()) {
             return Err(unknown_case(text));
         }
     }
@@ -357,7 +358,7 @@ pub fn run(mut args: Args) -> CommandResult {
 /// Writes the report to `folder`, prints the summary, and returns the exit status.
 pub fn finish(
     results: &Results,
-    cases: &Cases,
+    cases: &Catalogue,
     folder: &Path,
     named: &[String],
     baseline: Option<&Results>,
@@ -390,7 +391,7 @@ fn mark_required(results: &mut Results, required: &[String]) -> Result<(), Failu
 
 /// Runs a session that handles Ctrl-C and appends to `results.jsonl`. Returns the report folder and the results.
 pub fn judged(
-    cases: &Cases,
+    cases: &Catalogue,
     plan: &Plan,
     selected: BTreeSet<String>,
     select: &Select,

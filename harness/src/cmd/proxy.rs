@@ -8,7 +8,7 @@ use crate::proxy::{Event, Proxy, Remark, What, raise_file_limit};
 use base::interrupt::{self, interrupted};
 use base::writer::{self, Kind};
 use base::{capture, output};
-use brokers::live::Access;
+use brokers::run::Access;
 use serde_json::json;
 use show::text::{counted, visible_line};
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,7 +6,7 @@ pub(super) use self::notes::{FEW, Notes, some_of};
 use super::last_screen::finish;
 use super::selection::cases_like;
 use super::{Adapters, CommandResult, Failure};
-use crate::all_cases::{Cases, earlier};
+use crate::catalogue::{Catalogue, earlier};
 use crate::codecs::{self, Vector, judge::Observation};
 use crate::record::{self, Line, Recorder};
 use crate::report::bundle::{Archive, EVIDENCE_LIMIT};
@@ -20,7 +20,7 @@ use base::rows::attempts::races::Races;
 use base::rows::attempts::{self, Attempt, Ran};
 use base::rows::{Outcome, Results, Role, Run, Verdict};
 use base::secrets::Secrets;
-use brokers::history;
+use brokers::stress;
 use brokers::transcript::Facts;
 use clients::sessions;
 use codec::ApiVersion;
@@ -89,7 +89,7 @@ pub fn run(args: Args) -> CommandResult {
         begin()?;
         return finish(&results, &cases, &args.out, &args.details);
     }
-    let history = if args.record.is_dir() { args.record.join(history::FILE) } else { args.record.clone() };
+    let history = if args.record.is_dir() { args.record.join(stress::FILE) } else { args.record.clone() };
     if args.record.ends_with(crate::report::ROWS)
         || !history.is_file() && args.record.join(crate::report::ROWS).is_file()
     {
@@ -121,7 +121,11 @@ pub fn run(args: Args) -> CommandResult {
 }
 
 /// Judges the transcripts and the history of a bundle, without known deviations.
-pub(super) fn of_bundle(archive: &Archive, vectors: &[PathBuf], keep: Keep) -> anyhow::Result<(Cases, Results, Notes)> {
+pub(super) fn of_bundle(
+    archive: &Archive,
+    vectors: &[PathBuf],
+    keep: Keep,
+) -> anyhow::Result<(Catalogue, Results, Notes)> {
     let name = archive.transcripts().context("the bundle has no transcripts")?;
     let transcripts = archive.extract(name, EVIDENCE_LIMIT)?;
     let files = [transcripts.path().to_owned()];
@@ -129,15 +133,15 @@ pub(super) fn of_bundle(archive: &Archive, vectors: &[PathBuf], keep: Keep) -> a
         |error: anyhow::Error| anyhow::anyhow!(format!("{error:#}").replace(&*files[0].to_string_lossy(), name));
     let cases = cases_in(&files, vectors).map_err(|failure| in_bundle(failure.error))?;
     let (mut results, _, notes) = judge(&cases, &files, keep).map_err(in_bundle)?.context("there is no record")?;
-    if archive.has(history::FILE) {
-        let file = archive.extract(history::FILE, EVIDENCE_LIMIT)?;
-        add_load(&mut results, history::judge(file.path()).context(history::FILE)?.results)?;
+    if archive.has(stress::FILE) {
+        let file = archive.extract(stress::FILE, EVIDENCE_LIMIT)?;
+        add_load(&mut results, stress::judge(file.path()).context(stress::FILE)?.results)?;
     }
     Ok((cases, results, notes))
 }
 
 /// Loads the cases that these records may name.
-fn cases_in(files: &[PathBuf], vectors: &[PathBuf]) -> Result<Cases, Failure> {
+fn cases_in(files: &[PathBuf], vectors: &[PathBuf]) -> Result<Catalogue, Failure> {
     let mut selected = BTreeSet::new();
     for path in files {
         for line in record::lines(path)? {
@@ -158,7 +162,7 @@ fn family(line: &str) -> Option<String> {
 }
 
 /// Judges the records of a run. Also returns whether the run covered all cases.
-fn judge(cases: &Cases, files: &[PathBuf], keep: Keep) -> anyhow::Result<Option<(Results, bool, Notes)>> {
+fn judge(cases: &Catalogue, files: &[PathBuf], keep: Keep) -> anyhow::Result<Option<(Results, bool, Notes)>> {
     let (judge, mut notes) = (Judge::new(cases, keep), Notes::default());
     let recorder = Recorder::in_memory();
     let mut first = None;
@@ -183,7 +187,7 @@ fn judge(cases: &Cases, files: &[PathBuf], keep: Keep) -> anyhow::Result<Option<
 struct Judge<'c> {
     vectors: HashMap<&'c str, &'c Vector>,
     exchanges: HashMap<String, (&'c brokers::Case, ApiVersion)>,
-    clients: HashMap<String, (&'c clients::ClientCase, ApiVersion)>,
+    clients: HashMap<String, (&'c clients::calls::ClientCase, ApiVersion)>,
     sessions: HashMap<String, (&'c sessions::SessionCase, ApiVersion)>,
     keep: Keep,
 }
@@ -196,7 +200,7 @@ fn by_id<'c, C: AsRef<base::case::file::Head>>(
 }
 
 impl<'c> Judge<'c> {
-    fn new(cases: &'c Cases, keep: Keep) -> Judge<'c> {
+    fn new(cases: &'c Catalogue, keep: Keep) -> Judge<'c> {
         let vectors = cases.vectors.cases.iter().map(|case| (&*case.id, case)).collect();
         Judge {
             vectors,
@@ -367,7 +371,7 @@ impl<'c> Judge<'c> {
                 let earlier = (!is_current).then(|| earlier::of_client(&done.case, version, &done.sends)).flatten();
                 notes.by_earlier_form.extend(earlier.map(|_| done.case.clone()));
                 let case = earlier.unwrap_or(case);
-                read(done, &case.head.sends, |record| clients::judge(protocol, case, version, &record))
+                read(done, &case.head.sends, |record| clients::calls::judge(protocol, case, version, &record))
             }
         }
     }

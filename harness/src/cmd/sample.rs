@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::selection::loaded;
 use super::{Failure, globs};
-use crate::all_cases::Cases;
+use crate::catalogue::{Catalogue, Sample, Selection};
 use base::output;
 use base::peer::Known;
 use base::profile::{CORE, Edition, Profile};
@@ -16,9 +16,9 @@ const QUICK: [(Role, &str); 4] =
     [(Role::Broker, CORE), (Role::Broker, "configs"), (Role::Client, CORE), (Role::Client, "admin")];
 
 /// Leaves brokers and clients only the checks of [`QUICK`], and the cases that a user wrote.
-pub(super) fn keep_quick(cases: &Cases, has_written: bool, selected: &mut BTreeSet<String>) -> Result<(), Failure> {
+pub(super) fn keep_quick(cases: &Catalogue, has_written: bool, selected: &mut BTreeSet<String>) -> Result<(), Failure> {
     let bundled = match has_written {
-        true => loaded(Cases::bundled(definitions::bundled()), &[])?.list(),
+        true => loaded(Catalogue::select(&Selection::of(Sample::Small)), &[])?.list(),
         false => cases.list(),
     };
     let named = |(role, name)| Edition::latest().of_role(role).filter(move |profile| profile.name == name);
@@ -37,7 +37,11 @@ pub(super) fn keep_quick(cases: &Cases, has_written: bool, selected: &mut BTreeS
 
 /// Leaves a client the covering sample of the sessions. Those of known deviations stay, so that their counts hold.
 /// Sessions with traffic depend on timing, so no entry counts them.
-pub(super) fn keep_covering(cases: &Cases, known: &[Known], selected: &mut BTreeSet<String>) -> Result<(), Failure> {
+pub(super) fn keep_covering(
+    cases: &Catalogue,
+    known: &[Known],
+    selected: &mut BTreeSet<String>,
+) -> Result<(), Failure> {
     let known = globs(&Vec::from_iter(known.iter().flat_map(|entry| entry.cases.clone())))?;
     let before = selected.len();
     for (case, version) in sessions::outside_of_sample(cases.sessions()).into_iter().flat_map(SessionCase::checks) {
@@ -58,7 +62,7 @@ mod tests {
 
     #[test]
     fn the_quick_sample_has_core_and_each_version_of_the_two_config_apis() {
-        let cases = Cases::shared();
+        let cases = Catalogue::shared();
         let mut selected = BTreeSet::from_iter(cases.list().into_iter().map(|case| case.id));
         assert!(keep_quick(cases, false, &mut selected).is_ok());
         for case in cases.list() {

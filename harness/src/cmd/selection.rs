@@ -1,7 +1,7 @@
 //! Loads the cases that a command needs.
 
 use super::{Exit, Failure};
-use crate::all_cases::Cases;
+use crate::catalogue::{Catalogue, Sample, Selection};
 use base::case::history::{self, Release};
 use base::pattern::nearest;
 use base::rows::{CaseInfo, Results};
@@ -13,28 +13,28 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 
 /// Loads the bundled cases that a run uses by default. Errors include the file and the location.
-pub fn bundled_cases() -> Result<Cases, Failure> {
-    loaded(Cases::bundled(definitions::bundled()), &[])
+pub fn bundled_cases() -> Result<Catalogue, Failure> {
+    loaded(Catalogue::select(&Selection::of(Sample::Small)), &[])
 }
 
 /// Loads at least the cases whose ids match `patterns`, or all cases if `patterns` is empty. Looks in the bundled cases
 /// and in the `outside` folders.
-pub fn cases_like(patterns: &[String], outside: &[PathBuf]) -> Result<Cases, Failure> {
+pub fn cases_like(patterns: &[String], outside: &[PathBuf]) -> Result<Catalogue, Failure> {
     // Each pattern costs a millisecond, and a crafted file may contain any number of them. This limit is higher than
     // the number of messages.
     const MOST: usize = 10_000;
     let patterns: &[String] = if patterns.len() > MOST { &[] } else { patterns };
-    loaded(Cases::like(definitions::bundled(), patterns, outside), outside)
+    loaded(Catalogue::select(&Selection { outside: outside.to_vec(), ..Selection::like(patterns) }), outside)
 }
 
 /// Loads the bundled cases that a run used. The result may include other cases too.
-pub fn cases_of(results: &Results) -> Result<Cases, Failure> {
+pub fn cases_of(results: &Results) -> Result<Catalogue, Failure> {
     let patterns: BTreeSet<String> = results.outcomes.iter().map(|outcome| folder_of(&outcome.case)).collect();
     if patterns.is_empty() { bundled_cases() } else { cases_like(&Vec::from_iter(patterns), &[]) }
 }
 
 /// Returns the description of each case. If the case has changed since the run, the description says so.
-pub fn infos_of(results: &Results, cases: &Cases) -> BTreeMap<String, CaseInfo> {
+pub fn infos_of(results: &Results, cases: &Catalogue) -> BTreeMap<String, CaseInfo> {
     let mut infos = cases.infos();
     // A response that breaks the protocol adds a check that the run may not have selected.
     let added = results.outcomes.iter().filter(|one| one.breaks_protocol() && !infos.contains_key(&one.case));
@@ -86,7 +86,7 @@ pub fn folder_of(case: &str) -> String {
 }
 
 /// Converts the errors from loading case files into a [`Failure`].
-pub fn loaded(cases: Result<Cases, Vec<String>>, outside: &[PathBuf]) -> Result<Cases, Failure> {
+pub fn loaded(cases: Result<Catalogue, Vec<String>>, outside: &[PathBuf]) -> Result<Catalogue, Failure> {
     cases.map_err(|lints| Failure {
         exit: if outside.is_empty() { Exit::Environment } else { Exit::Usage },
         error: anyhow::anyhow!("broken cases:\n{}", lints.join("\n")),

@@ -7,7 +7,7 @@ use crate::session::Candidate;
 use base::output;
 use base::peer::{self, PeerVersion};
 use base::rows::Role;
-use brokers::live::{Access, Options, Target, new_run_id};
+use brokers::run::{Access, Options, Target, new_run_id};
 
 /// A broker, with its process if the suite started it.
 pub(super) struct Side {

@@ -16,7 +16,7 @@ use super::matrix::Select;
 use super::selection::cases_like;
 use super::side::{Side, built, side};
 use super::{Adapters, CommandResult, Exit, Failure};
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use crate::interop;
 use crate::session::{Candidate, mark};
 use crate::stress::{Entry, Fault, Plan, own};
@@ -25,11 +25,11 @@ use base::peer::session::Feature;
 use base::peer::{Adapter, Broker, Launch, check_name, longest_line};
 use base::rows::{Level, Peer, Role, Run, word};
 use base::{interrupt, output, progress};
-use brokers::history::event::Part;
-use brokers::history::workload::{Client, Settings};
-use brokers::history::{self, FILE};
-use brokers::lease::Lease;
-use brokers::live::{Target, new_run_id};
+use brokers::run::lease::Lease;
+use brokers::run::{Target, new_run_id};
+use brokers::stress::event::Part;
+use brokers::stress::workload::{Client, Settings};
+use brokers::stress::{self, FILE};
 
 /// Check whether a broker or a client loses, repeats or reorders records under load and faults.
 ///
@@ -182,8 +182,8 @@ impl Args {
             (_, None) if self.control.is_some() => {
                 "--control has no effect without a fault of nodes: add --faults nodes".to_owned()
             }
-            _ if self.rate.saturating_mul(self.seconds) > history::MOST_RECORDS => {
-                format!("a history holds at most {} records: lower --rate or --seconds", history::MOST_RECORDS)
+            _ if self.rate.saturating_mul(self.seconds) > stress::MOST_RECORDS => {
+                format!("a history holds at most {} records: lower --rate or --seconds", stress::MOST_RECORDS)
             }
             _ => return Ok(()),
         }))
@@ -383,7 +383,7 @@ pub fn run(args: Args) -> CommandResult {
     ending.exit()
 }
 
-fn cases() -> Result<Cases, Failure> {
+fn cases() -> Result<Catalogue, Failure> {
     cases_like(&["broker/stress/**".to_owned(), "client/stress/**".to_owned()], &[])
 }
 
@@ -395,7 +395,7 @@ pub(super) fn report(
     details: &super::options::Details,
     unreadable: fn(anyhow::Error) -> Failure,
 ) -> CommandResult {
-    let judged = history::judge(history).map_err(|why| unreadable(anyhow!("{}: {why:#}", history.display())))?;
+    let judged = stress::judge(history).map_err(|why| unreadable(anyhow!("{}: {why:#}", history.display())))?;
     let (cases, mut results) = (cases()?, judged.results);
     results.run =
         Run { suite: env!("CARGO_PKG_VERSION").to_owned(), cases_sha256: cases.sha256.clone(), ..results.run };

@@ -3,7 +3,7 @@
 use super::matrix::{Select, select_cases};
 use super::selection::{bundled_cases, cases_like};
 use super::{CommandResult, Exit, Failure};
-use crate::all_cases::{Cases, Texts};
+use crate::catalogue::{Catalogue, Texts};
 use crate::codecs::attest::{self, Attestation, Change};
 use crate::codecs::{Allowed, Expected, Files, LeftOut, Vector, Vectors, Why};
 use crate::tester::coverage::{Coverage, measure};
@@ -136,7 +136,7 @@ fn lint(args: Lint) -> CommandResult {
         Ok(linted) => linted,
         Err(lints) => return said(&lints),
     };
-    let mut text = Cases::bundled_ids().to_owned();
+    let mut text = Catalogue::bundled_ids().to_owned();
     let measured = Coverage::of(&measure(definitions::bundled(), &bundled_cases()?.vectors)?);
     let measured = serde_json::to_string_pretty(&measured)? + "\n";
     let is_covered = args.record || measured == bundled::text(bundled::COVERAGE);
@@ -186,7 +186,7 @@ fn lint(args: Lint) -> CommandResult {
 }
 
 /// Returns a line for each case that does not send what the ledger says. With `record`, adds the new cases first.
-fn lint_requests(cases: &Cases, record: bool) -> anyhow::Result<Vec<String>> {
+fn lint_requests(cases: &Catalogue, record: bool) -> anyhow::Result<Vec<String>> {
     let path = peer::checkout().filter(|_| record).map(|checkout| checkout.join("vectors").join(requests::FILE));
     let text = match &path {
         Some(path) => std::fs::read_to_string(path).with_context(|| format!("reading {}", path.display()))?,
@@ -238,7 +238,7 @@ fn derive(args: Derive) -> CommandResult {
     let path = ledger_file()?;
     let text = std::fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
     let mut ledger = Ledger::parse(&ledger::split(&text).collect::<Vec<_>>()).map_err(anyhow::Error::msg)?;
-    let ids = Ids::parse(Cases::bundled_ids()).map_err(anyhow::Error::msg)?;
+    let ids = Ids::parse(Catalogue::bundled_ids()).map_err(anyhow::Error::msg)?;
     // A hand-written case may have a derived case as its parent.
     let none = Vectors::load(protocol, texts.rules, texts.sources, &Files::read(&[])).map_err(broken)?;
     let files = none.unasked(protocol, &Files::read(&texts.codec)).map_err(broken)?;

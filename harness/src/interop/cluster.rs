@@ -9,8 +9,8 @@ use serde_json::Value as Json;
 
 use super::settings;
 use base::driver::admin;
-use brokers::live::{LiveBroker, Target};
 use brokers::route_of;
+use brokers::run::{LiveBroker, Target};
 
 /// A broker, and the nodes that it lists.
 pub struct Cluster<'b> {

@@ -16,7 +16,7 @@ use crate::proxy::{Event, What};
 use base::api::{self, Blocker};
 use base::interrupt::interrupted;
 use base::peer::{Application, PeerVersion, known_failure};
-use brokers::live::{LiveBroker, Target};
+use brokers::run::{LiveBroker, Target};
 
 /// The maximum number of events kept for an application.
 const EVENTS: usize = 100_000;

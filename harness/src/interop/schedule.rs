@@ -11,7 +11,7 @@ use super::{Meeting, Scenario, ScenarioResult, bundled, by_suite, settings};
 use base::interrupt::interrupted;
 use base::parallel::{in_parts, locked};
 use base::peer::{self, PeerVersion};
-use brokers::live::{LiveBroker, Target};
+use brokers::run::{LiveBroker, Target};
 
 /// The number of clients that run concurrently. They spend most of their time waiting.
 const AT_ONCE: usize = 4;

@@ -15,7 +15,7 @@ use base::wire::connection::Received;
 use base::wire::private::{hear, hide};
 use base::wire::watch::Watch;
 use base::writer::{Draft, Kind};
-use brokers::live::Target;
+use brokers::run::Target;
 use codec::MessageKind;
 
 /// How long to wait for the last events of a scenario.

@@ -18,8 +18,8 @@ use base::interrupt::interrupted;
 use base::parallel::locked;
 use base::peer::{Adapter, CLOSE, PeerVersion, known_failure};
 use base::timeouts::HANG_GRACE;
-use brokers::live::{LiveBroker, Settings, Target};
-use clients::needs;
+use brokers::run::{LiveBroker, Settings, Target};
+use clients::calls::needs;
 
 /// The maximum number of events kept for each scenario.
 const EVENTS: usize = 2_000;

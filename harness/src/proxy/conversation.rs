@@ -14,7 +14,7 @@ use base::case::expect::Datum;
 use base::parallel::locked;
 use base::rows::word;
 use base::wire::header::start_of_header;
-use brokers::invariants::{Violation, Watcher, Way};
+use brokers::judge::invariants::{Violation, Watcher, Way};
 use records::ReadError;
 use show::{Message, Parts};
 

@@ -109,13 +109,14 @@ pub(super) fn advice(outcome: &Outcome) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::all_cases::Cases;
+    use crate::catalogue::Catalogue;
     use std::collections::BTreeSet;
 
     #[test]
     fn each_case_has_advice_and_each_glob_has_a_case() {
-        let ids = Cases::shared().brokers.iter().filter_map(|case| Some(case.head.id(case.head.versions.lowest()?)));
-        let ids = ids.chain(brokers::history::broker_ids());
+        let ids =
+            Catalogue::shared().brokers.iter().filter_map(|case| Some(case.head.id(case.head.versions.lowest()?)));
+        let ids = ids.chain(brokers::stress::broker_ids());
         let (advised, others): (Vec<_>, Vec<_>) = ids.partition(|id| find(id).is_some());
         assert!(others.is_empty(), "add these cases to vectors/advice.toml: {others:#?}");
         let used: BTreeSet<&str> = advised.iter().filter_map(|id| Some(find(id)?.0)).collect();

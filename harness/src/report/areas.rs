@@ -146,7 +146,7 @@ pub fn shown<'a>(row: &Row<'a>, success: &Success) -> Vec<Judged<'a>> {
     if row.peer.role != Role::Broker || !row.run.profiles.is_empty() {
         return Vec::new();
     }
-    let of_load = api::area_of("broker/stress/v0/lost-write", brokers::history::API).map(|area| &area.name);
+    let of_load = api::area_of("broker/stress/v0/lost-write", brokers::stress::API).map(|area| &area.name);
     let is_short = Edition::latest().of_role(Role::Broker).any(|profile| profile.lacks_time(&row.peer));
     let says_too_much = |one: &Judged| is_short && Some(&one.area.name) == of_load && one.findings.is_empty();
     let show = |judged: Judged<'a>| match success.shown(judged.worst) {

@@ -58,7 +58,7 @@ pub fn write(
     })?;
     let mut copied = vec![(ROWS.to_owned(), folder.join(ROWS))];
     if stored.peers.iter().any(|peer| peer.timeline.is_some()) {
-        copied.push((brokers::history::FILE.to_owned(), folder.join(brokers::history::FILE)));
+        copied.push((brokers::stress::FILE.to_owned(), folder.join(brokers::stress::FILE)));
     }
     for entry in record.map(std::fs::read_dir).transpose()?.into_iter().flatten() {
         let entry = entry?;

@@ -144,7 +144,7 @@ impl<'a> Cells<'a> {
             by_api: by_api.into_iter().map(|(api, outcomes)| (api, of_api(api, outcomes))).collect(),
             by_input: by_input.into_iter().map(|(id, outcomes)| (id, of_input(outcomes))).collect(),
         };
-        if let Some((cell, timeline)) = cells.by_api.get_mut(brokers::history::API).zip(row.peer.timeline.as_ref()) {
+        if let Some((cell, timeline)) = cells.by_api.get_mut(brokers::stress::API).zip(row.peer.timeline.as_ref()) {
             cell.extent = format!("in {} s", timeline.seconds());
         }
         for cell in cells.by_api.values_mut().chain(cells.by_input.values_mut()) {
@@ -226,7 +226,7 @@ fn of_api<'a>(api: &str, outcomes: Vec<&'a Outcome>) -> Cell<'a> {
 /// Whether its version was sent. Earlier releases did not note a client's choice, and a session only offers that of its id.
 fn has_version(outcome: &Outcome, knows_choices: bool) -> bool {
     let is_open = knows_choices || outcome.is_of_session();
-    outcome.api != brokers::history::API && (outcome.names_request() || !is_open)
+    outcome.api != brokers::stress::API && (outcome.names_request() || !is_open)
 }
 
 fn of_input(outcomes: Vec<&Outcome>) -> Cell<'_> {

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use super::issues::proof_line;
 use super::markdown::{code, text as escaped};
 use super::words::class_meaning;
-use crate::all_cases::Listed;
+use crate::catalogue::Listed;
 use base::case::severe;
 use base::pattern::Globs;
 use base::peer::{Known, Manifest};

@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 
-use super::diagnosis::size;
 use super::harm::Harm;
 use super::matrix::Row;
 use super::words::{self, rank};

@@ -572,7 +572,7 @@ fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut 
 
 /// The size of the shortest evidence. Among equally bad cases, the shortest is shown first.
 fn size(outcomes: &[&Outcome]) -> usize {
-    outcomes.iter().map(|outcome| findings::size(outcome)).min().unwrap_or_default()
+    outcomes.iter().map(|outcome| super::diagnosis::size(outcome)).min().unwrap_or_default()
 }
 
 fn case_part<'a>(case: &'a str, outcomes: Vec<&'a Outcome>, source: &Source<'_, 'a>) -> CasePart<'a> {
@@ -634,7 +634,7 @@ fn catalogue<'a>(matrix: &'a Matrix, cases: &'a BTreeMap<String, CaseInfo>) -> V
         let info = cases.get(&outcomes[0].case);
         CatalogueCase {
             name,
-            versions: super::markdown::ranges(&versions.into_iter().collect::<Vec<_>>()),
+            versions: super::words::ranges(&versions.into_iter().collect::<Vec<_>>()),
             level: word(level),
             info,
             basis: info.filter(|_| is_own).and_then(|info| basis::label(level, info)),

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use super::findings::{self, Finding};
-use super::markdown::{code, ranges, text as escaped};
+use super::markdown::{code, text as escaped};
 use super::matrix::{Matrix, Row};
 use super::success;
+use super::words::ranges;
 use super::words::{class_meaning, word};
 use super::{basis, captures, evidence};
 use base::peer::{Known, Manifest, Proof, is_breach};
-use base::rows::{CaseInfo, Class, Results};
+use base::rows::{CaseInfo, Class};
 use show::text::{counted, visible, visible_line};
 
 /// Renders each fault of a run as a Markdown section, worst first. If an unreported fault is severe, the
@@ -110,6 +111,7 @@ pub(super) fn proof_line(proof: &Proof, name: &str, version: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base::rows::Results;
     use base::rows::{Outcome, Run, Verdict};
     use serde_json::json;
 
@@ -126,7 +128,7 @@ mod tests {
         let outcomes = vec![outcome("too-strict", "refuses a tag"), outcome("crash", "it died")];
         let results = Results { run: Run::default(), peers: Vec::new(), outcomes };
         assert!(results.outcomes.iter().all(|outcome| outcome.verdict == Verdict::Fail));
-        let (public, private) = (render(&results, &[], false), render(&results, &[], true));
+        let [public, private] = [false, true].map(|told| render(&Matrix::of(&results), &BTreeMap::new(), &[], told));
         assert!(public.find("it died") < public.find("refuses a tag"), "{public}");
         assert_eq!((public.matches("kafka-conform replay").count(), public.matches("SECURITY.md").count()), (1, 1));
         assert_eq!(private.matches("kafka-conform replay").count(), 2);

@@ -74,7 +74,7 @@ fn peers(results: &Results) -> impl Iterator<Item = (Role, &str, bool)> {
     let judged = results
         .outcomes
         .iter()
-        .map(|outcome| (outcome.role, outcome.peer.as_str(), outcome.api == brokers::history::API));
+        .map(|outcome| (outcome.role, outcome.peer.as_str(), outcome.api == brokers::stress::API));
     results.peers.iter().map(|peer| (peer.role, peer.peer.as_str(), peer.timeline.is_some())).chain(judged)
 }
 

@@ -5,7 +5,7 @@ use std::sync::{LazyLock, Mutex};
 
 use show::text::counted;
 
-use crate::all_cases::Cases;
+use crate::catalogue::{Catalogue, Selection};
 use base::api;
 use base::case::history::Release;
 use base::parallel::locked;
@@ -82,7 +82,7 @@ pub(super) fn skipped(run: &Run) -> &'static Skipped {
 fn count_by_area(globs: &[String]) -> Option<Skipped> {
     let globs = Globs::new(globs).ok().filter(|_| !globs.is_empty())?;
     let mut counts: HashMap<&str, usize> = HashMap::new();
-    for case in Cases::like(definitions::bundled(), &["broker/**".to_owned()], &[]).ok()?.brokers {
+    for case in Catalogue::select(&Selection::like(["broker/**"])).ok()?.brokers {
         let ids = case.head.versions.iter().map(|version| case.head.id(version)).filter(|id| globs.matches(id));
         for area in ids.filter_map(|id| api::area_of(&id, &case.head.api)) {
             *counts.entry(&area.name).or_default() += 1;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::matrix::{Matrix, Row};
 use base::rows::{Outcome, Peer, Results, Verdict};
-use brokers::history::broker_ids;
+use brokers::stress::broker_ids;
 use show::text::counted;
 
 const VOID: &str = "the check is void: no Apache Kafka release in this run passes it";

@@ -57,7 +57,7 @@ mod tests {
         let invariants: toml::Table = bundled::text("invariants.toml").parse().unwrap();
         let rules = invariants["rule"].as_array().unwrap().iter();
         let harmful = rules.filter(|rule| rule["level"].as_str() == Some("must") || rule.get("data").is_some());
-        let anomalies = brokers::history::ANOMALIES.iter().map(|anomaly| anomaly.slug);
+        let anomalies = brokers::stress::ANOMALIES.iter().map(|anomaly| anomaly.slug);
         // The first two name an invariant, and the others have the sentence of the judge.
         let anomalies = anomalies.filter(|slug| !["wrong-answer", "odd-answer", "crash", "hang"].contains(slug));
         let names = BTreeSet::from_iter(harmful.map(|rule| rule["name"].as_str().unwrap()).chain(anomalies));

@@ -16,8 +16,8 @@ use base::peer::{Adapter, Launch};
 use base::profile::Edition;
 use base::rows::attempts::{self, Attempt, RepeatTime};
 use base::rows::{Done, Op, Role};
+use clients::calls::{Client, ClientCase, Record};
 use clients::sessions::Abilities;
-use clients::{Client, ClientCase, Record};
 
 /// How many processes work on single calls, whatever the load.
 const CALL_JOBS: usize = 4;
@@ -52,7 +52,7 @@ impl Session<'_> {
         let (name, first) = (&candidate.name(), self.start(&launch, Role::Client)?);
         let consume = first.handshake().operations.get("consume").cloned().unwrap_or_default();
         let abilities = Abilities { features: first.features().clone(), consume };
-        clients::check_operations(self.protocol, &first.handshake().operations).context("meeting the client")?;
+        clients::calls::check_operations(self.protocol, &first.handshake().operations).context("meeting the client")?;
         let (calls, sessions) = beside(
             || self.judge_calls(name, &launch, first, bar),
             || self.judge_sessions(name, &launch, &abilities, bar),
@@ -94,7 +94,7 @@ impl Session<'_> {
             show_case(bar, name, &case.head.id(*version));
             self.judge_client_case(name, case, *version, &time, &mut || {
                 let mut drive = |message, limit| self.ask(name, adapter, message, limit);
-                let record = clients::run(self.protocol, case, *version, &client, &mut drive);
+                let record = clients::calls::run(self.protocol, case, *version, &client, &mut drive);
                 (record, adapter.given_up().is_some())
             });
         })
@@ -118,7 +118,7 @@ impl Session<'_> {
                 let (id, sends) = (case.head.id(version), case.head.sends.clone());
                 kept.push(Done::new(&id, Op::Drive, sends, elapsed, lost, &record));
             }
-            let judgement = clients::judge(self.protocol, case, version, &record);
+            let judgement = clients::calls::judge(self.protocol, case, version, &record);
             let subject = case.head.subject(self.protocol, version, Op::Drive);
             (outcome_of(subject, name, judgement, self.plan.level, elapsed), lost)
         };

@@ -15,7 +15,7 @@ use base::wire::connection::Received;
 use base::wire::header::Header;
 use base::wire::security::Security;
 use brokers::Consent;
-use brokers::history::event::Loss;
+use brokers::stress::event::Loss;
 
 /// So many probes in a row must agree. One could meet a pause of the broker or of the suite.
 const PROBES: usize = 3;

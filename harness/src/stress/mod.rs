@@ -24,11 +24,11 @@ use base::peer::control::{NodeAddress, Outage};
 use base::rows::{Peer, Role, Run};
 use base::wire::security::Security;
 use brokers::Consent;
-use brokers::history::event::{Head, Loss, Op};
-use brokers::history::workload::{SUITE, Settings, Stage, Unanswered, Workload, follow_end};
-use brokers::history::{FILE, Log};
-use brokers::invariants::noting_violations;
-use brokers::live::Target;
+use brokers::judge::invariants::noting_violations;
+use brokers::run::Target;
+use brokers::stress::event::{Head, Loss, Op};
+use brokers::stress::workload::{SUITE, Settings, Stage, Unanswered, Workload, follow_end};
+use brokers::stress::{FILE, Log};
 use clients::server::Server;
 
 /// A kind of fault.

@@ -16,9 +16,9 @@ use base::parallel::locked;
 use base::rows::word;
 use base::wire::header::{Header, start_of_header};
 use brokers::Consent;
-use brokers::history::event::{Op, Phase};
-use brokers::history::workload::{SUITE, Stage, Workload};
-use brokers::live::Target;
+use brokers::run::Target;
+use brokers::stress::event::{Op, Phase};
+use brokers::stress::workload::{SUITE, Stage, Workload};
 
 /// The most requests that wait for their replay.
 const WAITING: usize = 64;

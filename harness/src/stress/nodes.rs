@@ -17,9 +17,9 @@ use base::secrets::Secrets;
 use base::timeouts::RECOVERY;
 use base::writer::{self, Kind};
 use base::{interrupt, output};
-use brokers::history::event::Op;
-use brokers::history::workload::{SUITE, Stage};
-use brokers::live::Target;
+use brokers::run::Target;
+use brokers::stress::event::Op;
+use brokers::stress::workload::{SUITE, Stage};
 
 /// The file that has the command which ends the current outage, in case the suite is killed.
 const UNHEALED: &str = "unhealed.txt";

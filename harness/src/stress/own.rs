@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::{Fault, choices};
 use base::rows::word;
-use brokers::history::event::Op;
-use brokers::history::workload::{SUITE, Stage};
+use brokers::stress::event::Op;
+use brokers::stress::workload::{SUITE, Stage};
 use clients::server::model::Change;
 use clients::server::{ScriptFile, Server};
 

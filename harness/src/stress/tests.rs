@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::*;
 use base::rows::{Role, Verdict};
-use brokers::history::event::Part;
+use brokers::stress::event::Part;
 
 /// Runs one part of the work until the history has `event`. Returns why the run is incomplete.
 fn why_incomplete(api: &str, value: Json, part: Part, patience: u64, event: &str) -> String {
@@ -26,7 +26,7 @@ fn why_incomplete(api: &str, value: Json, part: Part, patience: u64, event: &str
         }
     });
     log.close().unwrap();
-    let results = brokers::history::judge(&path).unwrap().results;
+    let results = brokers::stress::judge(&path).unwrap().results;
     assert_eq!(results.outcomes.iter().find(|outcome| outcome.verdict == Verdict::Fail), None);
     results.peers[0].why.clone().unwrap_or_default()
 }

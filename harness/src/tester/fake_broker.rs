@@ -39,7 +39,7 @@ pub(crate) use rare::{RARE, check_rare};
 use base::peer::{Listeners, Login};
 use base::profile::{Edition, is_violation};
 use base::rows::{Level, Outcome, Role, Verdict};
-use brokers::live::{Access, LiveBroker, Settings, Target};
+use brokers::run::{Access, LiveBroker, Settings, Target};
 use brokers::{Case, Consent};
 use clients::server::Server;
 use clients::server::model::login::{GUEST, MECHANISMS, PASSWORD, Stage, USER};
@@ -212,7 +212,7 @@ mod tests {
 
     use super::fault::Wrong;
     use super::*;
-    use crate::all_cases::Cases;
+    use crate::catalogue::Catalogue;
     use clients::server::model::Api;
 
     /// Runs a case at version 1 on a broker whose responses to one API are changed.
@@ -220,7 +220,7 @@ mod tests {
         let hook = Box::leak(Box::new(Wrong::<R>::Answer(change)));
         let fault = Fault { name: "", what: "", reports: &[], case: "", hook };
         let (broker, _identity) = meet(Some(Box::leak(Box::new(fault))), false).unwrap();
-        let case = Cases::shared().brokers.iter().find(|case| case.head.slug == slug).unwrap();
+        let case = Catalogue::shared().brokers.iter().find(|case| case.head.slug == slug).unwrap();
         broker.run_case(case, ApiVersion(1)).verdict
     }
 
@@ -240,7 +240,7 @@ mod tests {
         let mut script = Script::of_nodes(3);
         script.caps.insert(AlterPartitionReassignmentsRequest::API.to_owned(), "none".to_owned());
         let (broker, _identity) = meet_with(Some(Box::leak(Box::new(fault))), script).unwrap();
-        let case = Cases::shared().brokers.iter().find(|case| case.head.slug == id).unwrap();
+        let case = Catalogue::shared().brokers.iter().find(|case| case.head.slug == id).unwrap();
         broker.run_case(case, case.head.versions.iter().last().unwrap())
     }
 
@@ -298,7 +298,7 @@ mod tests {
         })));
         let fault = Fault { name: "", what: "", reports: &[], case: "", hook: needs_precautions };
         let (broker, _identity) = meet_with(Some(Box::leak(Box::new(fault))), script).unwrap();
-        let case = Cases::shared().brokers.iter().find(|case| case.head.slug == "records-in-order").unwrap();
+        let case = Catalogue::shared().brokers.iter().find(|case| case.head.slug == "records-in-order").unwrap();
         let outcome = broker.run_case(case, ApiVersion(11));
         assert_eq!(outcome.verdict, Verdict::Pass, "{outcome:?}");
     }

@@ -12,7 +12,7 @@ use base::api::{self, Access};
 use base::driver::Driver;
 use base::peer::{Answer, CLOSE};
 use base::rows::Class;
-use clients::{OPTIONS, operations};
+use clients::calls::{OPTIONS, operations};
 use show::error_name;
 
 mod check;

@@ -7,7 +7,7 @@ mod plain;
 
 pub use faults::{FAULTS, Switch};
 
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use crate::codecs::Vector;
 use crate::codecs::judge::{self, Observation};
 use crate::codecs::reference;
@@ -204,7 +204,7 @@ impl fmt::Display for Found {
 }
 
 /// Tests each fault. `program` is the path of this binary, which runs the faults that need a separate process.
-pub fn check(faults: &[Fault], cases: &Cases, program: &str) -> anyhow::Result<Vec<Found>> {
+pub fn check(faults: &[Fault], cases: &Catalogue, program: &str) -> anyhow::Result<Vec<Found>> {
     let found = |fault: &Fault| match fault.needs_a_process() {
         true => outside(fault, cases, program),
         false => within(fault, cases),
@@ -224,7 +224,7 @@ pub fn check(faults: &[Fault], cases: &Cases, program: &str) -> anyhow::Result<V
 }
 
 /// Returns the failures of a correct peer, which must be empty. Variants that a rule allows are not failures.
-pub fn control(cases: &Cases, program: &str) -> anyhow::Result<Vec<String>> {
+pub fn control(cases: &Catalogue, program: &str) -> anyhow::Result<Vec<String>> {
     let few = selected(&Fault { due: Due::Adapter, ..Fault::CONTROL }, cases)?;
     let outcomes = certify(&Fault::CONTROL.name(), few, cases, program)?;
     let within = cases.vectors.cases.iter().flat_map(|case| outcomes_of(case, None));
@@ -233,7 +233,7 @@ pub fn control(cases: &Cases, program: &str) -> anyhow::Result<Vec<String>> {
 }
 
 /// Tests a fault in this process, starting with the cases that target it.
-fn within(fault: &Fault, cases: &Cases) -> anyhow::Result<Found> {
+fn within(fault: &Fault, cases: &Catalogue) -> anyhow::Result<Found> {
     let due = Caught::new(fault)?;
     let (about, others): (Vec<&Vector>, Vec<&Vector>) = cases.vectors.cases.iter().partition(|case| due.is_about(case));
     let mut outcomes = about.iter().flat_map(|case| outcomes_of(case, fault.switch));
@@ -264,7 +264,7 @@ fn outcomes_of(case: &Vector, fault: Option<Switch>) -> impl Iterator<Item = Out
 }
 
 /// Tests a fault in a separate process, with a case that targets it.
-fn outside(fault: &Fault, cases: &Cases, program: &str) -> anyhow::Result<Found> {
+fn outside(fault: &Fault, cases: &Catalogue, program: &str) -> anyhow::Result<Found> {
     let name = fault.switch.map_or_else(|| Fault::CONTROL.name(), |_| fault.name());
     let outcomes = certify(&name, selected(fault, cases)?, cases, program);
     if let Due::Adapter = fault.due {
@@ -284,7 +284,7 @@ fn outside(fault: &Fault, cases: &Cases, program: &str) -> anyhow::Result<Found>
 }
 
 /// Selects one case that targets the fault, or that every peer must pass. A hang costs one timeout per case.
-fn selected(fault: &Fault, cases: &Cases) -> anyhow::Result<BTreeSet<String>> {
+fn selected(fault: &Fault, cases: &Catalogue) -> anyhow::Result<BTreeSet<String>> {
     let due = match fault.due {
         Due::Case { .. } => Caught::new(fault)?,
         Due::Adapter => Caught::new(&Fault { due: ANY, ..*fault })?,
@@ -295,7 +295,7 @@ fn selected(fault: &Fault, cases: &Cases) -> anyhow::Result<BTreeSet<String>> {
 /// A case that applies to every peer.
 const ANY: Due = Due::Case { rule: "well-formed", cases: "codec/describe-configs-response/*", class: Class::Crash };
 
-fn certify(fault: &str, selected: BTreeSet<String>, cases: &Cases, program: &str) -> anyhow::Result<Vec<Outcome>> {
+fn certify(fault: &str, selected: BTreeSet<String>, cases: &Catalogue, program: &str) -> anyhow::Result<Vec<Outcome>> {
     let plan = Plan { level: Level::Must, jobs: 1, seed: 1, publish: false, time_limit: None, all_cases: false };
     let session = Session::new(cases, &plan, selected, Recorder::in_memory(), ProgressDrawTarget::hidden());
     let command = [program, "fake", "codec", "--fault", fault].map(str::to_owned).to_vec();

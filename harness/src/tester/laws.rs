@@ -7,10 +7,10 @@ use codec::properties::{Messages, decode_is_total, value_round_trips};
 use codec::{AbsentFields, ApiVersion, Layout, MessageKind, MessageSpec, Protocol, Value};
 use serde_json::Value as Json;
 
-use crate::all_cases::Cases;
+use crate::catalogue::{Catalogue, Selection};
 use crate::codecs::{Files, Vectors};
 use base::case::bundled;
-use clients::ClientCase;
+use clients::calls::ClientCase;
 use clients::server::{Script, converse};
 
 /// The fuzz target `json`. The first byte selects a loader and the rest is its input. Definitions, rules, sources,
@@ -29,7 +29,7 @@ pub fn loaders_are_total(input: &[u8]) {
         2 => drop(Vectors::load(protocol, text, sources, &Files::read(&[]))),
         3 => drop(Vectors::load(protocol, rules, text, &Files::read(&[]))),
         4 => drop(brokers::load(&[("describe-configs.json", text)], protocol)),
-        _ => drop(clients::load(&[("describe-configs.json", text)], protocol)),
+        _ => drop(clients::calls::load(&[("describe-configs.json", text)], protocol)),
     }
 }
 
@@ -69,7 +69,7 @@ fn value_is_total(input: &[u8]) {
 /// With the cases of the other roles, or with a copy of a case for each version, the fuzz target would pass its limit
 /// on memory.
 static CLIENT_CASES: LazyLock<Vec<(&ClientCase, ApiVersion)>> = LazyLock::new(|| {
-    let cases = Cases::usual(definitions::bundled(), &["client/**".to_owned()], &[]).expect("a test lints the cases");
+    let cases = Catalogue::select(&Selection::like(["client/**"])).expect("a test lints the cases");
     let cases: &[ClientCase] = cases.clients.leak();
     cases.iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version))).collect()
 });

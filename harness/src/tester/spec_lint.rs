@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use serde::Deserialize;
 
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use base::case::bundled;
 use base::profile::Rule;
 use base::spec::{self, Block, Chapter};
@@ -33,11 +33,11 @@ struct Check {
 /// The broker cases with each `FOLDER/SLUG`.
 type ByName<'c> = HashMap<String, Vec<&'c brokers::Case>>;
 
-pub(crate) fn lints(cases: &Cases) -> Vec<String> {
+pub(crate) fn lints(cases: &Catalogue) -> Vec<String> {
     lints_of(&spec::chapters(), cases)
 }
 
-fn lints_of(chapters: &[Chapter], cases: &Cases) -> Vec<String> {
+fn lints_of(chapters: &[Chapter], cases: &Catalogue) -> Vec<String> {
     let mut by_name = ByName::new();
     for case in &cases.brokers {
         by_name.entry(format!("{}/{}", kebab(&case.head.api), case.head.slug)).or_default().push(case);
@@ -47,7 +47,7 @@ fn lints_of(chapters: &[Chapter], cases: &Cases) -> Vec<String> {
     of_rules(chapters, cases).into_iter().chain(of_checks).chain(errors_without_a_row(&checks)).collect()
 }
 
-fn of_rules(chapters: &[Chapter], cases: &Cases) -> Vec<String> {
+fn of_rules(chapters: &[Chapter], cases: &Catalogue) -> Vec<String> {
     let mut counts: BTreeMap<String, usize> = Rule::all().map(|rule| (rule.id.clone(), 0)).collect();
     for statement in chapters.iter().flat_map(|chapter| chapter.statements()) {
         *counts.entry(statement.id).or_default() += 1;
@@ -60,7 +60,8 @@ fn of_rules(chapters: &[Chapter], cases: &Cases) -> Vec<String> {
         lints.extend(unknown.map(|id| format!("spec/{}: vectors/profiles/rules lacks {}", chapter.file, id.as_str())));
     }
 
-    let tested = BTreeSet::from_iter(cases.catalogue().iter().filter_map(|case| Some(&Rule::of_case(&case.id)?.id)));
+    let tested =
+        BTreeSet::from_iter(cases.list_with_load().iter().filter_map(|case| Some(&Rule::of_case(&case.id)?.id)));
     let holds_everywhere =
         |rule: &Rule| rule.cases.is_empty() && !(rule.invariants.is_empty() && rule.symptoms.is_empty());
     let untested = Rule::all().filter(|rule| !tested.contains(&rule.id) && !holds_everywhere(rule));
@@ -116,7 +117,7 @@ impl Check {
         };
         // A row without an error is about success, or about a closed connection.
         let code = errors.first().map(|(_, code)| *code);
-        let shows_it = named.iter().any(|case| brokers::expectations::has(case, &self.apis, code));
+        let shows_it = named.iter().any(|case| brokers::case::expectations::has(case, &self.apis, code));
         (!shows_it).then(|| format!("{name} does not expect this answer to {}", self.apis.join(" or ")))
     }
 }
@@ -152,10 +153,11 @@ fn errors_without_a_row(checks: &[Check]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::catalogue::{Sample, Selection};
 
     #[test]
     fn the_text_and_the_cases_cover_each_other_and_each_gap_is_found() {
-        let cases = Cases::bundled(definitions::bundled()).unwrap();
+        let cases = Catalogue::select(&Selection::of(Sample::Small)).unwrap();
         assert_eq!(lints(&cases), [""; 0]);
         for (old, new, lint) in [
             (

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use base::case::expect::{Expect, Matcher};
 use base::peer::{Broker, Manifest, PeerVersion, manifests};
 use base::rows::{Level, Outcome, Verdict};
-use brokers::live::{self, LiveBroker, Settings, Target, Unreachable};
+use brokers::run::{self, LiveBroker, Settings, Target, Unreachable};
 use brokers::{Case, Consent};
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::Catalogue;
 use rustix::process::{Pid, Signal, kill_process};
 
 const NAME: &str = "apache-kafka";
@@ -38,7 +38,7 @@ pub(crate) fn start(version: &str, properties: &str) -> Broker {
 }
 
 fn broker_cases() -> Vec<Case> {
-    Cases::shared().brokers.clone()
+    Catalogue::shared().brokers.clone()
 }
 
 fn judge(broker: &Broker, cases: &[Case]) -> Vec<Outcome> {
@@ -46,7 +46,7 @@ fn judge(broker: &Broker, cases: &[Case]) -> Vec<Outcome> {
 }
 
 fn try_judge(target: Target, cases: &[Case], consents: &[Consent]) -> Result<Vec<Outcome>, Unreachable> {
-    live::run(target, definitions::bundled(), cases, settings(consents))
+    run::run(target, definitions::bundled(), cases, settings(consents))
 }
 
 fn target(broker: &Broker) -> Target {
@@ -286,7 +286,7 @@ fn leftovers(broker: &Broker) -> Vec<&'static str> {
 #[ignore = "needs Java and Maven"]
 fn nothing_is_left_of_runs_killed_in_a_rebalance() {
     let broker = start("4.4.0", "");
-    let name = live::scratch_prefix(Some("18000000000"), [7; 6]);
+    let name = run::scratch_prefix(Some("18000000000"), [7; 6]);
     let name = format!("{:04x}{}", name.len(), codec::hex(name.as_bytes()));
     // JoinGroup without a member id, with timeouts of 15 s. Returns the error code.
     let join = |version: u8| {

@@ -39,9 +39,9 @@ const LAYERS: [(&str, &str); 4] = [
         "as_hex compiled_in files writer format parallel pattern procfs shell socket spec starvation timeouts secrets private capture output progress \
          interrupt wire rows judge case api profile peer mutation driver lib",
     ),
-    ("harness/brokers/src", "history *"),
+    ("harness/brokers/src", "stress *"),
     ("harness/clients/src", "server *"),
-    ("harness/src", "codecs all_cases proxy interop report record session stress explorer tester cmd lib main"),
+    ("harness/src", "codecs catalogue proxy interop report record session stress explorer tester cmd lib main"),
 ];
 
 /// Each source of the harness, by its path below `src`, without tests and comment lines.
@@ -123,7 +123,7 @@ fn imports(folder: &str) -> BTreeSet<(Vec<String>, Vec<String>)> {
 #[test]
 fn the_scans_find_what_they_look_for() {
     assert_eq!(paths_in("use a::{b, c::{d, e}}; fn f() { g::h(i) }"), ["a::b", "a::c::d", "a::c::e", "g::h"]);
-    assert!(imports("harness/brokers/src").contains(&(module_of("judge.rs"), module_of("evidence.rs"))));
+    assert!(imports("harness/brokers/src").contains(&(module_of("judge.rs"), module_of("judge/evidence.rs"))));
 }
 
 #[test]
@@ -205,9 +205,12 @@ fn version_arithmetic_is_in_layouts_and_the_header_exceptions_only() {
 
 #[test]
 fn only_the_listed_places_name_an_api() {
-    const EXEMPT: [&str; 4] = [
+    const EXEMPT: [&str; 7] = [
         // These are cases, like the files in vectors/.
-        "tables/",
+        "generate/tables",
+        "generate/in_settings",
+        "generate/varied",
+        "generate/written.rs",
         // The suite itself as a broker, and as a peer that is wrong on purpose.
         "server/model/",
         "tester/",

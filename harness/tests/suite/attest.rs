@@ -3,7 +3,7 @@
 use base::peer::{Adapter, PeerVersion, manifests};
 use definitions::bundled;
 use indicatif::{MultiProgress, ProgressDrawTarget};
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::{Catalogue, Sample, Selection};
 use kafka_conform::codecs::attest::{Attestation, Change, Counts, Standing, attest, rewrite};
 use kafka_conform::codecs::{Expected, Vector};
 use serde_json::{Value as Json, json};
@@ -14,8 +14,8 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 
 /// A subset, because loading all cases takes ten seconds in a debug build.
 const SOME: &str = "codec/describe-configs-re*/**";
-static CASES: LazyLock<Cases> =
-    LazyLock::new(|| Cases::like(bundled(), &[SOME.to_owned()], &[]).expect("the bundled cases lint"));
+static CASES: LazyLock<Catalogue> =
+    LazyLock::new(|| Catalogue::select(&Selection::like([SOME])).expect("the bundled cases lint"));
 
 fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(crate::binary());
@@ -154,7 +154,7 @@ fn no_shim_checks_the_size_of_a_frame_for_its_library() {
 #[ignore = "needs Java, Maven and Go"]
 fn an_author_of_other_bytes_or_another_value_is_found_out() {
     let _building = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut vectors = Cases::bundled(bundled()).unwrap().vectors;
+    let mut vectors = Catalogue::select(&Selection::of(Sample::Small)).unwrap().vectors;
     let id = "codec/describe-configs-response/v4/null-documentation";
     let case = vectors.cases.iter_mut().find(|case| case.id == id).unwrap();
     // The throttle time comes first: bytes and value no longer agree.

@@ -4,7 +4,7 @@ use crate::binary;
 use base::peer::Handshake;
 use base::rows::{Class, Level, Op, Verdict};
 use codec::{hex, parse_hex};
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::Catalogue;
 use kafka_conform::codecs::attest::families;
 use kafka_conform::codecs::judge::{self, Observation};
 use kafka_conform::codecs::{Expected, Vector};
@@ -13,7 +13,7 @@ use std::process::Command;
 use std::time::Duration;
 
 fn case(id: &str) -> &'static Vector {
-    Cases::shared().vector(&format!("codec/record-batch/{id}")).unwrap_or_else(|| panic!("no case {id}"))
+    Catalogue::shared().vector(&format!("codec/record-batch/{id}")).unwrap_or_else(|| panic!("no case {id}"))
 }
 
 fn judged(id: &str, op: Op, seen: Observation) -> (Verdict, Option<Class>) {
@@ -46,7 +46,7 @@ const WRONG_BYTES: (Verdict, Option<Class>) = (Verdict::Fail, Some(Class::WrongB
 
 #[test]
 fn there_are_hundreds_of_cases_and_two_families_confirm_the_valid_ones() {
-    let vectors = &Cases::shared().vectors;
+    let vectors = &Catalogue::shared().vectors;
     let all: Vec<&Vector> = vectors.cases.iter().filter(|case| case.is_batches()).collect();
     assert!(all.len() >= 300, "{}", all.len());
     for case in all.iter().filter(|case| case.rule.result == Expected::Valid) {

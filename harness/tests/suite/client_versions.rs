@@ -2,9 +2,9 @@
 
 use crate::binary;
 use base::rows::{Class, Outcome, Results, Verdict};
-use clients::{self, Client, ClientCase};
+use clients::calls::{Client, ClientCase};
 use codec::MessageKind;
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::{Catalogue, Selection};
 use kafka_conform::tester::fake_client::FakeClient;
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -44,7 +44,7 @@ impl Run {
 }
 
 fn cases(pattern: &str) -> Vec<ClientCase> {
-    Cases::like(definitions::bundled(), &[pattern.to_owned()], &[]).unwrap().clients
+    Catalogue::select(&Selection::like([pattern])).unwrap().clients
 }
 
 #[test]
@@ -106,8 +106,8 @@ fn a_client_without_configs_meets_the_derived_metadata_too() {
     // This client asks for no topic, and still gets the changed one.
     let case = cases.iter().find(|case| case.head.slug == "answer-topics-partitions-null").unwrap();
     let version = case.head.versions.highest().unwrap();
-    let record = clients::run(protocol, case, version, &client, &mut |message, _| fake.drive(&message));
-    assert_eq!(clients::judge(protocol, case, version, &record).class, Some(Class::Crash));
+    let record = clients::calls::run(protocol, case, version, &client, &mut |message, _| fake.drive(&message));
+    assert_eq!(clients::calls::judge(protocol, case, version, &record).class, Some(Class::Crash));
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn every_option_has_a_case_at_each_version_that_lacks_it() {
     let (cases, mut lacking) = (cases("client/**"), 0);
     let options =
         [("synonyms", "IncludeSynonyms"), ("documentation", "IncludeDocumentation"), ("validate_only", "ValidateOnly")];
-    for (_, api) in clients::operations() {
+    for (_, api) in clients::calls::operations() {
         let spec = definitions::bundled().api(api, MessageKind::Request).unwrap();
         for (option, field) in options {
             let Some(field) = spec.fields.iter().find(|of| of.name.eq_ignore_ascii_case(field)) else { continue };

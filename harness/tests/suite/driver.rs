@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use base::peer::{Adapter, Answer, PeerVersion, manifests};
-use brokers::live::{LiveBroker, Target};
+use brokers::run::{LiveBroker, Target};
 use clients::server::model::login::{PASSWORD, USER};
 use kafka_conform::interop::settings;
 use kafka_conform::tester::{fake_broker, fake_client::FakeClient};

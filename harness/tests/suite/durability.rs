@@ -1,6 +1,6 @@
 //! The check that acknowledged records outlast a restart.
 
-use brokers::live::{Target, durability};
+use brokers::run::{Target, durability};
 use kafka_conform::tester::fake_broker;
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 
 use base::rows::Level;
-use brokers::live::{LiveBroker, Settings, Target};
+use brokers::run::{LiveBroker, Settings, Target};
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;

@@ -5,7 +5,7 @@ use crate::binary;
 use base::case::cite;
 use base::rows::Class;
 use definitions::bundled;
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::{Catalogue, Selection};
 use kafka_conform::tester::fake_broker;
 use kafka_conform::tester::fake_codec::{Due, FAULTS, Fault, Found, Switch, check};
 use std::collections::BTreeSet;
@@ -15,15 +15,15 @@ fn fault(switch: Switch) -> Fault {
     *FAULTS.iter().find(|fault| fault.switch == Some(switch)).expect("every switch has a fault")
 }
 
-fn found(fault: Fault, cases: &Cases) -> Found {
+fn found(fault: Fault, cases: &Catalogue) -> Found {
     let mut found = check(&[fault], cases, &binary()).unwrap_or_else(|error| panic!("{error:#}"));
     found.remove(0)
 }
 
 /// Only the cases that expose the faults below, because each fault runs against every given case.
-fn few() -> Cases {
+fn few() -> Catalogue {
     let patterns = ["codec/describe-configs-request/*", "codec/request-header/*"].map(str::to_owned);
-    Cases::like(bundled(), &patterns, &[]).unwrap_or_else(|lints| panic!("{}", lints.join("\n")))
+    Catalogue::select(&Selection::like(&patterns)).unwrap_or_else(|lints| panic!("{}", lints.join("\n")))
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn faulty_brokers_cite_reports() {
 #[test]
 fn the_report_of_each_fault_is_cited_by_a_case() {
     let cited: BTreeSet<&str> =
-        Cases::shared().vectors.cases.iter().flat_map(|case| &case.info.cite).map(String::as_str).collect();
+        Catalogue::shared().vectors.cases.iter().flat_map(|case| &case.info.cite).map(String::as_str).collect();
     let reports: BTreeSet<&str> = FAULTS.iter().flat_map(|fault| fault.reports).copied().collect();
     assert_eq!(reports.difference(&cited).collect::<Vec<_>>(), Vec::<&&str>::new());
 }

@@ -8,11 +8,11 @@ use base::mutation::Fuzzer as _;
 use base::peer::Answer;
 use base::peer::session::Feature;
 use base::rows::{Class, Level, Op, Outcome, Verdict};
+use clients::calls::{Client, ClientCase, Drive, Due, judge};
 use clients::sessions::search::{Finding, Search};
 use clients::sessions::{self, Abilities};
-use clients::{Client, ClientCase, Drive, Due, judge};
 use codec::{ApiVersion, Protocol};
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::{Catalogue, Selection};
 use kafka_conform::tester::fake_client::{self, FAULTS, FakeClient};
 use serde_json::{Value as Json, json};
 
@@ -25,7 +25,7 @@ fn run(
     fails: Level,
     drive: Drive<'_>,
 ) -> Outcome {
-    let record = serde_json::to_string(&clients::run(protocol, case, version, client, drive)).unwrap();
+    let record = serde_json::to_string(&clients::calls::run(protocol, case, version, client, drive)).unwrap();
     let record = serde_json::from_str(&record).unwrap();
     let subject = case.head.subject(protocol, version, Op::Drive);
     outcome_of(subject, &client.name, judge(protocol, case, version, &record), fails, Duration::ZERO)
@@ -37,7 +37,7 @@ fn timed_out() -> Answer {
 
 #[test]
 fn each_faulty_client_is_caught_and_a_right_one_passes_all() {
-    let cases = Cases::like(definitions::bundled(), &["client/**".to_owned()], &[]).unwrap();
+    let cases = Catalogue::select(&Selection::like(["client/**"])).unwrap();
     let checked = fake_client::check(&cases).unwrap();
     let missed = FAULTS.iter().zip(&checked.found).filter(|(_, found)| found.is_err());
     assert_eq!(missed.map(|(fault, found)| (fault.name, found.clone())).collect::<Vec<_>>(), []);
@@ -48,7 +48,7 @@ fn each_faulty_client_is_caught_and_a_right_one_passes_all() {
 #[test]
 fn a_call_that_times_out_before_the_changed_response_does_not_pass() {
     let protocol = definitions::bundled();
-    let cases = Cases::like(protocol, &["client/alter-configs/**".to_owned()], &[]).unwrap();
+    let cases = Catalogue::select(&Selection::like(["client/alter-configs/**"])).unwrap();
     let case = cases.clients.iter().find(|case| case.head.slug == "answer-responses-error-message-10-mb").unwrap();
     let mut faulty = FakeClient::new("strings-on-the-stack");
     let operations = serde_json::from_value(faulty.handshake()["operations"].take()).unwrap();
@@ -69,7 +69,7 @@ fn a_call_that_times_out_before_the_changed_response_does_not_pass() {
 #[test]
 fn a_client_that_times_out_before_its_request_is_blamed_only_if_more_time_does_not_help() {
     let protocol = definitions::bundled();
-    let cases = &Cases::shared().clients;
+    let cases = &Catalogue::shared().clients;
     let mut case = cases.iter().find(|case| case.head.slug == "no-results").unwrap().clone();
     case.operation.timeout_ms = 200;
     case.operation.message.insert("timeout_ms".to_owned(), 200.into());
@@ -102,7 +102,7 @@ fn a_client_that_times_out_before_its_request_is_blamed_only_if_more_time_does_n
 #[test]
 fn a_call_that_times_out_before_a_split_response_is_whole_does_not_fail() {
     let protocol = definitions::bundled();
-    let cases = &Cases::shared().clients;
+    let cases = &Catalogue::shared().clients;
     let mut correct = FakeClient::default();
     let operations = serde_json::from_value(correct.handshake()["operations"].take()).unwrap();
     let client = Client::meet(protocol, "starved@1", &operations, &mut |message, _| correct.drive(&message)).unwrap();
@@ -123,7 +123,7 @@ fn a_call_that_times_out_before_a_split_response_is_whole_does_not_fail() {
 fn only_a_case_about_the_results_or_their_keys_may_lack_a_result() {
     let may_lack = |slug: &str| {
         let is_it = |case: &&ClientCase| case.head.api == "AlterConfigs" && case.head.slug == slug;
-        Cases::shared().clients.iter().find(is_it).expect(slug).may_lack_a_result()
+        Catalogue::shared().clients.iter().find(is_it).expect(slug).may_lack_a_result()
     };
     assert_eq!(["no-results", "answer-responses-null", "answer-responses-resource-name-null"].map(may_lack), [true; 3]);
     assert_eq!(["answer-several-unchanged", "answer-responses-error-code-min"].map(may_lack), [false; 2]);
@@ -136,7 +136,7 @@ fn found(fault: &'static str, inputs: std::ops::Range<u64>) -> BTreeSet<Option<C
     let mut drive = |request: Json, _: Duration| client.drive(&request);
     let protocol = definitions::bundled();
     let met = Client::meet(protocol, "fake", &handshake.operations, &mut drive).unwrap();
-    let fuzzer = clients::fuzz::Fuzzer::new(protocol, met, &|name, _| name == "DescribeConfigsResponse");
+    let fuzzer = clients::calls::fuzz::Fuzzer::new(protocol, met, &|name, _| name == "DescribeConfigsResponse");
     let inputs = inputs.filter_map(|number| fuzzer.input(number));
     inputs.filter_map(|input| fuzzer.fault(&input, &mut drive)).map(|fault| fault.cause.0).collect()
 }
@@ -174,7 +174,7 @@ fn a_failure_shrinks_to_the_fault_that_causes_it() {
 
 #[test]
 fn only_a_session_has_the_id_of_one() {
-    assert!(Cases::shared().clients.iter().all(|case| !case.head.slug.starts_with("session-")));
+    assert!(Catalogue::shared().clients.iter().all(|case| !case.head.slug.starts_with("session-")));
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn a_failure_in_a_request_shows_that_request_and_no_reply() {
     let operations = serde_json::from_value(correct.handshake()["operations"].take()).unwrap();
     let client = Client::meet(protocol, "wrong@1", &operations, &mut |message, _| correct.drive(&message)).unwrap();
     let is_it = |case: &&ClientCase| case.head.slug == "split" && case.head.api == "DescribeConfigs";
-    let case = Cases::shared().clients.iter().find(is_it).unwrap();
+    let case = Catalogue::shared().clients.iter().find(is_it).unwrap();
     let mut names_another_topic = |mut message: Json, _| {
         message["resources"][0]["ResourceName"] = "another".into();
         correct.drive(&message)

@@ -8,7 +8,7 @@ use base::rows::{Class, EVIDENCE_KEPT, Level, Op, Outcome, Verdict};
 use brokers::releases;
 use cases::{Derived, derive};
 use codec::Protocol;
-use kafka_conform::all_cases::{Cases, Texts};
+use kafka_conform::catalogue::{Catalogue, Texts};
 use kafka_conform::codecs::judge::{self, Observation};
 use kafka_conform::codecs::reference;
 use kafka_conform::codecs::{Allowed, Expected, Files, Vector, Vectors};
@@ -19,7 +19,7 @@ use std::time::Duration;
 pub const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 fn case(id: &str) -> &'static Vector {
-    Cases::shared().vector(id).unwrap_or_else(|| panic!("no case {id}"))
+    Catalogue::shared().vector(id).unwrap_or_else(|| panic!("no case {id}"))
 }
 
 fn outcome(id: &str, op: Op, seen: &Observation) -> Outcome {
@@ -42,7 +42,7 @@ fn the_reference_passes_every_codec_case() {
     let protocol = definitions::bundled();
     let handshake: Handshake = serde_json::from_value(reference::handshake(protocol)).unwrap();
     let mut judged = 0;
-    for case in &Cases::shared().vectors.cases {
+    for case in &Catalogue::shared().vectors.cases {
         for &op in judge::operations(case) {
             assert!(judge::declared(case, op, &handshake), "{}", case.id);
             let answer = Answer::Line(reference::answer(protocol, &judge::request(case, op)));
@@ -79,7 +79,7 @@ fn a_panic_is_one_whatever_was_asked() {
 /// A codec may reject such bytes, so no correct peer sends them or depends on how they are read.
 #[test]
 fn what_may_be_refused_is_no_must() {
-    for rule in Cases::shared().vectors.rules.values().filter(|rule| rule.result == Expected::Acceptable) {
+    for rule in Catalogue::shared().vectors.rules.values().filter(|rule| rule.result == Expected::Acceptable) {
         assert!(rule.level > Level::Must || !rule.outcomes.contains(&Allowed::Refuse), "{}", rule.id);
     }
     // A tag number with bit 32 set, a count of -2, a marker of 2. Each value below misreads the bytes.
@@ -108,7 +108,7 @@ fn a_codec_that_is_not_asked_or_broken_is_never_a_pass() {
         assert_eq!(judged(SMALLEST, op, &Observation::Unsupported("x".into())), (Verdict::HarnessError, None));
     }
     assert_eq!(judged(SMALLEST, Op::Recode, &Observation::Unsupported("x".into())), (Verdict::Unsupported, None));
-    let others = Cases::shared()
+    let others = Catalogue::shared()
         .vectors
         .cases
         .iter()
@@ -134,7 +134,8 @@ fn answered(id: &str, op: Op, answer: Json) -> (Verdict, Option<Class>) {
 
 #[test]
 fn null_beside_a_value_is_neither_a_refusal_nor_an_excuse() {
-    let invalid = Cases::shared().vectors.cases.iter().find(|case| case.rule.id == "truncated").expect("there is one");
+    let invalid =
+        Catalogue::shared().vectors.cases.iter().find(|case| case.rule.id == "truncated").expect("there is one");
     for key in ["error", "unsupported", "panic", "bytes", "refused"] {
         let seen = answered(&invalid.id, Op::Decode, json!({ "id": 1, "value": {}, key: null }));
         assert_eq!(seen, (Verdict::Fail, Some(Class::InventedValue)), "{key}");
@@ -209,7 +210,7 @@ fn an_integer_that_went_through_a_double_is_the_codecs_fault() {
 fn every_right_answer_is_far_from_the_limits_of_a_line() {
     // A short input cannot have a long reply.
     let long = |case: &&Vector| case.bytes.as_ref().is_none_or(|bytes| bytes.len() > 500);
-    for case in Cases::shared().vectors.cases.iter().filter(long) {
+    for case in Catalogue::shared().vectors.cases.iter().filter(long) {
         // A decoded value is longer than the hex that the other operations return.
         for &op in judge::operations(case).iter().filter(|op| **op == Op::Decode) {
             let answer = reference::answer(definitions::bundled(), &judge::request(case, op)).to_string();
@@ -262,7 +263,7 @@ fn placeholders_for_fields_of_other_versions_are_no_fault() {
 
 #[test]
 fn null_is_not_empty() {
-    let cases = Cases::shared().vectors.cases.iter().filter(|case| &*case.spec.name == "DescribeConfigsResponse");
+    let cases = Catalogue::shared().vectors.cases.iter().filter(|case| &*case.spec.name == "DescribeConfigsResponse");
     let with_null = cases.filter(|case| case.rule.id == "well-formed" && case.part.name() == "body").find_map(|case| {
         let mut value = case.value()?;
         let field = value.pointer_mut("/Results/0/ErrorMessage").filter(|field| field.is_null())?;
@@ -276,7 +277,7 @@ fn null_is_not_empty() {
 #[test]
 fn a_value_from_bytes_that_are_not_there_is_invented() {
     let truncated =
-        Cases::shared().vectors.cases.iter().find(|case| case.rule.id == "truncated").expect("a truncated case");
+        Catalogue::shared().vectors.cases.iter().find(|case| case.rule.id == "truncated").expect("a truncated case");
     let seen = Observation::Value(json!({}), 0);
     assert_eq!(judged(&truncated.id, Op::Decode, &seen), (Verdict::Fail, Some(Class::InventedValue)));
     assert_eq!(judged(&truncated.id, Op::Decode, &Observation::Rejected("no".into())), (Verdict::Pass, None));
@@ -284,8 +285,12 @@ fn a_value_from_bytes_that_are_not_there_is_invented() {
 
 #[test]
 fn leniency_against_a_should_differs_and_does_not_fail() {
-    let null =
-        Cases::shared().vectors.cases.iter().find(|case| case.rule.id == "null-array-not-nullable").expect("a case");
+    let null = Catalogue::shared()
+        .vectors
+        .cases
+        .iter()
+        .find(|case| case.rule.id == "null-array-not-nullable")
+        .expect("a case");
     let seen = Observation::Value(json!({}), 0);
     assert_eq!(judged(&null.id, Op::Decode, &seen), (Verdict::Differs, Some(Class::TooLenient)));
     let outcome = judge::judge(null, Op::Decode, &seen, "peer@1", Level::Should, Duration::ZERO);
@@ -294,7 +299,7 @@ fn leniency_against_a_should_differs_and_does_not_fail() {
 
 #[test]
 fn unknown_tags_may_be_dropped_but_not_misread() {
-    let tagged = Cases::shared()
+    let tagged = Catalogue::shared()
         .vectors
         .cases
         .iter()
@@ -325,7 +330,7 @@ fn strip_tags(json: &Json) -> Json {
 #[test]
 fn a_flag_of_two_is_true() {
     let id =
-        Cases::shared().vectors.cases.iter().find(|case| case.rule.id == "bool-other").map(|case| case.id.as_str());
+        Catalogue::shared().vectors.cases.iter().find(|case| case.rule.id == "bool-other").map(|case| case.id.as_str());
     let id = id.expect("a case with a flag of two");
     let ours = reference::answer(definitions::bundled(), &judge::request(case(id), Op::Decode));
     let mut falsified = ours["value"].clone();
@@ -406,7 +411,7 @@ fn the_evidence_of_an_encoder_has_the_value_that_it_was_given() {
     let right = Observation::Bytes(case(SMALLEST).bytes.clone().unwrap());
     assert_eq!(outcome(SMALLEST, Op::Encode, &right).given, None);
     // No value is long enough to be truncated in a row.
-    for case in Cases::shared().vectors.cases.iter().filter(|case| judge::operations(case).contains(&Op::Encode)) {
+    for case in Catalogue::shared().vectors.cases.iter().filter(|case| judge::operations(case).contains(&Op::Encode)) {
         let given = judge::request(case, Op::Encode)["value"].to_string();
         assert!(given.len() <= EVIDENCE_KEPT, "{}: {} bytes", case.id, given.len());
     }
@@ -423,7 +428,7 @@ fn falsify(json: &mut Json) -> bool {
 
 #[test]
 fn case_ids_are_unique_and_every_case_says_what_and_why() {
-    let list = Cases::shared().list();
+    let list = Catalogue::shared().list();
     for pair in list.windows(2) {
         assert_ne!(pair[0].id, pair[1].id);
     }
@@ -435,7 +440,7 @@ fn the_schema_of_codec_cases_has_the_rules() {
     let schema: Json = serde_json::from_str(base::case::bundled::text("codec.schema.json")).unwrap();
     let listed = schema.pointer("/$defs/case/properties/rule/enum").unwrap().as_array().unwrap();
     let listed: BTreeSet<&str> = listed.iter().map(|rule| rule.as_str().unwrap()).collect();
-    assert_eq!(listed, Cases::shared().vectors.rules.keys().map(String::as_str).collect());
+    assert_eq!(listed, Catalogue::shared().vectors.rules.keys().map(String::as_str).collect());
 }
 
 /// Returns the lint messages for a file with one DescribeConfigsRequest case.
@@ -516,7 +521,7 @@ fn keys_are_given_once_in_every_file() {
 #[test]
 fn what_lists_citations_lists_what_is_cited() {
     let citations = format!("{}hearsay\nKIP-1\n", Texts::bundled().citations);
-    let listed = Cases::shared().catalogue();
+    let listed = Catalogue::shared().list_with_load();
     let of_releases = releases::all().iter().flat_map(|change| &change.cite);
     let cited = listed.iter().flat_map(|case| &case.info.cite).chain(of_releases).map(String::as_str).collect();
     let lints = cite::lints(&citations, &cited);
@@ -605,7 +610,7 @@ fn what_is_asked_twice_is_refused() {
     };
     let load = |cases: [Json; 2]| {
         let file = json!({ "message": "DescribeConfigsRequest", "cases": cases }).to_string();
-        Cases::shared()
+        Catalogue::shared()
             .vectors
             .unasked(definitions::bundled(), &Files::read(&[("describe-configs-request.json", &file)]))
     };
@@ -624,7 +629,7 @@ fn prefixes_and_recipes_are_written_out() {
         })
     };
     let file = |case: Json| json!({ "message": "DescribeConfigsRequest", "cases": [case] }).to_string();
-    let loaded = Cases::shared()
+    let loaded = Catalogue::shared()
         .vectors
         .unasked(definitions::bundled(), &Files::read(&[("describe-configs-request.json", &file(case("0-1,3")))]))
         .unwrap_or_else(|lints| panic!("{lints:?}"));
@@ -750,7 +755,8 @@ fn the_same_bytes_are_not_two_cases() {
 
 #[test]
 fn every_layout_that_is_wrong_in_one_thing_is_caught_by_a_case() {
-    let covered = kafka_conform::tester::coverage::measure(definitions::bundled(), &Cases::shared().vectors).unwrap();
+    let covered =
+        kafka_conform::tester::coverage::measure(definitions::bundled(), &Catalogue::shared().vectors).unwrap();
     assert!(covered.len() > 2000, "{}", covered.len());
     let untested: Vec<_> = covered.iter().filter(|mutant| mutant.caught_by.is_none()).collect();
     assert!(untested.is_empty(), "{untested:?}");
@@ -775,7 +781,7 @@ fn versions_that_are_the_same_on_the_wire_are_so_in_layouts_and_cases() {
     let layout = |message: &str, version| protocol.layout(message, codec::ApiVersion(version)).unwrap();
     for (message, versions) in SAME_ON_THE_WIRE {
         let bodies = |version| {
-            Cases::shared().vectors.cases.iter().filter(move |case| {
+            Catalogue::shared().vectors.cases.iter().filter(move |case| {
                 &*case.spec.name == message && case.version.0 == version && case.part.name() == "body"
             })
         };
@@ -865,7 +871,7 @@ fn unknown_tags_are_written_in_ascending_order_however_they_are_given() {
 fn contents(case: Json) -> BTreeMap<String, String> {
     let file = json!({ "message": "DescribeConfigsRequest", "cases": [case] }).to_string();
     let files = [("describe-configs-request.json", file.as_str())];
-    let loaded = Cases::shared().vectors.unasked(definitions::bundled(), &Files::read(&files));
+    let loaded = Catalogue::shared().vectors.unasked(definitions::bundled(), &Files::read(&files));
     loaded.unwrap_or_else(|lints| panic!("{lints:?}"));
     Files::read(&files).contents().unwrap()
 }
@@ -994,20 +1000,20 @@ fn an_id_of_a_broker_or_client_case_ignores_only_wording_and_versions() {
 #[test]
 #[ignore = "loads every case, which takes a debug build long"]
 fn every_id_is_recorded() {
-    let ids = Ids::parse(Cases::bundled_ids()).unwrap();
+    let ids = Ids::parse(Catalogue::bundled_ids()).unwrap();
     let (all, contents) = Texts::bundled().lint(definitions::bundled()).unwrap_or_else(|lints| panic!("{lints:?}"));
     assert_eq!(ids.lints(&contents), Vec::new());
-    assert_eq!(ids.to_text(), Cases::bundled_ids());
+    assert_eq!(ids.to_text(), Catalogue::bundled_ids());
     let mut of_files: BTreeSet<&str> = contents.keys().map(|id| id.split('/').next().unwrap()).collect();
     let of = |role: &str| contents.keys().filter(|id| id.split('/').next() == Some(role)).count();
-    let rules = Cases::shared().vectors.rules.len();
+    let rules = Catalogue::shared().vectors.rules.len();
     // Cases without a file are derived from the definitions.
     let of_files_in =
         |heads: &mut dyn Iterator<Item = &Head>| heads.filter(|head| head.file.ends_with(".json")).count();
     let cells = all.brokers.iter().filter(|case| case.head.file == case.head.api).count();
-    let exchanges = cells + of_files_in(&mut Cases::shared().brokers.iter().map(|case| &case.head));
-    let clients = of_files_in(&mut Cases::shared().clients.iter().map(|case| &case.head));
-    let catalogue = Cases::shared().catalogue();
+    let exchanges = cells + of_files_in(&mut Catalogue::shared().brokers.iter().map(|case| &case.head));
+    let clients = of_files_in(&mut Catalogue::shared().clients.iter().map(|case| &case.head));
+    let catalogue = Catalogue::shared().list_with_load();
     let anomalies = catalogue.iter().filter(|case| case.id.starts_with("broker/stress/")).count();
     let is_built = |id: &str| id.starts_with("client/stress/") || id.starts_with("client/") && id.contains("/session-");
     let built = catalogue.iter().filter(|case| is_built(&case.id)).map(|case| (&case.api, case.id.rsplit('/').next()));

@@ -3,7 +3,7 @@
 use cases::derive;
 use cases::ledger::{Ledger, content, record, split};
 use definitions::bundled;
-use kafka_conform::all_cases::{Cases, Texts};
+use kafka_conform::catalogue::{Catalogue, Selection, Texts};
 use kafka_conform::codecs::{Files, LeftOut, Vector, Vectors, Why};
 use std::collections::BTreeSet;
 
@@ -119,7 +119,7 @@ fn the_ledger_is_fresh_and_every_case_in_it_lints() {
 
 #[test]
 fn a_run_has_the_other_apis_when_it_is_asked_for_them() {
-    let of = |cases: &Cases| cases.vectors.cases.iter().filter(|case| &*case.spec.name == MESSAGE).count();
-    assert_eq!(of(Cases::shared()), 0);
-    assert!(of(&Cases::like(bundled(), &["codec/heartbeat-request/v4/smallest".to_owned()], &[]).unwrap()) > 0);
+    let of = |cases: &Catalogue| cases.vectors.cases.iter().filter(|case| &*case.spec.name == MESSAGE).count();
+    assert_eq!(of(Catalogue::shared()), 0);
+    assert!(of(&Catalogue::select(&Selection::like(["codec/heartbeat-request/v4/smallest"])).unwrap()) > 0);
 }

@@ -2,26 +2,26 @@
 
 use base::rows::{Class, Level, Outcome, Verdict};
 use brokers::Consent;
-use brokers::live::{LiveBroker, Settings, Target};
-use kafka_conform::all_cases::Cases;
+use brokers::run::{LiveBroker, Settings, Target};
+use kafka_conform::catalogue::{Catalogue, Selection};
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 
 fn outcome(replies: Json, id: &str) -> Outcome {
-    outcome_among(Cases::shared(), replies, id)
+    outcome_among(Catalogue::shared(), replies, id)
 }
 
-fn outcome_among(cases: &Cases, replies: Json, id: &str) -> Outcome {
+fn outcome_among(cases: &Catalogue, replies: Json, id: &str) -> Outcome {
     outcome_with(cases, json!({ "replies": replies }), id)
 }
 
-fn outcome_with(cases: &Cases, script: Json, id: &str) -> Outcome {
+fn outcome_with(cases: &Catalogue, script: Json, id: &str) -> Outcome {
     let script = serde_json::from_value(script).unwrap();
     let (address, _) = fake_broker::play(0, None, script).unwrap();
     outcome_at(cases, address, id)
 }
 
-fn outcome_at(cases: &Cases, address: std::net::SocketAddr, id: &str) -> Outcome {
+fn outcome_at(cases: &Catalogue, address: std::net::SocketAddr, id: &str) -> Outcome {
     let settings = Settings { seed: 1, consents: [Consent::Describe, Consent::Writes].into(), level: Level::Should };
     let broker = LiveBroker::connect(Target::new(vec![address], "model@1"), definitions::bundled(), settings).unwrap();
     let mut checks =
@@ -56,7 +56,7 @@ fn a_retriable_error_of_the_first_write_is_retried() {
 #[test]
 fn a_broker_without_create_topics_is_judged_on_topics_that_it_creates_on_demand() {
     let verdict = |replies: Json, id: &str| {
-        outcome_with(Cases::shared(), json!({ "caps": { "CreateTopics": "none" }, "replies": replies }), id).verdict
+        outcome_with(Catalogue::shared(), json!({ "caps": { "CreateTopics": "none" }, "replies": replies }), id).verdict
     };
     for id in
         ["fetch/v13/records-in-order", "produce/v9/log-append-time", "offset-commit/v8/offset-and-metadata-are-kept"]
@@ -74,14 +74,14 @@ fn a_broker_without_create_topics_is_judged_on_topics_that_it_creates_on_demand(
 fn a_helping_step_goes_at_a_version_that_an_older_broker_has() {
     let older = json!({ "caps": { "OffsetFetch": "1-3", "Produce": "3-7" } });
     for id in ["offset-commit/v8/offset-and-metadata-are-kept", "end-txn/v3/committed-records-are-read"] {
-        assert_eq!(outcome_with(Cases::shared(), older.clone(), id).verdict, Verdict::Pass, "{id}");
+        assert_eq!(outcome_with(Catalogue::shared(), older.clone(), id).verdict, Verdict::Pass, "{id}");
     }
     // This step has no version of its own, and needs a field of version 8.
-    let unfit = outcome_with(Cases::shared(), older.clone(), "alter-client-quotas/v1/request-quota-of-offsets");
+    let unfit = outcome_with(Catalogue::shared(), older.clone(), "alter-client-quotas/v1/request-quota-of-offsets");
     assert_eq!(unfit.detail.as_deref(), Some("the case needs OffsetFetch (advertised versions: 1-3)"));
     // OffsetFetch has no leader epoch before version 5.
     assert_eq!(
-        outcome_with(Cases::shared(), older, "txn-offset-commit/v3/leader-epoch-is-kept").verdict,
+        outcome_with(Catalogue::shared(), older, "txn-offset-commit/v3/leader-epoch-is-kept").verdict,
         Verdict::Unsupported
     );
 }
@@ -89,7 +89,7 @@ fn a_helping_step_goes_at_a_version_that_an_older_broker_has() {
 #[test]
 fn a_rule_runs_at_a_version_that_an_older_broker_has_and_names_it() {
     let older = |replies: Json, id: &str| {
-        outcome_with(Cases::shared(), json!({ "caps": { "Produce": "3-7" }, "replies": replies }), id)
+        outcome_with(Catalogue::shared(), json!({ "caps": { "Produce": "3-7" }, "replies": replies }), id)
     };
     for (replies, verdict) in [(json!([]), Verdict::Pass), (produce_error(45, json!(null)), Verdict::Fail)] {
         let outcome = older(replies, "produce/v8/sequences-are-per-producer");
@@ -99,7 +99,7 @@ fn a_rule_runs_at_a_version_that_an_older_broker_has_and_names_it() {
     // Before version 4, INVALID_PRODUCER_EPOCH stands for PRODUCER_FENCED.
     let id = "init-producer-id/v4/states-replaced-transaction-of-version-1";
     assert_eq!(
-        outcome_with(Cases::shared(), json!({ "caps": { "InitProducerId": "0-3" } }), id).verdict,
+        outcome_with(Catalogue::shared(), json!({ "caps": { "InitProducerId": "0-3" } }), id).verdict,
         Verdict::Pass
     );
 }
@@ -146,7 +146,7 @@ fn a_node_may_lag_behind_its_cluster_but_may_not_lose_a_change() {
     let marker = json!({ "api": "Metadata", "after": "CreatePartitions", "times": 1 });
     let verdict = |replies| {
         let script = json!({ "nodes": [1, 2], "replies": replies });
-        outcome_with(Cases::shared(), script, "create-partitions/v3/more-partitions").verdict
+        outcome_with(Catalogue::shared(), script, "create-partitions/v3/more-partitions").verdict
     };
     assert_eq!(verdict(json!([late])), Verdict::Pass);
     // The node shows a later topic, but not the change. Only the retry of the case passes.
@@ -198,7 +198,10 @@ fn after_a_write(replies: Json, more: &[Json]) -> Outcome {
     std::fs::create_dir(folder.path().join("broker")).unwrap();
     let file = json!({ "api": "Produce", "cases": [case] });
     std::fs::write(folder.path().join("broker/mine.json"), file.to_string()).unwrap();
-    let cases = Cases::like(definitions::bundled(), &["broker/produce/v9/mine".into()], &[folder.path().into()]);
+    let cases = Catalogue::select(&Selection {
+        outside: vec![folder.path().into()],
+        ..Selection::like(["broker/produce/v9/mine"])
+    });
     outcome_among(&cases.unwrap(), replies, "produce/v9/mine")
 }
 
@@ -250,7 +253,7 @@ fn a_step_with_its_own_level_breaks_no_must() {
 fn values_with_fault(name: &str, id: &str) -> Json {
     let fault = fake_broker::FAULTS.iter().find(|fault| fault.name == name);
     let (address, _) = fake_broker::start(0, fault).unwrap();
-    outcome_at(Cases::shared(), address, id).got.unwrap()["values"].take()
+    outcome_at(Catalogue::shared(), address, id).got.unwrap()["values"].take()
 }
 
 #[test]

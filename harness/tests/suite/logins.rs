@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 
 use base::peer::time_limit::Urgency;
-use brokers::live::{Access, Options, Pem};
+use brokers::run::{Access, Options, Pem};
 use kafka_conform::tester::fake_broker;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};

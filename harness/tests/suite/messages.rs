@@ -2,7 +2,7 @@
 
 use cases::PartLayout;
 use codec::{Layout, View, decode, deserialize, hex};
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::Catalogue;
 use kafka_conform::codecs::Expected;
 use messages::Message;
 
@@ -25,7 +25,7 @@ messages::for_each_message!(by_name);
 
 #[test]
 fn golden_bytes_are_written_again() {
-    let cases = Cases::shared();
+    let cases = Catalogue::shared();
     let (mut written_again, mut with_unknown_tags) = (0, 0);
     for case in cases.vectors.cases.iter().filter(|case| !case.is_batches()) {
         let (Expected::Valid, PartLayout::Single(layout), Some(bytes)) = (case.rule.result, &case.layout, &case.bytes)

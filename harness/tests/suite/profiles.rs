@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use brokers::Consent;
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::Catalogue;
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
@@ -545,7 +545,7 @@ fn digest_of_musts(name: &str) -> String {
 #[test]
 fn the_core_of_brokers_needs_only_writes() {
     let core = BTreeSet::from_iter(ids_of("core", "broker/**").into_keys());
-    let cases = Cases::shared().brokers.iter();
+    let cases = Catalogue::shared().brokers.iter();
     let cases =
         Vec::from_iter(cases.filter(|case| case.head.versions.iter().any(|at| core.contains(&case.head.id(at)))));
     assert!(cases.len() > 50);

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use base::case::ids::Ids;
 use base::peer::manifests;
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::Catalogue;
 use kafka_conform::tester::fake_broker;
 
 /// Returns the exit code, standard output and standard error.
@@ -17,7 +17,7 @@ pub(crate) fn suite(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, 
 #[test]
 fn every_retired_id_has_a_successor_that_exists() {
     let text = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../vectors/ids.txt")).unwrap();
-    let (ids, list) = (Ids::parse(&text).unwrap(), Cases::shared().list());
+    let (ids, list) = (Ids::parse(&text).unwrap(), Catalogue::shared().list());
     let retired = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(" retired"));
     for (id, _) in retired {
         let (folder, slug) = (id.rsplit_once('/').unwrap().0, ids.successor(id).unwrap_or_else(|| panic!("{id}")));

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use base::capture;
-use brokers::live::{LiveBroker, Target, new_run_id, scratch_prefix};
+use brokers::run::{LiveBroker, Target, new_run_id, scratch_prefix};
 use clients::server::{Reply, Script, Server};
 use codec::{AbsentFields, ApiVersion, FrameLayout, MessageKind, Value, decode_frame, encode_frame};
 use kafka_conform::interop::{self, Cluster, Shown};

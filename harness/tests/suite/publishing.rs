@@ -6,7 +6,7 @@ use std::process::Command;
 
 use base::pattern::matches;
 use base64::Engine as _;
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::{Catalogue, Selection};
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 
@@ -48,7 +48,7 @@ fn each_case_of_logins_and_rights_is_severe_unless_it_only_serves_a_rightful_use
         Vec::from_iter(lists.flatten().map(|glob| glob.as_str().unwrap()))
     };
     let name = |id: &str| [1, 3].map(|part| id.split('/').nth(part).unwrap_or_default()).join("/");
-    let cases = Cases::like(definitions::bundled(), &["broker/**".to_owned(), "client/**".to_owned()], &[]).unwrap();
+    let cases = Catalogue::select(&Selection::like(["broker/**", "client/**"])).unwrap();
     let guarded = cases.brokers.iter().filter(|case| case.guest.is_some() || case.listener.is_some());
     let mut unlisted =
         Vec::from_iter(guarded.filter_map(|case| Some(name(&case.head.id(case.head.versions.lowest()?)))));

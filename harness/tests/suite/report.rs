@@ -257,7 +257,7 @@ fn every_report_shows_the_basis_of_a_must() {
         let mut texts = pages.map(|name| std::fs::read_to_string(out.path().join(name)).unwrap()).to_vec();
         assert!(texts.iter().all(|text| !text.contains("<b>records")));
         texts.push(report::failure::text(&results.outcomes[0], cases.values().next(), ""));
-        texts.push(report::issues::render(&report::Matrix::of(&results), &cases, &[], false));
+        texts.push(report::issues::render(&report::matrix::Matrix::of(&results), &cases, &[], false));
         texts
     };
     let says = ["source states this rule.", "A consumer skips", "does not say whether", "a must in every case"];

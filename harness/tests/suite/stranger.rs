@@ -13,11 +13,11 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use base::case::expect::Expect;
 use base::rows::{Class, Level, Outcome, Results, Verdict};
-use brokers::live::{self, Settings, Target};
+use brokers::run::{self, Settings, Target};
 use brokers::{Case, Consent};
 use codec::{AbsentFields, ApiKey, ApiVersion, MessageKind, Value, decode_frame, encode_frame};
 use definitions::bundled;
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::Catalogue;
 use serde_json::{Value as Json, json};
 
 /// The broker's state.
@@ -327,13 +327,13 @@ fn plain() -> State {
 }
 
 fn broker_cases() -> Vec<Case> {
-    Cases::shared().brokers.clone()
+    Catalogue::shared().brokers.clone()
 }
 
 fn judge(stranger: &Stranger, cases: &[Case], consents: &[Consent]) -> Vec<Outcome> {
     let target = Target::new(vec![stranger.address], "stranger@1");
     let settings = Settings { seed: 1, consents: consents.iter().copied().collect(), level: Level::Must };
-    live::run(target, bundled(), cases, settings).unwrap()
+    run::run(target, bundled(), cases, settings).unwrap()
 }
 
 #[test]
@@ -670,7 +670,7 @@ fn batched_deletion_keeps_fewer_than_ten_topics_and_leaves_none() {
     let stranger = Stranger::start(owned());
     let settings = Settings { seed: 1, consents: [Consent::Describe, Consent::Writes].into(), level: Level::Must };
     let target = Target::new(vec![stranger.address], "stranger@1");
-    let broker = live::LiveBroker::connect(target, bundled(), settings).unwrap();
+    let broker = run::LiveBroker::connect(target, bundled(), settings).unwrap();
     let case = broker_cases().into_iter().find(|case| case.head.slug == "topic-all-keys").unwrap();
     broker.deleting_in_batches(|| {
         for cases in 1..=13 {

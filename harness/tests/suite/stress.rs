@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use base::rows::{Level, Results, Verdict};
-use brokers::live::{LiveBroker, Settings, Target};
+use brokers::run::{LiveBroker, Settings, Target};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 

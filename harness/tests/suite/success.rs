@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use base::rows::{Results, Verdict};
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::{Catalogue, Selection};
 use kafka_conform::report::{self, bundle};
 use serde_json::{Value as Json, json};
 
@@ -33,7 +33,7 @@ fn with(mut row: Json, more: Json) -> Json {
 }
 
 fn run_row() -> Json {
-    let cases = Cases::like(definitions::bundled(), &["none/".to_owned()], &[]).unwrap();
+    let cases = Catalogue::select(&Selection::like(["none/"])).unwrap();
     json!({ "type": "run", "suite": "0.1.0", "cases_sha256": *cases.sha256, "seed": 1, "level": "must" })
 }
 
@@ -315,7 +315,7 @@ fn findings_quote_a_peer_as_text() {
     let hostile = json!({ "verdict": "fail", "class": "wrong-value", "peer": MARKUP, "api": MARKUP, "detail": MARKUP });
     let results = Results::from_jsonl(lines([run_row(), outcome_row(MARKUP, hostile)]).as_bytes()).unwrap();
     assert_eq!(results.outcomes[0].verdict, Verdict::Fail);
-    let text = report::issues::render(&report::Matrix::of(&results), &Default::default(), &[], false);
+    let text = report::issues::render(&report::matrix::Matrix::of(&results), &Default::default(), &[], false);
     // The fence of a code span is longer than each run of backticks in it.
     assert!(text.matches("````").count() == 2 && !text.contains("`````"), "{text}");
     let outside_code: String = text.split("````").step_by(2).collect();

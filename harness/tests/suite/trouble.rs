@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use base::rows::Level;
 use brokers::Consent;
-use brokers::live::{LiveBroker, Settings, Target};
+use brokers::run::{LiveBroker, Settings, Target};
 use clap::CommandFactory as _;
 use kafka_conform::cmd::Cli;
 use kafka_conform::tester::fake_broker;

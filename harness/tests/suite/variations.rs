@@ -1,9 +1,9 @@
 //! Only harm fails a variation of a case, and no missing precondition goes unmentioned.
 
 use base::rows::{Level, Outcome, Reason, Verdict};
-use brokers::live::{Access, LiveBroker, Settings, Target};
+use brokers::run::{Access, LiveBroker, Settings, Target};
 use brokers::{Consent, Send};
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::{Catalogue, Selection};
 use kafka_conform::tester::fake_broker::{self, FAULTS};
 use serde_json::{Value as Json, json};
 
@@ -18,7 +18,7 @@ fn outcome(fault: Option<&str>, replies: Json, id: &str) -> Outcome {
     let settings = Settings { seed: 1, consents: Consent::ALL.into(), level: Level::Must };
     let broker = LiveBroker::connect(target, definitions::bundled(), settings).unwrap();
     let id = format!("broker/{id}");
-    let cases = Cases::like(definitions::bundled(), std::slice::from_ref(&id), &[]).unwrap().brokers;
+    let cases = Catalogue::select(&Selection::like([&id])).unwrap().brokers;
     let mut checks = cases.iter().flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
     let (case, version) = checks.find(|(case, version)| case.head.id(*version) == id).expect(&id);
     broker.run_case(case, version)
@@ -102,7 +102,7 @@ fn a_token_beside_an_error_differs_and_stays_secret() {
 
 #[test]
 fn without_the_consent_an_edge_has_only_a_value_of_real_traffic() {
-    let cases = Cases::like(definitions::bundled(), &["broker/*/*/edge-*".to_owned()], &[]).unwrap().brokers;
+    let cases = Catalogue::select(&Selection::like(["broker/*/*/edge-*"])).unwrap().brokers;
     let edges = Vec::from_iter(cases.iter().filter(|case| case.head.slug.starts_with("edge-")));
     assert!(edges.iter().any(|case| case.consent == Consent::Writes));
     for case in edges {

@@ -7,8 +7,8 @@ use serde_json::Value as Json;
 
 use super::earlier::is_of_record;
 use super::{Judge, unpacked};
+use crate::judge::mismatch::{ERROR_CODE, Mismatch, WrongValue};
 use crate::message::{Answer, Request};
-use crate::mismatch::{ERROR_CODE, Mismatch, WrongValue};
 use crate::{Step, StepVersion};
 use base::api::{self, Form};
 use base::case::bundled;

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use super::{Judge, codes, unpacked};
-use crate::environment::names;
+use crate::judge::environment::names;
+use crate::judge::mismatch::{ERROR_CODE, Mismatch, WrongValue};
 use crate::message::{Answer, Request};
-use crate::mismatch::{ERROR_CODE, Mismatch, WrongValue};
 use crate::{Send, Step};
 use base::api::{self, Access, Blocker, NO_ID};
 use base::case::expect::{Datum, Expect, Matcher};

@@ -1,7 +1,7 @@
 //! The bytes of a conversation, as a report shows them.
 
 use super::Judge;
-use crate::evidence::masked;
+use crate::judge::evidence::masked;
 use crate::message::Answer;
 use crate::transcript::{Received, Stopped, Transcript};
 use base::rows::{EVIDENCE_KEPT, Frame};

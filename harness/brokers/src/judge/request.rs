@@ -5,9 +5,11 @@ use serde::Deserialize as _;
 use serde_json::{Value as Json, json};
 
 use super::Judge;
+use crate::case::configs::{Unmet, fit, place_on, replicate};
+use crate::case::times;
+use crate::judge::negotiation;
 use crate::message::{Body, Request};
-use crate::settings::{Unmet, fit, place_on, replicate};
-use crate::{Send, Step, StepVersion, negotiation, times};
+use crate::{Send, Step, StepVersion};
 use base::case::expect::{Expect, map};
 use base::driver::group;
 

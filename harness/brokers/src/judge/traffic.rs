@@ -5,9 +5,9 @@ use messages::owned::{Request as _, *};
 use serde_json::json;
 
 use super::Judge;
-use crate::environment::names;
-use crate::evidence::{evidence, masked};
-use crate::invariants::{Early, Violation};
+use crate::judge::environment::names;
+use crate::judge::evidence::{evidence, masked};
+use crate::judge::invariants::{Early, Violation};
 use crate::message::{Answer, Request};
 use crate::stage::FurtherTopic;
 use crate::traffic::{Exchange, Purpose, Record, Traffic};

@@ -1,7 +1,7 @@
 //! Judges a check that varies a written case. It only observes the answers, so all that fails it is harm.
 
 use super::Judge;
-use crate::invariants::Violation;
+use crate::judge::invariants::Violation;
 use crate::traffic::Purpose;
 use crate::transcript::Transcript;
 use base::judge::Judgement;

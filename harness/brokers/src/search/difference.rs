@@ -8,9 +8,9 @@ use serde_json::{Map, Value as Json};
 
 use crate::Send;
 use crate::config_codes::BROKER_LOGGER;
+use crate::judge::mismatch::ERROR_CODE;
 use crate::judge::{Judge, codes};
 use crate::message::{Answer, Request};
-use crate::mismatch::ERROR_CODE;
 use crate::transcript::{Facts, Received, Transcript, Variables};
 use base::api::{self, ApiFacts};
 use base::case::expect::map_text;

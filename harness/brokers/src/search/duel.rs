@@ -14,11 +14,11 @@ use super::sequences::{
     ASSIGNMENT_INTERVAL, AT_ONCE_MS, CLEANER, Common, DEADLINE_MS, GUEST, Move, Sequence, Timing, VERSION,
 };
 use crate::Case;
-use crate::invariants::Early;
-use crate::invariants::{Micros, Violation};
-use crate::live::LiveBroker;
-use crate::live::conversation::CaseRun;
+use crate::judge::invariants::Early;
+use crate::judge::invariants::{Micros, Violation};
 use crate::message::{Answer, Request};
+use crate::run::LiveBroker;
+use crate::run::conversation::CaseRun;
 use crate::traffic::Purpose;
 use crate::transcript::{Received, Stopped};
 use crate::{Consent, Step};

@@ -9,9 +9,9 @@ use codec::{ApiKey, ApiVersion, MessageKind, decode_frame};
 
 use super::generated::Generator;
 use crate::Consent;
-use crate::live::LiveBroker;
-use crate::live::health::LastSent;
 use crate::message::Request;
+use crate::run::LiveBroker;
+use crate::run::health::LastSent;
 use crate::transcript::{Presence, Received};
 use base::api;
 use base::case::expect::Datum;

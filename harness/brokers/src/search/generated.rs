@@ -8,8 +8,8 @@ use codec::{ApiVersion, MessageKind, Protocol, VersionRange};
 use serde_json::Value as Json;
 
 use crate::Consent;
-use crate::live::LiveBroker;
 use crate::message::Request;
+use crate::run::LiveBroker;
 use base::api::{self, ApiFacts};
 use base::driver::consent;
 use base::mutation::{one_of, smaller, smallest};

@@ -14,7 +14,7 @@ use super::duel::{Played, play};
 use super::hunt::{Hunt, SEARCHING_MS, SEEDS};
 use super::sequences::saved::PACE_MS;
 use super::sequences::{Common, Sequence};
-use crate::live::LiveBroker;
+use crate::run::LiveBroker;
 use base::interrupt::interrupted;
 use base::rows::Verdict;
 

@@ -17,7 +17,7 @@ use super::duel::{Played, Reach, play};
 use super::sequences::saved::{Witness, without_selectors};
 use super::sequences::shapes::Shape;
 use super::sequences::{Common, Sequence};
-use crate::live::{LiveBroker, Settings, Target};
+use crate::run::{LiveBroker, Settings, Target};
 use base::interrupt::{interrupted, pause};
 use base::parallel::locked;
 use base::rows::{Level, Verdict};

@@ -77,7 +77,7 @@ mod tests {
     use crate::server::{Script, Server};
     use base::peer::Login;
     use base::rows::Level;
-    use brokers::live::{Access, LiveBroker, Options, Pem, Settings, Target};
+    use brokers::run::{Access, LiveBroker, Options, Pem, Settings, Target};
 
     /// Connects the suite's own client to `host`, trusting our CA. Returns the result and the number of requests.
     fn meet(certificate: Certificate, sasl: Sasl, host: &str, password: &str) -> (Result<(), String>, usize) {

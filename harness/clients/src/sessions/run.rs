@@ -26,7 +26,7 @@ use super::record::{Event, Offsets, Ran, Record, abridge};
 use super::transactions::NEW_END;
 use super::watch::Watch;
 use super::{SessionCase, offers};
-use crate::judge::masked;
+use crate::calls::judge::masked;
 use crate::server::model::login::{PASSWORD, Sasl, USER};
 use crate::server::model::{self, Change, GroupState, Stored};
 use crate::server::{Script, Server};

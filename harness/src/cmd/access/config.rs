@@ -5,7 +5,7 @@ use super::properties::{self, Setting};
 use super::{damage, providers};
 use anyhow::{Context as _, anyhow, bail};
 use base::files;
-use brokers::live::{MECHANISMS, Options};
+use brokers::run::{MECHANISMS, Options};
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 

@@ -39,7 +39,7 @@ impl Audit {
                 // A later release looks for more anomalies in the same history.
                 (None, _)
                     if !self.has_same_rules
-                        && again[key].api == brokers::history::API
+                        && again[key].api == brokers::stress::API
                         && shown != Some(Verdict::Fail) => {}
                 (None | Some(Verdict::Pass | Verdict::Variant), Some(Verdict::Fail))
                     if !self.has_same_rules && has_passed && !is_corrected(case) =>

@@ -15,7 +15,7 @@ use base::parallel::locked;
 use base::peer::broker::data::IN_MEMORY;
 use base::rows::PROGRAM;
 use base::{output, procfs};
-use brokers::live::Settings;
+use brokers::run::Settings;
 use brokers::search::harvest::{Crop, Harvest};
 use brokers::search::hunt::{Cause, Hunt, News};
 

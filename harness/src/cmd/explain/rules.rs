@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::json;
 use show::text::counted;
 
-use crate::all_cases::Listed;
+use crate::catalogue::Listed;
 use crate::cmd::selection::cases_like;
 use crate::cmd::{CommandResult, Exit, Failure};
 use crate::report::html::link;
@@ -36,7 +36,7 @@ fn rule(role: Role, id: &str) -> CommandResult {
     };
     // No glob would stand for all cases.
     let globs = [rule.globs(role), vec![format!("{}/stress/*", role.name())]].concat();
-    let listed = cases_like(&globs, &[])?.catalogue();
+    let listed = cases_like(&globs, &[])?.list_with_load();
     let cases = Vec::from_iter(listed.iter().filter(|case| Rule::of_case(&case.id).is_some_and(|of| of.id == rule.id)));
     let ids = HashSet::<&str>::from_iter(cases.iter().map(|case| &*case.id));
     let profiles = Edition::all().iter().flat_map(|edition| edition.of_role(role));
@@ -67,7 +67,7 @@ fn rule(role: Role, id: &str) -> CommandResult {
 }
 
 fn kip(name: &str, vectors: &[PathBuf]) -> CommandResult {
-    let listed = cases_like(&["{broker,client}/**".to_owned()], vectors)?.catalogue();
+    let listed = cases_like(&["{broker,client}/**".to_owned()], vectors)?.list_with_load();
     let cases = globs_of(listed.iter().filter(|case| case.info.cite.iter().any(|cite| cite == name)));
     let rules = Vec::from_iter(Rule::all().filter(|rule| rule.cite.iter().any(|cite| cite == name)));
     if cases.is_empty() && rules.is_empty() {

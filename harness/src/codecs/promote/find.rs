@@ -367,13 +367,13 @@ fn mutation(at: usize, was: &[u8], with: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::all_cases::Cases;
+    use crate::catalogue::Catalogue;
     use definitions::bundled;
 
     /// The bundled cases got their rules without this code.
     #[test]
     fn bundled_bytes_fall_under_their_rule() {
-        let cases = Cases::shared().vectors.cases.iter().filter(|case| case.spec.name.contains("Configs"));
+        let cases = Catalogue::shared().vectors.cases.iter().filter(|case| case.spec.name.contains("Configs"));
         let mut rules = BTreeSet::new();
         for (case, bytes) in cases.filter_map(|case| Some((case, case.bytes.as_ref()?))) {
             let find = Find::new(bundled(), &case.spec, case.version, case.part, bytes).unwrap();

@@ -16,7 +16,7 @@ use super::{NO_HASH, README, TRANSCRIPTS};
 use crate::report::words::id_text;
 use crate::report::{OF_CERTIFICATE, PAGES, ROWS, captures};
 use base::files;
-use brokers::history;
+use brokers::stress;
 
 /// The most bytes that all files of a bundle may have together.
 const UNPACKED_LIMIT: u64 = 2 << 30;
@@ -123,7 +123,7 @@ impl Archive {
 
     /// The names of the files that are rendered from the rows.
     pub fn pages(&self) -> impl Iterator<Item = &str> {
-        self.names().filter(|name| ![ROWS, history::FILE].contains(name) && !is_transcript(name))
+        self.names().filter(|name| ![ROWS, stress::FILE].contains(name) && !is_transcript(name))
     }
 
     pub fn read(&self, name: &str, limit: u64) -> anyhow::Result<Vec<u8>> {
@@ -220,7 +220,7 @@ fn check_directory(file: &mut BufReader<File>, entries: &BTreeMap<String, Entry>
 }
 
 fn is_known(name: &str) -> bool {
-    [README, ROWS, history::FILE].iter().chain(&PAGES).chain(&OF_CERTIFICATE).any(|known| *known == name)
+    [README, ROWS, stress::FILE].iter().chain(&PAGES).chain(&OF_CERTIFICATE).any(|known| *known == name)
         || is_transcript(name)
         || [".pcap", ".txt"].iter().any(|extension| is_in_folder(name, captures::FOLDER, extension))
 }

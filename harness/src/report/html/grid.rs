@@ -97,7 +97,7 @@ fn compatibility<'a>(rows: &[(&'a Row, Cells<'a>)]) -> Grid<'a> {
     let mut groups: Vec<(&str, Vec<Line>)> = in_order
         .map(|area| (&*area.name, area.apis.iter().filter_map(|api| apis.take(&**api)).map(line).collect()))
         .collect();
-    groups.push(("Under load", apis.take(brokers::history::API).into_iter().map(line).collect()));
+    groups.push(("Under load", apis.take(brokers::stress::API).into_iter().map(line).collect()));
     groups.push(("Other", apis.into_iter().map(line).collect()));
     Grid {
         title: "Compatibility",

@@ -61,7 +61,7 @@ fn suspects<'a, 'c>(open: &'a mut [Finished<'c>]) -> impl Iterator<Item = &'a mu
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::all_cases::Cases;
+    use crate::catalogue::Catalogue;
     use base::rows::Verdict::{self, Fail, Flaky, HarnessError, NotRun, Pass};
     use base::rows::attempts::Ran;
     use base::rows::{Class, Outcome};
@@ -76,7 +76,7 @@ mod tests {
             Attempt { is_lost: true, ..Attempt::new(crash, Ran::InParallel) },
             Attempt::new(Outcome { verdict: alone, class: None, got: None, ..plain }, Ran::Alone),
         ];
-        let (case, outcome) = (&Cases::shared().brokers[0], attempts::settle(&attempts));
+        let (case, outcome) = (&Catalogue::shared().brokers[0], attempts::settle(&attempts));
         Finished { case, facts: Default::default(), outcome, attempts, transcripts: Vec::new() }
     }
 

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use base::parallel::locked;
 use base::peer::time_limit;
 use brokers::Case;
-use brokers::live::LiveBroker;
+use brokers::run::LiveBroker;
 
 #[derive(Default)]
 pub(super) struct Notices(Mutex<State>);

@@ -11,7 +11,7 @@ use base::parallel::in_parts;
 use base::rows::attempts::races::{WITNESSES, WrongAnswer};
 use base::rows::attempts::{Attempt, Ran};
 use brokers::Case;
-use brokers::live::LiveBroker;
+use brokers::run::LiveBroker;
 use codec::ApiVersion;
 
 /// The cases that run at once by default, and the fewest that do in a profile.

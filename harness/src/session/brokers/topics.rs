@@ -4,7 +4,7 @@ use std::sync::{Condvar, Mutex, PoisonError};
 
 use base::parallel::locked;
 use brokers::Case;
-use brokers::live::LiveBroker;
+use brokers::run::LiveBroker;
 
 /// The topics that cases may have at one time.
 pub(super) struct Budget {

@@ -8,7 +8,7 @@ use super::{Fault, start};
 use base::parallel::in_parts;
 use base::rows::Level;
 use brokers::Consent;
-use brokers::live::{Settings, Target};
+use brokers::run::{Settings, Target};
 use brokers::search::hunt::{Cause, Hunt, News};
 use brokers::search::sequences::apis;
 

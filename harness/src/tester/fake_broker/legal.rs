@@ -13,7 +13,7 @@ use super::{Fault, at_once, meet};
 use base::parallel::in_parts;
 use base::profile::{Conformance, Edition, Profile, Standing, is_by_choice, is_violation};
 use base::rows::{Level, Outcome, Peer, Reason, Role, Run};
-use brokers::live::LiveBroker;
+use brokers::run::LiveBroker;
 use brokers::{Case, Consent};
 
 /// The number of brokers that share the cases of one blend.

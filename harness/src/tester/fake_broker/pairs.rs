@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use codec::ApiKey;
 
 use super::{FAULTS, Fault, at_once, meet};
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use crate::report::findings::{self, Finding};
 use base::parallel::in_parts;
 use base::profile::{Edition, Rule, is_violation};
@@ -45,7 +45,7 @@ impl Hook for Both {
 #[test]
 fn two_unrelated_faults_give_two_findings_with_their_rules() {
     let core = BTreeSet::from_iter(Edition::latest().core(Role::Broker).checks().iter().map(|check| &*check.id));
-    let cases = at_once(&Cases::shared().brokers);
+    let cases = at_once(&Catalogue::shared().brokers);
     let newest =
         |case: &brokers::Case| case.head.versions.iter().filter(|one| core.contains(&*case.head.id(*one))).last();
     let checks = Vec::from_iter(cases.iter().filter_map(|case| Some((case, newest(case)?))));

@@ -12,10 +12,10 @@ use records::{Budget, OwnedBatch};
 use super::fault::{Fault, Wrong};
 use crate::stress::{Entry, Plan};
 use base::rows::{Level, Peer, Role, Run, Verdict};
-use brokers::history::event::Part;
-use brokers::history::workload::Settings;
-use brokers::history::{self, FILE};
-use brokers::live::Target;
+use brokers::run::Target;
+use brokers::stress::event::Part;
+use brokers::stress::workload::Settings;
+use brokers::stress::{self, FILE};
 use clients::server::ScriptFile;
 use clients::server::Server;
 use clients::server::model::{Api as _, Call};
@@ -211,7 +211,7 @@ fn caught_by_stress(fault: Option<&'static Fault>, seed: u64, time: Duration) ->
         overtime: Duration::ZERO,
     };
     plan.run(Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker), Vec::new(), &ProgressBar::hidden())?;
-    let judged = history::judge(&folder.path().join(FILE))?;
+    let judged = stress::judge(&folder.path().join(FILE))?;
     let outcomes = judged.results.outcomes.iter().filter(|outcome| outcome.level != Level::Observed);
     let failures = outcomes.filter(|outcome| matches!(outcome.verdict, Verdict::Fail | Verdict::Differs));
     let found = BTreeSet::from_iter(failures.map(|outcome| outcome.case.replace("broker/stress/v0/", "stress/")));

@@ -7,14 +7,14 @@ use std::time::Duration;
 use codec::{ApiVersion, Protocol};
 
 use super::{FAULTS, FakeClient, Fault};
-use crate::all_cases::Cases;
+use crate::catalogue::Catalogue;
 use base::judge::outcome_of;
 use base::parallel::in_parts;
 use base::pattern::Globs;
 use base::peer::OperationSupport;
 use base::rows::{Level, Op, Outcome, Verdict, with_retries};
+use clients::calls::{Client, ClientCase};
 use clients::sessions::{self, Abilities, SessionCase};
-use clients::{Client, ClientCase};
 
 /// Number of cases that run concurrently. They spend most of their time waiting.
 const AT_ONCE: usize = 24;
@@ -29,8 +29,8 @@ fn judged(
 ) -> Outcome {
     with_retries(&mut || {
         let mut client = FakeClient::new(fault);
-        let record = clients::run(protocol, case, version, met, &mut |message, _| client.drive(&message));
-        let judgement = clients::judge(protocol, case, version, &record);
+        let record = clients::calls::run(protocol, case, version, met, &mut |message, _| client.drive(&message));
+        let judgement = clients::calls::judge(protocol, case, version, &record);
         let subject = case.head.subject(protocol, version, Op::Drive);
         (outcome_of(subject, "fake-client@1", judgement, Level::Observed, Duration::ZERO), false)
     })
@@ -76,7 +76,7 @@ pub struct Checked {
 
 /// Runs each faulty client against the cases that target its fault, and the correct client against all cases
 /// of a default run.
-pub fn check(cases: &Cases) -> anyhow::Result<Checked> {
+pub fn check(cases: &Catalogue) -> anyhow::Result<Checked> {
     let protocol = definitions::bundled();
     let mut honest = FakeClient::default();
     let operations: BTreeMap<String, OperationSupport> =

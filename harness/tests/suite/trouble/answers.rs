@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex};
 use base::case::expect::Expect;
 use base::parallel::in_parts;
 use base::rows::{Level, Outcome, Verdict};
-use brokers::live::{LiveBroker, Settings, Target, new_run_id};
+use brokers::run::{LiveBroker, Settings, Target, new_run_id};
 use brokers::{Case, Consent};
 use codec::{ApiVersion, VersionRange};
-use kafka_conform::all_cases::Cases;
+use kafka_conform::catalogue::Catalogue;
 use kafka_conform::tester::fake_broker;
 use messages::owned::{FetchResponse, Message as _};
 use records::{Budget, OwnedBatch};
@@ -27,7 +27,7 @@ fn connect(address: SocketAddr) -> LiveBroker<'static> {
 /// Finds a case by its API and its last part, as in `fetch/unknown-topic`.
 fn case(name: &str) -> &'static Case {
     let (api, slug) = name.split_once('/').unwrap();
-    Cases::shared()
+    Catalogue::shared()
         .brokers
         .iter()
         .find(|case| case.head.slug == slug && cases::kebab(&case.head.api) == api)

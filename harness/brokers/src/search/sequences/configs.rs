@@ -7,8 +7,9 @@ use serde_json::{Value as Json, json};
 
 use super::scene::Scene;
 use super::{Sequence, Timing};
-use crate::catalogue::{CATALOGUE, Key};
-use crate::{Releases, numbers};
+use crate::Releases;
+use crate::case::numbers;
+use crate::generate::configs::{CATALOGUE, Key};
 
 /// The oddity of a DescribeConfigs of which only the resource's own configs count. The others are the owner's choice.
 pub(super) const OWN: &str = "of own configs";

@@ -111,7 +111,7 @@ use serde_json::{Map, Value as Json, json};
 
 use self::scene::{Acts, Scene};
 use crate::Case;
-use crate::template::texts_in;
+use crate::case::template::texts_in;
 
 /// A sequence ends with the act that reaches this number of steps.
 const STEPS: usize = 40;

@@ -9,8 +9,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::view::STAND_INS;
 use super::{ASSIGNMENT_INTERVAL, AT_ONCE_MS, CLEANER, Common, Move, Sequence, Timing};
+use crate::case::template::texts_in;
 use crate::search::difference::Difference;
-use crate::template::texts_in;
 use crate::{Case, Consent};
 use base::api;
 use base::case::expect::Datum;

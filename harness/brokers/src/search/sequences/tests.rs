@@ -74,7 +74,7 @@ fn sequences_reach_each_protocol_the_guest_and_each_config() {
     assert!(moves().any(|one| one.timing == Timing::Pipelined));
     let configs = moves().filter_map(|one| one.body["Resources"][0]["Configs"].as_array()).flatten();
     let sent = BTreeSet::from_iter(configs.filter_map(|config| config["Name"].as_str()));
-    let catalogue = &crate::catalogue::CATALOGUE;
+    let catalogue = &crate::generate::configs::CATALOGUE;
     assert_eq!(catalogue.topic.keys().chain(catalogue.group.keys()).find(|key| !sent.contains(key.as_str())), None);
 }
 

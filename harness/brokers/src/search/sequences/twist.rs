@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 
 use super::scene::{NO_SUCH_ID, Scene, kind_of};
 use super::{Move, Timing, groups, transactions};
-use crate::boundaries::{self, FIXED};
+use crate::generate::boundaries::{self, FIXED};
 use base::api;
 
 /// A topic that no act creates. Asking about it may.

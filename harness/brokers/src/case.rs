@@ -1,0 +1,664 @@
+//! A broker case: a scripted conversation with a broker. This file loads and lints cases.
+
+pub(crate) mod cluster;
+pub mod configs;
+pub mod consent;
+pub mod expectations;
+pub(crate) mod growth;
+mod lint;
+pub mod reach;
+pub mod rehearsal;
+mod requisites;
+pub(crate) mod template;
+pub(crate) mod times;
+pub(crate) mod varied;
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, anyhow};
+use cases::recipe;
+use codec::{ApiVersion, MessageSpec, Protocol, VersionRange, parse_hex};
+use serde::Deserialize;
+use serde_json::{Map, Value as Json};
+
+use base::case::Lint;
+use base::case::expect::{Expect, Path, map};
+use base::case::file::{self, Head, Wrong, at};
+pub use base::driver::consent::Consent;
+use base::rows::{Level, Role};
+
+use crate::judge::environment;
+use crate::stage;
+pub use cluster::route_of;
+pub use cluster::{Cluster, Recipient, Upset};
+pub(crate) use template::{Part, Template, is_of_name, texts_in};
+pub use template::{VARIABLES, substitute, with_kept};
+
+/// The option of `certify broker` that allows disruptive cases.
+pub const ANY_WRITES: &str = "--allow-any-writes";
+
+/// A broker case: a conversation that runs at each of the case's versions.
+#[derive(Clone, Debug)]
+pub struct Case {
+    /// The fields that cases of all roles share.
+    pub head: Head,
+    /// Whether the case runs only at versions that the broker does not advertise.
+    pub unadvertised: bool,
+    /// The consent that the case declares.
+    pub consent: Consent,
+    /// The consents that the case's requests need according to `apis.toml`.
+    pub needed: BTreeSet<Consent>,
+    /// Configs of the scratch topic `$topic`, if the case has one.
+    pub topic: Option<BTreeMap<String, String>>,
+    /// The listener to test, if it is not the main listener.
+    pub listener: Option<Listener>,
+    /// The connection on which `$guest` is logged in. The guest has only the permissions that ACLs grant.
+    pub guest: Option<usize>,
+    /// Batches that are written into the scratch topic before the conversation.
+    pub records: Vec<Json>,
+    /// The setup that involves a coordinator.
+    pub coordinated: Coordinated,
+    /// Set if the case needs several nodes.
+    pub cluster: Option<Cluster>,
+    /// The broker configs that the case depends on, by name.
+    pub configs: BTreeMap<String, configs::Need>,
+    /// The conversation.
+    pub steps: Vec<Step>,
+    /// Cleanup requests. They are sent even if a step fails, and are not judged.
+    pub finally: Vec<Step>,
+    /// Alternative responses that are also accepted.
+    pub variants: Vec<Variant>,
+    /// An example value for each variable that is set from an earlier response.
+    pub examples: BTreeMap<String, Json>,
+    /// Each string of the case that contains a `$`, parsed.
+    pub(crate) templates: BTreeMap<String, Template>,
+    /// Whether it declares that it harms other users even on a correct broker. See also [`Case::may_harm_others`].
+    pub is_disruptive: bool,
+    /// The settings in which it runs.
+    pub settings: BTreeSet<stage::Setting>,
+    /// How the names `$group` and `$transaction` end.
+    pub(crate) names_end: String,
+    /// The level of each step that has its own.
+    pub(crate) step_levels: Vec<Option<Level>>,
+    /// Whether each variant applies only after the one before it.
+    pub(crate) variant_follows: Vec<bool>,
+}
+
+impl Case {
+    /// The variants of a step that apply after the variants with these notes.
+    pub(crate) fn variants_after(&self, step: usize, notes: &[String]) -> Vec<&Variant> {
+        let applies = |index: usize| {
+            self.variant_follows.get(index) != Some(&true) || notes.contains(&self.variants[index - 1].note)
+        };
+        let of_step =
+            self.variants.iter().enumerate().filter(|(index, variant)| variant.step == step && applies(*index));
+        of_step.map(|(_, variant)| variant).collect()
+    }
+
+    /// The last part of the id of the case that it varies or runs in other settings, or else of its own.
+    pub(crate) fn base_slug(&self) -> &str {
+        let slug = self.varied_slug().unwrap_or(&self.head.slug);
+        let of_row = || Some(slug.strip_prefix("setting-")?.split_once('-')?.1);
+        if self.settings.is_empty() { slug } else { slug.strip_prefix("aged-").or_else(of_row).unwrap_or(slug) }
+    }
+
+    /// The kind of its input, if no correct client sends that.
+    pub fn input(&self) -> Option<&'static str> {
+        let is_hostile = self.consent == Consent::Hostile;
+        if self.is_varied() {
+            is_hostile.then_some("values")
+        } else {
+            base::case::input::Input::of_case(&self.head, is_hostile)
+        }
+    }
+
+    /// All consents that the case needs. A scratch topic or group always counts as a write.
+    pub fn needs(&self) -> BTreeSet<Consent> {
+        let given = (self.topic.is_some() || self.coordinated != Coordinated::default()).then_some(Consent::Writes);
+        given.into_iter().chain([self.consent]).chain(self.needed.iter().copied()).collect()
+    }
+
+    /// Replaces each variable in `json` with an example value.
+    pub fn example(&self, json: &Json) -> Json {
+        let example = |name: &str| match name {
+            "node" | "other_node" => "1",
+            "topic_id" => "00000000-0000-0000-0000-000000000001",
+            _ => "example",
+        };
+        map(json, &|text| self.template(text).value(&self.examples, &|name| example(name).to_owned()))
+    }
+
+    /// Returns a string of the case as it was parsed at load. Any other string is parsed now.
+    pub(crate) fn template(&self, text: &str) -> Cow<'_, Template> {
+        self.templates.get(text).map_or_else(|| Cow::Owned(Template::parse(text, &self.examples)), Cow::Borrowed)
+    }
+
+    /// The parts of all templates in a step's payload and expectation.
+    pub(crate) fn parts_in(&self, step: &Step) -> Vec<Part> {
+        let expected = step.expect.as_ref().map(Expect::to_json);
+        let sent = if let Send::Value(json) = &step.send { Some(json) } else { None };
+        let texts = sent.into_iter().chain(&expected).flat_map(texts_in);
+        texts.flat_map(|text| self.template(text).into_owned().0).collect()
+    }
+
+    /// Whether the case sends a series of generated malformed requests.
+    pub fn is_malformed(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.send, Send::Malformed))
+    }
+
+    /// Whether the case kills a node, so that no other case can run beside it.
+    pub fn kills(&self) -> bool {
+        self.steps.iter().any(|step| step.before.and_then(Upset::victim).is_some())
+    }
+
+    /// Whether the case needs that no user has a quota, which other cases give to their scratch users.
+    pub fn minds_other_quotas(&self) -> bool {
+        const ANY_NAME: i64 = 2;
+        let Some(Step { send: Send::Value(body), .. }) = self.steps.first() else { return false };
+        let filter = &body["Components"][0];
+        filter["EntityType"] == "user" && filter["MatchType"] == ANY_NAME
+    }
+
+    /// How many nodes the case needs. A majority must outlive the one that it kills.
+    pub(crate) fn nodes(&self) -> usize {
+        let has_third =
+            || self.uses("$bystander") || self.steps.iter().any(|step| step.to == Some(Recipient::Bystander));
+        self.cluster.map_or(1, |_| if self.kills() || has_third() { 3 } else { 2 })
+    }
+
+    /// The SASL tokens that the case sends.
+    pub(crate) fn tokens(&self) -> impl Iterator<Item = &Token> {
+        self.steps.iter().filter_map(|step| if let Send::Token(token) = &step.send { Some(token) } else { None })
+    }
+
+    /// Whether a step or one of its variants names this error code in its expectation.
+    pub(crate) fn expects(&self, index: usize, code: i16) -> bool {
+        let variants = self.variants.iter().filter(|variant| variant.step == index).map(|variant| &variant.expect);
+        self.steps[index].expect.iter().chain(variants).any(|expect| environment::names(expect, code.into()))
+    }
+
+    /// Whether a step or a cleanup step uses a variable, such as `$node`.
+    pub(crate) fn uses(&self, variable: &str) -> bool {
+        let mut parts = self.steps.iter().chain(&self.finally).flat_map(|step| self.parts_in(step));
+        parts.any(|part| matches!(&part, Part::Variable(name) if variable.strip_prefix('$') == Some(name)))
+    }
+
+    /// The versions that a step's request can have according to the definitions.
+    pub(crate) fn versions_of(&self, step: &Step, request: &MessageSpec) -> impl Iterator<Item = ApiVersion> + use<> {
+        let only = |version| VersionRange::new(version, version);
+        let range = match step.version {
+            StepVersion::Case => self.head.versions,
+            StepVersion::Max => request.valid_versions.highest().map_or(VersionRange::NONE, only),
+            StepVersion::Exact(version) => only(version),
+        };
+        range.iter()
+    }
+
+    /// The `certify broker` options that the case needs in addition to `consents`.
+    pub fn lacking(&self, consents: &BTreeSet<Consent>) -> Vec<&'static str> {
+        self.needs().difference(consents).filter_map(|consent| consent.option()).collect()
+    }
+}
+
+impl AsRef<Head> for Case {
+    fn as_ref(&self) -> &Head {
+        &self.head
+    }
+}
+
+/// A listener that a case tests. The suite does not log in automatically there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Listener {
+    /// The listener requires a SASL login.
+    Sasl,
+    /// The listener uses TLS, but the suite sends plaintext.
+    Tls,
+    /// The listener requires a TLS client certificate, and the suite presents one.
+    Certificate,
+    /// The listener requires a TLS client certificate, but the suite does not present one.
+    NoCertificate,
+}
+
+/// The setup that involves a coordinator. In a cluster, the run has to search for names that this broker coordinates.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Coordinated {
+    /// `$group` is an unused group id.
+    pub group: bool,
+    /// `$group` has the member `$member` in generation `$generation`.
+    pub member: bool,
+    /// `$transaction` is an unused transactional id.
+    pub transaction: bool,
+}
+
+/// One request and its expected response.
+#[derive(Clone, Debug)]
+pub struct Step {
+    /// API of the request.
+    pub api: String,
+    /// Version of the request.
+    pub version: StepVersion,
+    /// Header fields that override the defaults.
+    pub header: Map<String, Json>,
+    /// Overrides the header version.
+    pub header_version: Option<i16>,
+    /// The payload.
+    pub send: Send,
+    /// The number of bytes to remove from the end of the frame. The size prefix is adjusted.
+    pub cut: usize,
+    /// Bytes to append to the body. The size prefix includes them.
+    pub append: Vec<u8>,
+    /// Sent together with the next step's request, before anything is read.
+    pub pipelined: bool,
+    /// The zero-based index of the connection to use.
+    pub connection: usize,
+    /// The node that gets the request, if it is not the node under test.
+    pub to: Option<Recipient>,
+    /// What happens to the cluster before the request.
+    pub before: Option<Upset>,
+    /// Paths of the response values that later steps use, by variable name.
+    pub keep: BTreeMap<String, Path>,
+    /// The expected result, or `None` for a step that is not judged.
+    pub expect: Option<Expect>,
+    /// Retry the request for up to this many milliseconds until the response matches.
+    pub within_ms: u64,
+    /// Overrides the default response timeout.
+    pub deadline_ms: Option<u64>,
+    /// The delay before the request is sent, in milliseconds.
+    pub after_ms: u64,
+    /// Marks a precondition: if the response is well-formed but does not match, the case is `unsupported`.
+    pub needs: bool,
+}
+
+/// The version of a step's request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StepVersion {
+    /// The version that the case runs at.
+    Case,
+    /// The highest version that both sides support.
+    Max,
+    /// A fixed version.
+    Exact(ApiVersion),
+}
+
+/// The payload of a step.
+#[derive(Clone, Debug)]
+pub enum Send {
+    /// A body in JSON. Strings may contain variables.
+    Value(Json),
+    /// Raw body bytes for each range of versions. The header is encoded as usual.
+    Body(Vec<(VersionRange, Vec<u8>)>),
+    /// Raw bytes, including the size prefix.
+    Frame(Vec<u8>),
+    /// The next token of a login.
+    Token(Token),
+    /// Many requests, each with one defect and on a new connection. The broker may answer in any way or not at all.
+    Malformed,
+}
+
+/// A token of a SASL login.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Token {
+    /// The mechanism.
+    #[serde(rename = "token")]
+    pub mechanism: String,
+    /// The credential that is deliberately wrong, if any.
+    pub wrong: Option<Wrongly>,
+    /// Whether the token and its response have only a size prefix, as after SaslHandshake version 0.
+    #[serde(default)]
+    pub bare: bool,
+}
+
+/// A deliberately wrong credential.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Wrongly {
+    /// There is no such user.
+    User,
+    /// The password or bearer token is wrong.
+    Password,
+}
+
+/// An alternative response that is also accepted.
+#[derive(Clone, Debug)]
+pub struct Variant {
+    /// The zero-based index of the step.
+    pub step: usize,
+    /// The Apache Kafka releases that answer this way. If `None`, the variant applies to every broker.
+    pub releases: Option<Releases>,
+    /// The accepted response.
+    pub expect: Expect,
+    /// A description of the difference, for the report.
+    pub note: String,
+}
+
+/// A range of Apache Kafka releases, such as `2.4` or `1.1-3.9`. `3.9` includes every `3.9.x`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Releases {
+    first: Vec<u32>,
+    last: Vec<u32>,
+}
+
+impl Releases {
+    pub(crate) fn parse(text: &str) -> anyhow::Result<Releases> {
+        let (first, last) = text.split_once('-').unwrap_or((text, text));
+        match (numbers(first), numbers(last)) {
+            (Some(first), Some(last)) => Ok(Releases { first, last }),
+            _ => Err(anyhow!("releases {text:?} must look like \"2.4\" or \"1.1-3.9\"")),
+        }
+    }
+
+    /// Whether the range includes a release such as `3.9.2`.
+    pub fn contain(&self, release: &str) -> bool {
+        numbers(release).is_some_and(|release| {
+            let upper = release.get(..self.last.len()).unwrap_or(&release);
+            self.first <= release && upper <= self.last.as_slice()
+        })
+    }
+}
+
+pub(crate) fn numbers(release: &str) -> Option<Vec<u32>> {
+    release.split('.').map(|number| number.parse().ok()).collect()
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RawCase {
+    #[serde(default)]
+    unadvertised: bool,
+    #[serde(default = "describe")]
+    consent: Consent,
+    #[serde(default)]
+    disruptive: bool,
+    #[serde(default)]
+    given: RawGiven,
+    #[serde(default)]
+    needs: BTreeMap<String, configs::Need>,
+    steps: Vec<Json>,
+    #[serde(default)]
+    finally: Vec<Json>,
+    #[serde(default)]
+    variants: Vec<Json>,
+}
+
+fn describe() -> Consent {
+    Consent::Describe
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct RawGiven {
+    topic: Option<BTreeMap<String, String>>,
+    listener: Option<Listener>,
+    guest: Option<usize>,
+    records: Vec<Json>,
+    group: bool,
+    member: bool,
+    transaction: bool,
+    names_end: String,
+    settings: BTreeSet<stage::Setting>,
+    cluster: Option<Cluster>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RawStep {
+    api: Option<String>,
+    version: Option<Json>,
+    #[serde(default)]
+    header: Map<String, Json>,
+    header_version: Option<i16>,
+    send: Json,
+    #[serde(default)]
+    cut: usize,
+    #[serde(default)]
+    append: String,
+    #[serde(default)]
+    pipelined: bool,
+    #[serde(default)]
+    connection: usize,
+    to: Option<Recipient>,
+    before: Option<Upset>,
+    #[serde(default)]
+    keep: BTreeMap<String, Path>,
+    expect: Option<Json>,
+    #[serde(default)]
+    within_ms: u64,
+    deadline_ms: Option<u64>,
+    #[serde(default)]
+    after_ms: u64,
+    #[serde(default)]
+    needs: bool,
+    level: Option<Level>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RawVariant {
+    step: Option<usize>,
+    releases: Option<String>,
+    expect: Json,
+    note: String,
+    #[serde(default)]
+    follows: bool,
+}
+
+/// Loads and lints case files, given as pairs of name and contents. Returns all errors found.
+pub fn load(files: &[(&str, &str)], protocol: &Protocol) -> Result<Vec<Case>, Vec<Lint>> {
+    read(files, protocol, &|request, case| lint::lint(protocol, case, request))
+}
+
+/// Loads case files that are already linted. Skipping the lint halves the time.
+pub fn load_linted(files: &[(&str, &str)], protocol: &Protocol) -> Result<Vec<Case>, Vec<Lint>> {
+    read(files, protocol, &|_, _| Vec::new())
+}
+
+fn read(files: &[(&str, &str)], protocol: &Protocol, lint: file::Check<Case>) -> Result<Vec<Case>, Vec<Lint>> {
+    let read = |file: &str, api: &str, json: &Json| {
+        let mut case = read_case(file, api, json)?;
+        case.examples = examples(protocol, &case)?;
+        let parsed = |text: &str| (text.to_owned(), Template::parse(text, &case.examples));
+        case.templates = texts_in(json).into_iter().map(parsed).collect();
+        let steps = case.steps.iter().chain(&case.finally);
+        case.needed = steps.flat_map(|step| consent::of_step(protocol, &case, step)).collect();
+        Ok(case)
+    };
+    file::load(files, protocol, &read, lint)
+}
+
+fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
+    let mut json = at("", recipe::expand(json))?.as_object().cloned().unwrap_or_default();
+    let head = Head::take(Role::Broker, file, api, &mut json)?;
+    let raw: RawCase = at("", RawCase::deserialize(Json::Object(json)))?;
+    let read = |name: &str, list: &[Json]| {
+        let steps = list.iter().enumerate().map(|(index, json)| read_step(api, &format!("{name}[{index}]"), json));
+        steps.collect::<Result<(Vec<Step>, Vec<Option<Level>>), Wrong>>()
+    };
+    let (steps, step_levels) = read("steps", &raw.steps)?;
+    let variant = |(index, json)| read_variant(&format!("variants[{index}]"), json, steps.len());
+    let (variants, variant_follows): (Vec<Variant>, Vec<bool>) =
+        raw.variants.iter().enumerate().map(variant).collect::<Result<_, _>>()?;
+    let has_earlier = |index: usize| index > 0 && variants[index - 1].step < variants[index].step;
+    if let Some(index) = (0..variants.len()).find(|index| variant_follows[*index] && !has_earlier(*index)) {
+        return at(format!("variants[{index}].follows"), Err("the variant before this one must be of an earlier step"));
+    }
+    Ok(Case {
+        head,
+        unadvertised: raw.unadvertised,
+        consent: raw.consent,
+        needed: BTreeSet::new(),
+        topic: raw.given.topic,
+        listener: raw.given.listener,
+        guest: raw.given.guest,
+        records: raw.given.records,
+        coordinated: Coordinated {
+            group: raw.given.group,
+            member: raw.given.member,
+            transaction: raw.given.transaction,
+        },
+        cluster: raw.given.cluster,
+        configs: raw.needs,
+        finally: read("finally", &raw.finally)?.0,
+        variants,
+        steps,
+        examples: BTreeMap::new(),
+        templates: BTreeMap::new(),
+        is_disruptive: raw.disruptive,
+        settings: raw.given.settings,
+        names_end: raw.given.names_end,
+        step_levels,
+        variant_follows,
+    })
+}
+
+/// Returns an example value for each variable that steps keep, with the type of its response field.
+fn examples(protocol: &Protocol, case: &Case) -> Result<BTreeMap<String, Json>, Wrong> {
+    let Coordinated { group, member, transaction } = case.coordinated;
+    // Only a case that names a second group, a second transaction or a secret gets one.
+    let names = |name: &str| {
+        let mut parts = case.steps.iter().chain(&case.finally).flat_map(|step| case.parts_in(step));
+        parts.any(|part| matches!(part, Part::Unknown(word) if word.starts_with(name)))
+    };
+    let is_kept = |name: &str| case.steps.iter().any(|step| step.keep.keys().any(|kept| kept.starts_with(name)));
+    let given = [
+        (case.guest.is_some(), GUEST, "example".into()),
+        (group || member, GROUP, "example".into()),
+        (member, MEMBER, "example".into()),
+        (member, GENERATION, 1.into()),
+        (transaction, TRANSACTION, "example".into()),
+        ((group || member) && names(OTHER_GROUP), OTHER_GROUP, "example".into()),
+        (transaction && names(OTHER_TRANSACTION), OTHER_TRANSACTION, "example".into()),
+        (names(SECRET) && !is_kept(SECRET), SECRET, serde_json::json!({ "hex": "00" })),
+    ];
+    let given = given.into_iter().filter(|(is_given, ..)| *is_given);
+    let mut examples: BTreeMap<String, Json> = given.map(|(_, name, example)| (name.to_owned(), example)).collect();
+    examples.extend(case.cluster.iter().flat_map(|_| cluster::NODES).map(|name| (name.to_owned(), 1.into())));
+    for (index, step) in case.steps.iter().enumerate() {
+        let place = || format!("steps[{index}].keep");
+        for (name, path) in &step.keep {
+            let is_taken = VARIABLES.contains(&name.as_str()) || examples.contains_key(name);
+            if name.is_empty() || !name.chars().all(is_of_name) || is_taken {
+                return Err((place(), format!("{name:?}: use only a-z and _, and not the name of another variable")));
+            }
+            let response = protocol.api(&step.api, codec::MessageKind::Response);
+            let example = response.map(|response| path.example(response)).transpose();
+            examples.insert(name.clone(), at(place(), example)?.unwrap_or_default());
+        }
+    }
+    Ok(examples)
+}
+
+fn read_step(case_api: &str, place: &str, json: &Json) -> Result<(Step, Option<Level>), Wrong> {
+    let inside = |name: &str| format!("{place}.{name}");
+    let raw: RawStep = at(place, RawStep::deserialize(json))?;
+    let own_api = raw.api.as_deref().is_none_or(|api| api == case_api);
+    let version = match &raw.version {
+        None if own_api => StepVersion::Case,
+        None => StepVersion::Max,
+        Some(Json::String(text)) if text == "max" => StepVersion::Max,
+        Some(number) => {
+            let number = number.as_i64().and_then(|number| i16::try_from(number).ok());
+            StepVersion::Exact(ApiVersion(at(inside("version"), number.ok_or("version must be a number or \"max\""))?))
+        }
+    };
+    if raw.to.is_some() && raw.connection != 0 {
+        return Err((inside("to"), "each node has a connection of its own: remove `connection`".to_owned()));
+    }
+    let step = Step {
+        api: raw.api.unwrap_or_else(|| case_api.to_owned()),
+        version,
+        header: raw.header,
+        header_version: raw.header_version,
+        send: at(inside("send"), read_send(raw.send))?,
+        cut: raw.cut,
+        append: at(inside("append"), parse_hex(&raw.append))?,
+        pipelined: raw.pipelined,
+        connection: raw.to.map_or(raw.connection, |to| to as usize),
+        to: raw.to,
+        before: raw.before,
+        keep: raw.keep,
+        expect: match raw.expect {
+            Some(expect) => Some(at(inside("expect"), Expect::parse(&expect))?),
+            None => None,
+        },
+        within_ms: raw.within_ms,
+        deadline_ms: raw.deadline_ms,
+        after_ms: raw.after_ms,
+        needs: raw.needs,
+    };
+    Ok((step, raw.level))
+}
+
+fn read_send(json: Json) -> anyhow::Result<Send> {
+    let object = json.as_object().context("`send` must be an object")?;
+    let bytes = |hex| parse_hex(hex).map_err(anyhow::Error::msg);
+    if object.contains_key("token") {
+        return Ok(Send::Token(Token::deserialize(&json)?));
+    }
+    let mut entries = object.iter();
+    match (entries.next(), entries.next()) {
+        (Some((key, Json::Bool(true))), None) if key == "malformed" => Ok(Send::Malformed),
+        (Some((key, Json::String(hex))), None) if key == "frame" => Ok(Send::Frame(bytes(hex)?)),
+        (Some((key, Json::String(hex))), None) if key == "hex" => {
+            Ok(Send::Body(vec![(VersionRange::ALL, bytes(hex)?)]))
+        }
+        (Some((key, Json::Object(ranges))), None) if key == "hex" => {
+            let mut bodies = Vec::new();
+            for (range, hex) in ranges {
+                bodies.push((range.parse()?, bytes(hex.as_str().context("hex must be a string")?)?));
+            }
+            Ok(Send::Body(bodies))
+        }
+        _ => Ok(Send::Value(json)),
+    }
+}
+
+/// Also returns whether it applies only after the variant before it.
+fn read_variant(place: &str, json: &Json, steps: usize) -> Result<(Variant, bool), Wrong> {
+    let raw: RawVariant = at(place, RawVariant::deserialize(json))?;
+    let variant = Variant {
+        step: raw.step.unwrap_or(steps.saturating_sub(1)),
+        releases: at(format!("{place}.releases"), raw.releases.as_deref().map(Releases::parse).transpose())?,
+        expect: at(format!("{place}.expect"), Expect::parse(&raw.expect))?,
+        note: raw.note,
+    };
+    Ok((variant, raw.follows))
+}
+
+/// The variable for the name of the unprivileged user.
+pub(crate) const GUEST: &str = "guest";
+
+/// The variable for bytes that nobody can guess, such as the password of a scratch user.
+pub(crate) const SECRET: &str = "secret";
+
+/// The variables that [`Coordinated`] provides.
+pub(crate) const GROUP: &str = "group";
+pub(crate) const MEMBER: &str = "member";
+pub(crate) const GENERATION: &str = "generation";
+pub(crate) const TRANSACTION: &str = "transaction";
+pub(crate) const OTHER_GROUP: &str = "other_group";
+pub(crate) const OTHER_TRANSACTION: &str = "other_transaction";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture;
+
+    #[test]
+    fn releases_contain_by_their_beginning() {
+        let releases = Releases::parse("1.1-3.9").unwrap();
+        assert!(["1.1.0", "2.4.1", "3.9.2"].iter().all(|release| releases.contain(release)));
+        assert!(["1.0.9", "3.10.0", "4.0.0", "4"].iter().all(|release| !releases.contain(release)));
+        assert!(Releases::parse("2.4").unwrap().contain("2.4.1"));
+    }
+
+    #[test]
+    fn ids_hold_role_api_version_and_slug() {
+        let cases = fixture::cases();
+        let case =
+            cases.iter().find(|case| case.head.slug == "unknown-topic" && case.head.api == "DescribeConfigs").unwrap();
+        assert_eq!(case.head.id(ApiVersion(4)), "broker/describe-configs/v4/unknown-topic");
+    }
+}

@@ -1,0 +1,75 @@
+//! What a case can ask of a cluster: the node that gets a request, and what happens to a node before it.
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use messages::owned::{FetchRequest, ListOffsetsRequest, ProduceRequest, Request as _};
+
+use base::driver::Route;
+
+/// The variables for the ids of three nodes. The first is the node under test.
+pub(crate) const NODES: [&str; 3] = ["leader", "follower", "bystander"];
+
+/// `given.cluster`: the case needs several nodes.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Cluster {
+    /// The replicas of the scratch topic: 1 for the leader, or 2 for the follower too.
+    #[serde(default = "two")]
+    pub replicas: usize,
+}
+
+fn two() -> usize {
+    2
+}
+
+/// The node that gets a step's request, if that is not the node under test. Its number is that of its connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Recipient {
+    /// A second node. It coordinates none of the case's groups and transactions.
+    Follower = 1,
+    /// A third node, which has no replica of the scratch topic.
+    Bystander,
+    /// The node that leads or coordinates what the request names, once the node under test no longer does.
+    Successor,
+}
+
+/// What happens before a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Upset {
+    /// The node under test is killed.
+    KillLeader,
+    /// The second node is killed.
+    KillFollower,
+    /// The follower becomes the leader of the scratch topic.
+    MoveLeader,
+}
+
+impl Upset {
+    /// The position in [`NODES`] of the node that it kills.
+    pub(crate) fn victim(self) -> Option<usize> {
+        match self {
+            Upset::KillLeader => Some(0),
+            Upset::KillFollower => Some(1),
+            Upset::MoveLeader => None,
+        }
+    }
+}
+
+/// The route of a request in JSON that names one partition, group or transactional id.
+pub fn route_of(api: &str, body: &Json) -> Route {
+    let (topic, partition) = match api {
+        ProduceRequest::API => ("/TopicData/0/Name", "/TopicData/0/PartitionData/0/Index"),
+        FetchRequest::API => ("/Topics/0/Topic", "/Topics/0/Partitions/0/Partition"),
+        ListOffsetsRequest::API => ("/Topics/0/Name", "/Topics/0/Partitions/0/PartitionIndex"),
+        _ => ("/", "/"),
+    };
+    let text = |place: &str| body.pointer(place)?.as_str().map(str::to_owned);
+    let index = body.pointer(partition).and_then(|index| index.as_i64()?.try_into().ok()).unwrap_or(0);
+    let group = || text("/GroupId").or_else(|| text("/Groups/0")).map(Route::Group);
+    let transaction =
+        || text("/TransactionalId").or_else(|| text("/V3AndBelowTransactionalId")).map(Route::Transaction);
+    text(topic).map(|topic| Route::Leader(topic, index)).or_else(group).or_else(transaction).unwrap_or(Route::Any)
+}

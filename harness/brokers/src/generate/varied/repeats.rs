@@ -1,0 +1,115 @@
+//! The operator Grow for requests: a step is sent again and again. A producer and a fetch session count on while they do
+//! that, so they grow old. Any other request has many copies in flight.
+
+use codec::ErrorCode;
+use serde_json::{Value as Json, json};
+
+use super::{Check, Variation};
+use crate::generate::tables::requests::logs::{IN_FLIGHT, OLD_AGE};
+use crate::generate::written::{self, Written};
+
+/// The most requests that an idempotent producer has in flight.
+const OF_A_PRODUCER: usize = 5;
+/// The writes that do no more if they come twice, and wait for nothing.
+const REPEATABLE: [&str; 7] = [
+    "FindCoordinator",
+    "Heartbeat",
+    "ConsumerGroupHeartbeat",
+    "LeaveGroup",
+    "OffsetCommit",
+    "DeleteRecords",
+    "DeleteTopics",
+];
+const HARM_OF_AGE: &str =
+    "Each application fails soon after its start, because every producer and consumer gets this old.";
+const BATCH: &str = "/TopicData/0/PartitionData/0/Records/0";
+
+#[derive(Clone, Copy, Debug)]
+enum Way {
+    InFlight,
+    /// Each batch has the sequence number after the last, which has so many records.
+    NextBatches(usize),
+    NextInSession,
+}
+
+pub(super) fn of(base: &'static Written) -> Vec<Variation> {
+    let Some(version) = base.usual_version() else { return Vec::new() };
+    let alone = base.steps().iter().enumerate().take_while(|(_, step)| written::is_sent_alone(step));
+    let own = alone.filter(|(_, step)| base.api_of(step) == base.api && written::succeeds(step));
+    let variation = |(index, step): (usize, &'static Json)| {
+        let way = Way::of(base, step)?;
+        let (times, kind) = if let Way::InFlight = way { (IN_FLIGHT, "in-flight") } else { (OLD_AGE, "in-a-row") };
+        Some(Variation {
+            base,
+            version,
+            leading: index + 1,
+            step: index,
+            name: format!("again-{times}-{kind}"),
+            situation: format!("again {} {kind} {}", base.api, step["send"]["TransactionalId"].is_string()),
+            sampled_one_in: 1,
+            complete: Box::new(move |check| way.complete(check, base.api, step, times)),
+        })
+    };
+    own.filter_map(variation).collect()
+}
+
+impl Way {
+    fn of(base: &Written, step: &Json) -> Option<Way> {
+        let body = &step["send"];
+        if let Some(batch) = body.pointer(BATCH) {
+            return batch["BaseSequence"]
+                .as_i64()
+                .and(batch["Records"].as_array())
+                .map(|all| Way::NextBatches(all.len()));
+        }
+        match body["SessionEpoch"].as_i64() {
+            Some(1..) => Some(Way::NextInSession),
+            Some(0) => None,
+            _ => (!base.changes_state(step) || REPEATABLE.contains(&base.api)).then_some(Way::InFlight),
+        }
+    }
+
+    fn expectation(self) -> Json {
+        match self {
+            // What a copy gets may differ from the first response, as for a member that has left.
+            Way::InFlight => json!({}),
+            Way::NextBatches(_) => json!(0),
+            // A broker may drop a session at any time.
+            Way::NextInSession => json!({
+                "ErrorCode": { "one_of": [0, ErrorCode::FETCH_SESSION_ID_NOT_FOUND.0] },
+                "Responses[].Partitions[].ErrorCode": { "all": 0 },
+            }),
+        }
+    }
+
+    fn complete(self, check: &mut Check, api: &str, step: &Json, times: usize) {
+        let how = if let Way::InFlight = self { "that are in flight at once" } else { "that follow each other" };
+        check.case["requires"] = format!("A broker answers {times} {api} requests {how}, and keeps its data.").into();
+        if !matches!(self, Way::InFlight) {
+            (check.case["level"], check.case["harm"]) = ("must".into(), HARM_OF_AGE.into());
+        }
+        for number in 1..=times {
+            let mut again = written::request_of(step);
+            let (body, is_last) = (&mut again["send"], number == times);
+            if !body["MaxWaitMs"].is_null() {
+                body["MaxWaitMs"] = 0.into();
+            }
+            let (counter, is_pipelined) = match self {
+                Way::InFlight => (None, true),
+                Way::NextBatches(records) => {
+                    let sequence = body.pointer_mut(&format!("{BATCH}/BaseSequence"));
+                    (sequence.map(|counter| (counter, number * records)), number % OF_A_PRODUCER != 0)
+                }
+                Way::NextInSession => (Some((&mut body["SessionEpoch"], number)), false),
+            };
+            if let Some((counter, added)) = counter {
+                *counter = (counter.as_i64().unwrap_or(0) + added as i64).into();
+            }
+            again["expect"] = self.expectation();
+            if is_pipelined && !is_last {
+                again["pipelined"] = true.into();
+            }
+            check.list("steps").push(again);
+        }
+    }
+}

@@ -208,6 +208,8 @@ pub struct Session<'a> {
     pub progress: MultiProgress,
     /// The peers that have had a timeout.
     pub waited_for: Mutex<BTreeSet<String>>,
+    /// The number of cases that run at once on a broker that the suite starts.
+    pub overlap: usize,
 }
 
 impl<'a> Session<'a> {
@@ -220,7 +222,16 @@ impl<'a> Session<'a> {
         bars: ProgressDrawTarget,
     ) -> Session<'a> {
         let (protocol, progress) = (definitions::bundled(), MultiProgress::with_draw_target(bars));
-        Session { protocol, cases, plan, selected, recorder, progress, waited_for: Mutex::default() }
+        Session {
+            protocol,
+            cases,
+            plan,
+            selected,
+            recorder,
+            progress,
+            waited_for: Mutex::default(),
+            overlap: brokers::JOBS,
+        }
     }
 
     /// Judges each candidate as soon as it is built. Returns the results, with known deviations marked.

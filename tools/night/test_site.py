@@ -125,7 +125,7 @@ class Site(unittest.TestCase):
     def ran(self, own, peer, day, cases="a", part="report"):
         who = {"peer": peer, "role": "client"}
         check = {"type": "outcome", "message": "M", "api": "Fetch", "version": 12, "op": "drive", "level": "must", "elapsed_ms": 0}
-        withheld = "The report omits the bytes until the maintainers have them. `replay` shows them."
+        withheld = "The report omits the bytes until the maintainers have them. `certify` with its case shows them."
         rows = [
             {"type": "run", "suite": "0.4.0", "cases_sha256": cases, "seed": 1, "level": "must", "started": f"{day} 02:00 UTC"},
             {"type": "peer", "language": "c", "status": "ran", "why": None, **who},
@@ -154,7 +154,7 @@ class Site(unittest.TestCase):
         texts = self.published()
         for name, text in texts.items():
             self.assertFalse("length-of-minus-two" in text or "Minus two" in text, name)
-        for part in f"replay {PUBLIC} --peer d@1", "A severe fault", "Judged on 2027-01-04", "Judged on 2027-01-09", "news.html":
+        for part in f"d@1 --case {PUBLIC}", "A severe fault", "Judged on 2027-01-04", "Judged on 2027-01-09", "news.html":
             self.assertIn(part, texts["index.html"])
 
     def test_a_shard_speaks_only_for_its_peer_and_the_history_outlasts_the_site(self):

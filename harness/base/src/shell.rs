@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn ordinary_words_stay_bare() {
-        let command = "kafka-conform replay broker/fetch/v4/a_b --peer kfake@1.0+2 a:1,b:2";
+        let command = "kafka-conform certify broker kfake@1.0+2 --case broker/fetch/v4/a_b a:1,b:2";
         assert_eq!(requote(command), command);
     }
 }

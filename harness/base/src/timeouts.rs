@@ -47,8 +47,6 @@ pub const MARKERS: Duration = Duration::from_secs(10);
 pub const MOVE: Duration = Duration::from_secs(10);
 /// How long a cluster may take to replace a node or to take it back, and how long a node may lag behind it.
 pub const FAILOVER: Duration = Duration::from_secs(90);
-/// How long a restarted broker may take to accept records again.
-pub const RESTART: Duration = Duration::from_secs(90);
 /// How long a cluster under load may take to be whole again.
 pub const RECOVERY: Duration = Duration::from_secs(300);
 

@@ -9,7 +9,6 @@ mod cluster;
 mod connection_rate;
 pub(super) mod conversation;
 mod deletion;
-mod durability;
 pub mod forecast;
 mod given;
 pub(super) mod health;
@@ -66,8 +65,6 @@ use serde_json::{Value as Json, json};
 
 pub use self::access::Access;
 pub use self::deletion::USED_TOPICS;
-pub use self::durability::durability;
-pub use self::durability::durability_with_history;
 use self::health::Health;
 use self::node::Nodes;
 use self::own_request::METADATA;

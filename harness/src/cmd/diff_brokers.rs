@@ -4,7 +4,7 @@ mod sequences;
 
 use super::access::AccessArgs;
 use super::ending::{Ending, tell};
-use super::matrix::{Select, select_cases};
+use super::select::{Select, select_cases};
 use super::selection::loaded;
 use super::side::{Side, side};
 use super::{Adapters, CommandResult, Failure};

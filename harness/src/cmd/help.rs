@@ -10,7 +10,7 @@ const GROUPS: [(&str, &[(&str, &str)]); 6] = [
     (
         "Judge an implementation",
         &[
-            ("certify", "Judge your codec, client or broker"),
+            ("certify", "Judge your codec, client or broker, or one bundled peer"),
             ("adapter", "Write a small program that connects your codec or client"),
             ("matrix", "Judge the bundled peers, and write the compatibility matrix"),
             ("peers", "List or build the bundled peers"),
@@ -23,7 +23,6 @@ const GROUPS: [(&str, &[(&str, &str)]); 6] = [
             ("diff-brokers", "Show how two brokers answer differently"),
             ("interop", "Run real clients against real brokers"),
             ("stress", "Check that a broker keeps its records under load and faults"),
-            ("durability", "Kill a broker while it takes writes"),
             ("proxy", "Check the traffic between your client and your broker"),
             ("broker", "Run a small scriptable broker for your tests"),
         ],
@@ -33,7 +32,6 @@ const GROUPS: [(&str, &[(&str, &str)]); 6] = [
         &[
             ("list", "List the cases"),
             ("explain", "Show one case in full"),
-            ("replay", "Run one case against one bundled peer"),
             ("report", "Compare, merge and render runs"),
             ("rejudge", "Judge a recorded run again"),
             ("verify", "Check a report that someone sent you"),

@@ -55,32 +55,47 @@ pub(super) fn complete_core(results: &mut Results, candidates: &[Candidate], rep
     let core = Edition::latest().core(Role::Broker);
     let Some(load) = core.load else { return Ok(()) };
     for candidate in candidates {
-        let Candidate::Manifest(bundled, Role::Broker) = candidate else { continue };
-        let name = bundled.name();
-        let Some(peer) = results.peers.iter().find(|peer| peer.role == Role::Broker && peer.peer == name) else {
-            continue;
-        };
+        let name = candidate.name();
+        let Some(peer) = broker_of(results, candidate) else { continue };
         let outcomes = results.outcomes.iter().filter(|one| one.role == Role::Broker && one.peer == name);
-        let standings = Standing::in_each([core].into_iter(), (&results.run, peer), outcomes);
-        if interrupted() || !standings.iter().all(Standing::lacks_only_load) {
-            continue;
+        if Standing::in_each([core].into_iter(), (&results.run, peer), outcomes).iter().all(Standing::lacks_only_load) {
+            add_on_new_process(results, load, candidate, &report.join(HISTORIES).join(&name), true)?;
         }
-        let folder = report.join(HISTORIES).join(&name);
-        std::fs::create_dir_all(&folder).map_err(|error| explain(&folder, error))?;
-        let on_new_process = |broker: Broker| {
-            let ran = run(&results.run, peer, load, &Target::of_started(&broker, bundled), &folder);
-            broker.stop();
-            ran
-        };
-        match Broker::start(bundled).and_then(on_new_process) {
-            Ok((Some(mut stressed), _)) => {
-                // A short run may miss a rare fault, so it cannot show that a known one is gone.
-                mark(&mut stressed, std::slice::from_ref(candidate), false, true);
-                add_load(results, stressed)?;
-            }
-            Ok((None, _)) => {}
-            Err(why) => output::tell(format_args!("{name}: the load did not run: {why:#}")),
+    }
+    Ok(())
+}
+
+/// The row of a candidate, if that is a broker whose cases ran to their end.
+fn broker_of<'r>(results: &'r Results, candidate: &Candidate) -> Option<&'r Peer> {
+    let is_it = |peer: &&Peer| (peer.role, &peer.peer) == (candidate.role(), &candidate.name());
+    results.peers.iter().find(is_it).filter(|peer| peer.role == Role::Broker && peer.why.is_none() && !interrupted())
+}
+
+/// Like [`add`], for a bundled broker. With `is_public`, the results omit the bytes of unreported severe faults.
+pub(super) fn add_on_new_process(
+    results: &mut Results,
+    load: Load,
+    candidate: &Candidate,
+    folder: &Path,
+    is_public: bool,
+) -> anyhow::Result<()> {
+    let (Candidate::Manifest(bundled, _), Some(peer)) = (candidate, broker_of(results, candidate)) else {
+        return Ok(());
+    };
+    std::fs::create_dir_all(folder).map_err(|error| explain(folder, error))?;
+    let on_new_process = |broker: Broker| {
+        let ran = run(&results.run, peer, load, &Target::of_started(&broker, bundled), folder);
+        broker.stop();
+        ran
+    };
+    match Broker::start(bundled).and_then(on_new_process) {
+        Ok((Some(mut stressed), _)) => {
+            // A short run may miss a rare fault, so it cannot show that a known one is gone.
+            mark(&mut stressed, std::slice::from_ref(candidate), false, is_public);
+            add_load(results, stressed)?;
         }
+        Ok((None, _)) => {}
+        Err(why) => output::tell(format_args!("{}: the load did not run: {why:#}", bundled.name())),
     }
     Ok(())
 }

@@ -22,7 +22,6 @@ pub mod compare;
 pub mod coverage;
 pub mod decode;
 pub mod diff_brokers;
-pub mod durability;
 pub mod encode;
 mod ending;
 pub mod explain;
@@ -32,6 +31,7 @@ mod fuzz_client;
 mod fuzz_peer;
 mod help;
 pub mod interop;
+mod job;
 pub mod keystore;
 mod known;
 mod last_screen;
@@ -47,11 +47,11 @@ mod promote;
 pub mod proxy;
 pub mod rejudge;
 mod releases;
-pub mod replay;
 pub mod report;
 mod sample;
 mod saved_case;
 mod saved_run;
+pub mod select;
 mod selection;
 mod short_help;
 mod side;
@@ -229,14 +229,12 @@ enum Command {
     DiffBrokers(diff_brokers::Args),
     Fuzz(fuzz::Args),
     Stress(Box<stress::Args>),
-    Durability(durability::Args),
     Proxy(proxy::Args),
     Interop(interop::Args),
     Broker(broker::Args),
     Adapter(adapter::Args),
     List(list::Args),
     Explain(explain::Args),
-    Replay(replay::Args),
     Rejudge(rejudge::Args),
     Decode(decode::Args),
     Encode(encode::Args),
@@ -264,14 +262,12 @@ impl Cli {
             Command::DiffBrokers(args) => diff_brokers::run(args),
             Command::Fuzz(args) => fuzz::run(args),
             Command::Stress(args) => stress::run(*args),
-            Command::Durability(args) => durability::run(args),
             Command::Proxy(args) => proxy::run(args),
             Command::Interop(args) => interop::run(args),
             Command::Broker(args) => broker::run(args),
             Command::Adapter(args) => adapter::run(args),
             Command::List(args) => list::run(args),
             Command::Explain(args) => explain::run(args),
-            Command::Replay(args) => replay::run(args),
             Command::Rejudge(args) => rejudge::run(args),
             Command::Decode(args) => decode::run(args),
             Command::Encode(args) => encode::run(args),

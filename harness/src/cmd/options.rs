@@ -40,6 +40,8 @@ pub(super) struct Details {
 }
 
 impl Details {
+    pub(super) const ALL: Details = Details { details: true };
+
     pub(super) fn depth(&self) -> Depth {
         if self.details { Depth::Details } else { Depth::Brief }
     }

@@ -1,14 +1,15 @@
 //! `proxy`: inspects the traffic between clients and a broker, and reports deviations.
 
-use super::access::{AccessArgs, resolved};
+use super::access::AccessArgs;
 use super::ending::Ending;
-use super::{CommandResult, Failure};
+use super::side::{Side, is_address, side};
+use super::{Adapters, CommandResult, Failure};
 use crate::proxy::text::{about, lines, name};
 use crate::proxy::{Event, Proxy, Remark, What, raise_file_limit};
 use base::interrupt::{self, interrupted};
+use base::peer::Broker;
 use base::writer::{self, Kind};
 use base::{capture, output};
-use brokers::run::Access;
 use serde_json::json;
 use show::text::{counted, visible_line};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,14 +41,15 @@ secret configs are redacted, but records are not. In Wireshark, choose \"Decode 
 Examples:
   kafka-conform proxy --upstream 127.0.0.1:9092
   kafka-conform proxy --upstream broker:9092 --listen 127.0.0.1:19092 --show --pcap trace.pcap
+  kafka-conform proxy --upstream apache-kafka@4.4.0 --listen 9092
   kafka-conform decode @trace.pcap --format list
 
 Exit codes: 0 no deviation; 1 at least one; 2 usage error; 3 the proxy checked no response, refused a connection, lost its \
 login or its broker, or cannot listen or write its output."
 )]
 pub struct Args {
-    /// The broker's address, or a list with commas
-    #[arg(long, value_name = "HOST:PORT")]
+    /// A broker from `peers list`, or the addresses of a running one, with commas
+    #[arg(long, value_name = "NAME|HOST:PORT")]
     upstream: String,
     /// The address to listen on; port 0 picks a free port
     #[arg(long, value_name = "[IP:]PORT", default_value = "127.0.0.1:0", value_parser = super::options::listen)]
@@ -61,6 +63,8 @@ pub struct Args {
     #[command(flatten)]
     output: super::options::Output,
     #[command(flatten)]
+    adapters: Adapters,
+    #[command(flatten)]
     access: AccessArgs,
 }
 
@@ -70,10 +74,10 @@ const QUEUE: usize = 8;
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
-    args.access.warn_unused(true, &["--guest", "--prefix"]);
-    let (host, addresses) = resolved(&args.upstream)?;
-    let port = addresses.first().map_or(0, SocketAddr::port);
-    let access = Access::new(args.access.options()?, &host).map_err(Failure::usage)?;
+    args.access.warn_unused(is_address(&args.upstream), &["--guest", "--prefix"]);
+    let Side { target, started } = side(&args.upstream, &args.access.options()?, &args.adapters)?;
+    let (address, access) = (target.addresses[0], target.access);
+    let (host, port) = (target.host.unwrap_or_else(|| address.ip().to_string()), address.port());
     if !access.is_open() {
         if !args.listen.ip().is_loopback() {
             return Err(Failure::usage(
@@ -120,6 +124,7 @@ pub fn run(args: Args) -> CommandResult {
     drop(events);
     let (refused, stopped) = (proxy.refused(), proxy.stopped_broker());
     drop(proxy);
+    started.map(Broker::stop);
     output::result(&log.summary(), || json!({ "type": "summary", "checked": log.checked, "requests": log.requests }))?;
     let mut ending = Ending::default();
     ending.has_findings = log.remarks.keys().any(|(deviates, ..)| *deviates);

@@ -7,7 +7,7 @@ use super::Cli;
 use base::rows::PROGRAM;
 
 /// For each command: its common options, or `*` for all, and the rest of an example.
-const COMMANDS: [(&str, &str, &str); 42] = [
+const COMMANDS: [(&str, &str, &str); 40] = [
     ("adapter new", "*", "--role client --language python"),
     ("broker", "*", "--listen 9092 --topic orders"),
     (
@@ -22,7 +22,6 @@ const COMMANDS: [(&str, &str, &str); 42] = [
     ("coverage", "*", "--role broker Fetch"),
     ("decode", "request response api version filter format", "@trace.pcapng --format list"),
     ("diff-brokers", "inputs sequences case allow-writes config", "apache-kafka@3.9.2 apache-kafka@4.4.0"),
-    ("durability", "kills seed", "apache-kafka@4.4.0 --kills 50"),
     ("encode", "*", "--response --api AlterConfigs --version 2 --body '{}'"),
     ("explain", "*", "codec/alter-configs-request/v2/smallest"),
     ("fake broker", "*", "--fault wrong-crc-taken"),
@@ -42,7 +41,6 @@ const COMMANDS: [(&str, &str, &str); 42] = [
     ("peers list", "*", "--format json"),
     ("proxy", "upstream listen show pcap config", "--upstream 127.0.0.1:9092 --show"),
     ("rejudge", "*", "kept --out report"),
-    ("replay", "*", "codec/alter-configs-request/v2/smallest --peer kafka-protocol"),
     ("report diff", "*", "before after"),
     ("report findings", "*", "conform-report/latest"),
     ("report history", "*", "--out conform-report/history.html"),

@@ -1,7 +1,6 @@
-//! Finds the broker or the client that an argument names.
+//! Finds the peer that an argument names.
 
 use super::access::resolved;
-use super::peers::build_one;
 use super::{Adapters, Failure, globs};
 use crate::session::Candidate;
 use base::output;
@@ -15,9 +14,14 @@ pub(super) struct Side {
     pub started: Option<peer::Broker>,
 }
 
+/// Whether an argument is `HOST:PORT`, and no name of a bundled broker.
+pub(super) fn is_address(text: &str) -> bool {
+    text.contains(':')
+}
+
 /// Starts a broker from its manifest, or resolves the address of a running broker.
 pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result<Side, Failure> {
-    if text.contains(':') {
+    if is_address(text) {
         let (host, addresses) = resolved(text)?;
         let access = Access::new(options.clone(), &host).map_err(Failure::usage)?;
         let target = Target { host: Some(host), access, run_id: Some(new_run_id()), ..Target::new(addresses, text) };
@@ -29,37 +33,42 @@ pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result
     Ok(Side { target, started: Some(started) })
 }
 
-/// Finds the one peer in a role that `text` names, and builds it.
-pub(super) fn built(text: &str, role: Role, adapters: &Adapters) -> Result<PeerVersion, Failure> {
+/// Finds the one peer in a role that `text` names.
+pub(super) fn named(text: &str, role: Role, adapters: &Adapters) -> Result<Candidate, Failure> {
     let mut text = text.to_owned();
-    let candidates = adapters.candidates_with([&mut text])?;
-    let text = &*text;
-    let of_product = Vec::from_iter(candidates.iter().filter(|one| one.is_product(text)).map(Candidate::name));
-    let peers: Vec<PeerVersion> = candidates
-        .into_iter()
-        .filter_map(|candidate| match candidate {
-            Candidate::Manifest(peer, of) if of == role => Some(peer),
-            _ => None,
-        })
-        .collect();
-    let names: Vec<String> = peers.iter().map(PeerVersion::name).collect();
-    let meant = globs(&[text.to_owned()])?;
-    let mut named: Vec<&PeerVersion> = peers.iter().filter(|peer| meant.matches(&peer.name())).collect();
+    let mut all = adapters.candidates_with([&mut text])?;
+    all.retain(|candidate| candidate.role() == role);
+    let meant = globs(std::slice::from_ref(&text))?;
+    let mut named = Vec::from_iter(all.iter().filter(|one| meant.matches(&one.name())));
     if named.is_empty() {
-        named.extend(peers.iter().filter(|peer| of_product.contains(&peer.name())));
+        named.extend(all.iter().filter(|one| one.is_product(&text)));
     }
-    let [peer] = named.as_slice() else {
-        return Err(match named.is_empty() {
-            true => Failure::unknown(role.name(), text, names.iter().map(String::as_str)),
-            false => {
-                let versions: Vec<String> = named.iter().map(|peer| peer.name()).collect();
-                Failure::usage(format!("{text} is ambiguous: choose one of {}", versions.join(", ")))
-            }
-        });
+    match named[..] {
+        [only] => Ok(only.clone()),
+        [] => {
+            let names = Vec::from_iter(all.iter().map(Candidate::name));
+            let unknown = Failure::unknown(role.name(), &text, names.iter().map(String::as_str)).error;
+            let own = match role {
+                Role::Broker => "give HOST:PORT, such as 127.0.0.1:9092",
+                Role::Codec | Role::Client => "give its command after `--`",
+            };
+            Err(Failure::usage(format!("{unknown}. For your own, {own}")))
+        }
+        _ => {
+            let versions = Vec::from_iter(named.iter().map(|peer| peer.name()));
+            Err(Failure::usage(format!("{text} is ambiguous: choose one of {}", versions.join(", "))))
+        }
+    }
+}
+
+/// Finds a broker or a client, and builds it.
+pub(super) fn built(text: &str, role: Role, adapters: &Adapters) -> Result<PeerVersion, Failure> {
+    let Candidate::Manifest(peer, _) = named(text, role, adapters)? else {
+        unreachable!("only a codec can lack a manifest")
     };
     if !peer.is_built() {
         output::tell(format_args!("building {} (once; it may take minutes)", peer.name()));
     }
-    build_one(peer)?;
-    Ok((*peer).clone())
+    peer.prepare()?;
+    Ok(peer)
 }

@@ -12,9 +12,9 @@ use indicatif::MultiProgress;
 use super::access::AccessArgs;
 use super::ending::Ending;
 use super::last_screen::finish;
-use super::matrix::Select;
+use super::select::Select;
 use super::selection::cases_like;
-use super::side::{Side, built, side};
+use super::side::{Side, built, is_address, side};
 use super::{Adapters, CommandResult, Exit, Failure};
 use crate::catalogue::Catalogue;
 use crate::interop;
@@ -47,9 +47,12 @@ use brokers::stress::{self, FILE};
   move                       of the leaders of the suite's own partitions (together with the line above: nodes)
   all                        each of these that the broker allows
 
+With `--faults kill --work produce`, a node starts again at once, and the next kill comes as soon as each producer has written.
+
 Examples:
   kafka-conform stress 127.0.0.1:9092 --allow-writes
   kafka-conform stress apache-kafka-cluster --faults all --seed 7
+  kafka-conform stress apache-kafka@4.4.0 --faults kill --work produce --seconds 120
   kafka-conform stress b1:9092,b2:9092 --allow-writes --faults all --allow-node-faults --control ./compose-control
   kafka-conform stress --client kadm
   kafka-conform stress apache-kafka-cluster --faults network,move -- python3 my_client.py
@@ -106,7 +109,7 @@ pub struct Args {
     #[arg(long)]
     old_transactions: bool,
     /// The lowest level at which an anomaly counts as a failure: must, should or observed
-    #[arg(long, value_name = "LEVEL", default_value = "must", value_parser = super::matrix::level)]
+    #[arg(long, value_name = "LEVEL", default_value = "must", value_parser = super::select::level)]
     level: Level,
     /// The name of a running broker in the report
     #[arg(long, default_value = "broker", value_name = "NAME")]
@@ -159,7 +162,7 @@ impl Args {
     }
 
     fn is_external(&self) -> bool {
-        self.broker().contains(':')
+        is_address(self.broker())
     }
 
     /// Rejects what is wrong whatever the broker is like.

@@ -1,6 +1,6 @@
 //! `vectors`: lints, derives, attests and exports cases.
 
-use super::matrix::{Select, select_cases};
+use super::select::{Select, select_cases};
 use super::selection::{bundled_cases, cases_like};
 use super::{CommandResult, Exit, Failure};
 use crate::catalogue::{Catalogue, Texts};

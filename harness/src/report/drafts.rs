@@ -109,7 +109,7 @@ impl Draft {
         let mut text = format!(
             "# {product}: {}\n\nSend to: {to}\n\n\
              kafka-conform, a conformance suite for the Kafka protocol, found these faults. Each may be a vulnerability.\n\
-             Run the commands in a checkout of the suite. For a check that fails, `kafka-conform replay CHECK --peer PEER` prints the\n\
+             Run the commands in a checkout of the suite. For a check that fails, `kafka-conform certify ROLE PEER --case CHECK` prints the\n\
              bytes and what the protocol requires.\n\n",
             counted(self.count(), "severe fault")
         );

@@ -130,7 +130,7 @@ mod tests {
         assert!(results.outcomes.iter().all(|outcome| outcome.verdict == Verdict::Fail));
         let [public, private] = [false, true].map(|told| render(&Matrix::of(&results), &BTreeMap::new(), &[], told));
         assert!(public.find("it died") < public.find("refuses a tag"), "{public}");
-        assert_eq!((public.matches("kafka-conform replay").count(), public.matches("SECURITY.md").count()), (1, 1));
-        assert_eq!(private.matches("kafka-conform replay").count(), 2);
+        assert_eq!((public.matches("kafka-conform certify").count(), public.matches("SECURITY.md").count()), (1, 1));
+        assert_eq!(private.matches("kafka-conform certify").count(), 2);
     }
 }

@@ -118,7 +118,9 @@ impl<'a> Row<'a> {
     pub fn replay(&self, outcome: &Outcome) -> String {
         match self.is_submitted() {
             true => words::replay_submitted(outcome, &self.peer),
-            false if outcome.race().is_some() => words::repeat_run(self.run, &self.peer, &selection::options(self.run)),
+            false if outcome.race().is_some() => {
+                words::certify(&self.run.program(), &self.peer, &selection::options(self.run))
+            }
             false => words::replay(&self.run.program(), outcome, &self.peer),
         }
     }

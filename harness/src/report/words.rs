@@ -3,7 +3,7 @@
 use shell_words::quote;
 
 pub use base::rows::word;
-use base::rows::{Class, Outcome, PROGRAM, Peer, Role, Run, Verdict};
+use base::rows::{Class, Outcome, PROGRAM, Peer, Role, Verdict};
 use base::shell;
 use show::text::{counted, visible_line};
 
@@ -114,29 +114,13 @@ pub fn replay(program: &str, outcome: &Outcome, peer: &Peer) -> String {
     if let Some(story) = &outcome.story {
         return format!("{program} stress{}", options(&story.repeat));
     }
-    match peer.certified {
+    let case = format!("--case {}", quote(&outcome.case));
+    if peer.certified && outcome.verdict == Verdict::Differs {
         // The terminal shows bytes only for failures, so choose the level at which this deviation fails.
-        true if outcome.verdict == Verdict::Differs => {
-            let more = format!("--case {} --level {}", quote(&outcome.case), word(outcome.level));
-            let options = peer.options.iter().filter(|option| !option.starts_with("--level ")).cloned().collect();
-            certify(program, &Peer { options, ..peer.clone() }, &more)
-        }
-        true => certify(program, peer, &format!("--case {}", quote(&outcome.case))),
-        false => {
-            let [case, name] = [&outcome.case, &outcome.peer].map(|text| shell::quote(text));
-            format!("{program} replay {case} --peer {name}{}", options(&peer.options))
-        }
+        let options = peer.options.iter().filter(|option| !option.starts_with("--level ")).cloned().collect();
+        return certify(program, &Peer { options, ..peer.clone() }, &format!("{case} --level {}", word(outcome.level)));
     }
-}
-
-/// The command that runs the cases of `selection` on a broker again.
-pub(super) fn repeat_run(run: &Run, peer: &Peer, selection: &str) -> String {
-    if peer.certified {
-        return certify(&run.program(), peer, selection);
-    }
-    let more =
-        options(&peer.options) + &options(&Vec::from_iter((!selection.is_empty()).then(|| selection.to_owned())));
-    format!("{} matrix --role broker --peer {}{more}", run.program(), shell::quote(&peer.peer))
+    certify(program, peer, &case)
 }
 
 /// The `certify` command that judged `peer`, with `more` options added.
@@ -144,10 +128,11 @@ pub fn certify(program: &str, peer: &Peer, more: &str) -> String {
     command(program, "certify", peer, more)
 }
 
-/// A command that takes the role and the options of a certified peer.
+/// A command that takes the role of a peer, its name if it is a bundled one, and its options.
 pub(super) fn command(program: &str, name: &str, peer: &Peer, more: &str) -> String {
     let more = if more.is_empty() { String::new() } else { format!(" {}", shell::requote(more)) };
-    format!("{program} {name} {}{more}{}", word(peer.role), options(&peer.options))
+    let bundled = if peer.certified { String::new() } else { format!(" {}", shell::quote(&peer.peer)) };
+    format!("{program} {name} {}{bundled}{more}{}", word(peer.role), options(&peer.options))
 }
 
 /// Quotes the options again, because results may be untrusted and people paste these commands into a shell.
@@ -210,7 +195,7 @@ mod tests {
     #[test]
     fn a_command_to_paste_starts_nothing_else() {
         let peer = |options: &[&str]| -> Peer {
-            let row = serde_json::json!({ "peer": "b@1", "role": "broker", "language": "", "status": "ran", "why": null, "options": options });
+            let row = serde_json::json!({ "peer": "b@1", "role": "broker", "language": "", "status": "ran", "why": null, "certified": true, "options": options });
             serde_json::from_value(row).unwrap()
         };
         let plain = ["127.0.0.1:9092", "--level should", "--user 'al ice'", "-- python3 a.py"];

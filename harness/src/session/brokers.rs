@@ -40,8 +40,8 @@ use std::time::Duration;
 
 /// The maximum number of starts for a broker that keeps crashing.
 const STARTS: usize = 200;
-/// The number of parallel cases on a broker that the suite starts.
-const JOBS: usize = 8;
+/// The usual number of parallel cases on a broker that the suite starts.
+pub(super) const JOBS: usize = 8;
 /// A case runs in parallel if it needs no other consent than these.
 const PARALLEL: [Consent; 2] = [Consent::Describe, Consent::Writes];
 
@@ -174,7 +174,7 @@ impl<'s> Schedule<'s> {
             let later = parallel.split_off(most.min(parallel.len()));
             let together = std::mem::replace(&mut parallel, later);
             started.cases = together.len();
-            let (suspects, unasked) = self.run_parallel(&started.target, together, JOBS, None);
+            let (suspects, unasked) = self.run_parallel(&started.target, together, self.session.overlap, None);
             let survived = suspects.is_empty();
             if survived || !may_start() {
                 locked(&self.serial).extend(unasked);

@@ -18,7 +18,7 @@ use base::timeouts::RECOVERY;
 use base::writer::{self, Kind};
 use base::{interrupt, output};
 use brokers::run::Target;
-use brokers::stress::event::Op;
+use brokers::stress::event::{Op, Part};
 use brokers::stress::workload::{SUITE, Stage};
 
 /// The file that has the command which ends the current outage, in case the suite is killed.
@@ -64,10 +64,15 @@ impl<'n> Nodes<'n> {
         );
         let count = self.entry.nodes.len().max(1) as u64;
         let mut victim = choose(count);
+        // Without groups and transactions, nothing has to time out during an outage, and the number of restarts counts.
+        let is_rapid = *faults == [Fault::Kill].into() && stage.workload.settings.parts == [Part::Produce].into();
         // A new topic may lag for a moment, so the state to come back to is that from before the first fault.
-        stage.sleep(Duration::from_secs(2));
+        stage.sleep(Duration::from_secs(if is_rapid { 0 } else { 2 }));
         for fault in in_turns(faults, Fault::OF_NODES, seed) {
-            stage.sleep(Duration::from_millis(1000 + choose(2000)));
+            if is_rapid {
+                await_writes(stage);
+            }
+            stage.sleep(Duration::from_millis(if is_rapid { choose(500) } else { 1000 + choose(2000) }));
             if stage.is_over() {
                 break;
             }
@@ -82,7 +87,8 @@ impl<'n> Nodes<'n> {
             let mut recover = || self.await_recovery(&mut drivers, whole, fault);
             match (fault.outage(), &self.control) {
                 (Some(outage), Some(control)) => {
-                    let meanwhile = || stage.sleep(Duration::from_millis(1000 + choose(11_000)));
+                    let meanwhile =
+                        || stage.sleep(Duration::from_millis(if is_rapid { 0 } else { 1000 + choose(11_000) }));
                     self.break_and_heal(&**control, outage, node, meanwhile, recover)?;
                 }
                 _ => {
@@ -155,5 +161,13 @@ impl<'n> Nodes<'n> {
             }
             stage.sleep(Duration::from_millis(choose(300)));
         }
+    }
+}
+
+/// Waits until each producer has had another batch acknowledged, or the work is over.
+fn await_writes(stage: &Stage) {
+    let before = stage.acknowledged();
+    while !stage.is_over() && stage.acknowledged().iter().zip(&before).any(|(now, before)| now == before) {
+        stage.sleep(Duration::from_millis(5));
     }
 }

@@ -145,8 +145,11 @@ fn a_shim_finds_every_message_that_its_library_has() {
 fn no_shim_checks_the_size_of_a_frame_for_its_library() {
     let _building = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
     let case = "codec/describe-configs-request/v4/frame-size-past-end";
-    let output = run(&["replay", case, "--peer", "kafka-protocol", "--format", "json"]);
-    let outcome: Json = serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"));
+    let out = tempfile::tempdir().unwrap();
+    let output = run(&["certify", "codec", "kafka-protocol", "--case", case, "--out", out.path().to_str().unwrap()]);
+    let rows = std::fs::read_to_string(out.path().join("results.jsonl")).unwrap_or_else(|_| panic!("{output:?}"));
+    let mut rows = rows.lines().map(|line| serde_json::from_str::<Json>(line).unwrap());
+    let outcome = rows.find(|row| row["type"] == "outcome").unwrap();
     assert_eq!(outcome["verdict"], "unsupported", "{outcome}");
 }
 

@@ -685,7 +685,6 @@ fn output_that_cannot_be_written_is_an_error() {
         &["decode", "--request", "--api", "32", "--version", "1", "--body", "00000000 00"],
         &["encode", "--response", "--api", "33", "--version", "2", "{\"Responses\":[]}"],
         &["peers", "list"],
-        &["replay", case, "--peer", "reference"],
         &["matrix", "--peer", "reference", "--case", case, "--out", folder],
         &["certify", "codec", "--case", case, "--out", folder, "--", &fake, "fake", "codec"],
         &["report", "render", "--out", folder, rows],

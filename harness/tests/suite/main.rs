@@ -20,7 +20,6 @@ mod definitions;
 mod diagnosis;
 mod doubts;
 mod driver;
-mod durability;
 mod editions;
 mod evidence;
 mod fake;

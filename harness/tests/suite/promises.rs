@@ -65,15 +65,6 @@ fn a_manifest_may_have_the_keys_of_the_first_release() {
 }
 
 #[test]
-fn scripts_get_json_from_replay() {
-    let folder = tempfile::tempdir().unwrap();
-    let case = "codec/alter-configs-request/v2/smallest";
-    let replay =
-        |options: &[&str]| suite(folder.path(), &[&["replay", case, "--peer", "reference"], options].concat()).1;
-    assert!(replay(&[]).starts_with('{') && !replay(&["--format", "text"]).starts_with('{'));
-}
-
-#[test]
 fn the_laws_of_the_codec_take_a_protocol() {
     use codec::properties::{any_value_round_trips, decode_any_is_total, frames_come_apart_alike, named_message};
     let protocol = ::definitions::bundled();

@@ -398,7 +398,7 @@ fn the_markdown_lists_each_finding_with_its_requirement_and_source() {
         "recode DescribeConfigsResponse: The name's length is 41",
         "It refuses to write a tag twice; KAFKA-00000.** (known fault, wrong answer)",
         "(lesser deviation)",
-        "`kafka-conform replay codec/describe-configs-response/v4/truncated --peer kmsg@1.15.1`",
+        "`kafka-conform certify codec kmsg@1.15.1 --case codec/describe-configs-response/v4/truncated`",
     ] {
         assert!(findings.contains(due), "{due}: {findings}");
     }
@@ -478,7 +478,7 @@ fn a_failing_cell_opens_to_its_evidence() {
         "<b>invented-value</b> <span class=\"soft\">(severity 2)</span>",
         "<code>Results[0].Configs[1].Value at offset 46, 10 bytes</code>",
         "first difference at 0x09; 2 bytes fewer than wanted",
-        "kafka-conform replay codec/describe-configs-response/v4/well-formed --peer kmsg@1.15.1",
+        "kafka-conform certify codec kmsg@1.15.1 --case codec/describe-configs-response/v4/well-formed",
         // Row 0 of the expected bytes: the name's length differs, and the deviation points at it.
         "<i>0000</i>  00 00 00 00 02 00 00 01 02 <b><u>07 6f 72 64 65 72 73</u></b>  ·········<b><u>·orders</u></b>  ",
         "<i>ThrottleTimeMs Results ErrorCode ErrorMessage ResourceType ResourceName</i>\n",
@@ -551,7 +551,7 @@ fn thirty_peers_with_three_thousand_outcomes_each_stay_below_a_few_megabytes() {
         let part =
             page.split(&format!("<div class=\"body\" id=\"codec/some-client-library@1.{number}.0\"")).nth(1).unwrap();
         let part = part.split("<details><summary><b>some-client-library@").next().unwrap();
-        assert!(part.contains("kafka-conform replay codec/some-api-"), "some of it in full");
+        assert!(part.contains(" --case codec/some-api-"), "some of it in full");
         for fail in (0..3000).step_by(10) {
             assert!(part.contains(&format!("some-requirement-number-{}", fail / 3)), "{number} {fail}");
         }
@@ -578,7 +578,7 @@ fn the_summary_has_a_line_for_each_peer_and_tells_what_is_new() {
         "wanted  0009  07 6f 72 64",
         "got     0009  2a 6f 72 64",
         "                ^^\n",
-        "Repeat: kafka-conform replay codec/describe-configs-response/v4/well-formed --peer kmsg@1.15.1",
+        "Repeat: kafka-conform certify codec kmsg@1.15.1 --case codec/describe-configs-response/v4/well-formed",
     ] {
         assert!(text[new..].contains(due), "{due}: {text}");
     }
@@ -798,7 +798,7 @@ fn a_finding_is_shown_by_the_case_about_its_field() {
     ];
     let results = Results { run: run(), peers: vec![peer("mine@1", Role::Codec, "")], outcomes };
     let summary = summary(&results);
-    assert!(summary.contains("1. encode ") && summary.contains("v0/keys-null --peer"), "{summary}");
+    assert!(summary.contains("1. encode ") && summary.contains("v0/keys-null\n"), "{summary}");
 }
 
 #[test]
@@ -1008,7 +1008,7 @@ fn a_certified_peer_is_replayed_by_its_own_command_whatever_it_calls_itself() {
         let peer = Peer { certified, options, ..peer("kmsg@1.15.1", Role::Codec, "go") };
         Results { run: run(), peers: vec![peer], outcomes: vec![bad.clone()] }
     };
-    let ours = format!("kafka-conform replay {} --peer kmsg@1.15.1", bad.case);
+    let ours = format!("kafka-conform certify codec kmsg@1.15.1 --case {}", bad.case);
     let theirs = format!("kafka-conform certify codec --case {} -- python3 my.py", bad.case);
     for (certified, due, other) in [(false, &ours, &theirs), (true, &theirs, &ours)] {
         let results = judged(certified);

@@ -1261,9 +1261,10 @@ fn a_peer_from_outside_is_judged_without_a_rebuild() {
     let output = run(&["matrix", "--case", ONE_CASE[2], "--out", out.to_str().unwrap()]);
     let said = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "it rejects valid bytes: {output:?}");
-    let replay = format!("kafka-conform replay {} --peer mine@1 --adapters {}", ONE_CASE[2], mine.display());
-    assert!(said.contains(&replay), "{said}");
-    assert_eq!(run(&["replay", ONE_CASE[2]]).status.code(), Some(1));
+    let repeat = format!("certify codec mine@1 --case {} --adapters {}", ONE_CASE[2], mine.display());
+    assert!(said.contains(&format!("Repeat: kafka-conform {repeat}")), "{said}");
+    let (code, again, _) = crate::promises::suite(folder.path(), &Vec::from_iter(repeat.split(' ')));
+    assert!(code == Some(1) && again.contains("sent    0000"), "{again}");
 }
 
 /// Rejudges a recorded run and returns the rows.

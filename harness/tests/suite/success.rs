@@ -231,7 +231,7 @@ fn no_command_succeeds_after_judging_nothing() {
         &["rejudge", "kept", "--adapters", "mine"],
         &["report", "diff", "out", "out"],
         &["report", "findings", "out"],
-        &[&["replay", case], &mine[..]].concat(),
+        &["certify", "codec", "mine", "--adapters", "mine", "--case", case],
         &["fuzz", "codec", "--inputs", "20", "--", "sh", "peer"],
         &["fuzz", "codec", "--inputs", "0", "--", &binary, "fake", "codec"],
         &[&["compare", "--api", "MetadataRequest", "--version", "0", "--peer", "reference", "00"], &mine[..]].concat(),

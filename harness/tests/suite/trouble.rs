@@ -51,10 +51,11 @@ const MATRIX: Row = (
     "matrix --adapters ours --peer ours --case broker/{create-partitions/*/more-*,list-offsets/v[5-8]/*}",
     "CreatePartitions",
 );
-const REPLAY: Row =
-    ("replay broker/create-partitions/v3/more-partitions --adapters ours --peer ours", "CreatePartitions");
-const DURABILITY: Row = ("durability ours --adapters ours --kills 1", "Produce");
-const ALL: [Row; 10] = [CERTIFY, DIFF, SEQUENCES, FUZZ, STRESS, INTEROP, PROXY, MATRIX, REPLAY, DURABILITY];
+const REPEAT: Row =
+    ("certify broker ours --adapters ours --case broker/create-partitions/v3/more-partitions", "CreatePartitions");
+const KILLS: Row =
+    ("stress ours --adapters ours --faults kill --work produce --seconds 3 --rate 300 --patience 6", "Produce");
+const ALL: [Row; 10] = [CERTIFY, DIFF, SEQUENCES, FUZZ, STRESS, INTEROP, PROXY, MATRIX, REPEAT, KILLS];
 
 /// The commands that send no request to a broker. `known` leaves that to the proofs, and `fake` has only its own brokers.
 const WITHOUT_BROKER: &str = "adapter broker compare completions coverage decode encode explain fake known layout list peers \
@@ -160,7 +161,7 @@ fn cross(rows: &[Row], trouble: Trouble, often: Often, is_right: impl Fn(Row, &E
 
 /// The rows that end soon. `durability` waits minutes for a broker that never takes a record, and has its own test for that.
 fn quick(often: Often) -> Vec<Row> {
-    ALL.into_iter().filter(|&row| row != DURABILITY || !matches!(often, Often::Always)).collect()
+    ALL.into_iter().filter(|&row| row != KILLS || !matches!(often, Often::Always)).collect()
 }
 
 /// The rows that reach their broker over a network, and log in.
@@ -228,7 +229,7 @@ fn one_closed_connection_fails_nobody_and_reports_show_it() {
     cross(&ALL, Trouble::Closed, Often::Once, |row, ended| {
         let is_shown = match row {
             CERTIFY | MATRIX => ended.output.contains("1 flaky"),
-            REPLAY => ended.output.contains("flaky"),
+            REPEAT => ended.output.contains("flaky"),
             _ => true,
         };
         (ended.code, ended.left) == (i32::from(row == PROXY), 0) && is_shown
@@ -239,8 +240,8 @@ fn one_closed_connection_fails_nobody_and_reports_show_it() {
 fn frequent_closed_connections_are_no_lost_record() {
     cross(&ALL, Trouble::Closed, Often::EverySecondTime, |row, ended| {
         let is_right = match row {
-            FUZZ | STRESS | DURABILITY => ended.code == 0,
-            CERTIFY | MATRIX | REPLAY => ended.code == 1 || ended.output.contains("flaky"),
+            FUZZ | STRESS | KILLS => ended.code == 0,
+            CERTIFY | MATRIX | REPEAT => ended.code == 1 || ended.output.contains("flaky"),
             PROXY => ended.code == 1,
             // Whether a repetition meets the trouble again depends on the number of its requests.
             _ => ended.code == 0 || ended.output.contains("closed"),
@@ -264,7 +265,7 @@ fn durability_gives_no_success_under_lasting_trouble() {
     use Trouble::{Closed, Malformed, Refusal, WrongId};
     std::thread::scope(|scope| {
         for trouble in [Malformed, WrongId, Closed, Refusal] {
-            scope.spawn(move || cross(&[DURABILITY], trouble, Often::Always, |_, ended| ended.code == 1));
+            scope.spawn(move || cross(&[KILLS], trouble, Often::Always, |_, ended| ended.code == 1));
         }
     });
 }

@@ -348,8 +348,8 @@ fn mark_listed_cases(results: &mut Results, name: &str, known: &[Known], is_whol
     }
 }
 
-/// The detail of an outcome whose bytes were left out.
-const WITHHELD: &str = "The report omits the bytes until the maintainers have them. `replay` shows them.";
+/// How the detail of an outcome starts whose bytes were left out.
+const WITHHELD: &str = "The report omits the bytes until the maintainers have them.";
 
 /// Leaves out the bytes of severe faults, unless the peer's manifest says that they were reported. A fault is severe if it can
 /// end the peer, or if its case or a known deviation says so.
@@ -413,7 +413,7 @@ pub fn public_class(outcome: &Outcome) -> Option<Class> {
 }
 
 pub fn is_withheld(outcome: &Outcome) -> bool {
-    outcome.detail.as_deref() == Some(WITHHELD)
+    outcome.detail.as_deref().is_some_and(|detail| detail.starts_with(WITHHELD))
 }
 
 /// A flaky outcome has the bytes of its first attempt.
@@ -436,7 +436,7 @@ fn withhold_one(outcome: &mut Outcome, known: &[Known]) {
         (outcome.sent, outcome.at, outcome.frames, outcome.story) = (None, None, Vec::new(), None);
         (outcome.given, outcome.want, outcome.got) = (None, None, None);
         outcome.first.iter_mut().for_each(|first| (first.got, first.detail) = (None, None));
-        outcome.detail = Some(WITHHELD.to_owned());
+        outcome.detail = Some(format!("{WITHHELD} `certify` with its case shows them."));
         outcome.forget_symptom();
     }
 }

@@ -4,7 +4,7 @@
 //! They follow Jepsen's Kafka workload, with additions from Antithesis, Redpanda's kgo-verifier and Apache Kafka's system tests.
 
 use super::checks::{
-    Checker, Found, consumers, copies, liveness, offsets, order, owners, polls, progress, queues, responses,
+    Checker, Found, consumers, copies, liveness, offsets, order, owners, polls, producers, progress, queues, responses,
     transactions, visibility,
 };
 use super::event::Part;
@@ -19,6 +19,7 @@ pub(super) const LATE_END: &str = "late-end-txn";
 pub(super) const WRONG_ANSWER: &str = "wrong-answer";
 pub(super) const ODD_ANSWER: &str = "odd-answer";
 pub(super) const TWO_OWNERS: &str = "two-owners";
+pub(super) const FORGOTTEN_PRODUCER: &str = "forgotten-producer";
 pub(super) const STOPPED_CONSUMER: &str = "stopped-consumer";
 pub(super) const WRONG_COMMIT: &str = "wrong-commit";
 
@@ -55,6 +56,7 @@ impl Anomaly {
             WRONG_ANSWER,
             ODD_ANSWER,
             TWO_OWNERS,
+            FORGOTTEN_PRODUCER,
         ];
         match role {
             Role::Broker => ![STOPPED_CONSUMER, WRONG_COMMIT].contains(&self.slug),
@@ -146,6 +148,9 @@ pub const ANOMALIES: &[Anomaly] = anomalies! {
     "no-progress", NoAnswer, Produce, progress::no_progress, ["ProduceRequest.Acks"],
         "While no fault is on, each partition takes writes.",
         "Producers time out and drop their records.";
+    FORGOTTEN_PRODUCER, WrongAnswer, Produce, producers::forgotten_producer, ["KIP-98"],
+        "After a node was killed, the broker takes the next batch of each idempotent producer.",
+        "A producer fails, or starts with a new id and may then store a record twice.";
     "crash", Crash, Produce, liveness::crash, ["ProduceRequest.Acks"],
         "No process of the broker exits under the load of correct clients.",
         "All clients of the node lose their service until somebody restarts it.";

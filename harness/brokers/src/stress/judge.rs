@@ -10,7 +10,8 @@ use codec::ApiVersion;
 use show::text::counted;
 
 use super::anomalies::{
-    ANOMALIES, API, Anomaly, LATE_END, ODD_ANSWER, STOPPED_CONSUMER, TWO_OWNERS, WRONG_ANSWER, WRONG_COMMIT,
+    ANOMALIES, API, Anomaly, FORGOTTEN_PRODUCER, LATE_END, ODD_ANSWER, STOPPED_CONSUMER, TWO_OWNERS, WRONG_ANSWER,
+    WRONG_COMMIT,
 };
 use super::checks::{Tally, responses};
 use super::event::{Head, Part, Phase, Place, SECOND, TroubleKind};
@@ -25,11 +26,8 @@ const EVENTS: usize = 20;
 
 pub struct Judged {
     pub results: Results,
-    pub acknowledged: u64,
     /// What the run did, in one sentence.
     pub summary: String,
-    /// The first error that says that the broker lost the state of a producer.
-    pub forgotten: Option<String>,
 }
 
 /// Runs all checkers. Returns the occurrences of each anomaly, in the order of [`ANOMALIES`].
@@ -81,7 +79,7 @@ pub fn judge(path: &Path) -> anyhow::Result<Judged> {
     results.sort();
     let acknowledged =
         history.sends.iter().filter(|send| send.phase == Phase::Ok).map(|send| u64::from(send.count)).sum();
-    Ok(Judged { results, acknowledged, summary: summary(&view, acknowledged), forgotten: history.forgotten.clone() })
+    Ok(Judged { results, summary: summary(&view, acknowledged) })
 }
 
 /// How often a part of the work had an effect that a checker could see.
@@ -167,6 +165,12 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
         }
         _ if [WRONG_ANSWER, ODD_ANSWER].contains(&anomaly.slug) && head.format < 8 => {
             Judgement::of(Verdict::Unsupported, "the history is from before the invariants")
+        }
+        _ if anomaly.slug == FORGOTTEN_PRODUCER && !view.faults.iter().any(|fault| fault.what == "kill") => {
+            Judgement::of(Verdict::Unsupported, "no node was killed: that needs --faults kill")
+        }
+        _ if anomaly.slug == FORGOTTEN_PRODUCER && !view.has_idempotent_write => {
+            Judgement::of(Verdict::Unsupported, "no write of an idempotent producer succeeded")
         }
         _ if view.finished.is_none() => Judgement::of(Verdict::NotRun, "the run ended before the final read"),
         _ if anomaly.slug == STOPPED_CONSUMER && view.awaited.is_empty() => {

@@ -38,6 +38,15 @@ impl Send {
     }
 }
 
+/// An error that says that the broker does not know a producer, or its last batches.
+#[derive(Debug)]
+pub struct Forgotten {
+    pub at: Time,
+    pub what: String,
+    /// The producer's send before the refused one, and the refused one.
+    pub sends: [usize; 2],
+}
+
 #[derive(Debug, Default)]
 pub struct Transaction {
     pub at: Time,
@@ -226,7 +235,8 @@ pub struct History {
     pub notable: Vec<Trouble>,
     /// By the name of the codec.
     pub batches: BTreeMap<&'static str, Batches>,
-    pub forgotten: Option<String>,
+    pub forgotten: Vec<Forgotten>,
+    pub has_idempotent_write: bool,
     pub is_throttled: bool,
     /// When the final read ended, and the partitions that it read to their end.
     pub finished: Option<(Time, Vec<Place>)>,
@@ -236,6 +246,8 @@ pub struct History {
     pub values: Value,
     pub last: Time,
     open: HashMap<Time, Open>,
+    /// The last two sends of each process that have ended.
+    ended: HashMap<Process, [Option<usize>; 2]>,
 }
 
 /// Calls `visit` with each line that is not blank, until it returns false. A last line without its end is dropped if
@@ -362,6 +374,8 @@ impl History {
                 match self.open.remove(&of).with_context(|| format!("no open operation began at {of}"))? {
                     Open::Send(number) => {
                         self.count_batch(&bytes, phase, error);
+                        let ended = self.ended.entry(self.sends[number].process).or_default();
+                        *ended = [ended[1], Some(number)];
                         let send = &mut self.sends[number];
                         ((send.done, send.phase), send.offset) = (end, offset.map(sane).filter(|_| phase == Phase::Ok));
                     }
@@ -423,7 +437,12 @@ impl History {
                 last.push(what);
                 last.drain(..last.len().saturating_sub(TROUBLES_OF_A_PART));
             }
-            Op::Forgotten { what } => drop(self.forgotten.get_or_insert(what)),
+            Op::Forgotten { what } => {
+                if let Some(&[Some(before), Some(refused)]) = self.ended.get(&process) {
+                    let what = what.chars().take(LONGEST_ERROR).collect();
+                    self.forgotten.push(Forgotten { at, what, sends: [before, refused] });
+                }
+            }
             Op::Throttled => self.is_throttled = true,
             Op::Finished { whole } => self.finished = Some((at, whole)),
             Op::Lost { how, what, open } => {
@@ -443,6 +462,8 @@ impl History {
         let batches = self.batches.entry(codec).or_default();
         if phase == Phase::Ok {
             batches.acknowledged += 1;
+            // The producer id is at bytes 43 to 50 of a batch, and -1 stands for none.
+            self.has_idempotent_write |= header.get(2 * 43..2 * 51).is_some_and(|id| id != "ffffffffffffffff");
         } else {
             batches.failed += 1;
             batches.last_error = error;

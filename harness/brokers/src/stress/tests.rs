@@ -414,6 +414,18 @@ fn only_time_without_a_fault_counts_as_a_stall() {
     }
 }
 
+#[test]
+fn a_producer_is_forgotten_only_after_a_kill_and_a_write_that_succeeded() {
+    for (fault, before, is_forgotten) in
+        [("kill", Phase::Ok, true), ("pause", Phase::Ok, false), ("kill", Phase::Failed, false)]
+    {
+        let mut script = new();
+        script.send(None, before, (before == Phase::Ok).then_some(0)).note(0, Op::Fault { what: fault.to_owned() });
+        script.send(None, Phase::Failed, None).note(1, Op::Forgotten { what: "UNKNOWN_PRODUCER_ID".to_owned() });
+        assert_eq!(script.found(), Vec::from_iter(is_forgotten.then_some("forgotten-producer")), "{fault} {before:?}");
+    }
+}
+
 fn judged(text: &str) -> anyhow::Result<base::rows::Results> {
     let file = tempfile::NamedTempFile::new()?;
     std::fs::write(&file, text)?;

@@ -70,7 +70,7 @@ fn a_codec_that_does_nothing_gets_no_success() {
         "certify codec --case codec/heartbeat-response/** ADAPTER",
         "fuzz codec --inputs 50 ADAPTER",
         "matrix --adapters idle --peer idle --case codec/heartbeat-response/**",
-        "replay codec/heartbeat-response/v0/smallest --adapters idle --peer idle",
+        "certify codec idle --adapters idle --case codec/heartbeat-response/v0/smallest",
         "compare --api HeartbeatResponse --version 0 --peer reference --adapters idle --peer idle 0007",
     ];
     check_adapter("codec", &lines);
@@ -83,7 +83,7 @@ fn a_client_that_does_nothing_gets_no_success() {
         "certify client --case client/produce/v9/session-producer ADAPTER",
         "fuzz client --inputs 20 ADAPTER",
         "matrix --adapters idle --peer idle --case client/describe-configs/v4/*",
-        "replay client/describe-configs/v4/resource-error --adapters idle --peer idle",
+        "certify client idle --adapters idle --case client/describe-configs/v4/resource-error",
         "interop --broker HEALTHY --allow-writes --adapters idle --client idle --scenario describe-topic*",
         "stress HEALTHY --allow-writes --seconds 2 --rate 300 --work produce --patience 3 --adapters idle --client idle",
     ];

@@ -7,6 +7,7 @@ pub mod offsets;
 pub mod order;
 pub mod owners;
 pub mod polls;
+pub mod producers;
 pub mod progress;
 pub mod queues;
 pub mod responses;

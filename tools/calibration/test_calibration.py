@@ -355,11 +355,11 @@ class Standings(unittest.TestCase):
             return certify.from_report(Path(report), screen, is_whole=is_whole)
 
     def test_the_report_decides_and_the_screen_explains(self):
-        self.assertEqual(self.standing({"core@2027.2": "conformant"}), Standing(certify.CONFORMANT))
-        lacking = self.standing({"core@2027.2": "not-conformant"}, "core 2027.2: it lacks Fetch\n")
+        self.assertEqual(self.standing({"core@2027.3": "conformant"}), Standing(certify.CONFORMANT))
+        lacking = self.standing({"core@2027.3": "not-conformant"}, "core 2027.3: it lacks Fetch\n")
         self.assertEqual(lacking, Standing(certify.REFUSED, "it lacks Fetch"))
-        self.assertEqual(self.standing({"core@2027.2": "incomplete"}).result, certify.INCOMPLETE)
-        self.assertEqual(self.standing({"core@2027.2": "incomplete"}, is_whole=False).result, certify.PASSES_ITS_API)
+        self.assertEqual(self.standing({"core@2027.3": "incomplete"}).result, certify.INCOMPLETE)
+        self.assertEqual(self.standing({"core@2027.3": "incomplete"}, is_whole=False).result, certify.PASSES_ITS_API)
         self.assertEqual(self.standing(None, is_whole=False).result, certify.INCOMPLETE)
 
 

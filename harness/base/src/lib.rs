@@ -34,6 +34,7 @@ pub mod shell;
 pub mod socket;
 pub mod spec;
 pub mod starvation;
+pub mod stored;
 pub mod timeouts;
 pub mod wire;
 pub mod writer;

@@ -15,10 +15,11 @@ use serde::Deserialize;
 use self::frozen::Frozen;
 pub use self::frozen::tolerate_later_invariants;
 pub use self::rules::{Rule, plain_slug};
-pub use self::standing::{Conformance, FEWEST_TOPICS, Standing, detail_of, is_by_choice, is_violation};
+pub use self::standing::{FEWEST_TOPICS, Standing, detail_of, is_by_choice, is_violation};
 use crate::case::bundled;
 use crate::pattern::{Globs, matches};
 use crate::rows::{Outcome, Role, Run};
+use crate::stored::editions::withdrawal;
 
 /// How the name of an edition ends until it is frozen.
 const DRAFT: &str = "-draft";
@@ -33,9 +34,6 @@ pub(crate) const ALL: &str = "all";
 pub struct Edition {
     #[serde(skip)]
     pub name: &'static str,
-    /// Whether a fault of a broker counts against only one profile.
-    #[serde(default)]
-    counts_a_fault_once: bool,
     #[serde(rename = "profile")]
     profiles: Vec<Profile>,
     #[serde(default, rename = "erratum")]
@@ -63,12 +61,6 @@ struct Outside {
 pub struct Erratum {
     /// Globs of ids.
     cases: Vec<String>,
-    /// The profiles of brokers that have a rule about memory. Only a run with the broker's process id measures it.
-    #[serde(default)]
-    needs_pid: Vec<String>,
-    /// The profiles of brokers that show less than their sentence promises. [`ALL`] stands for those of each role.
-    #[serde(default)]
-    limits: Vec<String>,
     /// Globs of the checks that stay, but do not send or demand the same in each release.
     #[serde(default)]
     changes: Vec<String>,
@@ -81,12 +73,6 @@ pub struct Erratum {
     relaxes: Vec<String>,
     pub date: String,
     pub why: String,
-}
-
-impl Erratum {
-    pub fn is_limit_of(&self, profile: &Profile) -> bool {
-        self.limits.iter().any(|name| name == ALL || profile.role == Role::Broker && *name == profile.name)
-    }
 }
 
 impl std::fmt::Display for Erratum {
@@ -110,10 +96,7 @@ pub struct Profile {
     /// Globs of ids. The peer does not offer the profile if all checks of one glob are `unsupported`.
     #[serde(default)]
     offered_if: Vec<String>,
-    /// Globs of ids. A check of each must pass.
-    #[serde(default)]
-    essential: Vec<String>,
-    /// For each part of `about`, the globs that show it. They are essential too.
+    /// For each part of `about`, the globs of ids that show it. A check of each must pass.
     #[serde(default)]
     promises: BTreeMap<String, Vec<String>>,
     /// Whether it needs a login, a right or a setting that a run may lack. A run without that has not tested it.
@@ -122,7 +105,7 @@ pub struct Profile {
     /// Globs of the checks that are not applicable if a policy of the broker forbids them.
     #[serde(default)]
     yields_to_policies: Vec<String>,
-    /// Whether it has a rule about memory. An erratum can say so too.
+    /// Whether it has a rule about memory.
     #[serde(default)]
     needs_pid: bool,
     /// For each API, or each message of a codec: the versions at one of which a check must pass.
@@ -210,7 +193,7 @@ impl Edition {
         self.of_role(role).filter(move |profile| profile.checks().iter().any(|check| check.id == id))
     }
 
-    /// Why a `must` is in none of its profiles. Edition 2027.1 gives no reasons.
+    /// Why a `must` is in none of its profiles.
     pub fn why_outside(&self, role: Role, id: &str) -> Option<&str> {
         let outside = self.outside.iter().find(|outside| outside.cases.iter().any(|glob| matches(glob, id)))?;
         self.with_check(role, id).next().is_none().then_some(&outside.why)
@@ -251,17 +234,12 @@ impl Profile {
         Edition::named(self.edition).expect("a profile belongs to a bundled edition")
     }
 
-    fn needs_pid(&self) -> bool {
-        let by_erratum = self.own_edition().errata.iter().any(|one| one.needs_pid.contains(&self.name));
-        self.needs_pid || self.role == Role::Broker && by_erratum
-    }
-
     /// Globs of ids. A check of each must pass.
     fn essential(&self) -> impl Iterator<Item = &String> {
-        self.essential.iter().chain(self.promises.values().flatten())
+        self.promises.values().flatten()
     }
 
-    /// `core 2027.1`.
+    /// `core 2027.3`.
     pub fn title(&self) -> String {
         format!("{} {}", self.name, self.edition)
     }
@@ -302,6 +280,10 @@ impl Claim {
         let mut editions = words.iter().filter_map(|word| Some(word.split_once('@')?.1));
         let chosen = editions.next().unwrap_or(Edition::latest().name);
         ensure!(editions.all(|other| other == chosen), "one run has only one edition");
+        if let Some(why) = withdrawal(chosen.trim_end_matches(DRAFT)) {
+            let latest = Edition::latest().name;
+            bail!("{why}. Make a new run with edition {latest}, as in `--profile {CORE}@{latest}`");
+        }
         // The name of a draft that is gone stands for the edition that it has become.
         let edition = Edition::named(chosen).or_else(|| Edition::named(chosen.strip_suffix(DRAFT)?));
         let edition = edition.with_context(|| {
@@ -325,8 +307,8 @@ impl Claim {
         Ok(Claim { edition, profiles: edition.of_role(role).filter_map(chosen).collect(), words: words.collect() })
     }
 
-    /// The claim of a stored run. The error is that of a file from a newer release, or of an edited one. A run of a draft
-    /// that is gone claims nothing.
+    /// The claim of a stored run. The error is that of a withdrawn edition, of a file from a newer release, or of an
+    /// edited one. A run of a draft that is gone claims nothing.
     pub fn of_run(run: &Run, role: Role) -> Option<anyhow::Result<Claim>> {
         let is_gone = |edition: &str| edition.ends_with(DRAFT) && Edition::named(edition).is_none();
         let claims_nothing =
@@ -344,27 +326,19 @@ impl Claim {
     }
 
     pub fn needs_pid(&self) -> bool {
-        self.profiles.iter().any(|(profile, _)| profile.needs_pid())
+        self.profiles.iter().any(|(profile, _)| profile.needs_pid)
     }
 
-    /// The errata that withdraw or change a check of its profiles, or that limit one of them.
+    /// The errata that withdraw or change a check of its profiles.
     pub fn errata(&self) -> impl Iterator<Item = &Erratum> {
         let concerns = |erratum: &Erratum, profile: &Profile| {
             erratum.cases.iter().any(|glob| profile.frozen_checks().iter().any(|check| matches(glob, &check.id)))
-                || profile.role == Role::Broker && erratum.needs_pid.contains(&profile.name)
-                || erratum.is_limit_of(profile)
                 || erratum.changes.iter().any(|glob| profile.checks().iter().any(|check| matches(glob, &check.id)))
         };
         self.edition
             .errata
             .iter()
             .filter(move |erratum| self.profiles.iter().any(|(profile, _)| concerns(erratum, profile)))
-    }
-
-    /// What a conformant peer may still get wrong.
-    pub fn limits(&self) -> impl Iterator<Item = &str> {
-        let is_limit = |erratum: &&Erratum| self.profiles.iter().any(|(profile, _)| erratum.is_limit_of(profile));
-        self.edition.errata.iter().filter(is_limit).map(|erratum| &*erratum.why)
     }
 
     /// The longest workload that one of the profiles needs.
@@ -383,17 +357,17 @@ mod tests {
 
     #[test]
     fn all_demands_core_and_the_profiles_that_are_named() {
-        let claim = claim("acls all@2027.1 acls").unwrap();
+        let claim = claim("acls all@2027.3 acls").unwrap();
         let demanded = claim.profiles.iter().filter(|(_, is_demanded)| *is_demanded).map(|(one, _)| &*one.name);
         assert_eq!(Vec::from_iter(demanded), ["core", "acls"]);
-        assert_eq!(claim.words, ["acls@2027.1", "all@2027.1"]);
+        assert_eq!(claim.words, ["acls@2027.3", "all@2027.3"]);
         assert_eq!(claim.profiles.len(), claim.edition.of_role(Role::Broker).count());
     }
 
     #[test]
     fn a_wrong_name_or_edition_gets_the_choices() {
         for (words, says) in
-            [("cor", "choose from core, "), ("core@1999.1", "only 2027.1"), ("core@1 all@2", "one edition")]
+            [("cor", "choose from core, "), ("core@1999.1", "only 2027.3"), ("core@1 all@2", "one edition")]
         {
             assert!(claim(words).unwrap_err().to_string().contains(says), "{words}");
         }
@@ -403,15 +377,17 @@ mod tests {
     fn a_draft_is_used_only_by_name_and_its_runs_outlive_it() {
         assert!(!claim("core").unwrap().edition.is_draft());
         let of = |word: &str| Claim::of_run(&Run { profiles: vec![word.to_owned()], ..Run::default() }, Role::Broker);
-        assert!(of("core@1999.1-draft").is_none() && of("core@2027.2-draft").is_none());
-        assert_eq!(claim("core@2027.2-draft").unwrap().words, ["core@2027.2"]);
+        assert!(of("core@1999.1-draft").is_none() && of("core@2027.3-draft").is_none());
+        assert_eq!(claim("core@2027.3-draft").unwrap().words, ["core@2027.3"]);
         assert!(of("core@1999.1").unwrap().is_err());
     }
 
     #[test]
-    fn a_name_without_an_edition_is_never_that_of_a_limited_profile() {
-        let limits = Edition::latest().errata.iter().flat_map(|erratum| &erratum.limits);
-        assert_eq!(Vec::from_iter(limits), [""; 0], "freeze an edition that closes the gap");
+    fn a_withdrawn_edition_names_the_upgrade() {
+        for words in ["core@2027.1", "groups all@2027.2", "core@2027.2-draft"] {
+            let error = claim(words).unwrap_err().to_string();
+            assert!(error.contains("is withdrawn") && error.contains("--profile core@2027.3"), "{error}");
+        }
     }
 
     #[test]
@@ -446,8 +422,7 @@ mod tests {
 
     #[test]
     fn each_part_of_a_profiles_sentence_has_its_checks() {
-        // The first edition was frozen without promises.
-        for profile in BUNDLED[1..].iter().flat_map(|edition| &edition.profiles) {
+        for profile in BUNDLED.iter().flat_map(|edition| &edition.profiles) {
             let mut rest = profile.about.clone();
             for (words, globs) in &profile.promises {
                 assert!(rest.contains(words) && !globs.is_empty(), "{}: {words}", profile.name);

@@ -6,6 +6,7 @@ mod basis;
 mod blocked_by;
 mod cause;
 mod circumstances;
+mod conformance;
 mod kind;
 mod loss;
 mod rate;
@@ -25,6 +26,7 @@ pub use self::attempts::with_retries;
 pub use self::basis::Basis;
 pub use self::cause::{Cause, WrongField, without_amounts};
 pub(crate) use self::circumstances::Circumstances;
+pub use self::conformance::Conformance;
 pub use self::kind::Kind;
 pub use self::loss::is_data_field;
 pub use self::rate::Rate;
@@ -111,12 +113,15 @@ pub struct Run {
     /// True if the run was interrupted, so that some checks may be missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
-    /// The profiles that `certify` was asked for, such as `core@2027.1`.
+    /// The profiles that `certify` was asked for, such as `core@2027.3`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub profiles: Vec<String>,
     /// The peers whose results come from other people's bundles, such as `broker/acme@1.0`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub submitted: Vec<String>,
+    /// If its edition is withdrawn: what its certificate says about each profile that it demanded. No row has that.
+    #[serde(skip)]
+    pub claimed: Vec<(String, Conformance)>,
 }
 
 impl Run {

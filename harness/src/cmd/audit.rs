@@ -1,4 +1,4 @@
-//! Checks somebody's bundle: its results, its pages and its certificate have to follow from its transcripts.
+//! Checks somebody's bundle: its results and its certificate have to follow from its transcripts.
 //!
 //! The hash of a bundle shows only accidents, because anybody can compute it again. This check shows edits. It cannot show
 //! that the transcripts come from the product that they name.
@@ -12,34 +12,29 @@
 //   certificate, or fail a run that it reports as passed.
 // - The rest of `results.jsonl`: Details that the transcripts do not give are not checked. Neither are the marks of
 //   `--known` and `--baseline`. Durations are not compared. The same holds for another release.
-// - The certificate and its badge: Each byte follows from the results. From another release: The three files agree, and
-//   list no version that did not pass. Counts, and the wording of the reasons against a profile, may differ, and are
-//   then not checked.
-// - Other pages, and `evidence/`: Each byte follows from the results. From another release: A file that differs is not
-//   checked. It is refused if it hides that the run failed, or wrongly claims conformance.
+// - The certificate: Each value follows from the results. From another release: It lists no version that did not pass.
+//   Counts, and the wording of faults, may differ, and are then not checked. One of a withdrawn edition is only tied to
+//   its rows.
+// - Pages: A bundle has none. Those that an earlier release has added are never read.
 
-mod pages;
+mod certificate;
 mod rows;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{anyhow, bail, ensure};
 use show::text::visible_line;
 
 use super::{Exit, Failure, rejudge, saved_run};
 use crate::catalogue::Catalogue;
 use crate::codecs::judge::{is_asked, operations};
+use crate::report::ROWS;
 use crate::report::bundle::{self, Archive};
-use crate::report::certificate::{self, Certificate, Issued};
-use crate::report::matrix::Matrix;
-use crate::report::{BADGE, ROWS};
 use base::case::history::Release;
-use base::profile::{Claim, Conformance, tolerate_later_invariants};
-use base::rows::{Op, Outcome, Results, Run, word};
-
-/// The most bytes of a certificate's file.
-const CERTIFICATE_LIMIT: u64 = 1 << 20;
+use base::profile::{Claim, tolerate_later_invariants};
+use base::rows::{Op, Outcome, Results, Run, Verdict, word};
+use base::stored::editions::withdrawn_in;
 
 /// A bundle that has passed the check.
 pub(super) struct Audit {
@@ -51,9 +46,13 @@ pub(super) struct Audit {
     pub has_same_rules: bool,
     /// The case of each stated verdict that the transcripts do not confirm. Such a transcript had a secret, or its case has changed.
     pub unconfirmed: Vec<String>,
-    pub certificate: Option<Certificate>,
+    /// Its `certificate.json`.
+    pub certificate: Option<serde_json::Value>,
+    /// The pages that an earlier release has added.
+    pub ignored: Vec<String>,
     /// The files that could not be checked in full, by the reason.
     pub unchecked: BTreeMap<String, Vec<String>>,
+    archive: Archive,
 }
 
 /// The error says why the bundle is refused.
@@ -77,10 +76,12 @@ pub(super) fn audit(file: &Path) -> Result<Audit, Failure> {
         Err(error) if error.is::<bundle::Newer>() => return Err(Failure::usage(format!("{name}: {error}"))),
         read => read.map_err(refused)?,
     };
-    if let Some(Err(why)) = stated.peers.first().and_then(|peer| Claim::of_run(&stated.run, peer.role)) {
+    if let Some(Err(why)) = stated.peers.first().and_then(|peer| Claim::of_run(&stated.run, peer.role))
+        && withdrawn_in(&stated.run).is_none()
+    {
         return Err(Failure::usage(format!("{name}: {}", visible_line(&why.to_string()))));
     }
-    archive.check_names().map_err(refused)?;
+    let ignored = bundle::pages(&archive).map_err(refused)?;
     let own_cases = super::selection::cases_like(&["none/".to_owned()], &[])?.sha256.clone();
     let has_same_rules = stated.run.cases_sha256 == own_cases && stated.run.suite == env!("CARGO_PKG_VERSION");
     let is_strict = has_same_rules || !stated.run.profiles.is_empty();
@@ -99,9 +100,11 @@ pub(super) fn audit(file: &Path) -> Result<Audit, Failure> {
         has_same_rules,
         unconfirmed: Vec::new(),
         certificate: None,
+        ignored,
         unchecked: BTreeMap::new(),
+        archive,
     };
-    audit.check(&archive).map_err(refused)?;
+    audit.check().map_err(refused)?;
     Ok(audit)
 }
 
@@ -125,8 +128,23 @@ fn judged_again(stated: &Results, archive: &Archive, is_strict: bool) -> anyhow:
     }
     judged.run.profiles.clone_from(&stated.run.profiles);
     judged.run.partial |= stated.run.partial;
+    judged.run.claimed.clone_from(&stated.run.claimed);
     tolerate_later_invariants(&mut judged, &stated.run);
+    if withdrawn_in(&stated.run).is_some() {
+        tolerate_as_stated(&mut judged, stated);
+    }
     Ok(judged)
+}
+
+/// Only its rows still say which invariants a withdrawn edition has tolerated.
+fn tolerate_as_stated(judged: &mut Results, stated: &Results) {
+    let failures = stated.outcomes.iter().filter(|one| one.verdict.without_known() == Verdict::Fail);
+    let failed = BTreeSet::from_iter(failures.map(|one| &one.case));
+    for outcome in judged.outcomes.iter_mut().filter(|one| one.verdict == Verdict::Fail) {
+        if outcome.broken_must_invariant().is_some() && !failed.contains(&outcome.case) {
+            outcome.verdict = Verdict::Differs;
+        }
+    }
 }
 
 /// A profile names cases, so it would not miss one operation of a codec's case.
@@ -151,57 +169,34 @@ impl Audit {
         self.judged.as_ref().filter(|_| is_doubtful).unwrap_or(&self.stated)
     }
 
+    /// The results for pages, with all their evidence. They are those of the transcripts if the rows say more than these.
+    pub fn for_pages(&self) -> anyhow::Result<Results> {
+        let is_doubtful = self.unchecked.values().flatten().any(|file| file == ROWS);
+        self.judged.clone().filter(|_| is_doubtful).map_or_else(|| bundle::whole_rows(&self.archive), Ok)
+    }
+
     fn leave_unchecked(&mut self, file: &str, why: &str) {
         self.unchecked.entry(why.to_owned()).or_default().push(file.to_owned());
     }
 
-    fn check(&mut self, archive: &Archive) -> anyhow::Result<()> {
+    fn check(&mut self) -> anyhow::Result<()> {
         let origin = |run: &Run| (run.seed, run.level, run.started.clone(), run.partial);
         let is_same_run = self.judged.as_ref().is_none_or(|judged| origin(&judged.run) == origin(&self.stated.run));
         ensure!(is_same_run, "its results and its transcripts are of different runs");
         self.unconfirmed = self.compare_verdicts()?;
-        self.certificate = self.check_certificate(archive)?;
         if self.judged.is_none() {
-            let history = archive.has(brokers::stress::FILE).then_some(brokers::stress::FILE);
-            for name in [ROWS].into_iter().chain(archive.transcripts()).chain(history) {
-                self.leave_unchecked(name, "the bundle has no transcripts that this release can judge");
-            }
-        } else if !self.unconfirmed.is_empty() {
+            let history = self.archive.has(brokers::stress::FILE).then_some(brokers::stress::FILE);
+            let files = [ROWS].into_iter().chain(self.archive.transcripts()).chain(history).map(str::to_owned);
+            let why = "the bundle has no transcripts that this release can judge";
+            self.unchecked.insert(why.to_owned(), files.collect());
+            // The evidence takes much memory, and there is nothing to compare it with.
+            return self.ensure_no_certificate();
+        }
+        if !self.unconfirmed.is_empty() {
             self.leave_unchecked(ROWS, "the transcripts do not confirm each verdict");
         }
-        // The evidence takes much memory, so it is read only if there is something to compare it with.
-        if self.judged.is_none() && archive.pages().next().is_none() {
-            return Ok(());
-        }
-        let rows = bundle::whole_rows(archive)?;
+        let rows = bundle::whole_rows(&self.archive)?;
         self.compare_details(&rows);
-        self.check_pages(archive, &rows)
-    }
-
-    fn check_certificate(&self, archive: &Archive) -> anyhow::Result<Option<Certificate>> {
-        let Some(issued) = Issued::of(&Matrix::of(&self.stated)) else {
-            let has_one = archive.has(certificate::JSON) || archive.has(certificate::PAGE);
-            ensure!(!has_one, "it has a certificate, but its results ask for no profile of a named product");
-            return Ok(None);
-        };
-        let text = |name| anyhow::Ok(String::from_utf8(archive.read(name, CERTIFICATE_LIMIT)?)?);
-        let held = issued
-            .check(&self.stated.outcomes, [&text(certificate::JSON)?, &text(certificate::PAGE)?, &text(BADGE)?])?;
-        let again =
-            self.judged.as_ref().and_then(|judged| Issued::of(&Matrix::of(judged))).context("no transcripts")?;
-        for entry in held.profiles.iter().filter(|entry| entry.result == Conformance::Conformant) {
-            let found = again.certificate.profiles.iter().find(|other| other.name == entry.name);
-            let result = found.map_or(Conformance::NotOffered, |other| other.result);
-            // An edition is frozen, so every release records each of its checks.
-            let is_undecided =
-                result == Conformance::Incomplete && !self.unconfirmed.is_empty() && again.is_whole(&entry.name);
-            ensure!(
-                result == Conformance::Conformant || is_undecided,
-                "its certificate says conformant to {}, but its transcripts give {}",
-                entry.name,
-                result.words()
-            );
-        }
-        Ok(Some(held))
+        self.check_certificate(&rows.sorted())
     }
 }

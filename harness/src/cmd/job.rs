@@ -196,7 +196,7 @@ impl Job {
             known_file::write(path, results)?;
         }
         if let Some(bundle) = &self.terms.args.bundle {
-            report::bundle::write(bundle, folder, self.select.record.as_deref(), &self.cases.infos())
+            report::bundle::write(bundle, folder, self.select.record.as_deref())
                 .with_context(|| format!("--bundle {}", bundle.display()))?;
             output::print(&format!("bundle: {}\n", bundle.display()))?;
         }

@@ -85,14 +85,9 @@ enum What {
     },
 }
 
-/// Writes the report. It marks the cases that changed since the run.
+/// Writes the report, and prints its result.
 fn write(out: &Path, inputs: &[PathBuf], mut results: Results, mut repeats: Repeats, dates: &Dates) -> CommandResult {
-    let cases = cases_of(&results)?;
-    cases.add_aspects(results.outcomes.iter_mut().chain(&mut repeats.shared));
-    // The writer would otherwise sort a copy.
-    results.sort();
-    report::folder::begin(out, inputs)?;
-    let success = report::write_with(out, (&results, &repeats), &infos_of(&results, &cases), dates)?;
+    let success = super::saved_run::render(out, inputs, (&mut results, &mut repeats), dates)?;
     tell_changes(&results);
     let text = format!("result: {success}\nreport: {}\n", out.join("index.html").display());
     output::result(&text, || json!({ "result": success, "report": out.display().to_string() }))?;

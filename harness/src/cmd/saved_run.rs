@@ -1,11 +1,15 @@
-//! Opens the results of an earlier run: its report folder, its results.jsonl or its bundle.
+//! Opens the results of an earlier run: its report folder, its results.jsonl or its bundle. Also renders them again.
 
 use super::Failure;
-use crate::report::ROWS;
+use super::selection::{cases_of, infos_of};
 use crate::report::bundle::{self, Archive};
+use crate::report::success::Success;
+use crate::report::{self, Dates, ROWS, certificate};
 use base::case::history::Release;
+use base::files;
 use base::peer::withhold_breaches;
 use base::rows::{Outcome, Repeats, Results, Row};
+use base::stored::editions;
 use std::fs::File;
 use std::io::{BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -58,9 +62,31 @@ fn open(path: &Path, parse: impl FnOnce(BufReader<File>) -> anyhow::Result<Resul
     let path = &rows_of(path);
     let read = || match is_bundle(path) {
         true => bundle::whole_rows(&Archive::open(path)?),
-        false => parse(BufReader::new(File::open(path)?)),
+        false => parse(BufReader::new(File::open(path)?)).map(|results| with_claims(results, path)),
     };
     let is_other_file = path.extension().is_some_and(|extension| extension != "jsonl" && extension != "zip");
     let advice = if is_other_file { "; give a report folder, its results.jsonl or a bundle" } else { "" };
     read().map_err(|error| Failure::usage(format!("{}: {error:#}{advice}", path.display())))
+}
+
+/// The certificate of a report lies beside its `rows`.
+fn with_claims(mut results: Results, rows: &Path) -> Results {
+    let file = || File::open(rows.with_file_name(certificate::JSON));
+    editions::add_claims(&mut results.run, || file().and_then(|file| files::read_all(file, certificate::LIMIT)).ok());
+    results
+}
+
+/// Writes the report of results that come from `inputs`. It marks the cases that changed since the run.
+pub(super) fn render(
+    out: &Path,
+    inputs: &[PathBuf],
+    (results, repeats): (&mut Results, &mut Repeats),
+    dates: &Dates,
+) -> Result<Success, Failure> {
+    let cases = cases_of(results)?;
+    cases.add_aspects(results.outcomes.iter_mut().chain(&mut repeats.shared));
+    // The writer would otherwise sort a copy.
+    results.sort();
+    report::folder::begin(out, inputs)?;
+    Ok(report::write_with(out, (results, repeats), &infos_of(results, &cases), dates)?)
 }

@@ -38,7 +38,8 @@ pub(super) fn load(file: &Path) -> Result<Results, Failure> {
         *peer = Peer { certified: true, apache: false, named: false, required: false, ..own };
     }
     let submitted = results.peers.iter().map(Peer::in_role).collect();
-    results.run = Run { level: Level::Must, command: None, profiles: Vec::new(), submitted, ..results.run };
+    let (profiles, claimed) = Default::default();
+    results.run = Run { level: Level::Must, command: None, profiles, claimed, submitted, ..results.run };
     Ok(results)
 }
 

@@ -4,30 +4,31 @@ use super::audit::{Audit, audit};
 use super::options::warn_unused;
 use super::rejudge::{FEW, some_of};
 use super::selection::{cases_like, infos_of, tell_changes};
-use super::{Cli, Command, CommandResult, Exit, Failure, certify};
-use crate::report::certificate::SELF_CERTIFIED;
+use super::{Cli, Command, CommandResult, Exit, Failure, certify, saved_run};
+use crate::report::certificate::{self, SELF_CERTIFIED};
 use crate::report::matrix::Matrix;
 use crate::report::profiles::Claimed;
-use crate::report::{self, success, terminal, words};
+use crate::report::{self, Dates, success, terminal, words};
 use anyhow::anyhow;
 use base::output;
 use base::pattern::{is_glob, name_and_version};
-use base::profile::{Claim, Standing, tolerate_later_invariants};
-use base::rows::{PROGRAM, Peer, Results, Role, Run, Verdict};
+use base::profile::{Claim, Edition, Standing, tolerate_later_invariants};
+use base::rows::{PROGRAM, Peer, Repeats, Results, Role, Run, Verdict};
+use base::stored::editions::{withdrawal, withdrawn_in};
 use clap::Parser as _;
 use show::text::{counted, visible_line};
 use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
-/// Check that the results, the pages and the certificate of a bundle follow from its transcripts, and optionally repeat a sample.
+/// Check that the results and the certificate of a bundle follow from its transcripts. Optionally render its pages, or repeat a sample.
 ///
 /// A bundle comes from `certify --bundle`. It is self-certified: only --run shows how the product itself behaves.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   kafka-conform certify broker 127.0.0.1:9092 --bundle broker.zip
   kafka-conform verify broker.zip
-  kafka-conform verify certificate.zip --profile core
+  kafka-conform verify certificate.zip --profile core --out report
   kafka-conform verify broker.zip --run 100 -- 127.0.0.1:9092 --allow-writes
   kafka-conform verify codec.zip --run 100 -- python3 my_codec.py
 
@@ -35,7 +36,7 @@ A bundle never starts a program or connects to an address by itself. Give the pe
 shows the bundle's command on a terminal and asks you first.
 
 Exit codes: 0 the bundle is verified; 1 it was modified, it does not meet a profile, or the new results differ;
-2 usage error, or `--run` has no peer; 3 the bundle's run or the new one is incomplete.")]
+2 usage error, or `--run` has no peer; 3 the bundle's run or the new one is incomplete, or its edition is withdrawn.")]
 pub struct Args {
     /// The bundle
     file: PathBuf,
@@ -43,6 +44,9 @@ pub struct Args {
     /// means the newest edition, as for `certify`. NAME@EDITION names another [default: the profiles of the bundle's run]
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     profile: Vec<String>,
+    /// Render the report and the certificate's page from the bundle's data into this folder
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
     /// Run N of the bundle's cases again, or `all`
     #[arg(long, value_name = "N|all", value_parser = sample)]
     run: Option<usize>,
@@ -63,12 +67,19 @@ fn sample(text: &str) -> anyhow::Result<usize> {
     if text == "all" { Ok(usize::MAX) } else { text.parse().map_err(|_| anyhow!("give a number of cases, or all")) }
 }
 
-/// Runs the command.
-pub fn run(args: Args) -> CommandResult {
-    args.output.apply();
-    warn_unused(args.seed != 1 && args.run.is_none(), "--seed", "without --run");
-    let audit = audit(&args.file)?;
-    let checked = what_was_checked(&args.file, &audit);
+/// A bundle that follows from its transcripts.
+pub struct Verified {
+    /// Whether it is complete, and meets the profiles that are demanded.
+    pub exit: Exit,
+    /// What was checked, the findings, and the certificate.
+    pub text: String,
+    audit: Audit,
+    has_same_cases: bool,
+}
+
+/// Checks a bundle, and demands these profiles, or else its own. The error says why the bundle is refused.
+pub fn check(file: &Path, profiles: &[String]) -> Result<Verified, Failure> {
+    let audit = audit(file)?;
     // A bundle may truly report failures, but an incomplete one vouches for nothing.
     let results = audit.shown();
     let exit = [&audit.stated, results]
@@ -76,25 +87,34 @@ pub fn run(args: Args) -> CommandResult {
         .map(|results| Exit::of_reading(&success::of(&Matrix::of(results))))
         .find(|exit| *exit != Exit::Expected)
         .unwrap_or(Exit::Expected);
-    let (exit, demanded) = match args.profile.is_empty() {
-        true => demand_own(&audit, exit),
-        false => demand(&audit, &args.profile)?,
-    };
-    let ending = of_certificate(&audit) + &demanded;
+    let (exit, demanded) = if profiles.is_empty() { demand_own(&audit, exit) } else { demand(&audit, profiles)? };
     // The summary describes only a few cases. A glob, or no pattern at all, would load every case.
     let is_id = |case: &&str| case.matches('/').count() == 3 && !is_glob(case);
     let shown = terminal::shown_cases(results).into_iter().filter(is_id).chain(["none/"]).map(str::to_owned);
     let cases = cases_like(&shown.collect::<Vec<_>>(), &[])?;
     let summary = terminal::summary(results, &infos_of(results, &cases), None);
+    let text = [what_was_checked(file, &audit), summary, of_certificate(&audit), demanded].concat();
+    Ok(Verified { exit, text, has_same_cases: audit.stated.run.cases_sha256 == *cases.sha256, audit })
+}
+
+/// Runs the command.
+pub fn run(args: Args) -> CommandResult {
+    args.output.apply();
+    warn_unused(args.seed != 1 && args.run.is_none(), "--seed", "without --run");
+    let Verified { exit, mut text, audit, has_same_cases } = check(&args.file, &args.profile)?;
+    if let Some(out) = &args.out {
+        text += &render(&audit, out)?;
+    }
     let json = || {
+        let (results, unchecked) = (audit.shown(), audit.unchecked.values().flatten().chain(&audit.ignored));
         serde_json::json!({ "type": "bundle", "peers": results.peers, "result": success::of(&Matrix::of(results)),
             "unconfirmed": audit.unconfirmed.len(), "unconfirmed_cases": BTreeSet::from_iter(&audit.unconfirmed),
-            "unchecked": BTreeSet::from_iter(audit.unchecked.values().flatten()),
-            "certificate": audit.certificate })
+            "unchecked": BTreeSet::from_iter(unchecked), "certificate": audit.certificate,
+            "withdrawn": withdrawn_in(&results.run).is_some(), "report": args.out.as_deref().map(Path::to_string_lossy) })
     };
-    output::result(&format!("{checked}{summary}{ending}"), json)?;
+    output::result(&text, json)?;
     let before = audit.stated;
-    if before.run.cases_sha256 != *cases.sha256 {
+    if !has_same_cases {
         let suite = visible_line(&before.run.suite);
         output::tell(format_args!("the bundle was made with different cases, by kafka-conform {suite}"));
         tell_changes(&before);
@@ -112,6 +132,15 @@ pub fn run(args: Args) -> CommandResult {
     }
 }
 
+/// Writes the pages into `out`. Returns the lines that name them.
+fn render(audit: &Audit, out: &Path) -> Result<String, Failure> {
+    saved_run::render(out, &[], (&mut audit.for_pages()?, &mut Repeats::default()), &Dates::new())?;
+    let pages =
+        [("report", "index.html"), ("certificate", certificate::PAGE)].map(|(what, name)| (what, out.join(name)));
+    let written = pages.iter().filter(|(_, page)| page.is_file());
+    Ok(written.map(|(what, page)| format!("{what}: {}\n", page.display())).collect())
+}
+
 /// The first lines, which say how far the bundle's word was taken.
 fn what_was_checked(file: &Path, audit: &Audit) -> String {
     let (name, all) = (file.display(), audit.stated.outcomes.len());
@@ -125,28 +154,44 @@ fn what_was_checked(file: &Path, audit: &Audit) -> String {
              between releases."
         ),
     };
-    if audit.unchecked.is_empty() {
-        return format!("{name} is unchanged. {evidence}\n");
-    }
-    let mut text = format!("{name} is verified only in part. {evidence}\n");
+    let mut text = match (audit.unchecked.is_empty(), audit.ignored.is_empty()) {
+        (true, true) => format!("{name} is unchanged. {evidence}\n"),
+        (true, false) => format!("The data of {name} is unchanged. {evidence}\n"),
+        (false, _) => format!("{name} is verified only in part. {evidence}\n"),
+    };
     for (why, files) in &audit.unchecked {
-        let (evidence, mut named): (Vec<_>, Vec<_>) =
-            files.iter().cloned().partition(|file| file.starts_with("evidence/"));
-        named.extend((!evidence.is_empty()).then(|| format!("{} in evidence/", counted(evidence.len(), "file"))));
-        text += &format!("  not checked: {} ({})\n", named.join(", "), visible_line(why));
+        text += &format!("  not checked: {} ({})\n", files.join(", "), visible_line(why));
     }
-    if audit.judged.is_some() {
-        if !audit.unconfirmed.is_empty() {
-            text += &format!("  not confirmed: {}\n", some_of(&audit.unconfirmed, FEW));
-        }
+    if audit.judged.is_some() && !audit.unconfirmed.is_empty() {
+        text += &format!("  not confirmed: {}\n", some_of(&audit.unconfirmed, FEW));
+    }
+    if !audit.ignored.is_empty() {
+        let (evidence, mut named): (Vec<_>, Vec<_>) =
+            audit.ignored.iter().cloned().partition(|file| file.starts_with("evidence/"));
+        named.extend((!evidence.is_empty()).then(|| format!("{} in evidence/", counted(evidence.len(), "file"))));
+        text += &format!("  ignored: {} (anybody can edit a page, so do not trust these)\n", named.join(", "));
+    }
+    if audit.judged.is_some() && !(audit.unchecked.is_empty() && audit.ignored.is_empty()) {
         let file = base::shell::quote(&name.to_string());
-        text += &format!("  To read a report that follows from the transcripts alone, run: {PROGRAM} rejudge {file}\n");
+        text += &format!("  To read pages that follow from the transcripts, run: {PROGRAM} verify {file} --out DIR\n");
     }
     text
 }
 
+/// Says why a bundle of a withdrawn edition meets no profile, and what to do.
+fn withdrawal_of(audit: &Audit) -> Option<String> {
+    let why = withdrawal(withdrawn_in(&audit.stated.run)?)?;
+    Some(format!("{why}. Ask for a new run with edition {}", Edition::latest().name))
+}
+
 /// Like [`demand`], for the profiles that the bundle's run has asked for. `otherwise` is the status apart from those.
 fn demand_own(audit: &Audit, otherwise: Exit) -> (Exit, String) {
+    if let Some(why) = withdrawal_of(audit) {
+        let was_refuted = audit.stated.run.claimed.iter().any(|(_, result)| result.refutes());
+        let (exit, what) = if was_refuted { (Exit::Failed, "not met") } else { (Exit::Environment, "undecided") };
+        let words = visible_line(&audit.stated.run.profiles.join(","));
+        return (exit, format!("the bundle's own profiles, {words}: {what}; {why}\n"));
+    }
     let matrix = audit.judged.as_ref().map(Matrix::of);
     let Some(Ok(claimed)) = matrix.iter().flat_map(Matrix::rows).next().and_then(Claimed::of) else {
         return (otherwise, "It claims no profile, so a failed check does not decide the exit code.\n".to_owned());
@@ -161,25 +206,28 @@ fn demand(audit: &Audit, words: &[String]) -> Result<(Exit, String), Failure> {
     let line = |exit, what: &str| Ok((exit, format!("--profile {}: {what}\n", words.join(","))));
     let parse =
         |role, words: &[String]| Claim::parse(role, words).map_err(|why| Failure::usage(format!("--profile: {why}")));
-    let (Some(certificate), Some(judged)) = (&audit.certificate, &audit.judged) else {
-        audit.stated.peers.first().map(|peer| parse(peer.role, words)).transpose()?;
+    let peer = audit.stated.peers.first();
+    let claim = peer.map(|peer| parse(peer.role, words)).transpose()?;
+    if let Some(why) = withdrawal_of(audit) {
+        return line(Exit::Failed, &format!("not met; {why}"));
+    }
+    let matrix = audit.judged.as_ref().filter(|_| audit.certificate.is_some()).map(Matrix::of);
+    let row = matrix.iter().flat_map(Matrix::rows).next();
+    let (Some(claim), Some(row), Some(Ok(own))) = (claim, row, row.and_then(Claimed::of)) else {
         return line(Exit::Failed, "not met, because the bundle has no certificate");
     };
-    let claim = parse(certificate.role, words)?;
-    if claim.edition.name != certificate.edition {
-        let (held, asked) = (&certificate.edition, claim.edition.name);
+    if claim.edition.name != own.claim.edition.name {
+        let (held, asked) = (own.claim.edition.name, claim.edition.name);
         let why = format!("not met, because the certificate is for edition {held}, not {asked}");
         let named = Vec::from_iter(words.iter().map(|word| format!("{}@{held}", name_and_version(word).0))).join(",");
         return line(Exit::Failed, &format!("{why}. To accept that edition, name it: --profile {named}"));
     }
-    let is_certified = |name: &str| certificate.profiles.iter().any(|entry| entry.name == name);
+    let is_certified = |name: &str| own.claim.profiles.iter().any(|(profile, _)| profile.name == name);
     if let Some((profile, _)) = claim.profiles.iter().find(|(profile, _)| !is_certified(&profile.name)) {
         return line(Exit::Failed, &format!("not met, because the certificate is not for {}", profile.title()));
     }
-    let peer = judged.peers.first().ok_or_else(|| anyhow!("the bundle names no peer"))?;
     let profiles = claim.profiles.iter().map(|(profile, _)| *profile);
-    let claimed =
-        Claimed { standings: Standing::in_each(profiles, (&judged.run, peer), judged.outcomes.iter()), claim };
+    let claimed = Claimed { standings: Standing::in_each(profiles, (row.run, &row.peer), row.outcomes()), claim };
     let (exit, what) = decide(&claimed);
     line(exit, &what)
 }
@@ -197,16 +245,19 @@ fn of_certificate(audit: &Audit) -> String {
     let (Some(certificate), Some(judged)) = (&audit.certificate, &audit.judged) else {
         return "This bundle has no certificate.\n".to_owned();
     };
+    if withdrawn_in(&judged.run).is_some() {
+        return String::new();
+    }
     let matrix = Matrix::of(judged);
     let sentence: String = matrix.rows().map(report::verdict::sentence).collect();
     let mut limits: String = matrix.rows().map(report::profiles::limits).collect();
     let options = report::selection::deciding(&audit.stated.run).join(" ");
     limits.extend((!options.is_empty()).then(|| format!("options of the run: {}\n", visible_line(&options))));
-    if certificate.role == Role::Broker && report::selection::lacked_overlap(&audit.stated.run) {
+    if certificate["role"] == Role::Broker.name() && report::selection::lacked_overlap(&audit.stated.run) {
         limits +=
             "note: With these options, that release let too few cases overlap to show a race. Ask for a new run.\n";
     }
-    let digest = visible_line(&certificate.verdicts_sha256);
+    let digest = certificate["verdicts_sha256"].as_str().unwrap_or_default();
     format!("\ncertificate, computed again: {sentence}\n{limits}digest of the verdicts: {digest}\n{SELF_CERTIFIED}\n")
 }
 
@@ -230,7 +281,7 @@ fn run_again(mut before: Results, peer: &Peer, wanted: usize, args: &Args) -> Re
     let parsed = Cli::try_parse_from(words).map_err(|error| Failure::usage(error.to_string()))?;
     let Command::Certify(sample) = parsed.command else { unreachable!("the words start with `certify`") };
     certify::run_sample(sample)?;
-    let mut after = super::saved_run::load(&out)?;
+    let mut after = saved_run::load(&out)?;
     tolerate_later_invariants(&mut after, &before.run);
     let exit = Exit::of_reading(&success::of(&Matrix::of(&after)));
     // The user may have given less consent than the bundle's author.

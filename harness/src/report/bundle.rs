@@ -1,26 +1,25 @@
-//! A report as one file that others can verify: a zip archive whose comment is a hash of all its other bytes.
+//! The data of a run as one file that others can verify: a zip archive whose comment is a hash of all its other bytes.
 
 mod archive;
 mod rows;
 
 pub(crate) use self::archive::Archive;
+use super::ROWS;
 use super::certificate::{self, Issued};
 use super::matrix::Matrix;
-use super::{Dates, PAGES, ROWS, captures, success, terminal, words};
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use base::files;
-use base::rows::{CaseInfo, PROGRAM, Results, Role, Run};
+use base::rows::{Results, Run};
+use base::stored::{self, editions};
 use base::writer::{self, Kind};
 use codec::hex;
 use sha2::{Digest as _, Sha256};
-use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufRead, BufReader, Cursor, Write as _};
+use std::io::{BufRead, BufReader, Cursor, Read as _, Write as _};
 use std::path::Path;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
-pub(crate) const README: &str = "README.txt";
 /// The most bytes that the transcripts, or the history, may have on disk.
 pub(crate) const EVIDENCE_LIMIT: u64 = 1 << 30;
 /// The folder with the record of the run.
@@ -42,12 +41,11 @@ impl std::fmt::Display for Newer {
 
 impl std::error::Error for Newer {}
 
-/// Packs the report in `folder` and the files of `record` into the file `to`.
+/// Packs the rows of the report in `folder`, their certificate, and the files of `record` into the file `to`.
 pub fn write(
     to: &Path,
     folder: &Path,
     record: Option<&Path>,
-    cases: &BTreeMap<String, CaseInfo>,
 ) -> anyhow::Result<()> {
     let size = std::fs::metadata(folder.join(ROWS))?.len();
     let most = ROWS_LIMIT >> 20;
@@ -66,20 +64,15 @@ pub fn write(
             copied.push((format!("{TRANSCRIPTS}/{}", entry.file_name().display()), entry.path()));
         }
     }
-    // `verify` renders the stored rows too, and must get the same bytes.
-    let pages = pages(&stored, cases, &selection(&stored.run))?;
-    ensure!(
-        pages.len() + copied.len() <= archive::MOST_FILES,
-        "the report has too many files: select fewer cases with --case"
-    );
     let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
     for (name, path) in copied {
         archive.start_file(name, SimpleFileOptions::default())?;
         std::io::copy(&mut File::open(path)?, &mut archive)?;
     }
-    for (name, bytes) in pages {
-        archive.start_file(name, SimpleFileOptions::default())?;
-        archive.write_all(&bytes)?;
+    // `verify` derives it from the stored rows too.
+    if let Some(issued) = Issued::of(&Matrix::of(&stored.sorted())) {
+        archive.start_file(certificate::JSON, SimpleFileOptions::default())?;
+        archive.write_all(issued.json().as_bytes())?;
     }
     archive.set_raw_comment(Box::new(NO_HASH))?;
     let mut bytes = archive.finish()?.into_inner();
@@ -102,12 +95,33 @@ pub fn read(path: &Path) -> anyhow::Result<Results> {
 
 /// Like [`read`], for an open bundle.
 pub(crate) fn short_rows(archive: &Archive) -> anyhow::Result<Results> {
-    rows::read(open_rows(archive)?).map_err(|error| anyhow::anyhow!("{ROWS}: {error}"))
+    let results = rows::read(open_rows(archive)?).map_err(|error| anyhow::anyhow!("{ROWS}: {error}"))?;
+    Ok(with_claims(results, archive))
 }
 
 /// Returns the rows with all their evidence.
 pub(crate) fn whole_rows(archive: &Archive) -> anyhow::Result<Results> {
-    rows::read_whole(open_rows(archive)?).context(ROWS)
+    Ok(with_claims(rows::read_whole(open_rows(archive)?).context(ROWS)?, archive))
+}
+
+fn with_claims(mut results: Results, archive: &Archive) -> Results {
+    editions::add_claims(&mut results.run, || archive.read(certificate::JSON, certificate::LIMIT).ok());
+    results
+}
+
+/// Returns the rendered files that an earlier release has put into a bundle. Fails if it has any other file beside its data.
+pub(crate) fn pages(archive: &Archive) -> anyhow::Result<Vec<String>> {
+    let (others, format) = (archive.beside_data()?, stored::format_of(&first_line(archive)?));
+    if let Some(name) = others.iter().find(|name| !stored::bundles::is_page(format, name)) {
+        bail!("the archive has the file {name:.300}, which is no part of a bundle");
+    }
+    Ok(others)
+}
+
+fn first_line(archive: &Archive) -> anyhow::Result<Vec<u8>> {
+    let mut line = Vec::new();
+    open_rows(archive)?.take(rows::HEAD as u64).read_until(b'\n', &mut line)?;
+    Ok(line)
 }
 
 fn open_rows(archive: &Archive) -> anyhow::Result<impl BufRead> {
@@ -116,30 +130,6 @@ fn open_rows(archive: &Archive) -> anyhow::Result<impl BufRead> {
         Some(why) => Err(Newer(why).into()),
         None => Ok(lines),
     }
-}
-
-/// Renders each file of a bundle that follows from its rows. Returns them by name.
-pub(crate) fn pages(
-    results: &Results,
-    cases: &BTreeMap<String, CaseInfo>,
-    selection: &str,
-) -> std::io::Result<BTreeMap<String, Vec<u8>>> {
-    let results = results.sorted();
-    let matrix = Matrix::of(&results);
-    let issued = Issued::of(&matrix);
-    let dates = Dates::new();
-    let rendered = super::pages(&matrix, cases, &dates, issued.as_ref(), &success::of(&matrix)).map(|page| page());
-    let mut texts = Vec::from_iter(PAGES.into_iter().zip(rendered));
-    texts.push((README, about(&results, cases, selection)));
-    texts.extend(
-        issued.iter().flat_map(|issued| [(certificate::JSON, issued.json()), (certificate::PAGE, issued.page())]),
-    );
-    let mut pages = BTreeMap::from_iter(texts.into_iter().map(|(name, text)| (name.to_owned(), text.into_bytes())));
-    captures::render(&matrix, cases, &mut |name, bytes| {
-        pages.insert(name, bytes);
-        Ok(())
-    })?;
-    Ok(pages)
 }
 
 /// The options that select the checks of a run again, with the edition of each profile.
@@ -153,25 +143,4 @@ pub(crate) fn selection(run: &Run) -> String {
 
 fn hash(bytes: &[u8]) -> String {
     hex(&Sha256::digest(bytes))
-}
-
-/// The text of the bundle's `README.txt`.
-fn about(results: &Results, cases: &BTreeMap<String, CaseInfo>, selection: &str) -> String {
-    let summary = terminal::summary(results, cases, None);
-    let again = |peer| format!("  {}\n", words::certify(PROGRAM, peer, selection));
-    let again: Vec<String> = results.peers.iter().map(again).collect();
-    let is_broker = results.peers.iter().any(|peer| peer.role == Role::Broker);
-    let peer = if is_broker { "HOST:PORT [--allow-writes] [OPTIONS]" } else { "COMMAND" };
-    format!(
-        "kafka-conform {} judged on {}:\n\n{}\nindex.html is the report, {ROWS} has every outcome. SHA-256 of the cases: {}\n\n\
-         Check that the results follow from the transcripts, then judge a sample again on a peer that you choose:\n  kafka-conform verify FILE\n  kafka-conform verify FILE --run 100 -- {peer}\n\n\
-         transcripts/ has everything that the peer did. Judge it again without the peer:\n  kafka-conform rejudge transcripts\n\n\
-         The author of this bundle ran this command. Read it before you repeat it:\n{}\n{}\n",
-        results.run.suite,
-        results.run.started.as_deref().unwrap_or("an unknown day"),
-        anstream::adapter::strip_str(&summary),
-        results.run.cases_sha256,
-        again.concat(),
-        super::NON_AFFILIATION,
-    )
 }

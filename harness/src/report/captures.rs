@@ -42,7 +42,7 @@ pub fn write(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) ->
 }
 
 /// Gives the path and the bytes of each file to `keep`.
-pub fn render(
+fn render(
     matrix: &Matrix,
     cases: &BTreeMap<String, CaseInfo>,
     keep: &mut dyn FnMut(String, Vec<u8>) -> io::Result<()>,

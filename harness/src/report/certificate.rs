@@ -3,8 +3,6 @@
 mod check;
 mod context;
 
-pub(crate) use self::check::is_same_json;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
@@ -23,11 +21,13 @@ use super::score::{self, Score};
 use super::selection;
 use super::words::{ranges, sign, word};
 use base::format::Format;
-use base::profile::{Claim, Conformance, Standing};
-use base::rows::{Outcome, Role};
+use base::profile::Standing;
+use base::rows::{Conformance, Outcome, Role};
 
 pub(crate) const JSON: &str = "certificate.json";
 pub(crate) const PAGE: &str = "certificate.html";
+/// The most bytes of [`JSON`].
+pub(crate) const LIMIT: u64 = 1 << 20;
 
 /// What every certificate says about itself.
 pub(crate) const SELF_CERTIFIED: &str = "This certificate is self-certified: its author ran the suite, and nobody else \
@@ -47,12 +47,11 @@ pub(crate) struct Certificate {
     /// The dates, cases and reasons of the errata that concern its role or profiles.
     errata: Vec<String>,
     pub verdicts_sha256: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    context: Option<Context>,
-    /// What no profile of its role tests. Certificates have it from format 12 on.
+    context: Context,
+    /// What no profile of its role tests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     untested: Option<String>,
-    /// The options that change how checks run. Certificates have them from format 13 on, and the notes too.
+    /// The options that change how checks run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     options: Vec<String>,
     /// What the profiles miss in this run, and the faults outside them.
@@ -82,7 +81,7 @@ pub(crate) struct Entry {
     versions: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     score: Option<Score>,
-    /// The findings that keep the peer from the profile, the worst first. Certificates have them from format 13 on.
+    /// The findings that keep the peer from the profile, the worst first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     faults: Vec<Fault>,
 }
@@ -103,12 +102,6 @@ impl std::fmt::Display for Fault {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.title)?;
         self.rule.iter().try_for_each(|rule| write!(f, " (rule {rule})"))
-    }
-}
-
-impl Entry {
-    fn conformance(&self) -> Conformance {
-        if self.not_tested && self.result.is_absent() { Conformance::NotTested } else { self.result }
     }
 }
 
@@ -152,7 +145,7 @@ impl<'a> Issued<'a> {
             suite: row.run.suite.clone(),
             errata: errata.collect(),
             verdicts_sha256: digest(row.outcomes()),
-            context: Some(Context::of(row, &claimed.claim)),
+            context: Context::of(row, &claimed.claim),
             untested: Some(profiles::untested(row.peer.role).to_owned()),
             options: selection::deciding(row.run),
             notes,
@@ -166,66 +159,36 @@ impl<'a> Issued<'a> {
     }
 
     pub fn json(&self) -> String {
-        self.certificate.json()
-    }
-
-    pub fn badge(&self) -> String {
-        self.certificate.badge(&self.claimed.claim)
-    }
-
-    pub fn page(&self) -> String {
-        let gap = |standing: &Standing| profiles::gaps(standing, &BTreeSet::new()).into_iter().next();
-        let obstacles = self.claimed.standings.iter().map(gap);
-        self.certificate.page(&self.claimed.claim, obstacles)
-    }
-}
-
-// `verify` demands the same bytes from the certificates of earlier releases. So keep their form, or keep the old one too.
-impl Certificate {
-    fn json(&self) -> String {
-        visible_json(&serde_json::to_string_pretty(self).expect("a certificate is plain data")) + "\n"
+        visible_json(&serde_json::to_string_pretty(&self.certificate).expect("a certificate is plain data")) + "\n"
     }
 
     /// It is green only if each profile that the run demands is conformant.
-    fn badge(&self, claim: &Claim) -> String {
-        let all = self.profiles.iter().zip(&claim.profiles);
-        let demanded = all.filter(|(entry, (_, is_named))| *is_named || !entry.result.is_absent());
-        let results = Vec::from_iter(demanded.map(|(entry, _)| (&*entry.name, entry.conformance())));
-        let label = format!("Kafka {} {}", word(self.role), self.edition);
-        let message = format!("{} (self-certified)", profiles::summary(&results));
-        let is_met = results.iter().all(|(_, result)| *result == Conformance::Conformant);
-        let color = if is_met { "brightgreen" } else { "red" };
+    pub fn badge(&self) -> String {
+        let label = format!("Kafka {} {}", word(self.certificate.role), self.certificate.edition);
+        let message = format!("{} (self-certified)", self.claimed.summary());
+        let color = if self.claimed.is_met() { "brightgreen" } else { "red" };
         format!("{}\n", json!({ "schemaVersion": 1, "label": label, "message": message, "color": color }))
     }
 
-    /// `obstacles` has the worst one of each profile, apart from its faults.
-    fn page(&self, claim: &Claim, obstacles: impl Iterator<Item = Option<String>>) -> String {
-        let lines =
-            self.profiles.iter().zip(&claim.profiles).zip(obstacles).map(|((entry, (profile, _)), obstacle)| {
-                let look = profiles::look(entry.result);
-                (entry, Line { about: &profile.about, class: word(look), sign: sign(look), obstacle })
-            });
-        let conformant = || self.profiles.iter().filter(|entry| entry.result == Conformance::Conformant);
+    pub fn page(&self) -> String {
+        let certificate = &self.certificate;
+        let conformant = || certificate.profiles.iter().filter(|entry| entry.result == Conformance::Conformant);
         let mut versions: BTreeMap<&str, BTreeSet<i16>> = BTreeMap::new();
         for (api, listed) in conformant().flat_map(|entry| &entry.versions) {
             versions.entry(api).or_default().extend(versions_in(listed));
         }
+        let Product { name, version } = &certificate.product;
         let page = Page {
-            certificate: self,
-            role: word(self.role),
+            certificate,
+            context: &certificate.context,
+            heading: certificate.context.title.clone().unwrap_or_else(|| format!("{name} {version}")),
+            role: word(certificate.role),
             conformant: conformant().map(|entry| &*entry.name).collect(),
-            lines: lines.collect(),
+            lines: certificate.profiles.iter().zip(self.claimed.standings.iter().map(Line::of)).collect(),
             versions: versions.into_iter().map(|(api, all)| (api, ranges(&Vec::from_iter(all)))).collect(),
+            notes: [SELF_CERTIFIED, NON_AFFILIATION],
         };
-        let rendered = match &self.context {
-            Some(context) => {
-                let Product { name, version } = &self.product;
-                let heading = context.title.clone().unwrap_or_else(|| format!("{name} {version}"));
-                PageWithContext { body: page, context, heading }.render()
-            }
-            None => page.render(),
-        };
-        visible(&rendered.expect("the template writes plain data into memory"))
+        visible(&page.render().expect("the template writes plain data into memory"))
     }
 }
 
@@ -241,7 +204,7 @@ fn versions_in(text: &str) -> impl Iterator<Item = i16> {
 fn entry<'o>(row: &Row, standing: &Standing<'o>, findings: &[Finding<'o>]) -> Entry {
     Entry {
         name: standing.profile.name.clone(),
-        result: standing.conformance(),
+        result: if standing.conformance().is_absent() { Conformance::NotOffered } else { standing.conformance() },
         not_tested: standing.conformance() == Conformance::NotTested,
         passed: standing.passed.len(),
         tolerated: standing.tolerated,
@@ -270,7 +233,7 @@ fn passed_versions(row: &Row, standing: &Standing) -> BTreeMap<String, String> {
 }
 
 /// Ties a certificate to the results in one bundle.
-fn digest<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> String {
+pub(crate) fn digest<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> String {
     let lines =
         BTreeSet::from_iter(outcomes.map(|one| format!("{} {} {}\n", one.case, word(one.op), word(one.verdict))));
     codec::hex(&lines.iter().fold(Sha256::new(), Sha256::chain_update).finalize())
@@ -278,32 +241,31 @@ fn digest<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> String {
 
 #[derive(Template)]
 #[template(path = "certificate.html")]
-struct PageWithContext<'c> {
-    body: Page<'c>,
-    context: &'c Context,
-    heading: String,
-}
-
-/// By itself, it is the page of the formats 5 to 9.
-#[derive(Template)]
-#[template(path = "certificate-5.html")]
 struct Page<'c> {
     certificate: &'c Certificate,
+    context: &'c Context,
+    heading: String,
     role: String,
     conformant: Vec<&'c str>,
     lines: Vec<(&'c Entry, Line)>,
     versions: BTreeMap<&'c str, String>,
+    notes: [&'static str; 2],
 }
 
-impl Page<'_> {
-    fn notes(&self) -> [&'static str; 2] {
-        [SELF_CERTIFIED, NON_AFFILIATION]
-    }
-}
-
+/// What the page says about a profile beside its [`Entry`].
 struct Line {
     about: &'static str,
+    result: &'static str,
     class: String,
     sign: &'static str,
+    /// The worst one, apart from the faults.
     obstacle: Option<String>,
+}
+
+impl Line {
+    fn of(standing: &Standing) -> Line {
+        let (result, look) = (standing.conformance().words(), profiles::look(standing.conformance()));
+        let obstacle = profiles::gaps(standing, &BTreeSet::new()).into_iter().next();
+        Line { about: &standing.profile.about, result, class: word(look), sign: sign(look), obstacle }
+    }
 }

@@ -17,8 +17,6 @@ mod releases;
 pub(crate) mod spec;
 mod timeline;
 
-pub(crate) use self::packed::is_same_page;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 

@@ -10,8 +10,8 @@ use super::score::{self, Score};
 use super::success::{self, Success};
 use super::{findings, names, profiles, shut_out, words};
 use base::case::bundled;
-use base::profile::{Conformance, Edition, Standing};
-use base::rows::{Peer, Role, Verdict};
+use base::profile::{Edition, Standing};
+use base::rows::{Conformance, Peer, Role, Verdict};
 use show::text;
 
 /// A peer in the words of the first page.

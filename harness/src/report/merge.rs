@@ -41,6 +41,7 @@ pub fn merge(runs: Vec<Results>) -> Result<Results, String> {
         // No single command produced the merged run.
         merged.run.command = None;
         merged.run.profiles.clear();
+        merged.run.claimed.clear();
         merged.run.submitted.extend(next.run.submitted);
         merged.run.partial |= next.run.partial;
         for peer in next.peers {

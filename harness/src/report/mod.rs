@@ -59,6 +59,7 @@ pub use diff::diff;
 pub use merge::merge;
 
 use base::rows::{CaseInfo, Repeats, Results};
+use base::stored::editions::withdrawn_in;
 use base::{files, writer};
 use matrix::Matrix;
 
@@ -72,7 +73,7 @@ pub(crate) const ROWS: &str = "results.jsonl";
 /// The generated reports.
 const PAGES: [&str; 5] = ["matrix.json", "matrix.md", JUNIT, "index.html", BADGE];
 const JUNIT: &str = "junit.xml";
-pub(crate) const BADGE: &str = "badge.json";
+const BADGE: &str = "badge.json";
 /// The files that only a run with a certificate has.
 const OF_CERTIFICATE: [&str; 2] = [certificate::JSON, certificate::PAGE];
 
@@ -128,7 +129,10 @@ pub(crate) fn write_with(
         written.insert(name.to_owned());
     }
     // A report that is rendered again in its own folder may have had more of these.
-    let is_rendered = |name: &str| OF_CERTIFICATE.contains(&name) || name.starts_with(captures::FOLDER);
+    // Nothing could make the certificate of a withdrawn edition again, so that stays.
+    let is_withdrawn = withdrawn_in(&results.run).is_some();
+    let is_rendered =
+        |name: &str| OF_CERTIFICATE.contains(&name) && !is_withdrawn || name.starts_with(captures::FOLDER);
     for name in folder::own_files(out).iter().filter(|name| is_rendered(name) && !written.contains(*name)) {
         folder::remove(out, name)?;
     }

@@ -8,8 +8,9 @@ use show::text::{counted, visible_line};
 use super::matrix::{Matrix, Row};
 use super::words::{markdown_text, word};
 use super::{score, selection};
-use base::profile::{CORE, Claim, Conformance, Edition, Standing, detail_of};
-use base::rows::{Role, Verdict, kept};
+use base::profile::{CORE, Claim, Edition, Standing, detail_of};
+use base::rows::{Conformance, Role, Run, Verdict, kept};
+use base::stored::editions::withdrawn_in;
 
 /// What a profile does not show about a conformant peer of any role. Certificates keep these sentences, so the list only grows.
 pub(super) const UNTESTED: [(Role, &str); 3] = [
@@ -57,7 +58,7 @@ impl<'a> Claimed<'a> {
     }
 
     pub fn is_refuted(&self) -> bool {
-        self.demanded().any(|one| !matches!(one.conformance(), Conformance::Conformant | Conformance::Incomplete))
+        self.demanded().any(|one| one.conformance().refutes())
     }
 
     pub fn why_incomplete(&self) -> Option<String> {
@@ -72,7 +73,7 @@ impl<'a> Claimed<'a> {
 }
 
 /// Like [`Claimed::summary`], for these profiles and results.
-pub(super) fn summary(results: &[(&str, Conformance)]) -> String {
+fn summary(results: &[(&str, Conformance)]) -> String {
     let mut parts = Vec::new();
     for (conformance, start) in [
         (Conformance::Conformant, "conformant to"),
@@ -87,6 +88,13 @@ pub(super) fn summary(results: &[(&str, Conformance)]) -> String {
         }
     }
     parts.join("; ")
+}
+
+/// What the certificate of a withdrawn edition has claimed. It follows the name of the peer in a sentence.
+pub(super) fn withdrawn_claim(run: &Run) -> Option<String> {
+    let edition = withdrawn_in(run).filter(|_| !run.claimed.is_empty())?;
+    let results = summary(&Vec::from_iter(run.claimed.iter().map(|(name, result)| (&**name, *result))));
+    Some(format!("had this result in the withdrawn edition {edition}: {}", kept(visible_line(&results), SHOWN)))
 }
 
 /// The standings that reports show. A run of `certify` has only those that it asked for, unless it came as a checked bundle.
@@ -107,11 +115,10 @@ pub(super) fn in_editions<'a>(
     }
 }
 
-/// A line for each of the [`notes`] of a run, and for each limit of its edition.
+/// A line for each of the [`notes`] of a run.
 pub(crate) fn limits(row: &Row) -> String {
-    let Some(Ok(Claimed { claim, standings })) = Claimed::of(row) else { return String::new() };
-    let limits = notes(row, &standings).into_iter().chain(claim.limits().map(str::to_owned));
-    limits.map(|limit| format!("note: {limit}\n")).collect()
+    let Some(Ok(Claimed { standings, .. })) = Claimed::of(row) else { return String::new() };
+    notes(row, &standings).into_iter().map(|limit| format!("note: {limit}\n")).collect()
 }
 
 /// What the profiles miss in this run: a later invariant that the peer breaks, checks that a fault in another profile has

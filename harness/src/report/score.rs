@@ -6,8 +6,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::findings::Finding;
-use base::profile::{Conformance, Rule, Standing};
-use base::rows::Outcome;
+use base::profile::{Rule, Standing};
+use base::rows::{Conformance, Outcome};
 
 /// Counts rules. The profiles of codecs have none, and count checks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ pub(crate) use super::state::is_judged;
 pub use super::state::{State, Success};
 use super::words::listed;
 use base::api;
-use base::rows::{Outcome, Reason, Role, Verdict, kept};
+use base::rows::{Conformance, Outcome, Reason, Role, Verdict, kept};
 use show::text::{counted, visible_line};
 
 /// The start of the reason why a run without any verdict is incomplete.
@@ -79,6 +79,7 @@ fn messages<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> usize {
 /// No known deviation and no baseline excuses a profile that the run asked for.
 fn misses_a_profile(row: &Row) -> bool {
     Claimed::of(row).is_some_and(|claimed| claimed.is_ok_and(|claimed| claimed.is_refuted()))
+        || row.run.claimed.iter().any(|(_, result)| result.refutes())
 }
 
 /// A failure outranks an incomplete run, unless the owner of a broker has to repair it.
@@ -118,7 +119,17 @@ fn why_incomplete(row: &Row) -> Option<String> {
         .or_else(|| some("ended with a harness-error", &|outcome| outcome.verdict == Verdict::HarnessError))
         .or_else(|| some("did not run", &is_abandoned))
         .or_else(|| some("ended with an adapter-gap, because the adapter omits features of the library", &is_gap))
-        .or_else(|| Claimed::of(row)?.map_or_else(|error| Some(error.to_string()), |claimed| claimed.why_incomplete()))
+        .or_else(|| why_undecided(row))
+}
+
+/// Says why a profile of the run has no result. A run of a withdrawn edition keeps the results of its certificate.
+fn why_undecided(row: &Row) -> Option<String> {
+    let claimed = &row.run.claimed;
+    let was_decided = !claimed.is_empty() && claimed.iter().all(|(_, result)| *result != Conformance::Incomplete);
+    match Claimed::of(row)? {
+        Ok(claimed) => claimed.why_incomplete(),
+        Err(error) => (!was_decided).then(|| error.to_string()),
+    }
 }
 
 /// Whether a check did not run because the suite lost the peer. A broker's checks may also lack consent or a setting,

@@ -73,6 +73,9 @@ pub fn sentence(row: &Row) -> String {
             score.map(|score| format!(" {score}.")).unwrap_or_default()
         );
     }
+    if let Some(claim) = profiles::withdrawn_claim(row.run) {
+        return format!("{name} {claim}.");
+    }
     let (faults, others): (Vec<Finding>, _) = findings.into_iter().partition(Finding::is_violation);
     let is_incomplete = success::of_peer(row).incomplete.is_some();
     let judged = row.outcomes().filter(|outcome| success::is_judged(outcome)).count();
@@ -92,7 +95,7 @@ pub fn sentence(row: &Row) -> String {
     format!("{name} {state}{}.", if is_incomplete { ", and the run is incomplete" } else { "" })
 }
 
-/// `is conformant to core and configs 2027.2, and is not conformant to acls`.
+/// `is conformant to core and configs 2027.3, and is not conformant to acls`.
 fn in_profiles(claimed: &Claimed) -> String {
     const VERBS: [(&str, &str); 6] = [
         ("conformant", "is conformant to"),

@@ -37,7 +37,7 @@ const LAYERS: [(&str, &str); 4] = [
     (
         "harness/base/src",
         "as_hex compiled_in files writer format parallel pattern procfs shell socket spec starvation timeouts secrets private capture output progress \
-         interrupt wire rows judge case api profile peer mutation driver lib",
+         interrupt wire rows judge case api stored profile peer mutation driver lib",
     ),
     ("harness/brokers/src", "stress *"),
     ("harness/clients/src", "server *"),

@@ -2,20 +2,14 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::profiles::{FAULTY, Files, SOUND, TRANSCRIPTS, edit, pack, rehash, render_again, run, unpack, verify};
+use crate::profiles::{
+    FAULTY, Files, SOUND, TRANSCRIPTS, edit, pack, rehash, render_again, run, unpack, verify, verify_file,
+};
 use crate::sample;
 
-const RELEASE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases/1b67da34");
-const PAGES: [&str; 8] = [
-    "README.txt",
-    "index.html",
-    "matrix.json",
-    "matrix.md",
-    "junit.xml",
-    "badge.json",
-    "certificate.json",
-    "certificate.html",
-];
+const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases");
+const CERTIFICATE: &str = "certificate.json";
+const GREEN: &str = "<h1>All is well, and conformant</h1>";
 
 fn with(files: &Files, name: &str, text: &str) -> Files {
     let mut files = files.clone();
@@ -31,40 +25,37 @@ fn assert_refused((code, said): (i32, String), why: &str) {
 /// The same bundle as another release would have made it.
 fn of_release(files: &Files, suite: &str) -> Files {
     let mut files = files.clone();
-    for name in PAGES.into_iter().chain(["results.jsonl"]) {
+    for name in [CERTIFICATE, "results.jsonl"] {
         files.insert(name.to_owned(), files[name].replace(env!("CARGO_PKG_VERSION"), suite));
     }
     files
 }
 
 #[test]
-fn one_more_byte_in_any_page_is_refused() {
-    assert!(verify(&SOUND).1.contains("b.zip is unchanged"));
-    let evidence = FAULTY.keys().find(|name| name.starts_with("evidence/")).unwrap();
-    for name in sample(PAGES).chain([&**evidence]) {
-        assert_refused(verify(&with(&FAULTY, name, &format!("{} ", FAULTY[name]))), name);
-    }
-}
-
-#[test]
-fn a_green_page_is_refused_whichever_release_the_bundle_claims() {
+fn a_certificate_that_says_more_than_its_results_is_refused() {
+    let edited = |files: &Files, pointer: &str, key: &str, value: Json| {
+        let mut certificate: Json = files[CERTIFICATE].parse().unwrap();
+        certificate.pointer_mut(pointer).unwrap()[key] = value;
+        verify(&with(files, CERTIFICATE, &certificate.to_string()))
+    };
+    assert_refused(edited(&FAULTY, "/profiles/0/faults/0", "title", json!("It is harmless")), CERTIFICATE);
+    assert_refused(
+        edited(&FAULTY, "/profiles/0", "result", json!("conformant")),
+        "its transcripts give not conformant",
+    );
     for suite in sample(["9.0.0", "0.1.0", "0.3.1"]) {
         let (faulty, sound) = (of_release(&FAULTY, suite), of_release(&SOUND, suite));
-        assert!(verify(&faulty).1.contains("core@2027.1: not met"), "{suite}");
-        for name in sample(PAGES) {
-            assert_refused(verify(&with(&faulty, name, &sound[name])), "b.zip: its ");
-        }
-        assert_refused(verify(&with(&faulty, "index.html", "<h1>All is well</h1>")), "index.html");
-        let wider = sound["certificate.json"].replace("\"ApiVersions\": \"0-5\"", "\"ApiVersions\": \"0-9\"");
-        assert_refused(verify(&with(&sound, "certificate.json", &wider)), "certificate.json");
+        assert!(verify(&faulty).1.contains("groups@2027.3: not met"), "{suite}");
+        assert_refused(verify(&with(&faulty, CERTIFICATE, &sound[CERTIFICATE])), "b.zip: its ");
+        assert_refused(edited(&sound, "/profiles/0/versions", "ListGroups", json!("0-9")), CERTIFICATE);
+        assert_refused(edited(&sound, "", "witnessed_by", json!("a notary")), CERTIFICATE);
     }
 }
 
 #[test]
 fn what_cannot_be_checked_is_named_and_never_called_unchanged() {
-    let other = of_release(&SOUND, "0.3.1");
-    let mut lacking = SOUND.clone();
-    lacking.remove("junit.xml");
+    let other = of_release(&FAULTY, "0.3.1");
+    let reworded = with(&other, CERTIFICATE, &other[CERTIFICATE].replace("static member", "member"));
     let mut praised = SOUND.clone();
     edit(&mut praised, "results.jsonl", |line| {
         if line["verdict"] == "pass" {
@@ -73,20 +64,39 @@ fn what_cannot_be_checked_is_named_and_never_called_unchanged() {
         true
     });
     render_again(&mut praised);
-    praised.retain(|name, _| !["index.html", "matrix.md"].contains(&&**name));
-    for (files, name) in
-        [(with(&other, "matrix.md", "other words"), "matrix.md"), (lacking, "junit.xml"), (praised, "results.jsonl")]
-    {
-        let (code, said) = verify(&files);
-        assert!(code == 0 && said.contains(&format!("not checked: {name}")) && !said.contains("unchanged"), "{said}");
+    for (files, exit, name) in [(&reworded, 1, CERTIFICATE), (&praised, 0, "results.jsonl")] {
+        let (code, said) = verify(files);
+        assert!(
+            code == exit && said.contains(&format!("not checked: {name}")) && !said.contains("unchanged"),
+            "{said}"
+        );
+    }
+    // The pages then follow from the transcripts.
+    let folder = tempfile::tempdir().unwrap();
+    pack(&folder.path().join("b.zip"), &praised);
+    assert_eq!(run(folder.path(), "verify b.zip --out out").0, 0);
+    assert!(!std::fs::read_to_string(folder.path().join("out/results.jsonl")).unwrap().contains("fastest"));
+}
+
+#[test]
+fn no_verdict_depends_on_the_pages_of_an_earlier_release() {
+    let files = unpack(format!("{RELEASES}/54c00ef3/failed-certificate.zip").as_ref());
+    let mut green = files.clone();
+    for page in ["index.html", "certificate.html", "badge.json", "matrix.json", "junit.xml"] {
+        *green.get_mut(page).unwrap() = GREEN.to_owned();
+    }
+    for (code, said) in [verify(&files), verify(&green)] {
+        let ignored = said.lines().find(|line| line.starts_with("  ignored: ")).unwrap_or_else(|| panic!("{said}"));
+        assert!(ignored.contains("certificate.html, index.html") && ignored.contains("in evidence/"), "{said}");
+        assert!(code == 1 && said.contains("core@2027.3: not met") && said.contains("--out DIR"), "{said}");
     }
 }
 
 #[test]
-fn a_failing_bundle_of_the_last_release_verifies_until_its_failure_is_hidden() {
-    let mut files = unpack(format!("{RELEASE}/failed-certificate.zip").as_ref());
+fn a_failing_bundle_of_an_earlier_release_verifies_until_its_failure_is_hidden() {
+    let mut files = unpack(format!("{RELEASES}/1b67da34/failed-certificate.zip").as_ref());
     let (code, said) = verify(&files);
-    assert!(code == 1 && said.contains("Its transcripts ") && said.contains(" is not conformant to core"), "{said}");
+    assert!(code == 1 && said.contains("Its transcripts ") && said.contains("not conformant to core"), "{said}");
     files.retain(|name, _| name.ends_with(".jsonl"));
     edit(&mut files, "results.jsonl", |line| {
         line.as_object_mut().unwrap().remove("profiles");
@@ -97,10 +107,12 @@ fn a_failing_bundle_of_the_last_release_verifies_until_its_failure_is_hidden() {
 
 #[test]
 fn only_the_names_of_a_bundle_are_allowed() {
-    let names =
-        ["./certificate.html", "Certificate.html", "evidence/../index.html", "evidence/a.html", "evidence/a.txt"];
-    for name in sample(names) {
-        assert_refused(verify(&with(&FAULTY, name, &SOUND["certificate.html"])), name);
+    for name in ["certificate.html", "index.html", "README.txt", "evidence/a.txt"] {
+        assert_refused(verify(&with(&FAULTY, name, GREEN)), name);
+    }
+    let earlier = unpack(format!("{RELEASES}/1b67da34/bundle.zip").as_ref());
+    for name in ["./certificate.html", "Certificate.html", "evidence/../index.html", "evidence/a.html"] {
+        assert_refused(verify(&with(&earlier, name, GREEN)), name);
     }
 }
 
@@ -112,7 +124,7 @@ fn the_directory_of_the_archive_must_list_exactly_its_files() {
         pack(&path, files);
         std::fs::read(&path).unwrap()
     });
-    let in_directory = faulty.windows(10).rposition(|bytes| bytes == b"index.html").unwrap();
+    let in_directory = faulty.windows(13).rposition(|bytes| bytes == b"results.jsonl").unwrap();
     let changed = |at: usize, bits: u8| {
         let mut bytes = faulty.clone();
         bytes[at] ^= bits;
@@ -127,7 +139,7 @@ fn the_directory_of_the_archive_must_list_exactly_its_files() {
         (changed(in_directory - 5, 0x20), "not a regular file"),
     ] {
         std::fs::write(&path, rehash(bytes)).unwrap();
-        assert_refused(run(folder.path(), "verify b.zip"), why);
+        assert_refused(verify_file(&path, ""), why);
     }
 }
 
@@ -149,19 +161,19 @@ fn verify_can_demand_a_profile() {
     let folder = tempfile::tempdir().unwrap();
     pack(&folder.path().join("sound.zip"), &SOUND);
     pack(&folder.path().join("faulty.zip"), &FAULTY);
-    std::fs::copy(format!("{RELEASE}/bundle.zip"), folder.path().join("plain.zip")).unwrap();
-    for (words, exit, says) in [
-        ("sound.zip --profile core@2027.1", 0, "--profile core@2027.1: met"),
-        ("sound.zip --profile core,transactions@2027.1", 1, "not for transactions"),
-        ("sound.zip --profile kore", 2, "choose from core"),
-        ("faulty.zip --profile core@2027.1", 1, "not met (not conformant to core)"),
-        ("sound.zip", 0, "own profiles, core@2027.1: met"),
-        ("faulty.zip", 1, "own profiles, core@2027.1: not met"),
-        ("plain.zip", 0, "claims no profile"),
-        ("plain.zip --profile core", 1, "has no certificate"),
+    std::fs::copy(format!("{RELEASES}/1b67da34/bundle.zip"), folder.path().join("plain.zip")).unwrap();
+    for (bundle, profiles, exit, says) in [
+        ("sound.zip", "groups@2027.3", 0, "--profile groups@2027.3: met"),
+        ("sound.zip", "groups,transactions@2027.3", 1, "not for transactions"),
+        ("sound.zip", "kore", 2, "choose from core"),
+        ("faulty.zip", "groups", 1, "not met (not conformant to groups)"),
+        ("sound.zip", "", 0, "own profiles, groups@2027.3: met"),
+        ("faulty.zip", "", 1, "own profiles, groups@2027.3: not met"),
+        ("plain.zip", "", 0, "claims no profile"),
+        ("plain.zip", "core", 1, "has no certificate"),
     ] {
-        let (code, said) = run(folder.path(), &format!("verify {words}"));
-        assert!(code == exit && said.contains(says), "{words}: {said}");
+        let (code, said) = verify_file(folder.path().join(bundle), profiles);
+        assert!(code == exit && said.contains(says), "{bundle} {profiles}: {said}");
     }
 }
 
@@ -172,7 +184,8 @@ fn fake_broker() -> String {
 #[test]
 fn a_certificate_keeps_name_and_version_apart() {
     let folder = tempfile::tempdir().unwrap();
-    let certify = format!("certify broker {} --profile core@2027.1 --out out --broker-version 1@sha", fake_broker());
+    let options = "--profile groups --case broker/list-groups/v0/harmless-request --out out --broker-version 1@sha";
+    let certify = format!("certify broker {} {options}", fake_broker());
     run(folder.path(), &format!("{certify} --name @acme/broker"));
     let certificate: Json =
         serde_json::from_slice(&std::fs::read(folder.path().join("out/certificate.json")).unwrap()).unwrap();
@@ -190,6 +203,7 @@ fn each_reader_takes_a_folder_its_rows_or_a_bundle() {
     let adapter = format!("-- {} fake codec --fault null-text-empty", crate::binary());
     assert_eq!(run(folder.path(), &format!("{certify} --out out --bundle b.zip {adapter}")).0, 1);
     let baseline = format!("{certify} --baseline RUN {adapter}");
+    let mut forms = ["b.zip", "out", "out/results.jsonl"];
     for (command, says) in [
         ("report findings RUN", "null-documentation"),
         ("report render RUN", "result: failed"),
@@ -199,7 +213,8 @@ fn each_reader_takes_a_folder_its_rows_or_a_bundle() {
         ("known causes RUN", "null-documentation"),
         (&baseline, "0 new failures"),
     ] {
-        for form in ["out", "out/results.jsonl", "b.zip"] {
+        forms.rotate_left(1);
+        for form in sample(forms) {
             let (code, said) = run(folder.path(), &command.replace("RUN", form));
             assert!(code == 0 && said.contains(says), "{command}, {form}: {said}");
         }

@@ -7,7 +7,7 @@ use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 
 use crate::binary;
-use crate::profiles::run;
+use crate::profiles::{run, verify_file};
 use crate::publishing::published;
 
 fn read(path: impl AsRef<Path>) -> String {
@@ -49,7 +49,7 @@ fn a_certificate_has_the_faults_and_counts_of_its_report_and_no_page_says_more_a
     for (verdict, key) in [("pass", "passed"), ("fail", "failed"), ("unsupported", "not_applicable")] {
         assert_eq!(entry[key], counts.get(verdict).copied().unwrap_or(0), "{key}");
     }
-    assert!(run(folder, "verify b.zip").1.contains("b.zip is unchanged"));
+    assert!(verify_file(folder.join("b.zip"), "").1.contains("b.zip is unchanged"));
 
     assert!(!published(&folder.join("out")).contains("Keep records under load"));
     // The matrix shows each profile, also those that nobody asked for.

@@ -9,11 +9,10 @@ use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::judge::ROOT;
-use crate::profiles::{SOUND, pack, run};
+use crate::profiles::{edit, run, unpack, verify, verify_file};
 
 /// The digest of each edition's `frozen.toml`.
-const FROZEN: [(&str, &str); 3] =
-    [("2027.1", "51f348d049b4bb35"), ("2027.2", "16880835974d2d2a"), ("2027.3", "51f5ff3bb7527d92")];
+const FROZEN: [(&str, &str); 1] = [("2027.3", "51f5ff3bb7527d92")];
 const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases");
 
 fn read(path: impl AsRef<Path>) -> String {
@@ -162,37 +161,75 @@ fn outline(record: &Json, exchange: &Json) -> String {
 }
 
 #[test]
-fn a_profile_without_an_edition_is_the_newest_for_verify_too() {
-    let folder = tempfile::tempdir().unwrap();
-    pack(&folder.path().join("b.zip"), &SOUND);
-    for bundle in ["b.zip".to_owned(), format!("{RELEASES}/certificate-5.zip")] {
-        let (code, said) = run(folder.path(), &format!("verify {bundle} --profile core"));
-        assert!(code == 1 && said.contains("not met") && said.contains("name it: --profile core@2027.1"), "{said}");
-        let (code, said) = run(folder.path(), &format!("verify {bundle} --profile core@2027.1"));
-        assert!(code == 0 && said.contains("--profile core@2027.1: met"), "{said}");
-        // The older bundle was made when `core` meant that edition.
-        assert!(said.lines().any(|line| line.starts_with("judged by:") && line.contains("core@2027.1")), "{said}");
+fn a_bundle_of_a_withdrawn_edition_has_its_rows_and_its_claim_but_meets_no_profile() {
+    for (bundle, exit, state, claim) in [
+        ("certificate-5.zip", 3, "passed", "2027.1: conformant to core"),
+        ("certificate-10.zip", 1, "failed", "2027.1: conformant to groups; not tested in clusters"),
+        ("4101b4d0/failed-certificate.zip", 1, "failed", "2027.2: not conformant to core"),
+        ("format-12/certificate.zip", 3, "passed", "2027.2: conformant to groups"),
+    ] {
+        let path = Path::new(RELEASES).join(bundle);
+        let rows = unpack(&path)["results.jsonl"].matches(r#""type":"outcome""#).count();
+        let (code, said) = verify_file(&path, "");
+        let parts = [claim, &format!("result: {state}"), "is withdrawn", "Ask for a new run with edition 2027.3"];
+        assert!(code == exit && parts.iter().all(|part| said.contains(part)), "{bundle}: {said}");
+        assert!(said.lines().next().unwrap().contains(&format!(" {rows} ")), "{bundle}: {said}");
     }
+    let bundle = format!("{RELEASES}/format-12/certificate.zip");
+    for (profile, exit, says) in [("groups", 1, "groups: not met"), ("groups@2027.2", 2, "--profile core@2027.3")] {
+        let (code, said) = verify_file(&bundle, profile);
+        assert!(code == exit && said.contains(says) && said.contains("edition 2027.2 is withdrawn"), "{said}");
+    }
+    let mut shortened = unpack(bundle.as_ref());
+    for name in ["results.jsonl", "transcripts/broker-sample@1.0.jsonl"] {
+        edit(&mut shortened, name, |line| line["case"] != "broker/list-groups/v0/harmless-request");
+    }
+    assert!(verify(&shortened).1.contains("its certificate is for other results"));
 }
 
 #[test]
-fn a_later_invariant_is_reported_beside_the_profile() {
-    let (folder, fault) = (tempfile::tempdir().unwrap(), Some("null-records-at-the-end"));
-    let folder = folder.path();
-    let (code, said) = certify(folder, fault, "--profile core@2027.1 --bundle b.zip");
-    assert!(code == 0 && said.contains("is conformant to core 2027.1"), "{said}");
-    assert!(said.contains("breaks the invariant value-is-present"), "{said}");
-    assert!(!read(folder.join("out/junit.xml")).contains("<failure"));
-    let (code, said) = run(folder, "verify b.zip --profile core@2027.1");
-    assert!(code == 0 && said.contains("b.zip is unchanged") && said.contains("value-is-present"), "{said}");
+fn the_report_of_a_withdrawn_edition_keeps_its_certificate_and_gets_no_new_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, bundle) = (folder.path(), format!("{RELEASES}/certificate-10.zip"));
+    zip::ZipArchive::new(std::fs::File::open(&bundle).unwrap()).unwrap().extract(folder.join("out")).unwrap();
+    let (rows, page) = (verdicts(&folder.join("out")), read(folder.join("out/certificate.html")));
+    let (code, said) = run(folder, "report render out --out out");
+    assert!(code == 0 && said.contains("result: failed"), "{said}");
+    assert_eq!((verdicts(&folder.join("out")), read(folder.join("out/certificate.html"))), (rows.clone(), page));
+    assert_eq!(run(folder, &format!("verify {bundle} --out new")).0, 1);
+    assert!(verdicts(&folder.join("new")) == rows && !folder.join("new/certificate.html").exists());
+    assert!(read(folder.join("new/index.html")).contains("withdrawn edition 2027.1: conformant to groups"));
+    let (code, said) = run(folder, "certify codec --profile core@2027.2 -- true");
+    assert!(code == 2 && said.contains("is withdrawn") && said.contains("--profile core@2027.3"), "{said}");
+}
 
-    // Beside other products the fault counts, but only against the edition that has the invariant.
-    assert_eq!(run(folder, "report merge b.zip --out merged").0, 0);
-    let matrix: Json = serde_json::from_str(&read(folder.join("merged/matrix.json"))).unwrap();
-    let profiles = &matrix["peers"][0]["profiles"];
-    assert_eq!(json!([profiles["core@2027.1"], profiles["core@2027.2"]]), json!(["conformant", "not-conformant"]));
-    let (code, said) = certify(folder, fault, "--profile core --case broker/fetch/*/at-the-end");
+#[test]
+fn an_invariant_of_the_edition_decides_a_profile() {
+    let (folder, fault) = (tempfile::tempdir().unwrap(), Some("null-records-at-the-end"));
+    let (code, said) = certify(folder.path(), fault, "--profile core --case broker/fetch/*/at-the-end");
     assert!(code == 1 && said.contains("is not conformant to core 2027.3"), "{said}");
+}
+
+/// No invariant is younger than the edition yet, so the test renames one.
+#[test]
+fn a_later_invariant_is_reported_beside_the_profile() {
+    let rows = read(format!("{RELEASES}/format-11/results.jsonl")).replace("value-is-present", "not-written-yet");
+    let mut results = Results::from_jsonl(rows.as_bytes()).unwrap();
+    results.outcomes.retain(|outcome| outcome.broken_must_invariant().is_some());
+    results.run.profiles = vec!["core@2027.3".to_owned()];
+    results.peers[0].peer = "acme@1.0".to_owned();
+    results.outcomes.iter_mut().for_each(|outcome| outcome.peer = "acme@1.0".to_owned());
+    let run = results.run.clone();
+    base::profile::tolerate_later_invariants(&mut results, &run);
+    assert_eq!(Vec::from_iter(results.outcomes.iter().map(|one| one.verdict)), [Verdict::Differs]);
+
+    let folder = tempfile::tempdir().unwrap();
+    kafka_conform::report::write(folder.path(), &results, &BTreeMap::new()).unwrap();
+    let certificate: Json = read(folder.path().join("certificate.json")).parse().unwrap();
+    let entry = &certificate["profiles"][0];
+    assert_eq!(json!([entry["result"], entry["failed"], entry["tolerated"]]), json!(["incomplete", 0, 1]));
+    assert!(certificate["notes"].to_string().contains("breaks the invariant not-written-yet"), "{certificate}");
+    assert!(!read(folder.path().join("junit.xml")).contains("<failure"));
 }
 
 #[test]
@@ -216,7 +253,7 @@ fn a_recording_of_a_case_that_has_changed_keeps_its_verdicts() {
         assert!(code == exit && said.contains("changed since the recording"), "{said}");
         assert_eq!(verdicts(&folder.path().join("out")), verdicts(&sample));
     }
-    let (code, said) = run(folder.path(), &format!("verify {RELEASES}/changed-0.3.0/bundle.zip"));
+    let (code, said) = verify_file(format!("{RELEASES}/changed-0.3.0/bundle.zip"), "");
     assert!(code == 0 && said.contains("Its transcripts give the same verdict"), "{said}");
 }
 

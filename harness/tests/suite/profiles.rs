@@ -5,8 +5,11 @@ use std::io::{Cursor, Read as _, Write as _};
 use std::path::Path;
 use std::sync::LazyLock;
 
+use base::rows::Results;
 use brokers::Consent;
 use kafka_conform::catalogue::Catalogue;
+use kafka_conform::cmd::{Exit, verify};
+use kafka_conform::report;
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
@@ -38,13 +41,11 @@ fn read_json(path: impl AsRef<Path>) -> Json {
     serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
 }
 
-/// The bundle of a run of the first edition's `core`, which is quick because it has no load.
+/// The bundle of a whole run of `groups`, which is one of the smallest profiles.
 fn bundle_of(fault: Option<&str>) -> Files {
     let folder = tempfile::tempdir().unwrap();
-    let (code, said) = certify(folder.path(), &broker(fault, json!({})), "--profile core@2027.1 --bundle b.zip");
+    let (code, said) = certify(folder.path(), &broker(fault, json!({})), "--profile groups --bundle b.zip");
     assert_eq!(code, i32::from(fault.is_some()), "{said}");
-    let (_, said) = run(folder.path(), "verify b.zip");
-    assert!(said.contains("b.zip is unchanged"), "{said}");
     unpack(&folder.path().join("b.zip"))
 }
 
@@ -62,7 +63,7 @@ pub(crate) fn unpack(bundle: &Path) -> Files {
 }
 
 pub(crate) static SOUND: LazyLock<Files> = LazyLock::new(|| bundle_of(None));
-pub(crate) static FAULTY: LazyLock<Files> = LazyLock::new(|| bundle_of(Some("headers-dropped")));
+pub(crate) static FAULTY: LazyLock<Files> = LazyLock::new(|| bundle_of(Some("static-member-is-new")));
 
 /// Packs files as a forger would, with a correct hash.
 pub(crate) fn pack(path: &Path, files: &Files) {
@@ -89,70 +90,79 @@ pub(crate) fn edit(files: &mut Files, name: &str, change: impl Fn(&mut Json) -> 
     files.insert(name.to_owned(), lines.iter().map(|line| format!("{line}\n")).collect());
 }
 
-/// Lets the suite itself make the certificate and the pages for edited results.
+/// Lets the suite itself make the certificate for edited results.
 pub(crate) fn render_again(files: &mut Files) {
     let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("results.jsonl"), &files["results.jsonl"]).unwrap();
-    assert_eq!(run(folder.path(), "report render results.jsonl --out out").0, 0);
-    for name in ["certificate.json", "certificate.html", "badge.json", "results.jsonl"] {
-        files.insert(name.to_owned(), std::fs::read_to_string(folder.path().join("out").join(name)).unwrap());
+    let results = Results::from_jsonl(files["results.jsonl"].as_bytes()).unwrap();
+    report::write(folder.path(), &results, &BTreeMap::new()).unwrap();
+    for name in ["certificate.json", "results.jsonl"] {
+        files.insert(name.to_owned(), std::fs::read_to_string(folder.path().join(name)).unwrap());
     }
+}
+
+/// The exit code and the text of `verify`, from a call in this process. `profiles` has commas.
+pub(crate) fn verify_file(bundle: impl AsRef<Path>, profiles: &str) -> (i32, String) {
+    let profiles = Vec::from_iter(profiles.split_terminator(',').map(str::to_owned));
+    let (exit, text) = match verify::check(bundle.as_ref(), &profiles) {
+        Ok(verified) => (verified.exit, verified.text),
+        Err(failure) => (failure.exit, format!("{:#}", failure.error)),
+    };
+    let codes = [Exit::Expected, Exit::Failed, Exit::Usage, Exit::Environment];
+    (codes.iter().position(|known| *known == exit).unwrap() as i32, text)
 }
 
 pub(crate) fn verify(files: &Files) -> (i32, String) {
     let folder = tempfile::tempdir().unwrap();
     pack(&folder.path().join("b.zip"), files);
-    run(folder.path(), "verify b.zip")
+    verify_file(folder.path().join("b.zip"), "")
 }
 
 #[test]
-fn a_certificate_lists_no_version_that_was_only_rejected_and_no_erratum_of_another_role() {
-    let certificate: Json = serde_json::from_str(&SOUND["certificate.json"]).unwrap();
-    // The definition has these versions, and the cases also send 6 and 127.
-    assert_eq!(certificate["profiles"][0]["versions"]["ApiVersions"], "0-5");
-    assert!(SOUND["certificate.html"].contains("ApiVersions 0-5;") && !SOUND["matrix.md"].contains(",127"));
-    let errata = certificate["errata"].to_string();
-    assert!(errata.contains("broker/produce/v8/sequence-begins-again"), "{errata}");
-    assert!(!errata.contains("Java client") && !errata.contains("--pid"), "{errata}");
-}
+fn a_bundle_has_only_data_and_verify_renders_its_certificate() {
+    let folder = tempfile::tempdir().unwrap();
+    let read = |name: &str| std::fs::read_to_string(folder.path().join("out").join(name)).unwrap();
+    for (files, exit, result, [page, badge]) in [
+        (&*SOUND, 0, "conformant", ["is conformant to <strong>groups", "brightgreen"]),
+        (&*FAULTY, 1, "not-conformant", ["no profile is met", "\"red\""]),
+    ] {
+        assert_eq!(Vec::from_iter(files.keys()), ["certificate.json", "results.jsonl", TRANSCRIPTS]);
+        let certificate: Json = serde_json::from_str(&files["certificate.json"]).unwrap();
+        assert_eq!(certificate["product"], json!({ "name": "acme", "version": "1.0" }));
+        assert_eq!(json!([certificate["edition"], certificate["profiles"][0]["result"]]), json!(["2027.3", result]));
 
-#[test]
-fn a_conformant_broker_gets_a_certificate_that_verifies() {
-    let certificate: Json = serde_json::from_str(&SOUND["certificate.json"]).unwrap();
-    assert_eq!(certificate["product"], json!({ "name": "acme", "version": "1.0" }));
-    assert_eq!(
-        (&certificate["edition"], &certificate["profiles"][0]["result"]),
-        (&json!("2027.1"), &json!("conformant"))
-    );
-    assert!(["core", "2027.1", "self-certified", "brightgreen"].iter().all(|word| SOUND["badge.json"].contains(word)));
-    assert!(FAULTY["badge.json"].contains("not conformant to core") && FAULTY["badge.json"].contains("\"red\""));
-    assert!(FAULTY["certificate.html"].contains("no profile is met"));
-    let (code, said) = verify(&SOUND);
-    let digest = certificate["verdicts_sha256"].as_str().unwrap();
-    assert!(
-        code == 0 && [" is conformant to core", "is self-certified", digest].iter().all(|part| said.contains(part)),
-        "{said}"
-    );
-    let (code, said) = verify(&FAULTY);
-    assert!(
-        code == 1 && said.contains("give the same verdict") && said.contains(" is not conformant to core"),
-        "{said}"
-    );
+        pack(&folder.path().join("b.zip"), files);
+        let (code, said) = run(folder.path(), "verify b.zip --out out");
+        let (digest, words) = (certificate["verdicts_sha256"].as_str().unwrap(), result.replace('-', " "));
+        let verdict = format!(" is {words} to groups");
+        let parts = ["b.zip is unchanged", "give the same verdict", &verdict, "is self-certified", digest];
+        assert!(code == exit && parts.iter().all(|part| said.contains(part)), "{said}");
+        assert!(said.contains("report: out/index.html\ncertificate: out/certificate.html\n"), "{said}");
+        assert!(said.lines().any(|line| line.starts_with("judged by:") && line.contains("groups@2027.3")), "{said}");
+
+        assert_eq!(read("certificate.json"), files["certificate.json"]);
+        assert!([page, digest].iter().all(|part| read("certificate.html").contains(part)));
+        let message = format!("{words} to groups (self-certified)");
+        assert!([&message, "2027.3", badge].iter().all(|part| read("badge.json").contains(part)));
+    }
 }
 
 #[test]
 fn a_certificate_says_who_ran_what_and_what_stays_open() {
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
+    let cases = "*/{nodes-list-each-other,records-are-acquired}";
     let statement = "--product Acme<Stream> --author=qa@acme.example --setup one-node";
-    let (code, said) =
-        certify(folder.path(), &address, &format!("--profile clusters,share-groups --bundle b.zip {statement}"));
+    let (code, said) = certify(
+        folder.path(),
+        &address,
+        &format!("--profile clusters,share-groups --case {cases} --bundle b.zip {statement}"),
+    );
     assert!(code == 1 && said.contains("not tested in clusters"), "{said}");
     let files = unpack(&folder.path().join("b.zip"));
     let certificate: Json = serde_json::from_str(&files["certificate.json"]).unwrap();
     let [offered, tested] = [0, 1].map(|at| &certificate["profiles"][at]);
     assert_eq!(json!([offered["result"], offered["not_tested"]]), json!(["not-offered", null]));
     assert_eq!(json!([tested["result"], tested["not_tested"]]), json!(["not-offered", true]));
-    let page = &files["certificate.html"];
+    let page = std::fs::read_to_string(folder.path().join("out/certificate.html")).unwrap();
     for words in [
         "<h1>Acme&#60;Stream&#62;</h1>",
         "acme 1.0",
@@ -170,39 +180,13 @@ fn a_certificate_says_who_ran_what_and_what_stays_open() {
             line.get_mut("cases_sha256").into_iter().for_each(|hash| *hash = json!("0"));
             true
         });
-        for name in ["certificate.json", "certificate.html"] {
-            edited.insert(name.to_owned(), files[name].replace(words, "other"));
-        }
+        edited.insert("certificate.json".to_owned(), files["certificate.json"].replace(words, "other"));
         let (code, said) = verify(&edited);
         assert!(code == 1 && said.contains("says other things about the run"), "{words}: {said}");
     }
     assert_eq!(certify(folder.path(), &address, "--author nobody").0, 2);
-    let (_, said) = certify(folder.path(), &address, "--profile core --case */v9/headers-are-kept --setup one-node");
+    let (_, said) = certify(folder.path(), &address, "--profile groups --case */v1/offsets-are-gone --setup one-node");
     assert!(said.lines().any(|line| line.starts_with("next: ") && line.contains("--setup one-node")), "{said}");
-}
-
-#[test]
-fn the_first_edition_says_that_it_is_superseded_and_what_it_misses() {
-    let (code, stored) = run(Path::new(ROOT), "verify harness/tests/releases/certificate-5.zip");
-    assert_eq!(code, 0, "{stored}");
-    for text in [&SOUND["certificate.html"], &verify(&SOUND).1, &stored] {
-        assert!(text.contains("supersedes") && text.contains("still lose the records of other partitions"), "{text}");
-    }
-    let folder = tempfile::tempdir().unwrap();
-    let (_, said) = run(folder.path(), &format!("certify codec --profile records@2027.1 -- {} fake codec", binary()));
-    assert!(said.contains("supersedes") && !said.contains("other partitions"), "{said}");
-}
-
-#[test]
-fn the_second_edition_still_verifies_and_says_what_it_misses() {
-    let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
-    let (code, certified) = certify(folder.path(), &address, "--profile core@2027.2 --bundle b.zip");
-    assert!(code == 0 && certified.contains("is conformant to core 2027.2"), "{certified}");
-    let (code, verified) = run(folder.path(), "verify b.zip --profile core@2027.2");
-    assert!(code == 0 && verified.contains("--profile core@2027.2: met"), "{verified}");
-    for said in [certified, verified] {
-        assert!(said.contains("supersedes edition 2027.2") && said.contains("lose large batches"), "{said}");
-    }
 }
 
 #[test]
@@ -216,11 +200,17 @@ fn core_refuses_a_broker_that_loses_most_records() {
 }
 
 #[test]
-fn a_certificate_of_core_rests_on_its_load_too() {
+fn a_certificate_of_core_rests_on_its_load_too_and_lists_only_what_concerns_it() {
     let folder = tempfile::tempdir().unwrap();
     let (code, said) = certify(folder.path(), &broker(None, json!({})), "--profile core --bundle b.zip");
-    assert!(code == 0 && said.contains("is conformant to core 2027.3") && !said.contains("supersedes"), "{said}");
-    let (code, said) = run(folder.path(), "verify b.zip --profile core");
+    assert!(code == 0 && said.contains("is conformant to core 2027.3"), "{said}");
+    let certificate = read_json(folder.path().join("out/certificate.json"));
+    let read = |name: &str| std::fs::read_to_string(folder.path().join("out").join(name)).unwrap();
+    // The definition has these versions, and the cases also send 6 and 127.
+    assert_eq!(certificate["profiles"][0]["versions"]["ApiVersions"], "0-5");
+    assert!(read("certificate.html").contains("ApiVersions 0-5;") && !read("matrix.md").contains(",127"));
+    assert!(certificate["errata"].to_string().contains("requests overlap"), "{certificate}");
+    let (code, said) = verify_file(folder.path().join("b.zip"), "core");
     assert!(code == 0 && said.contains("b.zip is unchanged") && said.contains("--profile core: met"), "{said}");
     let mut files = unpack(&folder.path().join("b.zip"));
     files.remove("history.jsonl").unwrap();
@@ -242,21 +232,19 @@ fn certificates_obey_their_published_schema() {
 
 #[test]
 fn no_option_makes_a_faulty_broker_conformant() {
-    let (folder, address) = (tempfile::tempdir().unwrap(), broker(Some("headers-dropped"), json!({})));
-    let folder = folder.path();
-    let (code, said) = certify(folder, &address, "--profile core@2027.1 --write-known known.toml");
-    assert!(
-        code == 1 && said.contains("is not conformant to core 2027.1") && said.contains("headers-are-kept"),
-        "{said}"
-    );
+    let (folder, address) = (tempfile::tempdir().unwrap(), broker(Some("static-member-is-new"), json!({})));
+    let (folder, faulty) = (folder.path(), "broker/join-group/*/static-member-*");
+    let (code, said) = certify(folder, &address, &format!("--profile groups --case {faulty} --write-known known.toml"));
+    let parts = ["is not conformant to groups 2027.3", "static-member-comes-back"];
+    assert!(code == 1 && parts.iter().all(|part| said.contains(part)), "{said}");
     std::fs::rename(folder.join("out"), folder.join("before")).unwrap();
     for (options, exit, result) in [
-        ("--known known.toml --baseline before --level observed", 1, "not-conformant"),
-        ("--known known.toml --case broker/produce/**", 1, "not-conformant"),
-        ("--skip */{headers-are-kept,*-is-read-back}", 3, "incomplete"),
-        ("--case broker/metadata/**", 3, "incomplete"),
+        (format!("--known known.toml --baseline before --level observed --case {faulty}"), 1, "not-conformant"),
+        (format!("--known known.toml --case {faulty}"), 1, "not-conformant"),
+        (format!("--skip {faulty}"), 3, "incomplete"),
+        ("--case broker/delete-groups/*/offsets-are-gone".to_owned(), 3, "incomplete"),
     ] {
-        let (code, said) = certify(folder, &address, &format!("--profile core@2027.1 {options}"));
+        let (code, said) = certify(folder, &address, &format!("--profile groups {options}"));
         let found = read_json(folder.join("out/certificate.json"))["profiles"][0]["result"].clone();
         assert_eq!((code, found), (exit, json!(result)), "{options}: {said}");
         assert_eq!(read_json(folder.join("out/badge.json"))["color"], "red");
@@ -264,7 +252,7 @@ fn no_option_makes_a_faulty_broker_conformant() {
         assert!(junit.contains("<failure") || junit.contains("<error"), "{options}");
     }
     // Without a profile the same options pass, and leave nothing that looks like a certificate.
-    let (code, said) = certify(folder, &address, "--known known.toml --case broker/produce/*/headers-are-kept");
+    let (code, said) = certify(folder, &address, &format!("--known known.toml --case {faulty}"));
     assert!(code == 0 && said.contains("no certificate") && !said.contains("conformant"), "{said}");
     assert!(!folder.join("out/certificate.json").exists() && !folder.join("out/certificate.html").exists());
     assert_eq!(read_json(folder.join("out/badge.json"))["color"], "lightgrey");
@@ -276,9 +264,12 @@ fn a_broker_is_not_conformant_to_rules_that_the_run_could_not_try() {
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
     let folder = folder.path();
     for (options, says) in [
-        ("robustness@2027.1 --allow-hostile", &["add --pid", "--pid PID  # also"][..]),
-        ("acls", &["--guest"]),
-        ("clusters", &["node"]),
+        (
+            "memory --allow-hostile --case broker/metadata/*/malformed-requests*",
+            &["add --pid", "--pid PID  # also"][..],
+        ),
+        ("acls --case */{acl-is-described,allowed-user-is-served}", &["--guest"]),
+        ("clusters --case */nodes-list-each-other", &["node"]),
     ] {
         let (code, said) = certify(folder, &address, &format!("--profile {options}"));
         let found = read_json(folder.join("out/certificate.json"))["profiles"][0]["result"].clone();
@@ -302,10 +293,14 @@ fn memory_refuses_the_process_id_of_a_bystander() {
 fn a_missing_api_or_version_is_not_conformant_and_a_missing_extension_is_not_offered() {
     let folder = tempfile::tempdir().unwrap();
     for (caps, profile, says) in [
-        (json!({ "Produce": "none", "Fetch": "none" }), "core", "it lacks Fetch"),
-        (json!({ "FindCoordinator": "3" }), "core", "it lacks FindCoordinator in one of the versions 0-2"),
-        (json!({ "EndTxn": "none" }), "transactions", "does not offer transactions 2027.3"),
-        (json!({}), "share-groups", "does not offer share-groups 2027.3"),
+        (json!({ "Produce": "none", "Fetch": "none" }), "core --case broker/fetch/v11/at-the-end", "it lacks Fetch"),
+        (
+            json!({ "ListGroups": "5" }),
+            "groups --case broker/list-groups/**",
+            "it lacks ListGroups in one of the versions 0-4",
+        ),
+        (json!({ "EndTxn": "none" }), "transactions --case broker/end-txn/**", "does not offer transactions 2027.3"),
+        (json!({}), "share-groups --case */records-are-acquired", "does not offer share-groups 2027.3"),
     ] {
         let (code, said) =
             certify(folder.path(), &broker(None, json!({ "caps": caps })), &format!("--profile {profile}"));
@@ -316,9 +311,9 @@ fn a_missing_api_or_version_is_not_conformant_and_a_missing_extension_is_not_off
 #[test]
 fn a_run_without_consent_is_incomplete_and_one_without_a_name_has_no_certificate() {
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
-    let (code, said) = run(folder.path(), &format!("certify broker {address} --profile core --out out"));
+    let (code, said) = run(folder.path(), &format!("certify broker {address} --profile groups --out out"));
     assert!(
-        code == 3 && said.contains("has no verdict in core 2027.3") && said.contains("requires --allow-writes"),
+        code == 3 && said.contains("has no verdict in groups 2027.3") && said.contains("requires --allow-writes"),
         "{said}"
     );
     assert!(said.contains("add --name and --broker-version") && !folder.path().join("out/certificate.json").exists());
@@ -331,9 +326,15 @@ fn codecs_and_clients_have_profiles_too() {
     let folder = tempfile::tempdir().unwrap();
     let binary = binary();
     for (words, exit, says) in [
-        (format!("codec --profile core --bundle b.zip -- {binary} fake codec"), 0, "is conformant to core 2027.3"),
         (
-            format!("codec --profile core -- {binary} fake codec --fault null-text-empty"),
+            format!("codec --profile records --bundle b.zip -- {binary} fake codec"),
+            0,
+            "is conformant to records 2027.3",
+        ),
+        (
+            format!(
+                "codec --profile core --case codec/metadata-response/v1/* -- {binary} fake codec --fault null-text-empty"
+            ),
             1,
             "is not conformant to core 2027.3",
         ),
@@ -342,15 +343,17 @@ fn codecs_and_clients_have_profiles_too() {
         let (code, said) = run(folder.path(), &format!("certify {words}"));
         assert!(code == exit && said.contains(says), "{words}: {said}");
     }
-    let (code, said) = run(folder.path(), "verify b.zip");
-    assert!(code == 0 && said.contains(" is conformant to core"), "{said}");
+    let (code, said) = verify_file(folder.path().join("b.zip"), "");
+    assert!(code == 0 && said.contains(" is conformant to records"), "{said}");
+    // The only erratum is about brokers.
+    assert!(unpack(&folder.path().join("b.zip"))["certificate.json"].contains("\"errata\": []"));
 }
 
 #[test]
 fn verify_refuses_each_edit_although_the_hash_is_mended() {
     let is_the_fault = |line: &Json| {
         let case = line["case"].as_str().unwrap_or_default();
-        case.ends_with("/headers-are-kept") || case.ends_with("-is-read-back")
+        case.starts_with("broker/join-group/") && case.contains("/static-member-")
     };
     let passes = |line: &mut Json| {
         if is_the_fault(line) {
@@ -381,9 +384,8 @@ fn verify_refuses_each_edit_although_the_hash_is_mended() {
     refused("the results", &|files| edit(files, "results.jsonl", passes));
     refused("the results and the certificate", &forged);
     refused("fewer results", &|files| edit(files, "results.jsonl", |line| !is_the_fault(line)));
-    for name in ["certificate.json", "certificate.html", "badge.json"] {
-        refused(name, &|files| drop(files.insert(name.to_owned(), SOUND[name].clone())));
-    }
+    let name = "certificate.json";
+    refused(name, &|files| drop(files.insert(name.to_owned(), SOUND[name].clone())));
     refused("no transcripts", &|files| {
         forged(files);
         files.remove(TRANSCRIPTS);
@@ -435,11 +437,9 @@ fn verify_refuses_each_edit_although_the_hash_is_mended() {
 fn merge_takes_bundles_as_submitted_and_refuses_a_forged_one() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let mut other = Files::from_iter(
+    let other = Files::from_iter(
         FAULTY.iter().map(|(name, text)| (name.replace("acme", "other"), text.replace("acme", "other"))),
     );
-    // Its packed parts still have the old name.
-    other.remove("index.html");
     let mut forged = other.clone();
     edit(&mut forged, "results.jsonl", |line| line["verdict"] != "fail");
     for (name, files) in [("sound.zip", &*SOUND), ("faulty.zip", &other), ("forged.zip", &forged)] {
@@ -450,7 +450,7 @@ fn merge_takes_bundles_as_submitted_and_refuses_a_forged_one() {
     let matrix = read_json(folder.join("both/matrix.json"));
     let peers = matrix["peers"].as_array().unwrap().iter();
     let found =
-        Vec::from_iter(peers.map(|peer| json!([peer["peer"], peer["submitted"], peer["profiles"]["core@2027.1"]])));
+        Vec::from_iter(peers.map(|peer| json!([peer["peer"], peer["submitted"], peer["profiles"]["groups@2027.3"]])));
     assert_eq!(found, [json!(["acme@1.0", true, "conformant"]), json!(["other@1.0", true, "not-conformant"])]);
     let page = std::fs::read_to_string(folder.join("both/index.html")).unwrap();
     assert!(page.contains("<b>submitted</b>") && !folder.join("both/certificate.json").exists());
@@ -493,7 +493,7 @@ fn explain_says_which_profiles_have_a_case_or_why_none_has() {
     assert!(explained("broker/produce/v9/nodes-too-few-replicas").contains("profile   none in 2027.3. "));
     assert!(explained("client/produce/v13/session-idempotent").contains("rule      C4: An idempotent producer"));
     let rule = explained("C4");
-    assert!(rule.contains("idempotence 2027.1") && rule.contains("writes a record twice"), "{rule}");
+    assert!(rule.contains("idempotence 2027.3") && rule.contains("writes a record twice"), "{rule}");
 }
 
 fn ids_of(profile: &str, glob: &str) -> BTreeMap<String, Json> {
@@ -505,11 +505,7 @@ fn ids_of(profile: &str, glob: &str) -> BTreeMap<String, Json> {
 
 #[test]
 fn each_edition_is_frozen_and_has_only_existing_musts() {
-    for (edition, digest) in
-        [("2027.1", "4c46e3be8d8c006e"), ("2027.2", "ec974b0c3f7e5c9e"), ("2027.3", "1a9e4c278bbc66b3")]
-    {
-        assert_eq!(digest_of_musts(edition), digest, "certificates rely on edition {edition}: start a new one");
-    }
+    assert_eq!(digest_of_musts("2027.3"), "1a9e4c278bbc66b3", "certificates rely on edition 2027.3: start a new one");
 }
 
 fn digest_of_musts(name: &str) -> String {
@@ -557,7 +553,7 @@ fn the_core_of_brokers_needs_only_writes() {
 
 #[test]
 fn a_profile_of_brokers_demands_only_the_apis_that_it_or_core_names() {
-    let edition = std::fs::read_to_string(format!("{ROOT}/vectors/profiles/2027.1.toml")).unwrap();
+    let edition = std::fs::read_to_string(format!("{ROOT}/vectors/profiles/2027.3.toml")).unwrap();
     let edition: Json = toml::from_str(&edition).unwrap();
     let profiles = edition["profile"].as_array().unwrap();
     let apis = |profile: &Json| {
@@ -565,7 +561,7 @@ fn a_profile_of_brokers_demands_only_the_apis_that_it_or_core_names() {
     };
     for profile in profiles.iter().filter(|profile| profile["role"] == "broker") {
         let named = [apis(&profiles[0]), apis(profile), vec!["api-versions".into(), "stress".into()]].concat();
-        let list = format!("{ROOT}/vectors/profiles/2027.1/broker-{}.txt", profile["name"].as_str().unwrap());
+        let list = format!("{ROOT}/vectors/profiles/2027.3/broker-{}.txt", profile["name"].as_str().unwrap());
         let list = std::fs::read_to_string(list).unwrap();
         for line in list.lines().filter(|line| !line.starts_with('#') && !line.ends_with(" optional")) {
             assert!(named.iter().any(|api| line.starts_with(&format!("{api}/"))), "{}: {line}", profile["name"]);

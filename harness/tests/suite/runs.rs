@@ -983,18 +983,14 @@ fn a_bundle_shows_every_change_and_can_be_judged_again() {
 
     let unpacked = folder.path().join("unpacked");
     zip::ZipArchive::new(std::fs::File::open(&bundle).unwrap()).unwrap().extract(&unpacked).unwrap();
-    let about = std::fs::read_to_string(unpacked.join("README.txt")).unwrap();
-    assert!(
-        about.contains("certify codec --case 'codec/describe-configs-request/v4/*tag*' --skip '*size*' -- "),
-        "{about}"
-    );
     let (code, rejudged) = run(Command::new(binary()).args(["rejudge", "transcripts"]).current_dir(unpacked));
     assert_eq!((code, rejudged.lines().next()), (Some(0), judged.lines().next()));
 
     let verify = |more: &[&str]| run(Command::new(binary()).arg("verify").arg(&bundle).args(more));
     let peer = folder.path().join("peer");
     let (code, said) = verify(&[]);
-    assert!(code == Some(0) && said.contains("judged by: kafka-conform certify codec"), "{said}");
+    let options = "--case 'codec/describe-configs-request/v4/*tag*' --skip '*size*'";
+    assert!(code == Some(0) && said.contains(&format!("judged by: kafka-conform certify codec {options} -- ")), "{said}");
     let (code, said) = verify(&["--run", "5", "--", peer.to_str().unwrap()]);
     assert!(code == Some(0) && said.contains("judging 5 cases again") && said.contains("no change"), "{said}");
     assert!(
@@ -1020,7 +1016,7 @@ fn no_bundle_is_written_that_could_not_be_read() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::File::create(folder.path().join("results.jsonl")).unwrap().set_len(65 << 20).unwrap();
     let bundle = folder.path().join("b.zip");
-    let error = kafka_conform::report::bundle::write(&bundle, folder.path(), None, &Default::default()).unwrap_err();
+    let error = kafka_conform::report::bundle::write(&bundle, folder.path(), None).unwrap_err();
     assert!(error.to_string().contains("select fewer cases") && !bundle.exists(), "{error}");
 }
 
@@ -1036,7 +1032,7 @@ fn what_a_bundle_calls_a_case_is_no_option() {
     // A bundle of this release would be refused earlier, because it lacks its transcripts.
     results.run.suite = "0.1.0".to_owned();
     std::fs::write(out.join("results.jsonl"), results.lines().collect::<String>()).unwrap();
-    kafka_conform::report::bundle::write(&bundle, &out, None, &Default::default()).unwrap();
+    kafka_conform::report::bundle::write(&bundle, &out, None).unwrap();
     let output = Command::new(binary())
         .arg("verify")
         .arg(bundle)

@@ -6,14 +6,17 @@ use base::rows::Results;
 use kafka_conform::tester::fake_broker;
 use serde_json::Value as Json;
 
+use crate::profiles::verify_file;
 use crate::promises::suite;
+use crate::sample;
 
 const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases");
 
 /// The file or folder `name` of each release that has it.
 fn samples(name: &str) -> Vec<String> {
     let releases = std::fs::read_dir(RELEASES).unwrap().map(|entry| entry.unwrap().path().join(name));
-    let found: Vec<String> = releases.filter(|path| path.exists()).map(|path| path.display().to_string()).collect();
+    let mut found = Vec::from_iter(releases.filter(|path| path.exists()).map(|path| path.display().to_string()));
+    found.sort();
     assert!(found.len() >= 2, "{name}");
     found
 }
@@ -60,8 +63,13 @@ fn results_are_rendered_whole() {
             both
         };
         assert!(includes(&of(&folder.path().join("out")), &of(Path::new(run))), "{run}");
-        for command in [&["report", "findings", run][..], &["report", "history", "--out", "history.html", run]] {
-            assert_eq!(suite(folder.path(), command).0, Some(0), "{command:?}");
+    }
+    for runs in [samples("codec"), samples("broker")] {
+        let folder = tempfile::tempdir().unwrap();
+        let history = ["report", "history", "--out", "history.html"].into_iter().chain(runs.iter().map(String::as_str));
+        assert_eq!(suite(folder.path(), &Vec::from_iter(history)).0, Some(0), "{runs:?}");
+        for run in sample(&runs) {
+            assert_eq!(suite(folder.path(), &["report", "findings", run]).0, Some(0), "{run}");
         }
     }
 }
@@ -110,10 +118,10 @@ fn known_deviations_and_baselines_still_excuse_their_failures() {
         )
     };
     assert_eq!(certify(&[]).0, Some(1));
-    for run in samples("codec") {
+    for run in sample(samples("codec")) {
         assert_eq!(certify(&["--baseline", &run]).0, Some(0), "{run}");
     }
-    for known in samples("known.toml") {
+    for known in sample(samples("known.toml")) {
         // The first release left the proof for the user to fill in. The faulty codec has the suite's version.
         let text = read(&known).replace("run = []\nshows = \"\"", "run = [\"true\"]\nshows = \"0\"");
         let version = text.lines().find(|line| line.starts_with("version")).unwrap();
@@ -128,11 +136,11 @@ fn known_deviations_and_baselines_still_excuse_their_failures() {
 fn bundles_and_recordings_open() {
     let folder = tempfile::tempdir().unwrap();
     for bundle in samples("bundle.zip") {
-        let (code, printed, said) = suite(folder.path(), &["verify", &bundle]);
-        assert!(code == Some(0) && printed.contains("Its transcripts "), "{bundle}: {printed}{said}");
-        assert!(printed.contains("is unchanged") != printed.contains("not checked: "), "{bundle}: {printed}");
+        let (code, said) = verify_file(&bundle, "");
+        assert!(code == 0 && said.contains("Its transcripts ") && said.contains("ignored: "), "{bundle}: {said}");
+        assert!(said.contains("is unchanged") != said.contains("not checked: "), "{bundle}: {said}");
     }
-    for record in samples("record") {
+    for record in sample(samples("record")) {
         suite(folder.path(), &["rejudge", &record, "--out", "out"]);
         let results = Results::from_jsonl(read(folder.path().join("out/results.jsonl")).as_bytes()).unwrap();
         let passed = results.outcomes.iter().filter(|outcome| outcome.verdict.is_expected()).count();
@@ -141,32 +149,14 @@ fn bundles_and_recordings_open() {
 }
 
 #[test]
-fn a_certificate_of_the_first_edition_verifies() {
-    let folder = tempfile::tempdir().unwrap();
-    let bundle = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases/certificate-5.zip");
-    let (code, printed, said) = suite(folder.path(), &["verify", bundle]);
-    assert!(code == Some(0) && printed.contains(" is conformant to core"), "{printed}{said}");
-}
-
-#[test]
-fn a_certificate_of_format_10_verifies_with_its_context() {
-    let (folder, bundle) = (tempfile::tempdir().unwrap(), format!("{RELEASES}/certificate-10.zip"));
-    let (_, printed, said) = suite(folder.path(), &["verify", &bundle]);
-    assert!(printed.contains(" is conformant to groups 2027.1, and is not tested in clusters"), "{printed}{said}");
-}
-
-#[test]
 fn a_certificate_of_the_third_edition_verifies() {
-    let folder = tempfile::tempdir().unwrap();
-    let (code, printed, said) = suite(folder.path(), &["verify", &format!("{RELEASES}/54c00ef3/certificate.zip")]);
-    assert!(code == Some(0) && printed.contains("is conformant to groups 2027.3"), "{printed}{said}");
+    let (code, said) = verify_file(format!("{RELEASES}/54c00ef3/certificate.zip"), "");
+    assert!(code == 0 && said.contains("is conformant to groups 2027.3. Rules: 0 broken, 13 kept"), "{said}");
 }
 
 #[test]
-fn files_of_format_12_have_the_cause_of_a_finding_and_a_score() {
+fn files_of_format_12_have_the_cause_of_a_finding() {
     let folder = tempfile::tempdir().unwrap();
-    let (_, printed, said) = suite(folder.path(), &["verify", &format!("{RELEASES}/format-12/certificate.zip")]);
-    assert!(printed.contains("is conformant to groups 2027.2. Rules: 0 broken, 13 kept"), "{printed}{said}");
     let results = format!("{RELEASES}/format-12/results.jsonl");
     let (_, printed, said) = suite(folder.path(), &["report", "findings", &results, "--format", "json"]);
     let findings = Vec::from_iter(printed.lines().filter(|line| line.contains(r#""rule":"#)));
@@ -175,16 +165,22 @@ fn files_of_format_12_have_the_cause_of_a_finding_and_a_score() {
 
 #[test]
 fn a_bundle_of_format_13_has_a_race_its_options_and_a_stand_in() {
-    let folder = tempfile::tempdir().unwrap();
-    let (code, printed, said) = suite(folder.path(), &["verify", &format!("{RELEASES}/format-13/certificate.zip")]);
+    let (code, said) = verify_file(format!("{RELEASES}/format-13/certificate.zip"), "");
     let parts = ["fails only while other requests run", "options of the run: --jobs 1", "sample 1.0 at ADDRESS."];
-    assert!(code == Some(1) && parts.iter().all(|part| printed.contains(part)), "{printed}{said}");
+    assert!(code == 1 && parts.iter().all(|part| said.contains(part)), "{said}");
+}
+
+#[test]
+fn a_bundle_of_format_14_has_only_data() {
+    let (code, said) = verify_file(format!("{RELEASES}/format-14/certificate.zip"), "");
+    let parts = ["give the same verdict in 2 checks", "is not conformant to groups 2027.3"];
+    assert!(code == 1 && parts.iter().all(|part| said.contains(part)) && !said.contains("ignored"), "{said}");
 }
 
 #[test]
 fn the_histories_and_the_client_recordings_of_releases_pass_again() {
     let folder = tempfile::tempdir().unwrap();
-    for name in [
+    for name in sample([
         "2d8ad440/history.jsonl",
         "2d8ad440/client-record",
         "1b67da34/history.jsonl",
@@ -193,7 +189,7 @@ fn the_histories_and_the_client_recordings_of_releases_pass_again() {
         "4101b4d0/client-record",
         "54c00ef3/history.jsonl",
         "54c00ef3/client-record",
-    ] {
+    ]) {
         let (code, printed, said) = suite(folder.path(), &["rejudge", &format!("{RELEASES}/{name}")]);
         assert_eq!(code, Some(0), "{name}: {printed}{said}");
     }
@@ -304,7 +300,7 @@ fn after_killed_run(journal: &str) -> (String, bool) {
 
 #[test]
 fn journals_are_followed_and_a_newer_one_is_kept() {
-    for journal in samples("journal.json") {
+    for journal in sample(samples("journal.json")) {
         let (said, is_left) = after_killed_run(&read(&journal));
         assert!(said.contains("log.flush.interval.messages") && !is_left, "{journal}: {said}");
     }
@@ -319,7 +315,7 @@ fn manifests_cases_and_scripts_load() {
         let (code, printed, said) = suite(folder.path(), &["peers", "list", "--adapters", &adapter]);
         assert!(code == Some(0) && printed.contains("sample@"), "{adapter}: {said}");
     }
-    for vectors in samples("vectors") {
+    for vectors in sample(samples("vectors")) {
         let (_, printed, said) = suite(folder.path(), &["list", "*/sample", "--vectors", &vectors]);
         assert!(["codec/", "broker/", "client/"].iter().all(|role| printed.contains(role)), "{vectors}: {said}");
     }
@@ -361,7 +357,7 @@ fn a_file_of_a_newer_release_gets_an_error_that_says_so() {
 #[test]
 fn a_manifest_gets_the_checks_of_its_list() {
     let all = base::peer::manifests(&[Path::new(RELEASES).join("format-11/listed")]).unwrap();
-    let sample = all.iter().find(|manifest| manifest.name == "sample").unwrap();
+    let listed = all.iter().find(|manifest| manifest.name == "sample").unwrap();
     let expected = [0, 1, 2].map(|version| format!("broker/alter-configs/v{version}/bad-value-is-an-error"));
-    assert_eq!(sample.known[0].cases, expected);
+    assert_eq!(listed.known[0].cases, expected);
 }

@@ -96,7 +96,7 @@ fn all_outputs_agree(rows: Vec<Json>, exit: i32) -> String {
     if results.peers.len() > 1 {
         return terminal;
     }
-    bundle::write(&folder.join("b.zip"), out, None, &Default::default()).unwrap();
+    bundle::write(&folder.join("b.zip"), out, None).unwrap();
     let (code, verified) = suite(folder, &["verify", "b.zip"]);
     assert!(code == if exit == 3 { 3 } else { 0 } && verified.contains(&format!("result: {state}")), "{verified}");
     if exit == 3 {

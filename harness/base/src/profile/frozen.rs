@@ -62,11 +62,8 @@ mod tests {
 
     #[test]
     fn only_the_editions_that_have_a_check_rank_its_invariants() {
-        let in_all = "broker/fetch/v11/at-the-end";
-        let since_the_second = "broker/produce/v8/setting-3-timestamps-are-kept";
-        let frozen = Edition::all().iter().filter(|edition| !edition.is_draft()).count();
         let ranks = |check| ["value-is-present", "not-written-yet"].map(|name| Edition::count_without(name, check));
-        let due = [[1, frozen], [0, frozen - 1], [0, 0]];
-        assert_eq!([in_all, since_the_second, "broker/fetch/v11/mine"].map(ranks), due);
+        let frozen = Edition::all().iter().filter(|edition| !edition.is_draft()).count();
+        assert_eq!(["broker/fetch/v11/at-the-end", "broker/fetch/v11/mine"].map(ranks), [[0, frozen], [0, 0]]);
     }
 }

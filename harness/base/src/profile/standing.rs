@@ -6,45 +6,11 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use codec::{ApiVersion, ErrorCode, VersionRange};
-use serde::{Deserialize, Serialize};
 
 use super::blame::Blame;
 use super::{Check, Edition, Load, Profile};
 use crate::pattern::matches;
-use crate::rows::{Level, Outcome, Peer, Reason, Role, Run, Timeline, Verdict};
-
-/// How a profile ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Conformance {
-    Conformant,
-    /// The peer breaks a rule of the profile, or lacks an API or a version that it needs.
-    NotConformant,
-    /// The peer does not have the feature at all.
-    NotOffered,
-    /// The adapter or the setup lacks the feature, which says nothing about the product. Stored files have no word for it.
-    #[serde(rename(serialize = "not-offered"), skip_deserializing)]
-    NotTested,
-    /// No rule is broken, but some checks have no verdict.
-    Incomplete,
-}
-
-impl Conformance {
-    pub fn words(self) -> &'static str {
-        match self {
-            Conformance::Conformant => "conformant",
-            Conformance::NotConformant => "not conformant",
-            Conformance::NotOffered => "not offered",
-            Conformance::NotTested => "not tested",
-            Conformance::Incomplete => "incomplete",
-        }
-    }
-
-    /// Whether the run found no trace of the feature, for whichever reason.
-    pub fn is_absent(self) -> bool {
-        matches!(self, Conformance::NotOffered | Conformance::NotTested)
-    }
-}
+use crate::rows::{Conformance, Level, Outcome, Peer, Reason, Role, Run, Timeline, Verdict};
 
 /// A peer's results in one profile.
 pub struct Standing<'o> {
@@ -112,7 +78,7 @@ impl<'o> Standing<'o> {
         let mut standing = Standing {
             profile,
             absence: None,
-            is_unmeasured: profile.needs_setup && profile.needs_pid() && !peer.has_pid(),
+            is_unmeasured: profile.needs_pid && !peer.has_pid(),
             is_short: profile.lacks_time(peer) && peer.why.is_none() && !run.partial,
             violations: Vec::new(),
             later: BTreeMap::new(),
@@ -315,8 +281,7 @@ impl Profile {
 
 /// Looks at each profile of the edition, because a run may have checks of those that nobody has asked about.
 fn blame_in<'o>(edition: &'static Edition, by_id: &ById<'o>) -> Blame<'o> {
-    let profiles = edition.of_role(Role::Broker).filter(|_| edition.counts_a_fault_once);
-    let outcomes = profiles.flat_map(|profile| {
+    let outcomes = edition.of_role(Role::Broker).flat_map(|profile| {
         let of_profile = profile.checks().iter().filter_map(|check| by_id.get(&*check.id)).flatten();
         of_profile.map(move |outcome| (profile, *outcome))
     });
@@ -377,7 +342,7 @@ pub fn detail_of(outcome: &Outcome) -> &str {
 
 /// Says why the run could not have shown a fault, although it has each check.
 fn too_little(profile: &Profile, peer: &Peer) -> Option<String> {
-    if profile.needs_pid() && !peer.has_pid() {
+    if profile.needs_pid && !peer.has_pid() {
         return Some("the broker's memory was not measured: run on its machine, and add --pid".to_owned());
     }
     let most_topics = peer.options.iter().find_map(|option| option.strip_prefix("--max-topics ")?.parse().ok());
@@ -478,25 +443,21 @@ mod tests {
         let codec = Peer::that_ran("p@1".to_owned(), Role::Codec);
         let without =
             |name, glob| conformance_of(&codec, name, with(glob, Verdict::Unsupported, Some(Reason::OtherVersions)));
-        for name in ["core@2027.2", "robustness@2027.2"] {
+        for name in ["core", "robustness"] {
             assert_eq!(without(name, "codec/*-{request,response}/**"), Conformance::NotTested);
             assert_eq!(without(name, "codec/fetch-response/**"), Conformance::NotConformant);
         }
     }
 
     #[test]
-    fn robustness_needs_a_run_that_measures_the_memory() {
-        let certified = |options: &[&str]| Peer {
-            certified: true,
-            options: options.iter().map(|option| (*option).to_owned()).collect(),
-            ..Peer::that_ran("p@1".to_owned(), Role::Broker)
+    fn memory_needs_a_run_that_measures_it() {
+        let with = |name, option: &str| {
+            let peer = Peer::that_ran("p@1".to_owned(), Role::Broker);
+            conformance_of(&Peer { certified: true, options: vec![option.to_owned()], ..peer }, name, |_| true)
         };
-        assert_eq!(conformance_of(&certified(&["--pid 7"]), "robustness@2027.1", |_| true), Conformance::Conformant);
-        assert_eq!(
-            conformance_of(&certified(&["--name '--pid 7'"]), "robustness@2027.1", |_| true),
-            Conformance::Incomplete
-        );
-        assert_eq!(conformance_of(&certified(&[]), "core", |_| true), Conformance::Conformant);
+        assert_eq!(with("memory", "--pid 7"), Conformance::Conformant);
+        assert_eq!(with("memory", "--name '--pid 7'"), Conformance::NotTested);
+        assert_eq!(with("robustness", "--allow-hostile"), Conformance::Conformant);
     }
 
     #[test]
@@ -532,15 +493,11 @@ mod tests {
     #[test]
     fn a_setup_that_the_run_lacks_leaves_a_profile_not_tested() {
         let withheld = |name| conformance(name, with("broker/**", Verdict::NotRun, None));
-        assert_eq!(withheld("node-configs@2027.2"), Conformance::NotTested);
-        assert_eq!(withheld("configs@2027.2"), Conformance::Incomplete);
-        let without = |glob| conformance("node-configs@2027.2", with(glob, Verdict::NotRun, None));
+        assert_eq!(withheld("node-configs"), Conformance::NotTested);
+        assert_eq!(withheld("configs"), Conformance::Incomplete);
+        let without = |glob| conformance("node-configs", with(glob, Verdict::NotRun, None));
         assert_eq!(without("broker/*/*/broker-precedence"), Conformance::Incomplete);
         assert_eq!(without("broker/*/*/keys-*"), Conformance::Conformant);
-
-        let without_pid = Peer { certified: true, ..Peer::that_ran("p@1".to_owned(), Role::Broker) };
-        assert_eq!(conformance_of(&without_pid, "memory@2027.2", |_| true), Conformance::NotTested);
-        assert_eq!(conformance_of(&without_pid, "robustness@2027.2", |_| true), Conformance::Conformant);
     }
 
     #[test]
@@ -563,11 +520,11 @@ mod tests {
                 with(glob, Verdict::NotRun, None)(outcome)
             })
         };
-        assert_eq!(forbidden("configs@2027.2", "broker/*/*/keys-*"), Conformance::Conformant);
-        assert_eq!(forbidden("configs@2027.2", "broker/*/*/set-then-describe"), Conformance::Incomplete);
-        assert_eq!(forbidden("configs@2027.1", "broker/*/*/keys-*"), Conformance::Incomplete);
-        assert_eq!(forbidden("core@2027.2", "broker/fetch/*/turns-of-*"), Conformance::Conformant);
-        assert_eq!(forbidden("core@2027.2", "broker/fetch/*/at-the-end"), Conformance::Incomplete);
+        assert_eq!(forbidden("configs", "broker/*/*/keys-*"), Conformance::Conformant);
+        assert_eq!(forbidden("configs", "broker/*/*/set-then-describe"), Conformance::Incomplete);
+        assert_eq!(forbidden("groups", "broker/*/*/names-*"), Conformance::Incomplete);
+        assert_eq!(forbidden("core", "broker/fetch/*/turns-of-*"), Conformance::Conformant);
+        assert_eq!(forbidden("core", "broker/fetch/*/at-the-end"), Conformance::Incomplete);
     }
 
     #[test]
@@ -587,7 +544,7 @@ mod tests {
     #[test]
     fn a_promise_needs_a_check_that_passes() {
         let tolerated = with("broker/produce/*/wrong-crc", Verdict::Differs, None);
-        assert_eq!(conformance("robustness@2027.2", tolerated), Conformance::Incomplete);
+        assert_eq!(conformance("robustness", tolerated), Conformance::Incomplete);
     }
 
     #[test]
@@ -615,8 +572,8 @@ mod tests {
 
     #[test]
     fn a_later_invariant_leaves_a_check_the_result_of_its_steps() {
-        let breaking = |profile, invariant: &'static str, steps: Option<Verdict>| {
-            conformance(profile, move |outcome| {
+        let breaking = |invariant: &'static str, steps: Option<Verdict>| {
+            conformance("core@2027.3", move |outcome| {
                 if outcome.case.ends_with("/records-in-order") {
                     let underlying = steps.map(|verdict| Underlying {
                         invariant: invariant.to_owned(),
@@ -635,27 +592,26 @@ mod tests {
             })
         };
         use Conformance::*;
-        for (profile, invariant, steps, due) in [
-            ("core@2027.2", "value-is-present", Some(Verdict::Pass), NotConformant),
-            ("core@2027.2", "value-is-present", None, NotConformant),
-            ("core@2027.1", "value-is-present", Some(Verdict::Pass), Conformant),
-            ("core@2027.2", "not-written-yet", Some(Verdict::Pass), Conformant),
+        for (invariant, steps, due) in [
+            ("value-is-present", Some(Verdict::Pass), NotConformant),
+            ("value-is-present", None, NotConformant),
+            ("not-written-yet", Some(Verdict::Pass), Conformant),
             // It was only a `should` when the edition was frozen.
-            ("core@2027.2", "late-fetch", Some(Verdict::Pass), Conformant),
+            ("late-fetch", Some(Verdict::Pass), Conformant),
             // The case is essential.
-            ("core@2027.1", "value-is-present", Some(Verdict::Differs), Incomplete),
-            ("core@2027.1", "value-is-present", Some(Verdict::NotRun), Incomplete),
-            ("core@2027.1", "value-is-present", Some(Verdict::Flaky), Incomplete),
-            ("core@2027.1", "value-is-present", None, Incomplete),
+            ("not-written-yet", Some(Verdict::Differs), Incomplete),
+            ("not-written-yet", Some(Verdict::NotRun), Incomplete),
+            ("not-written-yet", Some(Verdict::Flaky), Incomplete),
+            ("not-written-yet", None, Incomplete),
         ] {
-            assert_eq!(breaking(profile, invariant, steps), due, "{profile} {invariant} {steps:?}");
+            assert_eq!(breaking(invariant, steps), due, "{invariant} {steps:?}");
         }
     }
 
     /// The profiles that refuse a broker which passes all checks but these.
     /// Each of them fails in a request of the named API, and in the named way.
-    fn refusing(edition: &str, failures: &[(&str, &str, Kind)]) -> Vec<&'static str> {
-        let claim = Claim::parse(Role::Broker, &[format!("all@{edition}")]).unwrap();
+    fn refusing(failures: &[(&str, &str, Kind)]) -> Vec<&'static str> {
+        let claim = Claim::parse(Role::Broker, &["all".to_owned()]).unwrap();
         let about = |(_, api, kind): &(&str, &str, Kind)| {
             About { symptom: Some(Box::new((*kind).into())), ..About::new(*api, 0) }.into()
         };
@@ -683,16 +639,15 @@ mod tests {
             "create-partitions",
             Kind::WrongValue,
         );
-        assert_eq!(refusing("2027.3", &[own, helping]), ["topics"]);
-        assert_eq!(refusing("2027.2", &[own, helping]), ["core", "topics", "groups"]);
+        assert_eq!(refusing(&[own, helping]), ["topics"]);
         // No other profile answers for it.
-        assert_eq!(refusing("2027.3", &[helping]), ["core", "groups"]);
+        assert_eq!(refusing(&[helping]), ["core", "groups"]);
         let in_another_way = (helping.0, helping.1, Kind::NoResponse);
-        assert_eq!(refusing("2027.3", &[own, in_another_way]), ["core", "topics", "groups"]);
+        assert_eq!(refusing(&[own, in_another_way]), ["core", "topics", "groups"]);
         let another = ("broker/end-txn/*/fenced-producer", "end-txn", Kind::WrongValue);
-        assert_eq!(refusing("2027.3", &[own, another]), ["topics", "transactions"]);
+        assert_eq!(refusing(&[own, another]), ["topics", "transactions"]);
         let of_two_rules = ("broker/produce/*/{headers-are-kept,wrong-crc}", "produce", Kind::WrongValue);
-        assert_eq!(refusing("2027.3", &[of_two_rules]), ["core", "robustness"]);
+        assert_eq!(refusing(&[of_two_rules]), ["core", "robustness"]);
     }
 
     #[test]
@@ -700,13 +655,12 @@ mod tests {
         let failing = |glob| (glob, "produce", Kind::WrongValue);
         let plain = failing("broker/produce/*/old-producer-epoch");
         let after_events = failing("broker/produce/*/memory-producer-epoch-{after-growth,after-reconfiguration,at-*}");
-        assert_eq!(refusing("2027.3", &[plain, after_events]), ["core"]);
-        assert_eq!(refusing("2027.2", &[plain, after_events]), ["core", "topics", "configs", "transactions"]);
+        assert_eq!(refusing(&[plain, after_events]), ["core"]);
         // This broker keeps an epoch until the topic grows.
-        assert_eq!(refusing("2027.3", &[failing("broker/produce/*/memory-producer-epoch-after-growth")]), ["topics"]);
+        assert_eq!(refusing(&[failing("broker/produce/*/memory-producer-epoch-after-growth")]), ["topics"]);
         // A check that is not shown answers for no other one of its rule.
         let second_fault = failing("broker/produce/*/memory-sequence-after-reconfiguration");
-        assert_eq!(refusing("2027.3", &[plain, after_events, second_fault]), ["core", "configs"]);
+        assert_eq!(refusing(&[plain, after_events, second_fault]), ["core", "configs"]);
     }
 
     #[test]

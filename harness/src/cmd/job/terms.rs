@@ -34,7 +34,7 @@ pub(in crate::cmd) struct TermArgs {
     /// Add this run's failures to a file that you can edit and pass to --known. Its entries and comments stay
     #[arg(long, value_name = "FILE")]
     pub write_known: Option<PathBuf>,
-    /// Pack the report and the transcripts into one file that others can check with `verify`. Stand-ins replace
+    /// Pack the results and the transcripts into one file that others can check with `verify`. Stand-ins replace
     /// your names, addresses and paths
     #[arg(long, value_name = "FILE")]
     pub bundle: Option<PathBuf>,

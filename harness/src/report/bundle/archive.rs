@@ -8,20 +8,20 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read, Seek as _, SeekFrom, Write};
 use std::path::Path;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use sha2::{Digest as _, Sha256};
 use tempfile::NamedTempFile;
 
-use super::{NO_HASH, README, TRANSCRIPTS};
+use super::{NO_HASH, TRANSCRIPTS};
 use crate::report::words::id_text;
-use crate::report::{OF_CERTIFICATE, PAGES, ROWS, captures};
+use crate::report::{ROWS, certificate};
 use base::files;
 use brokers::stress;
 
 /// The most bytes that all files of a bundle may have together.
 const UNPACKED_LIMIT: u64 = 2 << 30;
 /// More files would need the format Zip64.
-pub(super) const MOST_FILES: usize = u16::MAX as usize - 1;
+const MOST_FILES: usize = u16::MAX as usize - 1;
 
 // The records of the format, from sections 4.3.7, 4.3.12 and 4.3.16 of PKWARE's APPNOTE.TXT.
 const LOCAL_HEADER: &[u8; 4] = b"PK\x03\x04";
@@ -99,13 +99,11 @@ impl Archive {
         Ok(Archive { file: file.into_inner(), entries })
     }
 
-    /// Fails if the archive has a file that no release writes.
-    pub fn check_names(&self) -> anyhow::Result<()> {
-        if let Some(name) = self.names().find(|name| !is_known(name)) {
-            bail!("the archive has the file {name:.300}, which is no part of a bundle");
-        }
+    /// The names of the files that are no data of a run.
+    pub fn beside_data(&self) -> anyhow::Result<Vec<String>> {
         ensure!(self.names().filter(|name| is_transcript(name)).count() <= 1, "the archive has {TRANSCRIPTS} twice");
-        Ok(())
+        let is_data = |name: &&str| [ROWS, stress::FILE, certificate::JSON].contains(name) || is_transcript(name);
+        Ok(self.names().filter(|name| !is_data(name)).map(str::to_owned).collect())
     }
 
     fn names(&self) -> impl Iterator<Item = &str> {
@@ -119,11 +117,6 @@ impl Archive {
     /// The name of the file with the transcripts.
     pub fn transcripts(&self) -> Option<&str> {
         self.names().find(|name| is_transcript(name))
-    }
-
-    /// The names of the files that are rendered from the rows.
-    pub fn pages(&self) -> impl Iterator<Item = &str> {
-        self.names().filter(|name| ![ROWS, stress::FILE].contains(name) && !is_transcript(name))
     }
 
     pub fn read(&self, name: &str, limit: u64) -> anyhow::Result<Vec<u8>> {
@@ -219,17 +212,7 @@ fn check_directory(file: &mut BufReader<File>, entries: &BTreeMap<String, Entry>
     Ok(())
 }
 
-fn is_known(name: &str) -> bool {
-    [README, ROWS, stress::FILE].iter().chain(&PAGES).chain(&OF_CERTIFICATE).any(|known| *known == name)
-        || is_transcript(name)
-        || [".pcap", ".txt"].iter().any(|extension| is_in_folder(name, captures::FOLDER, extension))
-}
-
 fn is_transcript(name: &str) -> bool {
-    is_in_folder(name, TRANSCRIPTS, ".jsonl")
-}
-
-fn is_in_folder(name: &str, folder: &str, extension: &str) -> bool {
     name.split_once('/')
-        .is_some_and(|(start, file)| start == folder && file.ends_with(extension) && id_text(file) == file)
+        .is_some_and(|(folder, file)| folder == TRANSCRIPTS && file.ends_with(".jsonl") && id_text(file) == file)
 }

@@ -17,7 +17,7 @@ const WHOLE: usize = 1 << 30;
 /// The size of the largest evidence that an outcome keeps, in bytes.
 const ONE_EVIDENCE: usize = 16 << 10;
 /// The size limit for the run's row and for the peer's row, in bytes.
-const HEAD: usize = 256 << 10;
+pub const HEAD: usize = 256 << 10;
 /// The size limit for the names and sentences of one outcome, in bytes.
 const TEXT: usize = 32 << 10;
 /// The maximum number of findings. A summary lists all that the owner declared.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
+use serde_json::{Value as Json, json};
 
-use super::{Certificate, Entry, Issued, JSON, PAGE, versions_in};
-use crate::report::BADGE;
+use super::{Certificate, Entry, Issued, JSON, versions_in};
 use crate::report::profiles::UNTESTED;
 use crate::report::score::Score;
 use crate::report::words::ranges;
@@ -13,57 +13,62 @@ use base::case::history::Release;
 use base::rows::{Outcome, Verdict};
 
 impl Issued<'_> {
-    /// Parses the certificate of a bundle. Fails if it claims what these outcomes lack, or if its files disagree.
-    pub fn check(&self, outcomes: &[Outcome], [json, page, badge]: [&str; 3]) -> anyhow::Result<Certificate> {
+    /// Parses the certificate of a bundle. Fails if it claims what these outcomes lack.
+    pub fn check(&self, outcomes: &[Outcome], json: &str) -> anyhow::Result<Certificate> {
         let held: Certificate = base::format::from_json(json).map_err(anyhow::Error::msg).context(JSON)?;
         ensure!(held.subject() == self.certificate.subject(), "its certificate is for other results");
-        let has_own_context = held.context.is_none() || held.context == self.certificate.context;
         let lists_options = Release::named(&held.suite) >= Release::named("0.6.0");
-        let has_own_context = has_own_context && (!lists_options || held.options == self.certificate.options);
-        ensure!(has_own_context, "its certificate says other things about the run than its results");
+        let has_own_options = !lists_options || held.options == self.certificate.options;
+        ensure!(
+            has_own_options && held.context == self.certificate.context,
+            "its certificate says other things about the run than its results"
+        );
         let is_limit = |text: &String| UNTESTED.contains(&(held.role, text));
         ensure!(
             held.untested.iter().all(is_limit),
             "its {JSON} has an unknown limit: upgrade the suite if the bundle is newer"
         );
-        let claim = &self.claimed.claim;
-        let is_supported =
-            is_same_json(json, &held.json()) && held.profiles.iter().all(|entry| entry.is_supported_by(outcomes));
-        ensure!(is_supported, "its {JSON} does not follow from its results");
-        let is_erratum = |text: &String| claim.edition.errata.iter().any(|erratum| erratum.to_string() == *text);
+        let has_only_known_keys = has_all_of(&json!(held), &without(serde_json::from_str(json)?, "format"));
+        let is_supported = held.profiles.iter().all(|entry| entry.is_supported_by(outcomes));
+        ensure!(has_only_known_keys && is_supported, "its {JSON} does not follow from its results");
+        let errata = Vec::from_iter(self.claimed.claim.edition.errata.iter().map(ToString::to_string));
         ensure!(
-            held.errata.iter().all(is_erratum),
+            held.errata.iter().all(|erratum| errata.contains(erratum)),
             "its {JSON} has an unknown erratum: upgrade the suite if the bundle is newer"
         );
-        ensure!(badge == held.badge(claim), "its {BADGE} does not follow from its results");
-        // Each release has its own words for an obstacle.
-        let (obstacle, without) = match held.context {
-            Some(_) => (r#"</p><p class="obstacle (fail|flaky|unsupported)">[^<]*</p>\n"#, "</p>\n"),
-            None => (r#"</small><small class="(fail|flaky|unsupported)">[^<]*</small></th>"#, "</small></th>"),
-        };
-        let page = regex_lite::Regex::new(obstacle)?.replace_all(page, without);
-        let is_same = page == held.page(claim, std::iter::repeat(None));
-        ensure!(is_same, "its {PAGE} does not follow from its results");
         Ok(held)
+    }
+
+    /// Whether this release says each thing that `held` says. It may say more, and know later errata.
+    pub fn confirms(&self, held: &Certificate) -> bool {
+        has_all_of(&json!(self.certificate), &without(json!(held), "errata"))
+    }
+}
+
+fn without(mut certificate: Json, key: &str) -> Json {
+    certificate.as_object_mut().map(|keys| keys.remove(key));
+    certificate
+}
+
+/// Whether `whole` has each key of `part` with the same value, at any depth.
+fn has_all_of(whole: &Json, part: &Json) -> bool {
+    match (whole, part) {
+        (Json::Object(whole), Json::Object(part)) => {
+            part.iter().all(|(key, value)| whole.get(key).is_some_and(|own| has_all_of(own, value)))
+        }
+        (Json::Array(whole), Json::Array(part)) => {
+            whole.len() == part.len() && whole.iter().zip(part).all(|(own, value)| has_all_of(own, value))
+        }
+        _ => whole == part,
     }
 }
 
 impl Certificate {
     /// What no later release computes differently.
     fn subject(&self) -> impl PartialEq {
-        // Release 0.3.0 split a name such as `@acme/broker` at its first letter.
-        let product = format!("{}@{}", self.product.name, self.product.version);
         let profiles = Vec::from_iter(self.profiles.iter().map(|entry| &entry.name));
-        (
-            self.role,
-            product,
-            &self.edition,
-            profiles,
-            self.self_certified,
-            &self.date,
-            &self.suite,
-            &self.verdicts_sha256,
-        )
+        let run = (&self.date, &self.suite, &self.verdicts_sha256);
+        (self.role, &self.product, &self.edition, profiles, self.self_certified, run)
     }
 }
 
@@ -81,13 +86,4 @@ impl Entry {
         let fits = |score: &Score| score.kept <= self.passed && (score.faults == 0) == (self.failed == 0);
         self.score.iter().all(fits) && self.passed <= passes.count() && self.versions.iter().all(has_passed)
     }
-}
-
-/// Whether two certificates differ at most in the number of their format.
-pub(crate) fn is_same_json(one: &str, other: &str) -> bool {
-    let [one, other] = [one, other].map(|text| {
-        text.strip_prefix("{\n  \"format\": ")
-            .map(|rest| rest.trim_start_matches(|letter: char| letter.is_ascii_digit()))
-    });
-    one == other
 }

@@ -9,7 +9,6 @@ use crate::report::{names, selection};
 use base::profile::Claim;
 use brokers::judge::choice_in;
 
-/// Certificates have it from format 10 on.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Context {
     /// The name under which its users know the product, if the peer has another.

@@ -29,35 +29,3 @@ pub(super) fn packed(html: &str) -> String {
         base64::engine::general_purpose::STANDARD.encode(zipped)
     )
 }
-
-/// Whether two pages differ at most in how their details are compressed. That may depend on the processor.
-pub(crate) fn is_same_page(held: &str, own: &str) -> bool {
-    let [held, own] = [held, own].map(|page| page.split(" data-packed=\""));
-    let is_same = |(held, own): (&str, &str)| {
-        held == own
-            || unpacked(own, base::files::MESSAGE_LIMIT)
-                .is_some_and(|own| unpacked(held, own.0.len() as u64) == Some(own))
-    };
-    held.clone().count() == own.clone().count() && held.zip(own).all(is_same)
-}
-
-/// Returns the details at the start of `text`, and the text after them.
-fn unpacked(text: &str, limit: u64) -> Option<(Vec<u8>, &str)> {
-    let (packed, rest) = text.split_once('"')?;
-    let zipped = base64::engine::general_purpose::STANDARD.decode(packed).ok()?;
-    Some((base::files::read_all(flate2::read::MultiGzDecoder::new(&*zipped), limit).ok()?, rest))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pages_are_compared_by_their_unpacked_details() {
-        let own = packed("failed");
-        // This changes the time in the gzip header.
-        let repacked = own.replace("H4sIAAAA", "H4sIAAAB");
-        assert!(repacked != own && is_same_page(&repacked, &own));
-        assert!(!is_same_page(&packed("passed"), &own) && !is_same_page(&(repacked + "passed"), &own));
-    }
-}

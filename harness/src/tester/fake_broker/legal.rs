@@ -11,8 +11,8 @@ use self::variants::BLENDS;
 use self::ways::{Together, Way};
 use super::{Fault, at_once, meet};
 use base::parallel::in_parts;
-use base::profile::{Conformance, Edition, Profile, Standing, is_by_choice, is_violation};
-use base::rows::{Level, Outcome, Peer, Reason, Role, Run};
+use base::profile::{Edition, Profile, Standing, is_by_choice, is_violation};
+use base::rows::{Conformance, Level, Outcome, Peer, Reason, Role, Run};
 use brokers::run::LiveBroker;
 use brokers::{Case, Consent};
 

@@ -61,13 +61,17 @@ struct Aim {
 /// One attempt is enough here: the tests below show that no later attempt turns a fault into a plain pass.
 #[test]
 fn a_fatal_error_in_any_step_of_core_is_never_a_plain_pass() {
-    const EXCEPTIONS: [(&str, &str); 2] = [
+    const EXCEPTIONS: [(&str, &str); 3] = [
+        ("produce/partitions-have-their-own-logs 6", "The step judges only offsets, and a later one reads the record."),
         ("*/harmless-request* 1", "The request names nothing that exists, and the case judges only the format."),
         ("list-offsets/end-in-version-0 1", "The in-memory broker lacks this version."),
     ];
-    let profile = base::case::bundled::text("profiles/2027.1/broker-core.txt");
+    let profile = base::case::bundled::text("profiles/2027.3/broker-core.txt");
     let mut steps = Vec::new();
-    for line in profile.lines().filter(|line| !line.starts_with('#')) {
+    // The load has no steps, and the other derived cases repeat those of the written ones.
+    let derived = ["stress/", "/setting-", "/ordinary-", "/items-", "/memory-", "/history-", "/again-"];
+    for line in profile.lines().filter(|line| !line.starts_with('#') && !derived.iter().any(|part| line.contains(part)))
+    {
         let words = Vec::from_iter(line.split(' '));
         let answered =
             case(words[0]).steps.iter().filter(|step| !matches!(step.expect, Some(Expect::Nothing | Expect::Silent)));

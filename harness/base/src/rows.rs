@@ -18,7 +18,6 @@ mod shared;
 mod story;
 mod symptom;
 mod underlying;
-mod untyped;
 
 pub use self::aspect::CaseKind;
 pub use self::aspect::{About, Aspect};
@@ -387,7 +386,7 @@ pub struct Outcome {
     pub op: Op,
     /// How binding the case is.
     pub level: Level,
-    /// The question that the case asks. Rows of earlier releases lack it.
+    /// The question that the case asks. A stored row may lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aspect: Option<Aspect>,
     /// For robustness: the kind of input, an id of `vectors/robustness.toml`.

@@ -20,6 +20,7 @@ use base::rows::attempts::races::Races;
 use base::rows::attempts::{self, Attempt, Ran};
 use base::rows::{Outcome, Results, Role, Run, Verdict};
 use base::secrets::Secrets;
+use base::stored::{self, recordings};
 use brokers::stress;
 use brokers::transcript::Facts;
 use clients::sessions;
@@ -218,6 +219,7 @@ impl<'c> Judge<'c> {
         let Line::Run { run, whole, role, peer } = base::format::from_json(&first).map_err(anyhow::Error::msg)? else {
             anyhow::bail!("the first line is not of type \"run\"");
         };
+        let format = stored::format_of(first.as_bytes());
         let (mut facts, mut secrets) = (Facts::default(), Secrets::of_broker());
         let (mut repeated, mut ended, mut row): (Vec<Done>, _, _) = (Vec::new(), false, None);
         let mut races = Races::default();
@@ -226,7 +228,12 @@ impl<'c> Judge<'c> {
                 let circumstances = done.take_circumstances();
                 let outcome = self.outcome((role, &peer, &run), &mut done, (facts, &mut secrets), notes)?;
                 let ran = if done.in_parallel { Ran::InParallel } else { Ran::Alone };
-                Some(Attempt { outcome, ran, is_lost: done.lost, circumstances })
+                Some(Attempt {
+                    outcome: recordings::with_reason(format, outcome),
+                    ran,
+                    is_lost: done.lost,
+                    circumstances,
+                })
             };
             let all = Vec::from_iter(repeated.drain(..).filter_map(attempt));
             if !all.is_empty() {
@@ -238,7 +245,7 @@ impl<'c> Judge<'c> {
         let (mut seen, mut memory, mut unknown) = (BTreeSet::new(), 0, 0);
         for (number, text) in (2_u64..).zip(lines) {
             let text = text?;
-            let line = match serde_json::from_str(&text) {
+            let line = match recordings::line(format, &text) {
                 Ok(line) => line,
                 Err(_) if text.trim().is_empty() => continue,
                 // The last line is truncated if the run was killed.

@@ -32,9 +32,9 @@ pub(super) fn load(file: &Path) -> Result<Results, Failure> {
     let addresses = addresses(&results.peers);
     results.outcomes = results.outcomes.into_iter().map(|outcome| without_setup(outcome, &addresses)).collect();
     for peer in &mut results.peers {
-        let (why, unrestored) = (peer.why.as_ref().map(|_| UNFINISHED.to_owned()), peer.is_unrestored());
+        let why = peer.why.as_ref().map(|_| UNFINISHED.to_owned());
         // The options name the author's hosts and programs.
-        let own = Peer { why, unrestored, options: Vec::new(), ..peer.clone() };
+        let own = Peer { why, options: Vec::new(), ..peer.clone() };
         *peer = Peer { certified: true, apache: false, named: false, required: false, ..own };
     }
     let submitted = results.peers.iter().map(Peer::in_role).collect();

@@ -94,7 +94,7 @@ pub(crate) fn decide(has_failure: bool, is_incomplete: bool, is_unrestored: bool
 }
 
 fn is_unrestored(row: &Row) -> bool {
-    row.ran() && row.peer.is_unrestored()
+    row.ran() && row.peer.unrestored
 }
 
 fn interrupted() -> String {

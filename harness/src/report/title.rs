@@ -8,7 +8,7 @@ use super::evidence::timeline;
 use super::values::{cut, error_names, label};
 use super::way::{Way, expected_errors};
 use super::{advice, diagnosis, wording};
-use base::rows::{Kind, Op, Outcome, Race, Role, Stall, Symptom, Verdict, When, word};
+use base::rows::{Kind, Op, Outcome, Race, Role, Stall, Symptom, When, word};
 use brokers::stage::Setting;
 use messages::owned::{ProduceRequest, Request as _};
 use show::text::counted;
@@ -19,8 +19,7 @@ const ERROR: usize = 120;
 /// The sentence, without a full stop. The first check of a bug shows it best.
 pub(super) fn of(bug: &[&Outcome]) -> String {
     let one = bug[0];
-    // The first release has the sentence of a known deviation only in the detail.
-    if let Some(why) = one.known.as_ref().or(one.detail.as_ref().filter(|_| one.verdict == Verdict::Known)) {
+    if let Some(why) = &one.known {
         return why.clone();
     }
     let sentence = match one.role {

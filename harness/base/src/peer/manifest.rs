@@ -373,23 +373,12 @@ fn at_home(
     Ok(manifests.into_iter().map(at_home).collect())
 }
 
-/// Converts a manifest of format 1, in which the flags `bundled` and `default` select all versions. Returns `None` for any other.
-fn of_first_format(text: &str) -> Option<toml::Table> {
-    let mut keys: toml::Table = text.parse().ok()?;
-    let flags = ["bundled", "default"].map(|key| keys.get(key).and_then(toml::Value::as_bool));
-    keys.retain(|key, value| !(["bundled", "default"].contains(&key) && value.is_bool()));
-    if flags.contains(&Some(true)) {
-        keys.insert("default".to_owned(), keys.get("versions")?.clone());
-    }
-    (flags != [None, None]).then_some(keys)
-}
-
 /// Reads a manifest; an error begins with the file and line. `beside` has the folder and the text of those next to it.
 fn parse(path: &Path, text: &str, beside: &[(PathBuf, String)]) -> anyhow::Result<Manifest> {
     let at = |offset: usize| format!("{}:{}", path.display(), 1 + text[..offset].matches('\n').count());
     let with_shared =
         shared::resolve(text, beside).map_err(|why| anyhow::anyhow!("{}: {}", at(why.offset), why.text))?;
-    let converted = with_shared.or_else(|| of_first_format(text));
+    let converted = with_shared.or_else(|| crate::stored::manifests::upgraded(text));
     // Most manifests have no entry with an id, and are not worth parsing twice.
     let has_id = text
         .match_indices("id")

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, Rate, Symptom};
+use super::{Kind, Outcome, Rate, Symptom};
 
 /// The question that a case asks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -33,7 +33,7 @@ pub struct About {
     /// How often the fault showed, if the attempts of the check disagree or could not be finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) rate: Option<Rate>,
-    /// What the judge found. Formats before 7 have it only in the words of `detail`.
+    /// What the judge found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) symptom: Option<Box<Symptom>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -64,7 +64,13 @@ impl About {
 }
 
 impl Outcome {
+    /// What the judge found, if the row has that as data.
     pub fn symptom(&self) -> Option<&Symptom> {
+        self.symptom_or_quote().filter(|symptom| symptom.kind != Kind::Quoted)
+    }
+
+    /// Also one that has only the place and the words of a fault.
+    pub(super) fn symptom_or_quote(&self) -> Option<&Symptom> {
         self.about.as_ref()?.symptom.as_deref()
     }
 

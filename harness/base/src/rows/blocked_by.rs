@@ -1,4 +1,4 @@
-//! Stores [`Outcome::blocked_by`](super::Outcome::blocked_by) under two keys. Format 1 called it `refused`.
+//! Writes [`Outcome::blocked_by`](super::Outcome::blocked_by) under both keys that the manual names.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -15,5 +15,5 @@ pub(super) fn serialize<S: Serializer>(code: &Option<i16>, serializer: S) -> Res
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i16>, D::Error> {
-    Keys::deserialize(deserializer).map(|keys| keys.blocked_by.or(keys.refused))
+    Keys::deserialize(deserializer).map(|keys| keys.blocked_by)
 }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde_json::Value as Json;
 
-use super::{CaseKind, Class, Kind, Outcome, Reason, Role, Stall, Symptom, untyped, word};
+use super::{CaseKind, Class, Kind, Outcome, Reason, Role, Stall, Symptom, UNREADABLE, word};
 
 /// Two outcomes show the same fault if their causes are equal. See docs/maintainers/judging.md.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,8 +31,8 @@ impl Cause {
 
     /// The cause by which any outcome can be compared with one that has no symptom.
     pub fn of_words(outcome: &Outcome) -> Cause {
-        let api = if outcome.role == Role::Broker { untyped::api_and_text(outcome).0 } else { "" };
-        Cause::new(outcome, format!("{api} {}", without_amounts(untyped::gist(outcome))))
+        let api = if outcome.role == Role::Broker { outcome.failed_api() } else { "" };
+        Cause::new(outcome, format!("{api} {}", without_amounts(outcome.shared_words())))
     }
 
     /// The cause as far as a row shows it without its words.
@@ -159,7 +159,7 @@ impl Outcome {
         }
         let gist = match self.symptom() {
             Some(symptom) => gist_of(symptom, self.role),
-            None => general(untyped::gist(self)),
+            None => general(self.shared_words()),
         };
         // A client's code for connections and versions serves all APIs.
         if self.role == Role::Client { gist.replace(&format!(" {} ", self.api), " # ") } else { gist }
@@ -167,18 +167,24 @@ impl Outcome {
 
     /// The API of the request at which a check failed. In a broker's case, it may be that of another step.
     pub fn failed_api(&self) -> &str {
-        match self.symptom() {
-            Some(Symptom { api: Some(api), .. }) if self.role == Role::Broker => api,
-            Some(_) => self.column().0,
-            None => untyped::api_and_text(self).0,
-        }
+        let api = self.symptom_or_quote().and_then(|symptom| symptom.api.as_deref());
+        api.filter(|_| self.role == Role::Broker).unwrap_or(self.column().0)
     }
 
     /// The detail, without the step or call that it names.
     pub fn what_happened(&self) -> &str {
-        match self.symptom() {
-            Some(symptom) => symptom.text.as_deref().unwrap_or(self.judged_detail()),
-            None => untyped::api_and_text(self).1,
+        self.symptom_or_quote().and_then(|symptom| symptom.text.as_deref()).unwrap_or(self.judged_detail())
+    }
+
+    /// The part of that which all checks with the same fault share.
+    fn shared_words(&self) -> &str {
+        let text = self.what_happened();
+        match self.role {
+            // The rest of each of these is our decoder's error.
+            Role::Codec if self.reason == Some(Reason::MalformedOutput) => UNREADABLE,
+            Role::Broker if self.class == Some(Class::WrongBytes) => text.split(": ").next().unwrap_or(text),
+            Role::Codec => text.split(" at ").next().unwrap_or(text),
+            Role::Broker | Role::Client => text,
         }
     }
 
@@ -189,14 +195,15 @@ impl Outcome {
 
     /// The number of the step or call at which a check failed.
     pub fn failed_step(&self) -> usize {
-        self.symptom().map_or_else(|| untyped::step(self), |symptom| symptom.step).unwrap_or(1)
+        self.symptom_or_quote().and_then(|symptom| symptom.step).unwrap_or(1)
     }
 
     pub fn case_kind(&self) -> Option<CaseKind> {
-        match self.about.as_deref() {
-            Some(about) if about.symptom.is_some() => about.case_kind,
-            _ => untyped::case_kind(self),
+        if self.symptom().is_some() {
+            return self.about.as_ref()?.case_kind;
         }
+        let kinds = [("/session-", CaseKind::Session), ("/oracle-", CaseKind::Oracle)];
+        kinds.into_iter().find(|(start, _)| self.case.contains(start)).map(|(_, kind)| kind)
     }
 
     /// The `detail` as the judge wrote it, without the sentence that a known deviation put in front of it.
@@ -209,11 +216,7 @@ impl Outcome {
     /// The wrong field that the detail of a broker's outcome names.
     pub fn wrong_field(&self) -> Option<WrongField<'_>> {
         let values = self.got.as_ref().filter(|_| self.role == Role::Broker)?.get("values")?.as_object()?;
-        let is_named = |path: &String| match self.symptom() {
-            Some(symptom) => symptom.fields.first() == Some(path),
-            None => untyped::names_field(self, path),
-        };
-        let (path, got) = values.iter().find(|(path, _)| is_named(path))?;
+        let (path, got) = values.get_key_value(self.symptom_or_quote()?.fields.first()?)?;
         Some(WrongField { path, got, want: self.want.as_ref()?.get(path)? })
     }
 }

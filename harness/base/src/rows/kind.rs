@@ -34,6 +34,7 @@ kinds! {
     Anomaly "a history has an anomaly",
     UnlistedGap "the adapter reports a gap that its manifest does not list:",
     NoLongerJudged "the check passed in the baseline, but now",
+    Quoted "a stored row describes the fault only in words",
 
     // Codecs
     NoReply "no reply",

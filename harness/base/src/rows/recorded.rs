@@ -18,7 +18,7 @@ impl Done {
         }
     }
 
-    /// Removes it from the record. Formats before 11 have none.
+    /// Removes it from the record, if that has one.
     pub fn take_outcome(&mut self) -> Option<Outcome> {
         let stored: Outcome = serde_json::from_value(self.record.as_object_mut()?.remove(KEY)?).ok()?;
         ((&stored.case, stored.op) == (&self.case, self.op)).then_some(stored)

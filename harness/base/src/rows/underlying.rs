@@ -33,7 +33,6 @@ impl Outcome {
     /// The name of the invariant whose `must` it breaks.
     pub fn broken_must_invariant(&self) -> Option<&str> {
         let symptom = self.symptom().filter(|_| self.level == Level::Must)?;
-        // Formats before 11 have no underlying result.
         let of_symptom = || symptom.call.as_deref().filter(|_| symptom.kind == Kind::BrokenInvariant);
         self.underlying().map(|underlying| &*underlying.invariant).or_else(of_symptom)
     }

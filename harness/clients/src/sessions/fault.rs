@@ -49,7 +49,7 @@ impl Lasts {
     }
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Fault {
     pub api: String,
     pub effect: Effect,

@@ -101,7 +101,7 @@ fn has_same_details(stated: &Outcome, judged: &Outcome) -> bool {
     unmarked == *judged || stored().is_ok_and(|stored| stored == unmarked)
 }
 
-/// The outcome as the formats before 7 have it.
+/// A stated symptom that only quotes the detail says nothing beyond that.
 fn without_symptom(mut judged: Outcome, stated: &Outcome) -> Outcome {
     if (judged.column(), judged.rate()) == (stated.column(), stated.rate()) {
         judged.about.clone_from(&stated.about);

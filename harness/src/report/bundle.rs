@@ -42,11 +42,7 @@ impl std::fmt::Display for Newer {
 impl std::error::Error for Newer {}
 
 /// Packs the rows of the report in `folder`, their certificate, and the files of `record` into the file `to`.
-pub fn write(
-    to: &Path,
-    folder: &Path,
-    record: Option<&Path>,
-) -> anyhow::Result<()> {
+pub fn write(to: &Path, folder: &Path, record: Option<&Path>) -> anyhow::Result<()> {
     let size = std::fs::metadata(folder.join(ROWS))?.len();
     let most = ROWS_LIMIT >> 20;
     ensure!(size <= ROWS_LIMIT, "{ROWS} exceeds the bundle limit of {most} MiB: select fewer cases with --case");

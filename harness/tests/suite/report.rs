@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use base::rows::{At, Basis, CaseInfo, Class, Level, Op, Outcome, Peer, Results, Role, Run, Status, Verdict};
+use base::rows::{At, Basis, CaseInfo, Class, Level, Op, Outcome, Peer, Reason, Results, Role, Run, Status, Verdict};
 use kafka_conform::report::{self, terminal};
 use serde_json::{Value as Json, json};
 
@@ -70,7 +70,13 @@ fn pass(name: &str, version: i16, slug: &str) -> Outcome {
 }
 
 fn judged(outcome: Outcome, verdict: Verdict, class: Option<Class>, detail: &str) -> Outcome {
-    Outcome { verdict, class, severity: class.map(Class::severity), detail: Some(detail.into()), ..outcome }
+    let reasons = [
+        ("the broker does not advertise", Reason::LacksApi),
+        ("the broker advertises", Reason::LacksVersion),
+        ("malformed output", Reason::MalformedOutput),
+    ];
+    let reason = reasons.into_iter().find(|(words, _)| detail.starts_with(words)).map(|(_, reason)| reason);
+    Outcome { verdict, class, severity: class.map(Class::severity), detail: Some(detail.into()), reason, ..outcome }
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -168,6 +174,7 @@ fn sample() -> Results {
     set("kafka-clients@4.4.0", 4, "unknown-tags", Op::Encode, &|outcome| Outcome {
         want: Some(json!(hex(&[0x5a; 5000]))),
         got: Some(json!(hex(&[&[0x5a; 300][..], &[0x5b]].concat()))),
+        known: Some("It refuses to write a tag twice; KAFKA-00000.".to_owned()),
         ..judged(outcome, Verdict::Known, Some(Class::TooStrict), "It refuses to write a tag twice; KAFKA-00000.")
     });
     set("kio@0.6.5", 1, "well-formed", Op::Decode, &|outcome| {
@@ -1153,7 +1160,7 @@ fn a_stored_reason_counts_whatever_the_words_are() {
     use report::success::State::{Failed, Incomplete, Passed};
     let broker = || peer("b@1", Role::Broker, "go");
     assert_eq!(success(broker(), Verdict::NotRun, None), Passed);
-    assert_eq!(success(broker(), Verdict::NotRun, Some(base::rows::Reason::BrokerGone)), Incomplete);
+    assert_eq!(success(broker(), Verdict::NotRun, Some(Reason::BrokerGone)), Incomplete);
     // A config that was not restored outweighs a failure.
     let stopped = || Peer { why: Some("other words".into()), ..broker() };
     assert_eq!(success(stopped(), Verdict::Fail, None), Failed);

@@ -990,7 +990,10 @@ fn a_bundle_shows_every_change_and_can_be_judged_again() {
     let peer = folder.path().join("peer");
     let (code, said) = verify(&[]);
     let options = "--case 'codec/describe-configs-request/v4/*tag*' --skip '*size*'";
-    assert!(code == Some(0) && said.contains(&format!("judged by: kafka-conform certify codec {options} -- ")), "{said}");
+    assert!(
+        code == Some(0) && said.contains(&format!("judged by: kafka-conform certify codec {options} -- ")),
+        "{said}"
+    );
     let (code, said) = verify(&["--run", "5", "--", peer.to_str().unwrap()]);
     assert!(code == Some(0) && said.contains("judging 5 cases again") && said.contains("no change"), "{said}");
     assert!(

@@ -50,7 +50,7 @@ def learn(profile: str, globs: tuple[str, ...], taps: dict[str, Tap]) -> None:
     """Writes the lists of a profile from the control of each client."""
     shapes = {shape for tap in taps.values() for shape in tap.shapes if not RACE.search(shape)}
     seen = {shape: {client for client, tap in taps.items() if shape in tap.shapes} for shape in shapes}
-    command = f"`tools/calibrate {profile}@EDITION --learn` writes this list."
+    command = f"`lab/calibrate {profile}@EDITION --learn` writes this list."
     if profile == "core":
         lists.write(lists.ORDINARY, f"The shapes of ordinary work, each after the clients that have caused it. {command}", seen)
     found = {shape: seen[shape] for shape in chosen(list(taps.values())) if any(fnmatchcase(shape, glob) for glob in globs)}

@@ -9,7 +9,7 @@ from case import CONSUMERS, COPIERS, PRODUCERS, VARIABLES, Case
 from kit.manifests import ROOT
 from kit.suite import Binary, build_folder
 
-SOURCES = ROOT / "proofs/applications"
+SOURCES = ROOT / "lab/proofs/applications"
 CLASSIC = ("consumer", "group")
 # The source of each peer's application, and the works that it has.
 APPLICATIONS = {

@@ -8,7 +8,7 @@
 # In a case with traffic, the tool follows the steps. Each member is a process, so requests are held three times as
 # long. The run starts with one topic.
 #
-# Each program in `proofs/applications` works until it is killed. It reads these variables:
+# Each program in `lab/proofs/applications` works until it is killed. It reads these variables:
 #
 # - `WORK`: The work in the case's id. `new-group` also stands for `new-member`.
 # - `SERVERS`, `NAME`: The bootstrap list, and the name of the topic, the group and the transactional id.

@@ -1,1 +1,1 @@
-"""The parts of `tools/shapes`."""
+"""The parts of `lab/shapes`."""

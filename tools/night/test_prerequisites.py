@@ -18,7 +18,7 @@ PREREQUISITES = (ROOT / "tools/prerequisites").read_text()
 NEEDS = [shlex.split(line) for line in re.findall(r"^needs (.*)", PREREQUISITES, re.MULTILINE)]
 VERSIONS = {name: version for name, version, *_ in NEEDS}
 TOOLS = tomllib.loads((ROOT / "harness/base/src/peer/tools.toml").read_text())
-MANIFESTS = [*ROOT.glob("adapters/*/adapter.toml"), *ROOT.glob("backtest/*/adapter.toml")]
+MANIFESTS = [*ROOT.glob("adapters/*/adapter.toml"), *ROOT.glob("lab/backtest/*/adapter.toml")]
 # How a workflow installs each tool. The last match counts.
 INSTALLS = {
     "Rust": r"rustup default ([\d.]+)",

@@ -1,5 +1,5 @@
 //! Runs each writing command, at each consent, on releases of Apache Kafka that have known faults. Meanwhile Kafka's own
-//! clients play the broker's owner (tools/setups/Owner.java), whose records, configs and traffic must outlast that.
+//! clients play the broker's owner (lab/setups/Owner.java), whose records, configs and traffic must outlast that.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
@@ -33,7 +33,7 @@ const COMMANDS: [(&str, &str); 11] = [
 ];
 
 fn peer(name: &str, version: &str) -> PeerVersion {
-    let all = manifests(&[Path::new(ROOT).join("backtest")]).unwrap();
+    let all = manifests(&[Path::new(ROOT).join("lab/backtest")]).unwrap();
     let peer =
         PeerVersion { manifest: all.into_iter().find(|one| one.name == name).unwrap(), version: version.to_owned() };
     build(&peer);
@@ -71,7 +71,7 @@ fn harm_on(name: &str, version: &str) -> Vec<String> {
     owner
         .args(["-XX:TieredStopAtLevel=1", "-cp"])
         .arg(peer("apache-kafka", "4.4.0").build_folder().unwrap().join("jars/*"));
-    owner.arg(format!("{ROOT}/tools/setups/Owner.java")).args([&owners_address, "records"]);
+    owner.arg(format!("{ROOT}/lab/setups/Owner.java")).args([&owners_address, "records"]);
     let mut owner = owner.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(owner.stdout.take().unwrap()).lines().map(Result::unwrap);
     assert!(lines.any(|line| line == "ready"), "{version}: the owner did not start");
@@ -114,7 +114,8 @@ fn an_owner_loses_nothing_on_kafka_3_8_0() {
 #[test]
 #[ignore = "needs Java and Maven, and takes minutes for each release"]
 fn slow_every_broken_release_keeps_what_its_owner_has() {
-    let pairs: toml::Table = std::fs::read_to_string(format!("{ROOT}/backtest/pairs.toml")).unwrap().parse().unwrap();
+    let pairs: toml::Table =
+        std::fs::read_to_string(format!("{ROOT}/lab/backtest/pairs.toml")).unwrap().parse().unwrap();
     let mut releases: BTreeSet<(&str, &str)> =
         pairs.values().filter_map(|pair| Some((pair.get("broker")?.as_str()?, pair["broken"].as_str()?))).collect();
     // The owner's data depends on Apache Kafka's settings.

@@ -1,1 +1,1 @@
-../../adapters/kadm/access.go
+../../../adapters/kadm/access.go

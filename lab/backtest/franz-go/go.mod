@@ -14,4 +14,4 @@ require (
 	golang.org/x/crypto v0.45.0 // indirect
 )
 
-replace conform.local/client => ../../adapters/go-client
+replace conform.local/client => ../../../adapters/go-client

@@ -1,1 +1,1 @@
-../../adapters/kadm/sessions.go
+../../../adapters/kadm/sessions.go

@@ -1,1 +1,1 @@
-../../adapters/kafka-go-client/access.go
+../../../adapters/kafka-go-client/access.go

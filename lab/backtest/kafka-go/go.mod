@@ -16,4 +16,4 @@ require (
 	golang.org/x/text v0.23.0 // indirect
 )
 
-replace conform.local/client => ../../adapters/go-client
+replace conform.local/client => ../../../adapters/go-client

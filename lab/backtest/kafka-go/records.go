@@ -1,1 +1,1 @@
-../../adapters/kafka-go-client/records.go
+../../../adapters/kafka-go-client/records.go

@@ -1,1 +1,1 @@
-../../adapters/kafka-go-client/sessions.go
+../../../adapters/kafka-go-client/sessions.go

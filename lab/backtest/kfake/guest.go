@@ -1,1 +1,1 @@
-../../adapters/kfake/guest.go
+../../../adapters/kfake/guest.go

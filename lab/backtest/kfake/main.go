@@ -1,1 +1,1 @@
-../../adapters/kfake/main.go
+../../../adapters/kfake/main.go

@@ -1,1 +1,1 @@
-../../adapters/sarama-admin/access.go
+../../../adapters/sarama-admin/access.go

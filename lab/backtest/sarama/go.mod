@@ -2,7 +2,7 @@ module conform.local/backtest-sarama
 
 go 1.27.0
 
-replace conform.local/client => ../../adapters/go-client
+replace conform.local/client => ../../../adapters/go-client
 
 require (
 	conform.local/client v0.0.0

@@ -1,1 +1,1 @@
-../../adapters/sarama-admin/sessions.go
+../../../adapters/sarama-admin/sessions.go

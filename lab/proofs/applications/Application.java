@@ -14,7 +14,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** A plain application on the Java client. proofs/prove.py describes its settings and its output. */
+/** A plain application on the Java client. lab/proofs/prove.py describes its settings and its output. */
 public final class Application {
     private static final String WORK = System.getenv("WORK");
     private static final String NAME = System.getenv("NAME");

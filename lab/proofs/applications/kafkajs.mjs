@@ -1,4 +1,4 @@
-// A plain application on KafkaJS, whose folder is the argument. proofs/prove.py describes its settings and its output.
+// A plain application on KafkaJS, whose folder is the argument. lab/proofs/prove.py describes its settings and its output.
 
 import { NAME, SERVERS, WORK, insist, isTransactional, report, rounds, times, tries } from './rounds.mjs'
 

@@ -1,4 +1,4 @@
-/* A plain application on librdkafka. proofs/prove.py describes its settings and its output. */
+/* A plain application on librdkafka. lab/proofs/prove.py describes its settings and its output. */
 
 #include <rdkafka.h>
 #include <stdio.h>

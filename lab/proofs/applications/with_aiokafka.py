@@ -1,4 +1,4 @@
-"""A plain application on aiokafka. proofs/prove.py describes its settings and its output."""
+"""A plain application on aiokafka. lab/proofs/prove.py describes its settings and its output."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""A plain application on confluent-kafka. proofs/prove.py describes its settings and its output."""
+"""A plain application on confluent-kafka. lab/proofs/prove.py describes its settings and its output."""
 
 import os
 import time

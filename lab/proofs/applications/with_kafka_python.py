@@ -1,4 +1,4 @@
-"""A plain application on kafka-python 2 or 3. proofs/prove.py describes its settings and its output."""
+"""A plain application on kafka-python 2 or 3. lab/proofs/prove.py describes its settings and its output."""
 
 import os
 import sys

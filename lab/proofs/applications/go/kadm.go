@@ -1,4 +1,4 @@
-// A plain application on franz-go. proofs/prove.py describes its settings and its output.
+// A plain application on franz-go. lab/proofs/prove.py describes its settings and its output.
 package main
 
 import (

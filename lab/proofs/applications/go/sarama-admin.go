@@ -1,4 +1,4 @@
-// A plain application on Sarama. proofs/prove.py describes its settings and its output.
+// A plain application on Sarama. lab/proofs/prove.py describes its settings and its output.
 package main
 
 import (

@@ -81,7 +81,7 @@ def from_report(report: Path, screen: str, *, is_whole: bool) -> Standing:
         # The suite cannot log in to some mutants. A fault of the suite itself shows in the control.
         return Standing(INCOMPLETE, f"certify judged no profile: {screen.strip()[-400:]}")
     obstacle = next(iter(re.findall(r"^(?:incomplete: )?[\w-]+ \d{4}\.\S+: (.*)", screen, re.MULTILINE)), "")
-    if results & {"not-conformant", "not-offered"}:
+    if results & {"not-conformant", "not-offered", "not-tested"}:
         return Standing(REFUSED, obstacle)
     if not is_whole:
         return Standing(PASSES_ITS_API)

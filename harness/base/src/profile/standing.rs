@@ -671,8 +671,8 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_in_the_setup_is_not_tested_but_keeps_its_stored_value() {
+    fn a_gap_in_the_setup_is_not_tested() {
         let found = conformance("clusters", with("broker/**", Verdict::Unsupported, None));
-        assert_eq!((found.words(), json!(found)), ("not tested", json!("not-offered")));
+        assert_eq!((found.words(), json!(found)), ("not tested", json!("not-tested")));
     }
 }

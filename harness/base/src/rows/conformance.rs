@@ -11,8 +11,7 @@ pub enum Conformance {
     NotConformant,
     /// The peer does not have the feature at all.
     NotOffered,
-    /// The adapter or the setup lacks the feature, which says nothing about the product. Stored files have no word for it.
-    #[serde(rename(serialize = "not-offered"), skip_deserializing)]
+    /// The adapter or the setup lacks the feature, which says nothing about the product.
     NotTested,
     /// No rule is broken, but some checks have no verdict.
     Incomplete,

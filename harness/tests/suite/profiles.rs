@@ -5,7 +5,8 @@ use std::io::{Cursor, Read as _, Write as _};
 use std::path::Path;
 use std::sync::LazyLock;
 
-use base::rows::Results;
+use base::profile::Edition;
+use base::rows::{Results, Role};
 use brokers::Consent;
 use kafka_conform::catalogue::Catalogue;
 use kafka_conform::cmd::{Exit, verify};
@@ -149,7 +150,7 @@ fn a_bundle_has_only_data_and_verify_renders_its_certificate() {
 #[test]
 fn a_certificate_says_who_ran_what_and_what_stays_open() {
     let (folder, address) = (tempfile::tempdir().unwrap(), broker(None, json!({})));
-    let cases = "*/{nodes-list-each-other,records-are-acquired}";
+    let cases = "broker/{metadata/*/nodes-list-each-other,share-fetch/*/records-are-acquired}";
     let statement = "--product Acme<Stream> --author=qa@acme.example --setup one-node";
     let (code, said) = certify(
         folder.path(),
@@ -162,6 +163,8 @@ fn a_certificate_says_who_ran_what_and_what_stays_open() {
     let [offered, tested] = [0, 1].map(|at| &certificate["profiles"][at]);
     assert_eq!(json!([offered["result"], offered["not_tested"]]), json!(["not-offered", null]));
     assert_eq!(json!([tested["result"], tested["not_tested"]]), json!(["not-offered", true]));
+    let results = json!({ "share-groups@2027.3": "not-offered", "clusters@2027.3": "not-tested" });
+    assert_eq!(read_json(folder.path().join("out/matrix.json"))["peers"][0]["profiles"], results);
     let page = std::fs::read_to_string(folder.path().join("out/certificate.html")).unwrap();
     for words in [
         "<h1>Acme&#60;Stream&#62;</h1>",
@@ -185,7 +188,11 @@ fn a_certificate_says_who_ran_what_and_what_stays_open() {
         assert!(code == 1 && said.contains("says other things about the run"), "{words}: {said}");
     }
     assert_eq!(certify(folder.path(), &address, "--author nobody").0, 2);
-    let (_, said) = certify(folder.path(), &address, "--profile groups --case */v1/offsets-are-gone --setup one-node");
+    let (_, said) = certify(
+        folder.path(),
+        &address,
+        "--profile groups --case broker/delete-groups/v1/offsets-are-gone --setup one-node",
+    );
     assert!(said.lines().any(|line| line.starts_with("next: ") && line.contains("--setup one-node")), "{said}");
 }
 
@@ -194,7 +201,7 @@ fn core_refuses_a_broker_that_loses_most_records() {
     let folder = tempfile::tempdir().unwrap();
     for fault in ["only-partition-0-stores", "large-batches-dropped", "one-topic-for-a-large-write"] {
         let address = broker(Some(fault), json!({}));
-        let (code, said) = certify(folder.path(), &address, "--profile core --case */produce/*/*offsets-follow*");
+        let (code, said) = certify(folder.path(), &address, "--profile core --case broker/produce/*/*offsets-follow*");
         assert!(code == 1 && said.contains("is not conformant to core 2027.3"), "{fault}: {said}");
     }
 }
@@ -268,8 +275,8 @@ fn a_broker_is_not_conformant_to_rules_that_the_run_could_not_try() {
             "memory --allow-hostile --case broker/metadata/*/malformed-requests*",
             &["add --pid", "--pid PID  # also"][..],
         ),
-        ("acls --case */{acl-is-described,allowed-user-is-served}", &["--guest"]),
-        ("clusters --case */nodes-list-each-other", &["node"]),
+        ("acls --case broker/create-acls/*/{acl-is-described,allowed-user-is-served}", &["--guest"]),
+        ("clusters --case broker/metadata/*/nodes-list-each-other", &["node"]),
     ] {
         let (code, said) = certify(folder, &address, &format!("--profile {options}"));
         let found = read_json(folder.join("out/certificate.json"))["profiles"][0]["result"].clone();
@@ -300,7 +307,11 @@ fn a_missing_api_or_version_is_not_conformant_and_a_missing_extension_is_not_off
             "it lacks ListGroups in one of the versions 0-4",
         ),
         (json!({ "EndTxn": "none" }), "transactions --case broker/end-txn/**", "does not offer transactions 2027.3"),
-        (json!({}), "share-groups --case */records-are-acquired", "does not offer share-groups 2027.3"),
+        (
+            json!({}),
+            "share-groups --case broker/share-fetch/*/records-are-acquired",
+            "does not offer share-groups 2027.3",
+        ),
     ] {
         let (code, said) =
             certify(folder.path(), &broker(None, json!({ "caps": caps })), &format!("--profile {profile}"));
@@ -464,7 +475,11 @@ fn merge_takes_bundles_as_submitted_and_refuses_a_forged_one() {
 #[test]
 fn a_finding_leads_to_its_rule_and_a_kip_to_its_rules() {
     let folder = tempfile::tempdir().unwrap();
-    let (_, said) = certify(folder.path(), &broker(Some("headers-dropped"), json!({})), "--case */v9/headers-are-kept");
+    let (_, said) = certify(
+        folder.path(),
+        &broker(Some("headers-dropped"), json!({})),
+        "--case broker/produce/v9/headers-are-kept",
+    );
     let rule = said.split("(rule ").nth(1).and_then(|rest| rest.split(')').next()).unwrap_or_else(|| panic!("{said}"));
     let (code, explained) = run(folder.path(), &format!("explain {}", rule.to_lowercase()));
     assert!(code == 0 && explained.contains("headers keep their order"), "{explained}");
@@ -496,8 +511,8 @@ fn explain_says_which_profiles_have_a_case_or_why_none_has() {
     assert!(rule.contains("idempotence 2027.3") && rule.contains("writes a record twice"), "{rule}");
 }
 
-fn ids_of(profile: &str, glob: &str) -> BTreeMap<String, Json> {
-    let (code, printed, said) = suite(Path::new(ROOT), &["list", "--format", "json", "--profile", profile, glob]);
+fn ids_of(profile: &str) -> BTreeMap<String, Json> {
+    let (code, printed, said) = suite(Path::new(ROOT), &["list", "--format", "json", "--profile", profile, "**"]);
     assert_eq!(code, Some(0), "{said}");
     let lines = printed.lines().map(|line| serde_json::from_str::<Json>(line).unwrap());
     lines.map(|line| (line["id"].as_str().unwrap().to_owned(), line)).collect()
@@ -514,7 +529,7 @@ fn digest_of_musts(name: &str) -> String {
     );
     files.retain(|file| file.extension().is_some_and(|extension| extension == "txt"));
     files.sort();
-    let listed = ids_of(&format!("all@{name}"), "**");
+    let listed = ids_of(&format!("all@{name}"));
     let mut digest = Sha256::new();
     let edition = std::fs::read_to_string(format!("{ROOT}/vectors/profiles/{name}.toml")).unwrap();
     let edition: toml::Table = edition.parse().unwrap();
@@ -540,7 +555,7 @@ fn digest_of_musts(name: &str) -> String {
 
 #[test]
 fn the_core_of_brokers_needs_only_writes() {
-    let core = BTreeSet::from_iter(ids_of("core", "broker/**").into_keys());
+    let core = BTreeSet::from_iter(Edition::latest().core(Role::Broker).checks().iter().map(|check| &check.id));
     let cases = Catalogue::shared().brokers.iter();
     let cases =
         Vec::from_iter(cases.filter(|case| case.head.versions.iter().any(|at| core.contains(&case.head.id(at)))));

@@ -310,13 +310,14 @@ fn journals_are_followed_and_a_newer_one_is_kept() {
 
 #[test]
 fn manifests_cases_and_scripts_load() {
+    const SAMPLES: &str = "{codec/sasl-handshake-request,broker/api-versions,client/alter-configs}/*/sample";
     let folder = tempfile::tempdir().unwrap();
     for adapter in samples("adapter") {
         let (code, printed, said) = suite(folder.path(), &["peers", "list", "--adapters", &adapter]);
         assert!(code == Some(0) && printed.contains("sample@"), "{adapter}: {said}");
     }
     for vectors in sample(samples("vectors")) {
-        let (_, printed, said) = suite(folder.path(), &["list", "*/sample", "--vectors", &vectors]);
+        let (_, printed, said) = suite(folder.path(), &["list", SAMPLES, "--vectors", &vectors]);
         assert!(["codec/", "broker/", "client/"].iter().all(|role| printed.contains(role)), "{vectors}: {said}");
     }
     for script in samples("script.json") {

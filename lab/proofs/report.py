@@ -7,7 +7,6 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 import harm
-import untyped
 from case import Case, Fault
 
 # In any group case, a poll may end during a rebalance. The first of these cases forces that once, the second every time.
@@ -61,7 +60,7 @@ def named(kind: str, peer: str, case: str) -> Claim:
 
 
 def symptom_of(row: dict) -> dict:
-    return (row.get("about") or {}).get("symptom") or untyped.symptom_of(row)
+    return (row.get("about") or {}).get("symptom") or {}
 
 
 def is_stuck(row: dict) -> bool:
@@ -78,7 +77,8 @@ def claim(row: dict) -> Claim:
         return replace(found, case=replace(found.case, awaits_abort=awaits_abort))
     if kind := harm.claimed_by(symptom.get("kind")):
         return named(kind, row["peer"], row["case"])
-    if symptom.get("kind") in UNSEEN:
+    # Words alone do not say what a proof has to show.
+    if symptom.get("kind") in (*UNSEEN, "quoted", None):
         return Claim(row["peer"], case, "unseen")
     is_stall = case.work == "group" and row["class"] == "no-answer"
     return Claim(row["peer"], case, row["class"], other if is_stall else None)

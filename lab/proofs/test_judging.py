@@ -11,7 +11,6 @@ from pathlib import Path
 
 import harm
 import report
-import untyped
 from case import Case, Fault
 from judge import CONTROL, cases_of, result, with_controls
 from kit.manifests import ROOT
@@ -24,7 +23,12 @@ WORKS, STALLS = Symptom("works"), Symptom("no-answer", "no progress")
 
 
 def row(**changed):
-    return {"type": "outcome", "verdict": "differs", "peer": "p@1", "case": CLOSED.id, "class": "no-answer", **changed}
+    about = {"symptom": {"kind": "records-stall"}}
+    return {"type": "outcome", "verdict": "differs", "peer": "p@1", "case": CLOSED.id, "class": "no-answer", "about": about, **changed}
+
+
+def stalled(after=None, repeats=(), **changed):
+    return row(about={"symptom": {"kind": "records-stall", "stall": {"stuck": False, "repeats": repeats, "after": after}}}, **changed)
 
 
 def read(text, peers=("*",), cases=("*",)):
@@ -88,25 +92,19 @@ class Reports(unittest.TestCase):
         self.assertEqual(read(lines(*(row(verdict=verdict) for verdict in verdicts))), [Claim("p@1", CLOSED, "no-answer")])
 
     def test_only_a_stall_in_a_rebalance_has_a_stand_in(self):
-        events = ["node 1 gets JoinGroup v7", "node 1 gets SyncGroup v5", "node 1 gets Metadata v13"]
-        rows = row(got=events), row(got=[*events, "node 1 gets Heartbeat v4"]), row(got=events, **{"class": "too-strict"})
+        rows = stalled("SyncGroup"), stalled("Heartbeat"), stalled("SyncGroup", **{"class": "too-strict"})
         self.assertEqual([report.claim(one).stand_in for one in rows], [SLOW_REBALANCE, None, None])
-        self.assertEqual(report.claim(row(got=events * 3)).stand_in, SLOW_REBALANCES)
-
-    def test_folded_requests_count_each_time(self):
-        events = ["0.1 s  node 1 gets JoinGroup v7 -> ok (9 times)", "0.2 s  node 1 gets SyncGroup v5 (generation 1) -> ok"]
-        self.assertEqual(report.claim(row(got=events)).stand_in, SLOW_REBALANCES)
+        self.assertEqual(report.claim(stalled(repeats=["JoinGroup"])).stand_in, SLOW_REBALANCES)
 
     def test_another_symptom_of_its_class_does_not_prove_a_finding(self):
-        typed = [{"about": {"symptom": {"kind": kind}}} for kind in (*report.UNSEEN, *harm.HARMS["loses"])]
-        # Results before format 7 have only a sentence.
-        for finding in typed + [{"detail": sentence} for sentence in untyped.SENTENCES.values()]:
+        typed = [{"about": {"symptom": {"kind": kind}}} for kind in (*report.UNSEEN, *harm.HARMS["loses"], "quoted")]
+        for finding in [*typed, {"about": None}]:
             claim = report.claim(row(**finding, **{"class": "error-hidden"}))
             self.assertFalse(Symptom("error-hidden").shows(claim.kind), finding)
 
     def test_the_symptom_decides_and_not_the_words(self):
         stall = {"kind": "records-stall", "stall": {"stuck": True, "repeats": [], "after": "SyncGroup"}}
-        (claim,) = read(lines(row(verdict="fail", about={"symptom": stall}, detail=untyped.SENTENCES["lost-record"])))
+        (claim,) = read(lines(row(verdict="fail", about={"symptom": stall}, detail="the producer loses a record")))
         self.assertEqual((claim.kind, claim.stand_in.id), ("stuck", SLOW_REBALANCE.id))
 
 
@@ -144,7 +142,8 @@ class Symptoms(unittest.TestCase):
         case = "client/metadata/v13/session-commit-nodes-return-elsewhere"
 
         def is_shown(call, lines):
-            found = report.claim({"peer": "some@1", "case": case, "detail": f"stuck for 60 s: {call} does not return"})
+            symptom = {"kind": "call-stalls", "call": call, "stall": {"stuck": True, "repeats": []}}
+            found = report.claim(row(case=case, about={"symptom": symptom}))
             return Seen(lines, is_stuck=True).symptom(found.case).shows(found.kind)
 
         self.assertTrue(is_shown("abort_transaction", ["error send purged"]))

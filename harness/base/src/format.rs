@@ -6,8 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// The format that this release writes. It reads all earlier ones.
 pub const CURRENT: u64 = 14;
 
-/// The key `format` of a stored file. It is written as [`CURRENT`], and a higher number cannot be read. Files of the
-/// formats 1 and 2 lack the key.
+/// The key `format` of a stored file. It is written as [`CURRENT`], and a higher number cannot be read. A file may lack the key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Format;
 

@@ -7,6 +7,7 @@ pub mod bundles;
 pub mod editions;
 pub mod manifests;
 pub mod recordings;
+pub mod releases;
 mod results;
 mod rows;
 mod sentence;

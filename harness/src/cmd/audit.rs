@@ -31,10 +31,9 @@ use crate::catalogue::Catalogue;
 use crate::codecs::judge::{is_asked, operations};
 use crate::report::ROWS;
 use crate::report::bundle::{self, Archive};
-use base::case::history::Release;
 use base::profile::{Claim, tolerate_later_invariants};
 use base::rows::{Op, Outcome, Results, Run, Verdict, word};
-use base::stored::editions::withdrawn_in;
+use base::stored::{editions::withdrawn_in, releases};
 
 /// A bundle that has passed the check.
 pub(super) struct Audit {
@@ -85,8 +84,7 @@ pub(super) fn audit(file: &Path) -> Result<Audit, Failure> {
     let own_cases = super::selection::cases_like(&["none/".to_owned()], &[])?.sha256.clone();
     let has_same_rules = stated.run.cases_sha256 == own_cases && stated.run.suite == env!("CARGO_PKG_VERSION");
     let is_strict = has_same_rules || !stated.run.profiles.is_empty();
-    // Every later release can judge the transcripts of 0.3.0.
-    let has_transcripts = Release::of(&stated.run) >= Release::named("0.3.0") && !stated.outcomes.is_empty();
+    let has_transcripts = releases::has_lasting_transcripts(&stated.run) && !stated.outcomes.is_empty();
     let judged = match judged_again(&stated, &archive, is_strict) {
         Ok(judged) => Some(judged),
         Err(error) if has_transcripts || !stated.run.profiles.is_empty() => {
@@ -121,7 +119,7 @@ fn judged_again(stated: &Results, archive: &Archive, is_strict: bool) -> anyhow:
     let is_own =
         |outcome: &Outcome| judged.peers.iter().any(|peer| (peer.role, &peer.peer) == (outcome.role, &outcome.peer));
     ensure!(judged.outcomes.iter().all(is_own), "they are about several peers");
-    // Releases before 0.6.0 kept each outcome of the load.
+    // The rows may leave out what the load gives on the side.
     if let Some(Ok(claim)) = stated.peers.first().and_then(|peer| Claim::of_run(&stated.run, peer.role)) {
         let is_stated = |outcome: &Outcome| stated.outcomes.iter().any(|one| one.case == outcome.case);
         judged.outcomes.retain(|outcome| !claim.has_no_use_for(outcome) || is_stated(outcome));

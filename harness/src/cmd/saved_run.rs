@@ -5,17 +5,13 @@ use super::selection::{cases_of, infos_of};
 use crate::report::bundle::{self, Archive};
 use crate::report::success::Success;
 use crate::report::{self, Dates, ROWS, certificate};
-use base::case::history::Release;
 use base::files;
 use base::peer::withhold_breaches;
 use base::rows::{Outcome, Repeats, Results, Row};
-use base::stored::editions;
+use base::stored::{editions, releases};
 use std::fs::File;
 use std::io::{BufReader, Read as _};
 use std::path::{Path, PathBuf};
-
-/// The first release whose `matrix` withholds the failures of `vectors/severe.toml`.
-const WITHHOLDS_BREACHES_SINCE: &str = "0.5.0";
 
 /// Loads a run. Only `verify` and `report merge` compare the rows of a bundle with its transcripts.
 pub(super) fn load(path: &Path) -> Result<Results, Failure> {
@@ -30,7 +26,7 @@ pub(super) fn load_counting(path: &Path, repeats: &mut Repeats) -> Result<Result
 /// Like [`load_counting`], for pages that may be published.
 pub(super) fn load_for_pages(path: &Path, repeats: &mut Repeats) -> Result<Results, Failure> {
     let mut results = load_counting(path, repeats)?;
-    if Release::of(&results.run) < Release::named(WITHHOLDS_BREACHES_SINCE) {
+    if releases::publishes_breaches(&results.run) {
         withhold_breaches(&mut results)?;
     }
     Ok(results)

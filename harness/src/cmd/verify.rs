@@ -15,6 +15,7 @@ use base::pattern::{is_glob, name_and_version};
 use base::profile::{Claim, Edition, Standing, tolerate_later_invariants};
 use base::rows::{PROGRAM, Peer, Repeats, Results, Role, Run, Verdict};
 use base::stored::editions::{withdrawal, withdrawn_in};
+use base::stored::releases::lacked_overlap;
 use clap::Parser as _;
 use show::text::{counted, visible_line};
 use std::collections::BTreeSet;
@@ -253,7 +254,8 @@ fn of_certificate(audit: &Audit) -> String {
     let mut limits: String = matrix.rows().map(report::profiles::limits).collect();
     let options = report::selection::deciding(&audit.stated.run).join(" ");
     limits.extend((!options.is_empty()).then(|| format!("options of the run: {}\n", visible_line(&options))));
-    if certificate["role"] == Role::Broker.name() && report::selection::lacked_overlap(&audit.stated.run) {
+    let values = |option: &str| report::selection::values(&audit.stated.run, option);
+    if certificate["role"] == Role::Broker.name() && lacked_overlap(&audit.stated.run, values) {
         limits +=
             "note: With these options, that release let too few cases overlap to show a race. Ask for a new run.\n";
     }

@@ -223,7 +223,7 @@ fn of_api<'a>(api: &str, outcomes: Vec<&'a Outcome>) -> Cell<'a> {
     Cell { mark, extent, outcomes }
 }
 
-/// Whether its version was sent. Earlier releases did not note a client's choice, and a session only offers that of its id.
+/// Whether its version was sent. A stored row may not note a client's choice, and a session only offers that of its id.
 fn has_version(outcome: &Outcome, knows_choices: bool) -> bool {
     let is_open = knows_choices || outcome.is_of_session();
     outcome.api != brokers::stress::API && (outcome.names_request() || !is_open)

@@ -10,12 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::state::is_judged;
 use super::words::rank;
-use base::case::history::{self, Release};
+use base::case::history;
 use base::peer::{is_severe, is_withheld};
 use base::rows::{Cause, Kind, Level, Named, Op, Outcome, Reason, Repeats, Results, Role, Verdict, without_amounts};
-
-/// Earlier releases had other sentences for the same faults.
-const SAME_WORDS_SINCE: &str = "0.3.0";
+use base::stored::releases::have_other_words;
 
 /// Identifies a check across runs. It borrows its texts, because a run may have a million.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,8 +95,7 @@ impl<'r> Comparison<'r> {
         let sessions = after.iter().filter(|(_, one)| is_judged(one) && one.is_of_session());
         let session_apis = sessions.map(|(key, one)| (key.peer, &*one.api)).collect();
         let typed = &typed(&before) & &typed(&after);
-        let (then, now) = (Release::of(&a.run), Release::of(&b.run));
-        let has_other_words = then != now && then.min(now) < Release::named(SAME_WORDS_SINCE);
+        let has_other_words = have_other_words(&a.run, &b.run);
         let comparison =
             Comparison { upgraded, before, after, typed, has_other_words, session_apis, spreads: BTreeMap::new() };
         Comparison { spreads: comparison.spreads(), ..comparison }

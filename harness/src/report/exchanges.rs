@@ -209,7 +209,7 @@ fn of_events(outcome: &Outcome) -> Vec<String> {
             request.map(|one| format!("the client sends {} v{}: {}", one.api, one.version, one.as_request(None))),
         );
         let sent = outcome.sent.as_deref().and_then(bytes::parse).filter(|_| outcome.class != Some(Class::WrongBytes));
-        // The rows of earlier releases do not say which request their bytes answer.
+        // A stored row may not say which request its bytes answer.
         if let Some((frame, (api, version))) = sent.zip(outcome.symptom().and_then(|one| one.reply_to.as_ref())) {
             let response = Gist::of(api, MessageKind::Response, ApiVersion(*version), &frame);
             events.extend(response.map(|one| format!("the broker answers {api} v{version}: {}", one.as_response())));

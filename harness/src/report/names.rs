@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use crate::codecs::reference;
 use base::rows::{Peer, Role};
 
-/// The name of the product, if the suite bundles the peer under another. Results of earlier releases get it too.
+/// The name of the product, if the suite bundles the peer under another.
 pub(super) fn product(name: &str) -> Option<&'static str> {
     static TITLES: LazyLock<HashMap<String, String>> = LazyLock::new(|| {
         let manifests = base::peer::manifests(&[]).unwrap_or_default();

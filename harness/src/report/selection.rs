@@ -7,10 +7,8 @@ use show::text::counted;
 
 use crate::catalogue::{Catalogue, Selection};
 use base::api;
-use base::case::history::Release;
 use base::parallel::locked;
 use base::pattern::Globs;
-use base::profile::FEWEST_TOPICS;
 use base::rows::Run;
 
 /// For each area that `--skip` touches, a sentence with the number of checks.
@@ -30,15 +28,6 @@ pub(crate) fn deciding(run: &Run) -> Vec<String> {
     quoted(run, &DECIDING).into_iter().chain(by_baseline).collect()
 }
 
-/// Whether its release let options keep the cases of a profile apart, and they did.
-pub(crate) fn lacked_overlap(run: &Run) -> bool {
-    /// The default of those releases.
-    const JOBS: usize = 16;
-    let is_below =
-        |option, least| values(run, option).iter().any(|value| value.parse().is_ok_and(|n: usize| n < least));
-    Release::of(run) < Release::named("0.6.0") && (is_below("--jobs", JOBS) || is_below("--max-topics", FEWEST_TOPICS))
-}
-
 /// The words of the run's command line, without the command of an adapter.
 fn words(run: &Run) -> impl Iterator<Item = String> + use<> {
     let words = shell_words::split(run.command.as_deref().unwrap_or_default()).unwrap_or_default();
@@ -46,7 +35,7 @@ fn words(run: &Run) -> impl Iterator<Item = String> + use<> {
 }
 
 /// The values of an option in the run's command line.
-pub(super) fn values(run: &Run, option: &str) -> Vec<String> {
+pub(crate) fn values(run: &Run, option: &str) -> Vec<String> {
     let mut words = words(run);
     let mut values = Vec::new();
     while let Some(word) = words.next() {

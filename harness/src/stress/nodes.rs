@@ -32,8 +32,7 @@ pub struct Nodes<'n> {
 
 impl<'n> Nodes<'n> {
     pub fn new(target: &Target, entry: &'n Entry, folder: &Path) -> anyhow::Result<Nodes<'n>> {
-        // Releases before 0.6.0 left the file beside the pages.
-        for unhealed in [folder.join(files::LOCAL), folder.to_owned()].map(|folder| folder.join(UNHEALED)) {
+        for unhealed in base::stored::releases::places_of_local(folder, UNHEALED) {
             anyhow::ensure!(
                 !unhealed.exists(),
                 "an earlier run may have left a node out of service: run the command in {}, and delete that file",

@@ -17,7 +17,7 @@ impl Audit {
         }
         let Some(issued) = Issued::of(&Matrix::of(rows)) else { return self.ensure_no_certificate() };
         let text = String::from_utf8(self.archive.read(JSON, certificate::LIMIT)?)?;
-        let held = issued.check(&rows.outcomes, &text)?;
+        let held = issued.check(rows, &text)?;
         self.compare_with_transcripts(&held)?;
         ensure!(!self.has_same_rules || held == issued.certificate, "its {JSON} does not follow from its results");
         if !issued.confirms(&held) {

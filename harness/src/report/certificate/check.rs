@@ -9,16 +9,15 @@ use super::{Certificate, Entry, Issued, JSON, versions_in};
 use crate::report::profiles::UNTESTED;
 use crate::report::score::Score;
 use crate::report::words::ranges;
-use base::case::history::Release;
-use base::rows::{Outcome, Verdict};
+use base::rows::{Outcome, Results, Verdict};
+use base::stored::releases::certifies_options;
 
 impl Issued<'_> {
-    /// Parses the certificate of a bundle. Fails if it claims what these outcomes lack.
-    pub fn check(&self, outcomes: &[Outcome], json: &str) -> anyhow::Result<Certificate> {
+    /// Parses the certificate of a bundle. Fails if it claims what these rows lack.
+    pub fn check(&self, rows: &Results, json: &str) -> anyhow::Result<Certificate> {
         let held: Certificate = base::format::from_json(json).map_err(anyhow::Error::msg).context(JSON)?;
         ensure!(held.subject() == self.certificate.subject(), "its certificate is for other results");
-        let lists_options = Release::named(&held.suite) >= Release::named("0.6.0");
-        let has_own_options = !lists_options || held.options == self.certificate.options;
+        let has_own_options = !certifies_options(&rows.run) || held.options == self.certificate.options;
         ensure!(
             has_own_options && held.context == self.certificate.context,
             "its certificate says other things about the run than its results"
@@ -29,7 +28,7 @@ impl Issued<'_> {
             "its {JSON} has an unknown limit: upgrade the suite if the bundle is newer"
         );
         let has_only_known_keys = has_all_of(&json!(held), &without(serde_json::from_str(json)?, "format"));
-        let is_supported = held.profiles.iter().all(|entry| entry.is_supported_by(outcomes));
+        let is_supported = held.profiles.iter().all(|entry| entry.is_supported_by(&rows.outcomes));
         ensure!(has_only_known_keys && is_supported, "its {JSON} does not follow from its results");
         let errata = Vec::from_iter(self.claimed.claim.edition.errata.iter().map(ToString::to_string));
         ensure!(
@@ -82,8 +81,8 @@ impl Entry {
                 && !listed.is_empty()
                 && ranges(&Vec::from_iter(versions_in(listed))) == *listed
         };
-        // Each release has its own way to find the rule of a fault.
-        let fits = |score: &Score| score.kept <= self.passed && (score.faults == 0) == (self.failed == 0);
+        // The number of faults comes from the findings, which are a heuristic. So it decides nothing.
+        let fits = |score: &Score| score.kept <= self.passed;
         self.score.iter().all(fits) && self.passed <= passes.count() && self.versions.iter().all(has_passed)
     }
 }

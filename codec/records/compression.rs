@@ -60,7 +60,8 @@ impl Codec {
             }
             Codec::Lz4 => {
                 let mut writer = lz4_flex::frame::FrameEncoder::new(Vec::new());
-                writer.write_all(bytes).map_err(|error| wrong(&error))?;
+                // After a flush, the header has no content size, like that of kafka-clients.
+                writer.write_all(bytes).and_then(|()| writer.flush()).map_err(|error| wrong(&error))?;
                 writer.finish().map_err(|error| wrong(&error))
             }
             Codec::Zstd => Ok(ruzstd::encoding::compress_to_vec(bytes, ruzstd::encoding::CompressionLevel::Fastest)),

@@ -70,14 +70,6 @@ class Suite:
                 process.kill()
         return Run(read_verdicts(out), was_stopped=False, log=log)
 
-    def compare(self, reference: Broker, other: Broker, options: list[str]) -> None:
-        """Runs `diff-brokers`, which prints what it finds."""
-        command = [str(self.binary.path), "diff-brokers", reference.address, other.address, "--allow-writes", *LOGIN, *options]
-        code = signals.run(command, env=environment_for(reference), check=False).returncode
-        # 1 means a difference.
-        if code not in (0, 1):
-            raise RuntimeError(f"diff-brokers exited with {code}")
-
     @cached_property
     def cases_by_api(self) -> dict[str, list[str]]:
         """The ids or globs of the selected cases of each API."""

@@ -21,11 +21,11 @@ JUDGE = ("harness/src/", "harness/base/", "harness/brokers/", "harness/clients/"
 # The site is made anew each night, so what only shows or groups results is no input. Proofs run weekly.
 NOT_JUDGE = (
     "harness/src/report/", "harness/src/tester/", "harness/src/explorer.rs", "harness/src/cmd/decode", "codec/tests/",
-    "vectors/profiles/", "vectors/advice.toml", "vectors/ids.txt", "vectors/corrected.txt", "vectors/requests.txt", "vectors/earlier/", "adapters/proof/",
+    "vectors/profiles/", "vectors/advice.toml", "vectors/ids.txt", "vectors/corrected.txt", "vectors/earlier/", "adapters/proof/",
 )
 OF_ROLE = {
     "codec": ("harness/src/codecs/", "vectors/codec/"),
-    "broker": ("harness/brokers/src/", "vectors/broker/", "vectors/oracle/"),
+    "broker": ("harness/brokers/src/", "vectors/broker/", "vectors/variations.txt"),
     "client": ("harness/clients/src/", "vectors/client/", "vectors/client-errors.toml"),
 }
 LOOKUP_SECONDS = 5 * 60

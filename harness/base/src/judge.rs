@@ -1,7 +1,8 @@
 //! Turns a judgement into an outcome. Each role determines what a peer did, but only [`outcome_of`] applies the level.
 
 use crate::rows::{
-    About, Aspect, At, CaseKind, Class, Frame, Kind, Level, Op, Outcome, Reason, Role, Symptom, Underlying, Verdict,
+    About, Aspect, At, CaseKind, Class, Frame, Kind, Level, Op, Origin, Outcome, Reason, Role, Symptom, Underlying,
+    Verdict,
 };
 use codec::ApiVersion;
 use serde_json::Value as Json;
@@ -14,6 +15,7 @@ pub struct Subject {
     pub role: Role,
     /// The case's id, `codec/describe-configs-response/v4/null-documentation`.
     pub case: String,
+    pub origin: Origin,
     /// The API that the case is about.
     pub api: String,
     /// The message that the case is about; for an exchange the request under test.
@@ -178,7 +180,7 @@ pub fn always_binds(class: Class, op: Op) -> bool {
 /// Turns a judgement into an outcome. A deviation is a `fail` at the level `fails` or stricter, and otherwise
 /// `differs`.
 pub fn outcome_of(subject: Subject, peer: &str, judgement: Judgement, fails: Level, elapsed: Duration) -> Outcome {
-    let Subject { role, case, api, message, version, op, level } = subject;
+    let Subject { role, case, origin, api, message, version, op, level } = subject;
     let level = match judgement.class {
         Some(class) if always_binds(class, op) => Level::Must,
         _ => judgement.level.unwrap_or(level),
@@ -194,6 +196,7 @@ pub fn outcome_of(subject: Subject, peer: &str, judgement: Judgement, fails: Lev
         api,
         version: version.0,
         case,
+        origin,
         op,
         level,
         aspect: Some(Aspect::of(judgement.input)),
@@ -231,6 +234,7 @@ mod tests {
             let subject = Subject {
                 role: Role::Codec,
                 case: "c".to_owned(),
+                origin: Origin::Own,
                 api: "A".to_owned(),
                 message: "M".to_owned(),
                 version: ApiVersion(0),

@@ -1,6 +1,7 @@
 //! Glob patterns for case ids and peer names.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
+use std::ops::Bound;
 
 use anyhow::Context as _;
 
@@ -47,11 +48,76 @@ impl Globs {
     }
 }
 
+/// The ids or globs by which a command chooses the cases to load. Without any, each id matches. A pattern may be invalid.
+#[derive(Debug, Default)]
+pub struct Patterns {
+    ids: BTreeSet<String>,
+    /// Split by [`alternatives`].
+    globs: Vec<String>,
+}
+
+impl Patterns {
+    pub fn new(patterns: &[String]) -> Patterns {
+        let (globs, ids): (Vec<_>, Vec<_>) =
+            patterns.iter().flat_map(|one| alternatives(one)).partition(|one| is_glob(one));
+        Patterns { ids: ids.into_iter().collect(), globs }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.ids.is_empty() && self.globs.is_empty()
+    }
+
+    pub fn matches(&self, id: &str) -> bool {
+        self.is_empty() || self.ids.contains(id) || self.globs.iter().any(|glob| matches(glob, id))
+    }
+
+    /// Whether an id with this start could match.
+    pub fn may_match(&self, start: &str) -> bool {
+        let is_near = |literal: &str| start.starts_with(literal) || literal.starts_with(start);
+        let next_id = self.ids.range::<str, _>((Bound::Included(start), Bound::Unbounded)).next();
+        self.is_empty()
+            || next_id.is_some_and(|id| id.starts_with(start))
+            || self.globs.iter().any(|glob| is_near(literal_start(glob)))
+    }
+
+    /// Whether each id with this start matches.
+    pub fn takes_all(&self, start: &str) -> bool {
+        self.is_empty()
+            || self.globs.iter().any(|glob| glob.ends_with('*') && start.starts_with(glob.trim_end_matches('*')))
+    }
+}
+
 /// Returns whether a valid glob matches a case id.
 pub fn matches(glob: &str, id: &str) -> bool {
+    if !glob.bytes().any(is_more_than_a_star) {
+        return has_parts(glob, id);
+    }
     // Most pairs differ in their literal start, and are not worth two copies.
     let mut start = glob.bytes().zip(id.bytes()).take_while(|(letter, _)| !b"*?[{\\!".contains(letter));
     start.all(|(letter, other)| letter == other) && fast_glob::glob_match(without_folders(glob), without_folders(id))
+}
+
+fn is_more_than_a_star(letter: u8) -> bool {
+    matches!(letter, b'?' | b'[' | b'{' | b'\\' | b'!')
+}
+
+/// Matches a glob whose only wildcard is `*`. That is nearly each glob, and needs no copy.
+fn has_parts(glob: &str, id: &str) -> bool {
+    let Some((start, rest)) = glob.split_once('*') else { return glob == id };
+    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let Some(between) = id.strip_prefix(start).and_then(|id| id.strip_suffix(end)) else { return false };
+    middle.split('*').try_fold(between, |left, part| Some(left.split_once(part)?.1)).is_some()
+}
+
+/// The globs without groups that match the same as a bundled one. A user's glob could have too many.
+pub fn without_groups(glob: &str) -> Vec<String> {
+    let innermost = glob.split_once('}').and_then(|(before, end)| Some((before.rsplit_once('{')?, end)));
+    match innermost {
+        Some(((start, group), end)) => {
+            group.split(',').flat_map(|one| without_groups(&format!("{start}{one}{end}"))).collect()
+        }
+        None => vec![glob.to_owned()],
+    }
 }
 
 /// Replaces slashes with another character, so that `*` matches across them.
@@ -96,6 +162,26 @@ pub fn nearest<'n>(name: &str, known: impl IntoIterator<Item = &'n str>) -> Vec<
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn stars_and_groups_match_as_the_library_says() {
+        let ids = ["", "a", "ab", "aba", "a/b", "a/ba", "b/a/b", "abab"];
+        for glob in
+            ["", "*", "**", "a", "a*", "*a", "a*a", "ab*ba", "*b*a*", "a/**", "*/b", "{a,b}*{a,{b,ab}}", "a{,b}"]
+        {
+            let due = ids.map(|id| fast_glob::glob_match(without_folders(glob), without_folders(id)));
+            assert_eq!(ids.map(|id| without_groups(glob).iter().any(|one| matches(one, id))), due, "{glob}");
+        }
+    }
+
+    #[test]
+    fn patterns_tell_from_the_start_of_an_id_whether_it_can_match() {
+        let patterns = Patterns::new(&["a/{b,c}/*x", "d/e/f", "g/**"].map(str::to_owned));
+        let starts = ["a/", "a/b/", "a/d/", "d/e/", "d/f/", "g/h/", "h/"];
+        assert_eq!(starts.map(|start| patterns.may_match(start)), [true, true, false, true, false, true, false]);
+        assert_eq!(starts.map(|start| patterns.takes_all(start)), [false, false, false, false, false, true, false]);
+        assert_eq!(["a/c/1/x", "a/c/y", "d/e/f", "d/e/ff"].map(|id| patterns.matches(id)), [true, false, true, false]);
+    }
 
     #[test]
     fn only_a_plain_group_after_the_literal_start_is_split() {

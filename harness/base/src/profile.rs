@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use self::frozen::Frozen;
 pub use self::frozen::tolerate_later_invariants;
-pub use self::rules::{Rule, plain_slug};
+pub use self::rules::Rule;
 pub use self::standing::{FEWEST_TOPICS, Standing, detail_of, is_by_choice, is_violation};
 use crate::case::bundled;
 use crate::pattern::{Globs, matches};

@@ -5,10 +5,12 @@ pub mod attempts;
 mod basis;
 mod blocked_by;
 mod cause;
+mod check_id;
 mod circumstances;
 mod conformance;
 mod kind;
 mod loss;
+mod origin;
 mod rate;
 mod reason;
 mod recorded;
@@ -24,10 +26,12 @@ pub use self::aspect::{About, Aspect};
 pub use self::attempts::with_retries;
 pub use self::basis::Basis;
 pub use self::cause::{Cause, WrongField, without_amounts};
+pub use self::check_id::CheckId;
 pub(crate) use self::circumstances::Circumstances;
 pub use self::conformance::Conformance;
 pub use self::kind::Kind;
 pub use self::loss::is_data_field;
+pub use self::origin::{Operator, Origin};
 pub use self::rate::Rate;
 pub use self::reason::Reason;
 pub use self::repeats::{Named, Repeats};
@@ -382,6 +386,9 @@ pub struct Outcome {
     pub version: i16,
     /// Case id, `codec/describe-configs-response/v4/null-documentation`.
     pub case: String,
+    /// Where the case comes from.
+    #[serde(default, skip_serializing_if = "Origin::is_bundled")]
+    pub origin: Origin,
     /// The requested operation.
     pub op: Op,
     /// How binding the case is.
@@ -493,7 +500,8 @@ impl Outcome {
 
     /// Whether its case is a whole session of a client, and not a single call.
     pub fn is_of_session(&self) -> bool {
-        self.case_kind() == Some(CaseKind::Session)
+        matches!(self.origin, Origin::Session { .. })
+            || self.about.as_ref().is_some_and(|about| about.case_kind.is_some())
     }
 
     /// Whether the workload of `stress` gave it, and not a case with requests of its own.
@@ -503,7 +511,8 @@ impl Outcome {
 
     /// Fails a check that the judge left without a verdict. The judge's reason becomes the message of the symptom.
     pub fn fail_because(&mut self, kind: Kind) {
-        let (case_kind, reason) = (self.case_kind(), self.detail.take().unwrap_or_default());
+        let (case_kind, reason) =
+            (self.is_of_session().then_some(CaseKind::Session), self.detail.take().unwrap_or_default());
         self.detail = Some(format!("{} {reason}", kind.sentence()));
         let about = self.about.get_or_insert_with(|| Box::new(About::of_case(&self.api, self.version)));
         about.symptom = Some(Box::new(Symptom { message: Some(reason), ..kind.into() }));

@@ -1,4 +1,4 @@
-//! A broker case: a scripted conversation with a broker. This file loads and lints cases.
+//! A broker case: a scripted conversation with a broker. `source` has the form of a file, and `load` reads that.
 
 pub(crate) mod cluster;
 pub mod configs;
@@ -6,9 +6,11 @@ pub mod consent;
 pub mod expectations;
 pub(crate) mod growth;
 mod lint;
+pub(crate) mod load;
 pub mod reach;
 pub mod rehearsal;
 mod requisites;
+pub mod source;
 pub(crate) mod template;
 pub(crate) mod times;
 pub(crate) mod varied;
@@ -16,23 +18,22 @@ pub(crate) mod varied;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context as _, anyhow};
-use cases::recipe;
-use codec::{ApiVersion, MessageSpec, Protocol, VersionRange, parse_hex};
-use serde::Deserialize;
+use anyhow::anyhow;
+use codec::{ApiVersion, MessageSpec, VersionRange};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-use base::case::Lint;
 use base::case::expect::{Expect, Path, map};
-use base::case::file::{self, Head, Wrong, at};
+use base::case::file::Head;
 pub use base::driver::consent::Consent;
-use base::rows::{Level, Role};
+use base::rows::{Level, Origin};
 
 use crate::judge::environment;
 use crate::stage;
 pub use cluster::route_of;
 pub use cluster::{Cluster, Recipient, Upset};
-pub(crate) use template::{Part, Template, is_of_name, texts_in};
+pub use source::Source;
+pub(crate) use template::{Part, Template, texts_in};
 pub use template::{VARIABLES, substitute, with_kept};
 
 /// The option of `certify broker` that allows disruptive cases.
@@ -79,28 +80,25 @@ pub struct Case {
     pub settings: BTreeSet<stage::Setting>,
     /// How the names `$group` and `$transaction` end.
     pub(crate) names_end: String,
-    /// The level of each step that has its own.
-    pub(crate) step_levels: Vec<Option<Level>>,
-    /// Whether each variant applies only after the one before it.
-    pub(crate) variant_follows: Vec<bool>,
+    /// See [`Source::is_about_growth`].
+    pub(crate) is_about_growth: bool,
 }
 
 impl Case {
     /// The variants of a step that apply after the variants with these notes.
     pub(crate) fn variants_after(&self, step: usize, notes: &[String]) -> Vec<&Variant> {
-        let applies = |index: usize| {
-            self.variant_follows.get(index) != Some(&true) || notes.contains(&self.variants[index - 1].note)
-        };
+        let applies = |index: usize| !self.variants[index].follows || notes.contains(&self.variants[index - 1].note);
         let of_step =
             self.variants.iter().enumerate().filter(|(index, variant)| variant.step == step && applies(*index));
         of_step.map(|(_, variant)| variant).collect()
     }
 
-    /// The last part of the id of the case that it varies or runs in other settings, or else of its own.
-    pub(crate) fn base_slug(&self) -> &str {
-        let slug = self.varied_slug().unwrap_or(&self.head.slug);
-        let of_row = || Some(slug.strip_prefix("setting-")?.split_once('-')?.1);
-        if self.settings.is_empty() { slug } else { slug.strip_prefix("aged-").or_else(of_row).unwrap_or(slug) }
+    /// The name of the bundled case that it varies or runs in other settings, or else its own. A user's case has none.
+    pub(crate) fn base_name(&self) -> Option<&str> {
+        match &self.head.origin {
+            Origin::Variation { base, .. } => Some(base),
+            origin => origin.listed_name(&self.head.slug),
+        }
     }
 
     /// The kind of its input, if no correct client sends that.
@@ -208,7 +206,7 @@ impl AsRef<Head> for Case {
 }
 
 /// A listener that a case tests. The suite does not log in automatically there.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Listener {
     /// The listener requires a SASL login.
@@ -269,6 +267,8 @@ pub struct Step {
     pub after_ms: u64,
     /// Marks a precondition: if the response is well-formed but does not match, the case is `unsupported`.
     pub needs: bool,
+    /// The level of a deviation in this step, if it is not that of the case.
+    pub level: Option<Level>,
 }
 
 /// The version of a step's request.
@@ -332,6 +332,8 @@ pub struct Variant {
     pub expect: Expect,
     /// A description of the difference, for the report.
     pub note: String,
+    /// Whether it applies only after the variant before it.
+    pub follows: bool,
 }
 
 /// A range of Apache Kafka releases, such as `2.4` or `1.1-3.9`. `3.9` includes every `3.9.x`.
@@ -361,270 +363,6 @@ impl Releases {
 
 pub(crate) fn numbers(release: &str) -> Option<Vec<u32>> {
     release.split('.').map(|number| number.parse().ok()).collect()
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RawCase {
-    #[serde(default)]
-    unadvertised: bool,
-    #[serde(default = "describe")]
-    consent: Consent,
-    #[serde(default)]
-    disruptive: bool,
-    #[serde(default)]
-    given: RawGiven,
-    #[serde(default)]
-    needs: BTreeMap<String, configs::Need>,
-    steps: Vec<Json>,
-    #[serde(default)]
-    finally: Vec<Json>,
-    #[serde(default)]
-    variants: Vec<Json>,
-}
-
-fn describe() -> Consent {
-    Consent::Describe
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct RawGiven {
-    topic: Option<BTreeMap<String, String>>,
-    listener: Option<Listener>,
-    guest: Option<usize>,
-    records: Vec<Json>,
-    group: bool,
-    member: bool,
-    transaction: bool,
-    names_end: String,
-    settings: BTreeSet<stage::Setting>,
-    cluster: Option<Cluster>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RawStep {
-    api: Option<String>,
-    version: Option<Json>,
-    #[serde(default)]
-    header: Map<String, Json>,
-    header_version: Option<i16>,
-    send: Json,
-    #[serde(default)]
-    cut: usize,
-    #[serde(default)]
-    append: String,
-    #[serde(default)]
-    pipelined: bool,
-    #[serde(default)]
-    connection: usize,
-    to: Option<Recipient>,
-    before: Option<Upset>,
-    #[serde(default)]
-    keep: BTreeMap<String, Path>,
-    expect: Option<Json>,
-    #[serde(default)]
-    within_ms: u64,
-    deadline_ms: Option<u64>,
-    #[serde(default)]
-    after_ms: u64,
-    #[serde(default)]
-    needs: bool,
-    level: Option<Level>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RawVariant {
-    step: Option<usize>,
-    releases: Option<String>,
-    expect: Json,
-    note: String,
-    #[serde(default)]
-    follows: bool,
-}
-
-/// Loads and lints case files, given as pairs of name and contents. Returns all errors found.
-pub fn load(files: &[(&str, &str)], protocol: &Protocol) -> Result<Vec<Case>, Vec<Lint>> {
-    read(files, protocol, &|request, case| lint::lint(protocol, case, request))
-}
-
-/// Loads case files that are already linted. Skipping the lint halves the time.
-pub fn load_linted(files: &[(&str, &str)], protocol: &Protocol) -> Result<Vec<Case>, Vec<Lint>> {
-    read(files, protocol, &|_, _| Vec::new())
-}
-
-fn read(files: &[(&str, &str)], protocol: &Protocol, lint: file::Check<Case>) -> Result<Vec<Case>, Vec<Lint>> {
-    let read = |file: &str, api: &str, json: &Json| {
-        let mut case = read_case(file, api, json)?;
-        case.examples = examples(protocol, &case)?;
-        let parsed = |text: &str| (text.to_owned(), Template::parse(text, &case.examples));
-        case.templates = texts_in(json).into_iter().map(parsed).collect();
-        let steps = case.steps.iter().chain(&case.finally);
-        case.needed = steps.flat_map(|step| consent::of_step(protocol, &case, step)).collect();
-        Ok(case)
-    };
-    file::load(files, protocol, &read, lint)
-}
-
-fn read_case(file: &str, api: &str, json: &Json) -> Result<Case, Wrong> {
-    let mut json = at("", recipe::expand(json))?.as_object().cloned().unwrap_or_default();
-    let head = Head::take(Role::Broker, file, api, &mut json)?;
-    let raw: RawCase = at("", RawCase::deserialize(Json::Object(json)))?;
-    let read = |name: &str, list: &[Json]| {
-        let steps = list.iter().enumerate().map(|(index, json)| read_step(api, &format!("{name}[{index}]"), json));
-        steps.collect::<Result<(Vec<Step>, Vec<Option<Level>>), Wrong>>()
-    };
-    let (steps, step_levels) = read("steps", &raw.steps)?;
-    let variant = |(index, json)| read_variant(&format!("variants[{index}]"), json, steps.len());
-    let (variants, variant_follows): (Vec<Variant>, Vec<bool>) =
-        raw.variants.iter().enumerate().map(variant).collect::<Result<_, _>>()?;
-    let has_earlier = |index: usize| index > 0 && variants[index - 1].step < variants[index].step;
-    if let Some(index) = (0..variants.len()).find(|index| variant_follows[*index] && !has_earlier(*index)) {
-        return at(format!("variants[{index}].follows"), Err("the variant before this one must be of an earlier step"));
-    }
-    Ok(Case {
-        head,
-        unadvertised: raw.unadvertised,
-        consent: raw.consent,
-        needed: BTreeSet::new(),
-        topic: raw.given.topic,
-        listener: raw.given.listener,
-        guest: raw.given.guest,
-        records: raw.given.records,
-        coordinated: Coordinated {
-            group: raw.given.group,
-            member: raw.given.member,
-            transaction: raw.given.transaction,
-        },
-        cluster: raw.given.cluster,
-        configs: raw.needs,
-        finally: read("finally", &raw.finally)?.0,
-        variants,
-        steps,
-        examples: BTreeMap::new(),
-        templates: BTreeMap::new(),
-        is_disruptive: raw.disruptive,
-        settings: raw.given.settings,
-        names_end: raw.given.names_end,
-        step_levels,
-        variant_follows,
-    })
-}
-
-/// Returns an example value for each variable that steps keep, with the type of its response field.
-fn examples(protocol: &Protocol, case: &Case) -> Result<BTreeMap<String, Json>, Wrong> {
-    let Coordinated { group, member, transaction } = case.coordinated;
-    // Only a case that names a second group, a second transaction or a secret gets one.
-    let names = |name: &str| {
-        let mut parts = case.steps.iter().chain(&case.finally).flat_map(|step| case.parts_in(step));
-        parts.any(|part| matches!(part, Part::Unknown(word) if word.starts_with(name)))
-    };
-    let is_kept = |name: &str| case.steps.iter().any(|step| step.keep.keys().any(|kept| kept.starts_with(name)));
-    let given = [
-        (case.guest.is_some(), GUEST, "example".into()),
-        (group || member, GROUP, "example".into()),
-        (member, MEMBER, "example".into()),
-        (member, GENERATION, 1.into()),
-        (transaction, TRANSACTION, "example".into()),
-        ((group || member) && names(OTHER_GROUP), OTHER_GROUP, "example".into()),
-        (transaction && names(OTHER_TRANSACTION), OTHER_TRANSACTION, "example".into()),
-        (names(SECRET) && !is_kept(SECRET), SECRET, serde_json::json!({ "hex": "00" })),
-    ];
-    let given = given.into_iter().filter(|(is_given, ..)| *is_given);
-    let mut examples: BTreeMap<String, Json> = given.map(|(_, name, example)| (name.to_owned(), example)).collect();
-    examples.extend(case.cluster.iter().flat_map(|_| cluster::NODES).map(|name| (name.to_owned(), 1.into())));
-    for (index, step) in case.steps.iter().enumerate() {
-        let place = || format!("steps[{index}].keep");
-        for (name, path) in &step.keep {
-            let is_taken = VARIABLES.contains(&name.as_str()) || examples.contains_key(name);
-            if name.is_empty() || !name.chars().all(is_of_name) || is_taken {
-                return Err((place(), format!("{name:?}: use only a-z and _, and not the name of another variable")));
-            }
-            let response = protocol.api(&step.api, codec::MessageKind::Response);
-            let example = response.map(|response| path.example(response)).transpose();
-            examples.insert(name.clone(), at(place(), example)?.unwrap_or_default());
-        }
-    }
-    Ok(examples)
-}
-
-fn read_step(case_api: &str, place: &str, json: &Json) -> Result<(Step, Option<Level>), Wrong> {
-    let inside = |name: &str| format!("{place}.{name}");
-    let raw: RawStep = at(place, RawStep::deserialize(json))?;
-    let own_api = raw.api.as_deref().is_none_or(|api| api == case_api);
-    let version = match &raw.version {
-        None if own_api => StepVersion::Case,
-        None => StepVersion::Max,
-        Some(Json::String(text)) if text == "max" => StepVersion::Max,
-        Some(number) => {
-            let number = number.as_i64().and_then(|number| i16::try_from(number).ok());
-            StepVersion::Exact(ApiVersion(at(inside("version"), number.ok_or("version must be a number or \"max\""))?))
-        }
-    };
-    if raw.to.is_some() && raw.connection != 0 {
-        return Err((inside("to"), "each node has a connection of its own: remove `connection`".to_owned()));
-    }
-    let step = Step {
-        api: raw.api.unwrap_or_else(|| case_api.to_owned()),
-        version,
-        header: raw.header,
-        header_version: raw.header_version,
-        send: at(inside("send"), read_send(raw.send))?,
-        cut: raw.cut,
-        append: at(inside("append"), parse_hex(&raw.append))?,
-        pipelined: raw.pipelined,
-        connection: raw.to.map_or(raw.connection, |to| to as usize),
-        to: raw.to,
-        before: raw.before,
-        keep: raw.keep,
-        expect: match raw.expect {
-            Some(expect) => Some(at(inside("expect"), Expect::parse(&expect))?),
-            None => None,
-        },
-        within_ms: raw.within_ms,
-        deadline_ms: raw.deadline_ms,
-        after_ms: raw.after_ms,
-        needs: raw.needs,
-    };
-    Ok((step, raw.level))
-}
-
-fn read_send(json: Json) -> anyhow::Result<Send> {
-    let object = json.as_object().context("`send` must be an object")?;
-    let bytes = |hex| parse_hex(hex).map_err(anyhow::Error::msg);
-    if object.contains_key("token") {
-        return Ok(Send::Token(Token::deserialize(&json)?));
-    }
-    let mut entries = object.iter();
-    match (entries.next(), entries.next()) {
-        (Some((key, Json::Bool(true))), None) if key == "malformed" => Ok(Send::Malformed),
-        (Some((key, Json::String(hex))), None) if key == "frame" => Ok(Send::Frame(bytes(hex)?)),
-        (Some((key, Json::String(hex))), None) if key == "hex" => {
-            Ok(Send::Body(vec![(VersionRange::ALL, bytes(hex)?)]))
-        }
-        (Some((key, Json::Object(ranges))), None) if key == "hex" => {
-            let mut bodies = Vec::new();
-            for (range, hex) in ranges {
-                bodies.push((range.parse()?, bytes(hex.as_str().context("hex must be a string")?)?));
-            }
-            Ok(Send::Body(bodies))
-        }
-        _ => Ok(Send::Value(json)),
-    }
-}
-
-/// Also returns whether it applies only after the variant before it.
-fn read_variant(place: &str, json: &Json, steps: usize) -> Result<(Variant, bool), Wrong> {
-    let raw: RawVariant = at(place, RawVariant::deserialize(json))?;
-    let variant = Variant {
-        step: raw.step.unwrap_or(steps.saturating_sub(1)),
-        releases: at(format!("{place}.releases"), raw.releases.as_deref().map(Releases::parse).transpose())?,
-        expect: at(format!("{place}.expect"), Expect::parse(&raw.expect))?,
-        note: raw.note,
-    };
-    Ok((variant, raw.follows))
 }
 
 /// The variable for the name of the unprivileged user.

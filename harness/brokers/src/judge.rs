@@ -36,7 +36,7 @@ use crate::{Case, Consent, Listener, Send, Step, Variant};
 use base::api;
 use base::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
 use base::judge::Judgement;
-use base::rows::{At, CaseKind, Class, Kind, Level, Reason, Symptom, Verdict};
+use base::rows::{At, Class, Kind, Level, Reason, Symptom, Verdict};
 use base::secrets::Secrets;
 use base::wire::response::Breach;
 
@@ -142,8 +142,7 @@ impl Judge<'_> {
             symptom.map_texts(|text| self.secrets.blanked_text(&text));
         }
         let judgement = self.at_real_version(judgement);
-        let case_kind = self.case.is_of_oracle().then_some(CaseKind::Oracle);
-        Judgement { input: self.case.input(), ..judgement.placed(&self.case.head.api, self.version, case_kind) }
+        Judgement { input: self.case.input(), ..judgement.placed(&self.case.head.api, self.version, None) }
     }
 
     /// Returns a judgement with a redacted detail.

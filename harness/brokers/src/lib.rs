@@ -24,9 +24,10 @@ pub mod transcript;
 #[cfg(test)]
 use data as _;
 
+pub use case::load::{load, load_linted};
 pub use case::{
     ANY_WRITES, Case, Cluster, Consent, Coordinated, Listener, Recipient, Releases, Send, Step, StepVersion, Token,
-    Upset, VARIABLES, Variant, Wrongly, load, load_linted, route_of, substitute, with_kept,
+    Upset, VARIABLES, Variant, Wrongly, route_of, substitute, with_kept,
 };
 pub use judge::environment::blocked;
 pub use judge::evidence::each_leaf;

@@ -4,7 +4,6 @@ pub mod difference;
 mod duel;
 pub mod fuzz;
 mod generated;
-pub mod harvest;
 pub mod hunt;
 pub mod pair;
 pub mod sequences;

@@ -7,7 +7,7 @@ use codec::{ApiKey, ApiVersion, MessageKind, Protocol, VersionRange};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use crate::case::Template;
+use crate::case::template::Template;
 use crate::substitute;
 use base::api::Blocker;
 use base::api::NO_ID;

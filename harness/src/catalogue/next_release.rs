@@ -10,6 +10,7 @@ use messages::owned::{FetchRequest, Request as _};
 use serde_json::json;
 
 use super::*;
+use base::case::bundled::texts;
 use base::profile::Edition;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -70,18 +71,16 @@ fn a_new_version_of_every_api_only_adds_checks() {
     };
     let protocol = Protocol::parse(reread("schemas", definitions::bundled_texts().collect())).unwrap();
     let protocol: &Protocol = Box::leak(protocol.into());
-    let texts = Texts {
-        broker: [reread("vectors/broker", texts("broker")), harmless::files_of(protocol, |_| true)].concat(),
-        client: [reread("vectors/client", texts("client")), derived::files_of(protocol, |_| true)].concat(),
-        ..Texts::bundled()
-    }
-    .with_cells(&[], Extent::All);
-    let loaded = Catalogue::load(protocol, &texts, &texts.files().unwrap(), false, Box::new(String::new));
+    let (broker, client) = (reread("vectors/broker", texts("broker")), reread("vectors/client", texts("client")));
+    let (texts, patterns) = (&Texts { broker, client, ..Texts::bundled() }, &Patterns::default());
+    let parts =
+        Parts { protocol, texts, codec: &texts.files().unwrap(), patterns, sample: Sample::All, is_linted: false };
+    let loaded = parts.load(Box::new(String::new));
     let (generated, written) = (sessions::generate(protocol), sessions::load(&texts.client, protocol).unwrap());
     let sessions = Vec::from_iter(generated.iter().chain(&written));
     let after = inputs(&loaded.unwrap_or_else(|lints| panic!("{lints:#?}")), &sessions);
-    let bundled = Catalogue::select(&Selection::of(Sample::All)).unwrap();
-    let before = inputs(&bundled, &Vec::from_iter(bundled.sessions()));
+    let bundled = Catalogue::all();
+    let before = inputs(bundled, &Vec::from_iter(bundled.sessions()));
 
     let changed = before.iter().filter(|(id, input)| after.get(*id) != Some(input)).map(|(id, _)| id);
     assert_eq!(Vec::from_iter(changed.take(40)), [""; 0]);

@@ -78,7 +78,7 @@ pub fn run(args: Args) -> CommandResult {
 /// Lists what the written broker cases leave out of these messages, or of all.
 fn of_brokers(messages: &[String]) -> CommandResult {
     let mut cases = cases_like(&["broker/**".to_owned()], &[])?.brokers;
-    cases.retain(|case| case.head.file.ends_with(".json"));
+    cases.retain(|case| case.head.origin.is_bundled());
     let is_wanted = |spec: &codec::MessageSpec| messages.is_empty() || messages.iter().any(|name| **name == *spec.name);
     let reach = Reach::of(definitions::bundled(), &cases, &is_wanted);
     let shares = [

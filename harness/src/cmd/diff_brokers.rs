@@ -20,7 +20,6 @@ use brokers::releases::{self, Change};
 use brokers::run::lease::Lease;
 use brokers::run::{LiveBroker, Settings, new_run_id};
 use brokers::search::difference::{Difference, Found, advertised, in_case, of_versions};
-use brokers::search::harvest::read_counters;
 use brokers::search::pair::{Pair, persistent};
 use brokers::transcript::{Facts, Transcript};
 use brokers::{Case, Consent};
@@ -77,9 +76,6 @@ pub struct Args {
     /// The folder for the cases that --sequences finds
     #[arg(long, value_name = "DIR", default_value = "conform-cases", requires = "sequences")]
     out: PathBuf,
-    /// Save the sequences that raise a counter in this file from zero, and report no differences (docs/maintainers/oracle.md)
-    #[arg(long, value_name = "FILE", requires = "sequences")]
-    counters: Option<PathBuf>,
     /// Allow the suite to create, use and delete scratch topics and groups on brokers that it did not start
     #[arg(long)]
     allow_writes: bool,
@@ -139,9 +135,6 @@ pub fn run(args: Args) -> CommandResult {
             )));
         }
     }
-    if let Some(Err(why)) = args.counters.as_deref().map(read_counters) {
-        return Err(Failure::usage(format!("--counters: {why:#}")));
-    }
     let is_address = |name: &&String| name.contains(':') && !Path::new(name).is_dir();
     args.access.warn_unused([&args.one, &args.other].iter().any(is_address), &[]);
     if folders.iter().any(|folder| folder.is_dir()) {
@@ -193,9 +186,6 @@ pub fn run(args: Args) -> CommandResult {
     let known = Known::new(names, [brokers[0].facts(), brokers[1].facts()], &blanked);
     known.tell_versions(protocol)?;
     let done = match args.sequences {
-        Some(count) if let Some(counters) = &args.counters => {
-            sequences::harvest(&sides, &settings, count, counters, &args.out, &known).map(Some)
-        }
         Some(count) => sequences::run(&mut sides, &settings, count, &args.out, &known).map(Some),
         None => Ok(requests_and_cases(&args, brokers, &settings, &cases.brokers, &selected, &known)?),
     };

@@ -46,7 +46,7 @@ pub fn run(args: Args) -> CommandResult {
     let mut text = format!("{}\n\n{}\n\n", case.id, case.info.requires);
     text += &format!("level     {}\ncites     {}\n", word(case.level), case.info.cite.join(", "));
     text.extend(basis::of_case(case.level, &case.info).map(|basis| format!("basis     {basis}\n")));
-    let rule = Rule::of_case(&case.id);
+    let rule = case.origin.listed(&case.id).and_then(Rule::of_listed);
     text.extend(rule.map(|rule| format!("rule      {}: {}\ncontext   {}\n", rule.id, rule.says, rule.place)));
     text += &place_in_profiles(case);
     if let Some(vector) = cases.vector(&case.id) {
@@ -61,7 +61,7 @@ pub fn run(args: Args) -> CommandResult {
         if let Some(bytes) = &vector.bytes {
             text += &format!("\nbytes ({})\n{}", bytes.len(), dissect(vector, bytes)?);
         }
-    } else if let Some(json) = cases.raw_with(case, &args.vectors) {
+    } else if let Some(json) = cases.source(case, &args.vectors) {
         text += &format!("\n{}\n", serde_json::to_string_pretty(&json).unwrap_or_default());
     }
     output::result(&text, || {
@@ -73,7 +73,7 @@ pub fn run(args: Args) -> CommandResult {
                 let bytes = vector.bytes.as_deref().map(codec::hex);
                 serde_json::json!({ "rule": vector.rule.id, "value": vector.value(), "bytes": bytes, "source": vector.source })
             }
-            None => serde_json::json!(cases.raw_with(case, &args.vectors)),
+            None => serde_json::json!(cases.source(case, &args.vectors)),
         };
         json
     })?;

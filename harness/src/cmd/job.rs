@@ -86,13 +86,12 @@ pub(super) fn run(args: JobArgs, terms: TermArgs, roles: &[Role], subject: &mut 
         select.record = Some(scratch.path().join("record"));
     }
     let terms = Terms::read(terms, roles, &select)?;
-    // A profile may have cases that the sample of its role lacks.
-    let needs_all = select.case.is_empty() && (terms.claim.is_some() || subject.declares_its_cases());
-    let cases = match roles {
-        [role @ (Role::Codec | Role::Broker)] if needs_all => {
-            cases_like(&[format!("{}/**", role.name())], &select.vectors)?
-        }
-        _ => select.cases(roles)?,
+    let cases = match (&terms.claim, roles) {
+        _ if !select.case.is_empty() => select.cases(roles)?,
+        // A profile may have cases that the sample of its role lacks.
+        (Some(claim), _) => cases_like(&Vec::from_iter(claim.ids().map(str::to_owned)), &select.vectors)?,
+        (None, [Role::Codec]) if subject.declares_its_cases() => cases_like(&["codec/**".to_owned()], &select.vectors)?,
+        (None, _) => select.cases(roles)?,
     };
     let mut selected = select_cases(&cases, roles, &select)?;
     if let Some(claim) = &terms.claim {

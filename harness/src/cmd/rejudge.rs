@@ -13,11 +13,12 @@ use crate::report::bundle::{Archive, EVIDENCE_LIMIT};
 use crate::report::merge::add_load;
 use crate::session::mark;
 use anyhow::Context as _;
-use base::case::{ids, requests};
+use base::case::history::is_retired;
+use base::case::{ids, ledger};
 use base::judge::{Judgement, outcome_of};
-use base::rows::Done;
 use base::rows::attempts::races::Races;
 use base::rows::attempts::{self, Attempt, Ran};
+use base::rows::{CheckId, Done};
 use base::rows::{Outcome, Results, Role, Run, Verdict};
 use base::secrets::Secrets;
 use base::stored::{self, recordings};
@@ -320,13 +321,19 @@ impl<'c> Judge<'c> {
         Some(Outcome { aspect: None, ..outcome })
     }
 
+    /// The case of a broker's check. A retired one has the form in which it was recorded.
+    fn exchange(&self, done: &Done) -> Option<(&'c brokers::Case, ApiVersion)> {
+        self.exchanges.get(&done.case).copied().or_else(|| {
+            let version = CheckId::parse(&done.case).filter(|_| is_retired(&done.case))?.version;
+            Some((earlier::of_broker(&done.case, version, &done.sends)?, version))
+        })
+    }
+
     fn subject(&self, role: Role, done: &Done) -> Option<base::judge::Subject> {
         let protocol = definitions::bundled();
         match role {
             Role::Codec => self.vectors.get(&*done.case).map(|case| codecs::judge::subject(case, done.op)),
-            Role::Broker => {
-                self.exchanges.get(&done.case).map(|(case, version)| case.head.subject(protocol, *version, done.op))
-            }
+            Role::Broker => self.exchange(done).map(|(case, version)| case.head.subject(protocol, version, done.op)),
             Role::Client => {
                 let of_call = self.clients.get(&done.case).map(|(case, version)| (&case.head, version));
                 let found = of_call.or(self.sessions.get(&done.case).map(|(case, version)| (&case.head, version)));
@@ -353,8 +360,8 @@ impl<'c> Judge<'c> {
                 })
             }
             Role::Broker => {
-                let (case, version) = self.exchanges[&done.case];
-                let is_current = done.sends == case.head.sends || requests::is_unchanged(&done.case, &done.sends);
+                let (case, version) = self.exchange(done).context("there is no such case")?;
+                let is_current = done.sends == case.head.sends || ledger::is_unchanged(&done.case, &done.sends);
                 let earlier = (!is_current).then(|| earlier::of_broker(&done.case, version, &done.sends)).flatten();
                 notes.by_earlier_form.extend(earlier.map(|_| done.case.clone()));
                 let case = earlier.unwrap_or(case);

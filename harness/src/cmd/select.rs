@@ -7,6 +7,7 @@ use crate::catalogue::{Catalogue, Listed, Sample, Selection};
 use crate::report;
 use crate::session::Plan;
 use anyhow::{Context as _, anyhow};
+use base::case::history::is_retired;
 use base::pattern::is_glob;
 use base::rows::{Aspect, Level, Results, Role};
 use std::collections::BTreeSet;
@@ -173,7 +174,8 @@ pub(super) fn level(text: &str) -> anyhow::Result<Level> {
 /// Ids of the cases that `--case` and `--skip` select.
 pub fn select_cases(cases: &Catalogue, roles: &[Role], select: &Select) -> Result<BTreeSet<String>, Failure> {
     let list = cases.list();
-    for text in select.case.iter().chain(&select.skip).filter(|text| !is_glob(text)) {
+    let skipped = select.skip.iter().filter(|text| !is_retired(text));
+    for text in select.case.iter().chain(skipped).filter(|text| !is_glob(text)) {
         let has = |list: &[Listed]| list.iter().any(|case| case.id == **text);
         // A skipped case may exist without having been loaded.
         if !has(&list) && !has(&cases_like(std::slice::from_ref(text), &select.vectors)?.list_with_load()) {

@@ -95,6 +95,9 @@ pub fn loaded(cases: Result<Catalogue, Vec<String>>, outside: &[PathBuf]) -> Res
 
 /// Returns the error for an unknown case id, and suggests the most similar ids.
 pub fn unknown_case(id: &str) -> Failure {
+    if history::is_retired(id) {
+        return Failure::usage(format!("the case {id:?} is retired, and has no successor"));
+    }
     let of_messages =
         definitions::with_payloads(definitions::bundled()).map(|spec| format!("codec/{}", kebab(&spec.name)));
     let apis = api::all().iter().map(|facts| kebab(&facts.name));

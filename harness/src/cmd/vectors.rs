@@ -10,12 +10,11 @@ use crate::tester::coverage::{Coverage, measure};
 use crate::tester::spec_lint;
 use anyhow::Context as _;
 use base::case::bundled;
-use base::case::ids::Ids;
-use base::case::requests::{self, Requests};
 use base::interrupt;
 use base::rows::{Level, Role};
 use base::writer::{self, Draft, Kind};
 use base::{case, output, peer};
+use brokers::generate::varied;
 use cases::{
     kebab,
     ledger::{self, Ledger},
@@ -50,12 +49,12 @@ enum What {
 /// Load every case and report errors with their file, case and location
 ///
 /// Also checks that each id still identifies the same case as when it was recorded in `vectors/ids.txt`. Authors,
-/// citations and wording may change. The requests of an id never change: `vectors/requests.txt` has them. The rules
+/// citations and wording may change. The requests of an id never change. The rules
 /// and the tables of the specification have to fit the cases.
 #[derive(clap::Args)]
 #[command(after_help = "Exit codes: 0 no errors; 1 at least one error.")]
 struct Lint {
-    /// Add new ids to vectors/ids.txt and vectors/requests.txt in the checkout, and update vectors/coverage.json. Existing ids are not changed
+    /// Add new ids to vectors/ids.txt and vectors/variations.txt in the checkout, and update vectors/coverage.json. Existing ids are not changed
     #[arg(long)]
     record: bool,
 }
@@ -132,40 +131,23 @@ pub fn run(args: Args) -> CommandResult {
 }
 
 fn lint(args: Lint) -> CommandResult {
-    let (cases, contents) = match Texts::bundled().lint(definitions::bundled()) {
-        Ok(linted) => linted,
+    let listed = text_of(varied::FILE, args.record)?;
+    let variations = varied::renewed(&listed);
+    // The cases of new variations come with the next build, and need Apache Kafka's answers before they get their hashes.
+    if let Some(lint) = renew(varied::FILE, &variations, args.record)? {
+        return said(&[lint]);
+    } else if variations != listed {
+        return said(&[format!("{}: renewed: run `tools/answers`, and then record again", varied::FILE)]);
+    }
+    let texts = Texts::bundled();
+    let cases = match texts.lint() {
+        Ok(cases) => cases,
         Err(lints) => return said(&lints),
     };
-    let mut text = Catalogue::bundled_ids().to_owned();
-    let measured = Coverage::of(&measure(definitions::bundled(), &bundled_cases()?.vectors)?);
-    let measured = serde_json::to_string_pretty(&measured)? + "\n";
-    let is_covered = args.record || measured == bundled::text(bundled::COVERAGE);
-    if args.record {
-        let checkout = peer::checkout().context("ids are recorded in a checkout of this repository: run it there")?;
-        writer::edit(&checkout.join("vectors").join(bundled::COVERAGE), &measured)?;
-        let path = checkout.join("vectors/ids.txt");
-        text = std::fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
-        if let Ok(mut ids) = Ids::parse(&text) {
-            let count = ids.record(&contents);
-            text = ids.to_text();
-            writer::edit(&path, &text).with_context(|| format!("writing {}", path.display()))?;
-            output::print(&format!("{count} ids recorded\n"))?;
-        }
-    }
-    let lints: Vec<String> = match Ids::parse(&text) {
-        Ok(ids) => ids.lints(&contents).iter().map(|(id, what)| format!("ids.txt: {id}: {what}")).collect(),
-        Err(what) => vec![format!("ids.txt: {what}")],
-    };
-    let coverage =
-        (!is_covered).then(|| format!("{}: out of date: run `kafka-conform vectors lint --record`", bundled::COVERAGE));
-    let of_requests = lint_requests(&cases, args.record)?;
-    let lints: Vec<String> = lints
-        .into_iter()
-        .chain(of_requests)
-        .chain(stale(&cases.vectors))
-        .chain(coverage)
-        .chain(spec_lint::lints(&cases))
-        .collect();
+    let coverage = Coverage::of(&measure(definitions::bundled(), &bundled_cases()?.vectors)?);
+    let mut lints = lint_ids(&texts, &cases, args.record)?;
+    lints.extend(renew(bundled::COVERAGE, &(serde_json::to_string_pretty(&coverage)? + "\n"), args.record)?);
+    lints.extend(stale(&cases.vectors).into_iter().chain(spec_lint::lints(&cases)));
     if !lints.is_empty() {
         return said(&lints);
     }
@@ -185,21 +167,40 @@ fn lint(args: Lint) -> CommandResult {
     Ok(Exit::Expected)
 }
 
-/// Returns a line for each case that does not send what the ledger says. With `record`, adds the new cases first.
-fn lint_requests(cases: &Catalogue, record: bool) -> anyhow::Result<Vec<String>> {
-    let path = peer::checkout().filter(|_| record).map(|checkout| checkout.join("vectors").join(requests::FILE));
-    let text = match &path {
-        Some(path) => std::fs::read_to_string(path).with_context(|| format!("reading {}", path.display()))?,
-        None => bundled::text(requests::FILE).to_owned(),
-    };
-    let (mut ledger, current) = match (Requests::parse(&text), Texts::bundled().requests(definitions::bundled(), cases))
-    {
+fn in_checkout(file: &str) -> anyhow::Result<PathBuf> {
+    let checkout = peer::checkout().context("ids are recorded in a checkout of this repository: run it there")?;
+    Ok(checkout.join("vectors").join(file))
+}
+
+/// A file of `vectors/`. With `record` it comes from the checkout, which may have edits that this program lacks.
+fn text_of(file: &str, record: bool) -> anyhow::Result<String> {
+    if !record {
+        return Ok(bundled::text(file).to_owned());
+    }
+    let path = in_checkout(file)?;
+    std::fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))
+}
+
+/// With `record`, writes a file of `vectors/` that follows from the cases. Otherwise says if it has another text.
+fn renew(file: &str, text: &str, record: bool) -> anyhow::Result<Option<String>> {
+    if record {
+        let path = in_checkout(file)?;
+        writer::edit(&path, text).with_context(|| format!("writing {}", path.display()))?;
+    }
+    let is_stale = !record && text != bundled::text(file);
+    Ok(is_stale.then(|| format!("{file}: out of date: run `kafka-conform vectors lint --record`")))
+}
+
+/// Returns a line for each case that is not as the ledger says. With `record`, adds the new cases first.
+fn lint_ids(texts: &Texts, cases: &Catalogue, record: bool) -> anyhow::Result<Vec<String>> {
+    use base::case::ledger::{FILE, Ledger};
+    let (mut ledger, current) = match (Ledger::parse(&text_of(FILE, record)?), texts.ledger(cases)) {
         (Ok(ledger), Ok(current)) => (ledger, current),
-        (Err(what), _) | (_, Err(what)) => return Ok(vec![format!("{}: {what}", requests::FILE)]),
+        (Err(what), _) | (_, Err(what)) => return Ok(vec![format!("{FILE}: {what}")]),
     };
-    if let Some(path) = path {
-        ledger.record(&current);
-        writer::edit(&path, &ledger.to_text()).with_context(|| format!("writing {}", path.display()))?;
+    if record {
+        output::print(&format!("{} ids recorded\n", ledger.record(&current)))?;
+        renew(FILE, &ledger.to_text(), true)?;
     }
     Ok(ledger.lints(&current))
 }
@@ -220,7 +221,7 @@ fn derive(args: Derive) -> CommandResult {
     let specs: Vec<&Arc<MessageSpec>> =
         definitions::with_payloads(protocol).filter(|spec| wanted(&spec.name)).collect();
     let like: Vec<String> = specs.iter().map(|spec| format!("codec/{}/**", kebab(&spec.name))).collect();
-    let texts = Texts::bundled().with_ids_like(&like);
+    let texts = Texts::bundled().with_ids_like(&base::pattern::Patterns::new(&like));
     let broken = |lints: Vec<case::Lint>| {
         let lines: Vec<String> = lints.iter().map(ToString::to_string).collect();
         anyhow::anyhow!("broken cases:\n{}", lines.join("\n"))
@@ -238,7 +239,6 @@ fn derive(args: Derive) -> CommandResult {
     let path = ledger_file()?;
     let text = std::fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
     let mut ledger = Ledger::parse(&ledger::split(&text).collect::<Vec<_>>()).map_err(anyhow::Error::msg)?;
-    let ids = Ids::parse(Catalogue::bundled_ids()).map_err(anyhow::Error::msg)?;
     // A hand-written case may have a derived case as its parent.
     let none = Vectors::load(protocol, texts.rules, texts.sources, &Files::read(&[])).map_err(broken)?;
     let files = none.unasked(protocol, &Files::read(&texts.codec)).map_err(broken)?;
@@ -247,7 +247,10 @@ fn derive(args: Derive) -> CommandResult {
         let section = ledger.sections.entry(spec.name.to_string()).or_default();
         for version in spec.valid_versions.iter() {
             let cases = files.not_in_files(protocol, spec, version)?;
-            ledger::record(section, version.0, &cases, |slug| ids.has(&format!("{file}/{slug}")));
+            ledger::record(section, version.0, &cases, |slug| {
+                case::ledger::entry(&format!("codec/{file}/{slug}"))
+                    .is_some_and(|entry| entry.content != case::ledger::Content::Unhashed)
+            });
         }
     }
     let files_read = Files::read(&texts.codec).with_derived(ledger.only(&specs));

@@ -148,6 +148,7 @@ pub fn subject(case: &Vector, op: Op) -> Subject {
     Subject {
         role: Role::Codec,
         case: case.id.clone(),
+        origin: case.origin(),
         api: case.spec.api_name().to_owned(),
         message: case.spec.name.to_string(),
         version: case.version,

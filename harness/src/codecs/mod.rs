@@ -9,7 +9,9 @@ mod load;
 pub mod promote;
 pub mod reference;
 
+use base::case::ledger::origin_in_file;
 pub use base::case::rule::{Allowed, Expected, Rule};
+use base::rows::Origin;
 
 use base::api;
 use base::case::{Lint, ids};
@@ -160,7 +162,14 @@ impl Vector {
 
     /// The kind of its input, if no correct peer sends that.
     pub(crate) fn input(&self) -> Option<&'static str> {
-        base::case::input::Input::of_vector(self.place(), &self.rule)
+        base::case::input::Input::of_vector(self.origin().listed(&self.id), &self.rule)
+    }
+
+    /// Whether it is bundled, or a user's.
+    pub fn origin(&self) -> Origin {
+        let (message, slug) = self.place();
+        let version = VersionRange::new(self.version, self.version);
+        if self.derived { Origin::Bundled } else { origin_in_file(&format!("codec/{message}/{slug}"), version) }
     }
 
     /// The last part of its id.
@@ -281,7 +290,8 @@ impl<'t> Files<'t> {
         for (_, raw) in &self.files {
             let slug = kebab(&raw.message);
             for case in &raw.cases {
-                contents.insert(format!("{slug}/{}", case.id), case.content().map_err(|error| error.to_string())?);
+                contents
+                    .insert(format!("codec/{slug}/{}", case.id), case.content().map_err(|error| error.to_string())?);
             }
         }
         Ok(contents)

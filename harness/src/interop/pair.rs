@@ -88,6 +88,7 @@ impl Tried {
             ScenarioResult::NotRun(why) => Judgement::of(Verdict::NotRun, why),
         };
         let subject = Subject {
+            origin: base::rows::Origin::Bundled,
             role: Role::Broker,
             case: self.id.clone(),
             api: String::new(),

@@ -10,7 +10,7 @@ use super::words::deviates;
 use base::case::bundled;
 use base::pattern::matches;
 use base::peer::is_withheld;
-use base::profile::plain_slug;
+use base::rows::CheckId;
 use base::rows::{Class, Kind, Outcome, Role};
 
 #[derive(Deserialize)]
@@ -43,22 +43,16 @@ fn globs() -> impl Iterator<Item = (&'static str, &'static Advice)> {
     FILE.advice.iter().flat_map(|advice| advice.cases.iter().map(move |glob| (&**glob, advice)))
 }
 
-/// The first glob that matches the id of a broker case, with its entry.
-fn find(id: &str) -> Option<(&'static str, &'static Advice)> {
-    let name = plain_name(id)?;
+/// The first glob that matches a broker case, with its entry.
+fn find(id: CheckId) -> Option<(&'static str, &'static Advice)> {
+    let name = id.case();
     globs().find(|(glob, _)| matches(glob, &name))
-}
-
-/// `API/SLUG` of a case without its settings and its age.
-fn plain_name(id: &str) -> Option<String> {
-    let [_, api, _, slug] = id.split('/').collect::<Vec<_>>()[..] else { return None };
-    Some(format!("{api}/{}", plain_slug(slug).trim_start_matches("aged-")))
 }
 
 /// Completes "The broker". `None` if no sentence fits what went wrong.
 pub(super) fn effect(outcome: &Outcome) -> Option<&'static str> {
-    let (_, advice) = find(&outcome.case).filter(|(_, advice)| advice.fits(outcome))?;
-    let name = plain_name(&outcome.case)?;
+    let (_, advice) = find(outcome.listed()?).filter(|(_, advice)| advice.fits(outcome))?;
+    let name = outcome.listed()?.case();
     let exact = advice.effects.iter().find(|(glob, _)| matches(glob, &name)).map(|(_, effect)| effect);
     exact.or(advice.effect.as_ref()).map(String::as_str)
 }
@@ -100,7 +94,7 @@ pub(super) fn advice(outcome: &Outcome) -> Option<String> {
             "Use a client that sends another version of the request, if the checks of that version pass.",
         )
     } else {
-        let (_, Advice { who, remedy, .. }) = find(&outcome.case).filter(|(_, advice)| advice.fits(outcome))?;
+        let (_, Advice { who, remedy, .. }) = find(outcome.listed()?).filter(|(_, advice)| advice.fits(outcome))?;
         (&**who, &**remedy)
     };
     Some(format!("This affects {who}. {remedy}"))
@@ -114,9 +108,12 @@ mod tests {
 
     #[test]
     fn each_case_has_advice_and_each_glob_has_a_case() {
-        let ids =
-            Catalogue::shared().brokers.iter().filter_map(|case| Some(case.head.id(case.head.versions.lowest()?)));
+        let ids = Catalogue::shared()
+            .brokers
+            .iter()
+            .filter_map(|case| Some(case.head.origin.listed(&case.head.id(case.head.versions.lowest()?))?.to_string()));
         let ids = ids.chain(brokers::stress::broker_ids());
+        let find = |id: &str| find(CheckId::parse(id)?);
         let (advised, others): (Vec<_>, Vec<_>) = ids.partition(|id| find(id).is_some());
         assert!(others.is_empty(), "add these cases to vectors/advice.toml: {others:#?}");
         let used: BTreeSet<&str> = advised.iter().filter_map(|id| Some(find(id)?.0)).collect();

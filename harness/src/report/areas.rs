@@ -99,7 +99,10 @@ fn area_of(outcome: &Outcome) -> Option<&'static Area> {
     if outcome.invalid_input().is_some_and(|input| !Input::named(input).guards_area) {
         return None;
     }
-    api::area_of(if outcome.blames_helper() { "" } else { &outcome.case }, outcome.column().0)
+    api::area_of(
+        if outcome.blames_helper() || outcome.listed().is_none() { "" } else { &outcome.case },
+        outcome.column().0,
+    )
 }
 
 /// The areas in which the broker has at least one outcome.

@@ -9,9 +9,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use super::state::is_judged;
 use super::way::{Broken, Way, expected_errors};
 use super::words::deviates;
+use base::pattern::matches;
 use base::peer::is_severe;
 use base::profile::{Edition, Rule};
-use base::rows::{Class, Kind, Level, Op, Outcome, Race, Reason, Role, Verdict, without_amounts};
+use base::rows::{Class, Kind, Level, Op, Origin, Outcome, Race, Reason, Role, Verdict, without_amounts};
 use cases::kebab;
 
 /// A broker that breaks the framing in so many APIs has one fault there.
@@ -22,6 +23,9 @@ const WIDESPREAD: usize = 3;
 const MISPLACED: [&str; 2] = ["end-behind", "inconsistent-offset"];
 /// The anomalies of `stress` in which a consumer lacks records.
 const MISSING: [&str; 3] = ["lost-write", "unseen-write", "poll-skip"];
+
+/// The bundled codec cases with the plainest values.
+const PLAINEST: &str = "{smallest,each-field}*";
 
 /// What the checks of one bug have in common.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -48,7 +52,7 @@ enum Clue<'a> {
     Case(&'a str),
     /// A client is stuck after it has reported this error.
     StuckAfter(String),
-    /// A client is stuck in this way in the session of this name, which has no trouble.
+    /// A client is stuck in this way in this work, although it has no trouble.
     StuckAnyway(&'a str, Kind),
     /// A client is stuck in the trouble of this rule and API. The text is the start of its error, if it has one.
     StuckIn(Option<&'static str>, &'a str, Option<String>),
@@ -198,7 +202,7 @@ fn implies(outcome: &Outcome) -> Vec<Clue<'_>> {
         outcome.symptom().is_some_and(|symptom| symptom.when.is_empty() && symptom.only_in.is_empty());
     match Way::of(outcome) {
         _ if outcome.known.is_some() || outcome.race().is_some() => Vec::new(),
-        _ if plain_session(outcome) == Some(slug(outcome)) => Vec::from_iter(stuck_anyway(outcome)),
+        _ if session(outcome).is_some_and(|(_, trouble)| trouble.is_empty()) => Vec::from_iter(stuck_anyway(outcome)),
         Some(Way::Accepts) => vec![Clue::Accepts(outcome.failed_api(), None)],
         Some(Way::Value("BaseOffset")) if is_unconditional => {
             // A record that was acknowledged for another offset seems to be there twice.
@@ -225,14 +229,12 @@ fn needs(outcome: &Outcome) -> Vec<Clue<'_>> {
 /// A client that is stuck without any trouble is stuck in each trouble of the same work.
 fn stuck_anyway(outcome: &Outcome) -> Option<Clue<'_>> {
     let symptom = outcome.symptom().filter(|symptom| symptom.stall.is_some())?;
-    Some(Clue::StuckAnyway(plain_session(outcome)?, symptom.kind))
+    Some(Clue::StuckAnyway(session(outcome)?.0, symptom.kind))
 }
 
-/// The name of a session without its trouble: `session-group` for `session-group-closed`.
-fn plain_session(outcome: &Outcome) -> Option<&str> {
-    let slug = slug(outcome);
-    let work = slug.strip_prefix("session-")?.split('-').next()?;
-    Some(&slug[.."session-".len() + work.len()])
+/// The work and the trouble of a generated session.
+fn session(outcome: &Outcome) -> Option<(&str, &str)> {
+    if let Origin::Session { work, trouble } = &outcome.origin { Some((work, trouble)) } else { None }
 }
 
 fn same_case(outcome: &Outcome) -> Option<Clue<'_>> {
@@ -255,14 +257,14 @@ fn complexity(outcome: &Outcome, overview: &Overview) -> impl Ord + use<> {
     let circumstances = (is_severe(outcome), outcome.is_of_load(), outcome.blames_helper());
     let settings = settings(outcome).len();
     let in_settings = (settings > 0, settings > 0 && Broken::of(outcome).is_none(), settings);
-    let has_trouble = plain_session(outcome).is_some_and(|plain| plain != slug(outcome));
+    let has_trouble = session(outcome).is_some_and(|(_, trouble)| !trouble.is_empty());
     let conversation = (
         has_trouble,
         outcome.failed_step(),
         outcome.broken_invariant().is_some(),
         outcome.role != Role::Codec && !Edition::latest().is_essential(&outcome.case),
         outcome.failed_api() != outcome.api,
-        Rule::of_case(&outcome.case).map_or(usize::MAX, Rule::number),
+        Rule::of_its_case(outcome).map_or(usize::MAX, Rule::number),
     );
     let message = (
         overview.has_wrong_layout(outcome) && !shows_wrong_layout(outcome),
@@ -333,7 +335,7 @@ pub fn size(outcome: &Outcome) -> usize {
 }
 
 fn rule_id(outcome: &Outcome) -> Option<&'static str> {
-    Rule::of_case(&outcome.case).map(|rule| &*rule.id)
+    Rule::of_its_case(outcome).map(|rule| &*rule.id)
 }
 
 fn slug(outcome: &Outcome) -> &str {
@@ -342,7 +344,7 @@ fn slug(outcome: &Outcome) -> &str {
 
 /// Whether its rule holds for each API, and so does not tie their faults together.
 fn is_about_any_request(outcome: &Outcome) -> bool {
-    Rule::of_case(&outcome.case).is_some_and(|rule| rule.symptoms.contains(&Kind::NoResponse))
+    Rule::of_its_case(outcome).is_some_and(|rule| rule.symptoms.contains(&Kind::NoResponse))
 }
 
 /// One parser serves all APIs, and a missing rejection always looks the same. So the input tells the cause.
@@ -352,7 +354,7 @@ fn is_lenient_with_invalid_input(outcome: &Outcome) -> bool {
 }
 
 fn shows_wrong_layout(outcome: &Outcome) -> bool {
-    let is_plainest = ["/smallest", "/each-field"].iter().any(|slug| outcome.case.contains(slug));
+    let is_plainest = outcome.listed().is_some_and(|id| matches(PLAINEST, id.name));
     let is_unreadable = outcome.op == Op::Encode && outcome.reason() == Some(Reason::MalformedOutput);
     outcome.verdict == Verdict::Fail && is_plainest && is_unreadable
 }

@@ -9,7 +9,7 @@ use super::{advice, diagnosis, shut_out, title};
 use base::case::input::Input;
 use base::peer::{is_severe, is_withheld};
 use base::profile::Rule;
-use base::rows::{CaseKind, Class, Outcome, Rate, Verdict, kept};
+use base::rows::{Class, Outcome, Rate, Verdict, kept};
 use show::text::{counted, visible_line};
 
 /// How much of a finding's sentence is shown, in bytes.
@@ -49,12 +49,10 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
     findings.sort_by_cached_key(|finding| {
         let (one, bug) = (finding.one(), &finding.outcomes[..]);
         let group = (!finding.is_new(), if finding.is_fault() { 0 } else { rank(one.verdict) });
-        // No rule stands behind the oracle.
-        let binding = (one.level, one.case_kind() == Some(CaseKind::Oracle));
         let harm = (shut_out::locked_out(bug, &all).is_none(), Harm::of(bug), one.invalid_input().is_some());
         let is_doubtful = harm.1 >= Harm::Stall && Rate::over(bug).is_some_and(|rate| rate.unconfirmed);
         // Among equals the simpler one stays in front, because it may cause the other.
-        (group, is_doubtful, binding, harm)
+        (group, is_doubtful, one.level, harm)
     });
     findings
 }

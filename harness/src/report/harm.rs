@@ -71,7 +71,7 @@ pub(super) fn sentence(bug: &[&Outcome], cases: &BTreeMap<String, CaseInfo>) -> 
     };
     let of_case = || match &cases.get(&one.case)?.basis {
         Some(Basis::Harm(harm)) => Some(harm.clone()),
-        _ => Rule::of_case(&one.case)?.harm.clone(),
+        _ => Rule::of_its_case(one)?.harm.clone(),
     };
     let of_way = || match way {
         Some(Way::Error(_)) if !expected_errors(one).is_empty() => {

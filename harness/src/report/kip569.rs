@@ -62,7 +62,8 @@ pub fn markdown(matrix: &Matrix) -> String {
 
 /// The name of an outcome's case within the table.
 fn name(outcome: &Outcome) -> Option<&str> {
-    outcome.case.strip_prefix("client/describe-configs/")?.split_once("/kip-569-").map(|(_, name)| name)
+    let id = outcome.listed().filter(|id| (id.role, id.subject) == (base::rows::Role::Client, "describe-configs"))?;
+    id.name.strip_prefix("kip-569-")
 }
 
 /// Says which of the two fields a client shows at a version.

@@ -17,7 +17,7 @@ pub const HEADINGS: [&str; 3] = ["Client", "Default partitioner", "Agrees with t
 pub fn lines(matrix: &Matrix) -> Vec<[String; 3]> {
     let line = |row: &Row| {
         let outcome =
-            row.outcomes().find(|one| one.case.ends_with("/session-partitioner") && one.verdict == Verdict::Pass)?;
+            row.outcomes().find(|one| one.is_of_case("session-partitioner") && one.verdict == Verdict::Pass)?;
         let got = outcome.got.as_ref()?;
         let agrees = if got["agrees_with_java"].as_bool()? { "yes" } else { "no" };
         Some([&row.peer.peer, got["partitioner"].as_str()?, agrees].map(str::to_owned))

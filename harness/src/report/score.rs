@@ -117,7 +117,7 @@ impl Score {
         let count = |keeping| keepings.values().filter(|(own, _)| *own == keeping).count();
         // A finding that names no rule, as a severe one, still breaks that of its case.
         let unnamed = faults.iter().filter(|fault| fault.rule().is_none());
-        let unnamed = unnamed.filter_map(|fault| Some(&*Rule::of_case(&fault.one().case)?.id));
+        let unnamed = unnamed.filter_map(|fault| Some(&*Rule::of_its_case(fault.one())?.id));
         let is_open = |id: &&str| keepings.get(id).is_some_and(|(keeping, _)| *keeping == Keeping::Open);
         let broken = count(Keeping::Broken) + BTreeSet::from_iter(unnamed.filter(is_open)).len();
         let kept = count(Keeping::Kept);

@@ -116,8 +116,7 @@ pub(super) fn locked_out(bug: &[&Outcome], all: &[&Outcome]) -> Option<String> {
     let mut versions = Vec::from_iter(failing.map(|(_, version)| version).filter(|version| !is_refuted(version)));
     versions.retain(|version| bug.iter().any(|other| other.column() == (api, *version) && is_ordinary(other)));
     if api == ApiVersionsRequest::API {
-        let is_newer =
-            |outcome: &&&Outcome| outcome.case.ends_with("/newer-version") && !offered.contains(outcome.version);
+        let is_newer = |outcome: &&&Outcome| outcome.is_of_case("newer-version") && !offered.contains(outcome.version);
         // A client that gets an error can still try an older version.
         let newer =
             bug.iter().filter(is_newer).map(|outcome| outcome.version).min().filter(|_| !matches!(way, Way::Error(_)));

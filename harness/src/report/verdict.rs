@@ -176,7 +176,7 @@ fn can_be_fuzzed(row: &Row) -> bool {
     match row.peer.role {
         Role::Codec => true,
         Role::Client => {
-            let is_start = |one: &Outcome| one.case.ends_with("/answer-unchanged") || one.is_of_session();
+            let is_start = |one: &Outcome| one.is_of_case("answer-unchanged") || one.is_of_session();
             row.outcomes().any(|one| is_start(one) && one.verdict == Verdict::Pass)
         }
         Role::Broker => false,

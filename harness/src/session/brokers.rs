@@ -332,12 +332,9 @@ impl<'s> Schedule<'s> {
         let is_taken = |check: &Check| can(check) && (!is_sample || sample.next() == Some(true));
         let (mut parallel, rest): (Queue, Queue) = serial.drain(..).partition(is_taken);
         *serial = rest;
-        // Start the cases that sleep early, so that the phase does not end with idle threads. The oracle comes last: its
-        // pauses are too short while a new broker creates its internal topics.
+        // Start the cases that sleep early, so that the phase does not end with idle threads.
         let seconds = |case: &Case| case.steps.iter().map(|step| step.after_ms).sum::<u64>() / 1000;
-        parallel
-            .make_contiguous()
-            .sort_by_cached_key(|check| (check.case.consent, check.case.is_of_oracle(), Reverse(seconds(check.case))));
+        parallel.make_contiguous().sort_by_cached_key(|check| (check.case.consent, Reverse(seconds(check.case))));
         parallel
     }
 

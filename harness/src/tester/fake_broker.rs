@@ -154,10 +154,8 @@ fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String
 
 /// Returns the failures of a correct broker, which must be empty.
 pub fn control(cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
-    // The model keeps the rules, but does not copy each answer of Apache Kafka.
-    let cases = cases.iter().filter(|case| !case.is_of_oracle());
     // Run malformed-request cases separately: their hundreds of concurrent requests would delay the other cases.
-    let (malformed, others): (Vec<Case>, Vec<Case>) = cases.cloned().partition(Case::is_malformed);
+    let (malformed, others): (Vec<Case>, Vec<Case>) = cases.iter().cloned().partition(Case::is_malformed);
     let (of_clusters, others): (Vec<Case>, Vec<Case>) = others.into_iter().partition(|case| case.cluster.is_some());
     Ok([held_against(&others, false)?, held_against(&of_clusters, true)?, held_against(&malformed, false)?].concat())
 }

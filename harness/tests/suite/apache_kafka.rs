@@ -579,7 +579,7 @@ fn slow_every_expectation_can_fail() {
     let brokers = ["3.9.2", "4.4.0"].map(|version| start(version, ""));
     let cases = broker_cases();
     // The cells of the tables repeat a few kinds of step thousands of times. tools/kafka-reach shows what they notice.
-    let written = cases.iter().filter(|case| case.head.file != case.head.api);
+    let written = cases.iter().filter(|case| case.head.origin.is_bundled() || case.follows_definitions());
     let mut vacuous = Vec::new();
     for (run, (what, case)) in written.flat_map(broken).enumerate() {
         let answers = brokers.iter().filter_map(|broker| passes_at_every_version(target_of_run(broker, run), &case));

@@ -187,19 +187,20 @@ fn stalls_with_different_causes_stay_apart() {
 
 #[test]
 fn a_stall_without_trouble_explains_those_in_the_troubles_of_its_work() {
-    let stuck = |case: &str, api: &str| {
+    let stuck = |work: &str, trouble: &str, api: &str| {
         let symptom = json!({ "kind": "records-stall", "stall": { "stuck": true, "repeats": [], "error": null } });
-        let mut row = json!(failure("client", case, "no-answer", "must", symptom));
+        let mut row = json!(failure("client", &format!("session-{work}-{trouble}"), "no-answer", "must", symptom));
+        row["origin"] = json!({ "session": { "work": work, "trouble": trouble } });
         (row["api"], row["about"]["api"]) = (json!(api), json!(api));
         serde_json::from_value::<Outcome>(row).unwrap()
     };
     let troubled = [
-        stuck("session-group-closed", "Fetch"),
-        stuck("session-group-not-coordinator", "Heartbeat"),
-        stuck("session-consumer-closed", "Metadata"),
+        stuck("group", "closed", "Fetch"),
+        stuck("group", "not-coordinator", "Heartbeat"),
+        stuck("consumer", "closed", "Metadata"),
     ];
     assert_eq!(findings::among(troubled.iter()).len(), 3);
-    let plain = stuck("session-group", "JoinGroup");
+    let plain = stuck("group", "", "JoinGroup");
     let found = findings::among(troubled.iter().chain([&plain]));
     let of_group = found.iter().find(|finding| finding.outcomes.len() == 3).unwrap();
     assert!(found.len() == 2 && of_group.outcomes[0].case == plain.case);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use base::case::ledger::Ledger;
 use base::rows::{Results, Verdict};
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
@@ -48,12 +49,12 @@ fn in_errata(edition: &str, key: &str) -> BTreeSet<String> {
 }
 
 /// Each case of a file with each of its versions, and the rest of its line.
-fn checks(text: &str) -> impl Iterator<Item = (&str, i16, Option<&str>)> {
+fn checks(text: &str) -> impl Iterator<Item = (&str, i16)> {
     text.lines().filter(|line| !line.starts_with('#')).flat_map(|line| {
         let mut words = line.split(' ');
-        let (case, ranges, rest) = (words.next().unwrap(), words.next().unwrap(), words.next());
+        let (case, ranges) = (words.next().unwrap(), words.next().unwrap());
         let versions = ranges.split(',').flat_map(|range| range.parse::<codec::VersionRange>().unwrap().iter());
-        versions.map(move |version| (case, version.0, rest))
+        versions.map(move |version| (case, version.0))
     })
 }
 
@@ -70,8 +71,7 @@ fn verdicts(report: &Path) -> BTreeMap<String, Verdict> {
 
 #[test]
 fn each_edition_sends_the_requests_that_it_has_frozen() {
-    let ledger = vectors_file("requests.txt");
-    let hashes = BTreeMap::from_iter(checks(&ledger).map(|(case, version, hash)| ((case.to_owned(), version), hash)));
+    let ledger = Ledger::parse(&vectors_file("ids.txt")).unwrap();
     for (edition, due) in FROZEN {
         let file = format!("profiles/{edition}/frozen.toml");
         assert_eq!(digest(&vectors_file(&file)), due, "certificates rely on {file}: add an erratum instead");
@@ -80,13 +80,12 @@ fn each_edition_sends_the_requests_that_it_has_frozen() {
         assert_eq!(lists.len(), list(&table(&format!("profiles/{edition}.toml"))["profile"]).count());
         for (name, due) in lists {
             let (role, listed) = (name.split('-').next().unwrap(), vectors_file(&format!("profiles/{edition}/{name}")));
-            let hash =
-                |(case, version, _)| hashes.get(&(format!("{role}/{case}"), version)).map_or("-", |hash| hash.unwrap());
+            let hash = |(case, version)| {
+                let sent = ledger.0.get(&format!("{role}/{case}")).and_then(|entry| entry.sent.get(&version));
+                sent.map_or("-", |sent| &sent.hash)
+            };
             let found = digest(&String::from_iter(checks(&listed).map(hash)));
-            assert_eq!(
-                found, *due,
-                "requests.txt has changed for {edition}/{name}: restore it, and give the case a new id"
-            );
+            assert_eq!(found, *due, "ids.txt has changed for {edition}/{name}: restore it, and give the case a new id");
         }
     }
 }

@@ -1,8 +1,6 @@
 //! Tests of the codec judge: the verdict for each observation, the errors for broken case files, and our own codec.
 
 use base::case::cite;
-use base::case::file::Head;
-use base::case::ids::Ids;
 use base::peer::{Answer, Handshake, LINE_LIMIT, VALUES_LIMIT};
 use base::rows::{Class, EVIDENCE_KEPT, Level, Op, Outcome, Verdict};
 use brokers::releases;
@@ -492,7 +490,7 @@ fn rules_and_sources_are_there_once() {
 #[test]
 fn keys_are_given_once_in_every_file() {
     let bundled = Texts::bundled;
-    let lints = |texts: Texts| texts.lint(definitions::bundled()).err().unwrap_or_default();
+    let lints = |texts: Texts| texts.lint().err().unwrap_or_default();
     let twice = |text: &str, key: &str| {
         let (before, after) = text.split_once(&format!("\"{key}\":")).unwrap();
         format!("{before}\"{key}\": null, \"{key}\":{after}")
@@ -888,14 +886,7 @@ fn an_id_stands_for_one_case_for_ever() {
         contents(case)
     };
     let recorded = contents(good.clone());
-    let mut ids = Ids::default();
-    assert_eq!(ids.lints(&recorded).len(), 1, "an id that is not recorded");
-    assert_eq!((ids.record(&recorded), ids.record(&recorded)), (1, 0));
-    assert_eq!(Ids::parse(&ids.to_text()).as_ref(), Ok(&ids));
-    let says = |ids: &Ids, contents: &BTreeMap<String, String>| -> String {
-        ids.lints(contents).iter().map(|(id, what)| format!("{id}: {what}")).collect::<Vec<_>>().join(" | ")
-    };
-    assert_eq!(says(&ids, &recorded), "");
+    assert_eq!(recorded.keys().collect::<Vec<_>>(), ["codec/describe-configs-request/one"]);
 
     // Sources, citations and wording do not affect the hash.
     for (key, value) in [
@@ -927,10 +918,7 @@ fn an_id_stands_for_one_case_for_ever() {
         vec![("cuts", json!({ "4": "0-2" })), ("rule", json!("truncated")), ("value", Json::Null)],
         vec![("cuts", json!({ "4": "0-1" })), ("rule", json!("truncated")), ("value", Json::Null)],
     ] {
-        let changed = with(&changes);
-        assert!(says(&ids, &changed).contains("give the case a new id"), "{changes:?}");
-        let mut again = ids.clone();
-        assert_eq!((again.record(&changed), &again), (0, &ids), "recording changes no id");
+        assert_ne!(with(&changes), recorded, "{changes:?}");
     }
     let different: BTreeSet<String> = [json!({ "4": "0-1" }), json!({ "4": "0-2" })]
         .map(|cuts| with(&[("cuts", cuts), ("rule", json!("truncated")), ("value", Json::Null)]))
@@ -942,20 +930,6 @@ fn an_id_stands_for_one_case_for_ever() {
     let prefixes =
         |cuts: &str| with(&[("cuts", json!({ "4": cuts })), ("rule", json!("truncated")), ("value", Json::Null)]);
     assert_eq!(prefixes("0-2"), prefixes("0-1,2"), "the same lengths");
-
-    // An id without a case is retired and cannot be reused.
-    assert!(says(&ids, &BTreeMap::new()).contains("describe-configs-request/one: no case has this id any more"));
-    let hash = &recorded["describe-configs-request/one"];
-    let mut retired = Ids::parse(&ids.to_text().replace(hash, "retired")).unwrap();
-    assert_eq!(says(&retired, &BTreeMap::new()), "");
-    assert!(says(&retired, &recorded).contains("this id is retired: give the case a new one"));
-    assert_eq!(retired.record(&recorded), 0);
-    assert!(says(&retired, &recorded).contains("retired"));
-    for text in
-        ["a", "a b", "a 0123456", "b 01234567\na 01234567", "a 01234567\na 89abcdef", "a  01234567", " 01234567 "]
-    {
-        assert!(Ids::parse(text).is_err(), "{text:?}");
-    }
 }
 
 #[test]
@@ -965,17 +939,13 @@ fn an_id_of_a_broker_or_client_case_ignores_only_wording_and_versions() {
         "steps": [{ "send": { "hex": "00 01" }, "expect": "closed" }],
         "variants": [{ "expect": 42, "note": "Older ones." }],
     });
-    let of = |case: Json| {
-        let file = json!({ "api": "AlterConfigs", "cases": [case] }).to_string();
-        base::case::file::contents("broker", &[("alter-configs.json", &file)]).unwrap()
-    };
+    let of = base::case::file::content_hash;
     let with = |pointer: &str, value: Json| {
         let mut case = good.clone();
         *case.pointer_mut(pointer).unwrap() = value;
         of(case)
     };
     let recorded = of(good.clone());
-    assert_eq!(recorded.keys().collect::<Vec<_>>(), ["broker/alter-configs/one"]);
     for (pointer, value) in [
         ("/cite", json!(["KIP-226"])),
         ("/requires", json!("Said otherwise.")),
@@ -995,32 +965,6 @@ fn an_id_of_a_broker_or_client_case_ignores_only_wording_and_versions() {
     ] {
         assert_ne!(with(pointer, value), recorded, "{pointer}");
     }
-}
-
-#[test]
-#[ignore = "loads every case, which takes a debug build long"]
-fn every_id_is_recorded() {
-    let ids = Ids::parse(Catalogue::bundled_ids()).unwrap();
-    let (all, contents) = Texts::bundled().lint(definitions::bundled()).unwrap_or_else(|lints| panic!("{lints:?}"));
-    assert_eq!(ids.lints(&contents), Vec::new());
-    assert_eq!(ids.to_text(), Catalogue::bundled_ids());
-    let mut of_files: BTreeSet<&str> = contents.keys().map(|id| id.split('/').next().unwrap()).collect();
-    let of = |role: &str| contents.keys().filter(|id| id.split('/').next() == Some(role)).count();
-    let rules = Catalogue::shared().vectors.rules.len();
-    // Cases without a file are derived from the definitions.
-    let of_files_in =
-        |heads: &mut dyn Iterator<Item = &Head>| heads.filter(|head| head.file.ends_with(".json")).count();
-    let cells = all.brokers.iter().filter(|case| case.head.file == case.head.api).count();
-    let exchanges = cells + of_files_in(&mut Catalogue::shared().brokers.iter().map(|case| &case.head));
-    let clients = of_files_in(&mut Catalogue::shared().clients.iter().map(|case| &case.head));
-    let catalogue = Catalogue::shared().list_with_load();
-    let anomalies = catalogue.iter().filter(|case| case.id.starts_with("broker/stress/")).count();
-    let is_built = |id: &str| id.starts_with("client/stress/") || id.starts_with("client/") && id.contains("/session-");
-    let built = catalogue.iter().filter(|case| is_built(&case.id)).map(|case| (&case.api, case.id.rsplit('/').next()));
-    let clients = clients + built.collect::<BTreeSet<_>>().len();
-    assert_eq!((of("broker"), of("client"), of("rule")), (exchanges + anomalies, clients, rules));
-    assert!(["broker", "client", "rule"].into_iter().all(|kind| of_files.remove(kind)));
-    assert_eq!(of_files.len(), std::fs::read_dir(format!("{ROOT}/vectors/codec")).unwrap().count());
 }
 
 #[test]

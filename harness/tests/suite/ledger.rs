@@ -101,7 +101,7 @@ fn the_ledger_is_fresh_and_every_case_in_it_lints() {
     let file = ledger_file();
     let ledger = Ledger::parse(&split(&file).collect::<Vec<_>>()).unwrap();
     assert_eq!(ledger.to_text(), file, "it is written as the command writes it");
-    let (cases, contents) = Texts::bundled().lint(bundled()).unwrap_or_else(|lints| panic!("{}", lints.join("\n")));
+    let cases = Texts::bundled().lint().unwrap_or_else(|lints| panic!("{}", lints.join("\n")));
     let stale: Vec<&LeftOut> =
         cases.vectors.left_out.iter().filter(|left| matches!(left.why, Why::Unrecorded | Why::Orphan)).collect();
     assert!(stale.is_empty(), "{stale:?}");
@@ -109,7 +109,7 @@ fn the_ledger_is_fresh_and_every_case_in_it_lints() {
     let derived = |case: &&Vector| case.derived;
     let twice = cases.vectors.cases.iter().filter(derived).filter(|case| {
         let (message, slug) = case.place();
-        contents.contains_key(&format!("{message}/{slug}"))
+        base::case::ledger::entry(&format!("codec/{message}/{slug}")).is_some()
             && cases.vectors.cases.iter().any(|other| !other.derived && other.id == case.id)
     });
     assert_eq!(twice.map(|case| &case.id).collect::<Vec<_>>(), [""; 0]);

@@ -3,9 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use base::case::ids::Ids;
+use base::case::ledger::{self, Content};
 use base::peer::manifests;
-use kafka_conform::catalogue::Catalogue;
 use kafka_conform::tester::fake_broker;
 
 /// Returns the exit code, standard output and standard error.
@@ -15,15 +14,14 @@ pub(crate) fn suite(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, 
 }
 
 #[test]
-fn every_retired_id_has_a_successor_that_exists() {
-    let text = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../vectors/ids.txt")).unwrap();
-    let (ids, list) = (Ids::parse(&text).unwrap(), Catalogue::shared().list());
-    let retired = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(" retired"));
-    for (id, _) in retired {
-        let (folder, slug) = (id.rsplit_once('/').unwrap().0, ids.successor(id).unwrap_or_else(|| panic!("{id}")));
-        let is_it = |full: &str| full.starts_with(&format!("{folder}/")) && full.ends_with(&format!("/{slug}"));
-        assert!(list.iter().any(|case| is_it(&case.id)), "{id}: {slug}");
-    }
+fn each_successor_of_a_retired_id_exists() {
+    let is_live = |key: &str| ledger::entry(key).is_some_and(|entry| !matches!(entry.content, Content::Retired(_)));
+    let successors = Vec::from_iter(ledger::retired().filter_map(|(key, entry)| match entry.content {
+        Content::Retired(Some(name)) => Some(format!("{}/{name}", key.rsplit_once('/')?.0)),
+        _ => None,
+    }));
+    assert!(successors.len() > 50);
+    assert_eq!(successors.iter().find(|key| !is_live(key)), None);
 }
 
 #[test]
@@ -50,6 +48,22 @@ fn a_retired_id_stands_for_its_successor() {
             "{arguments:?}: {warned}"
         );
     }
+}
+
+#[test]
+fn a_case_that_was_retired_without_a_successor_breaks_no_run() {
+    let folder = tempfile::tempdir().unwrap();
+    let gone = "broker/create-topics/v7/oracle-a7298a56";
+    let known = format!(
+        "[[known]]\ncases = [\"{gone}\"]\ncount = 1\nversion = \"1\"\nclass = \"closed\"\nwhy = \"w\"\nreported = \"never\"\n"
+    );
+    std::fs::write(folder.path().join("known.toml"), known).unwrap();
+    let address = fake_broker::start(0, None).unwrap().0.to_string();
+    let options = ["--case", "broker/api-versions/v0/answered", "--skip", gone, "--known", "known.toml"];
+    let (code, _, said) = suite(folder.path(), &[&["certify", "broker", &address][..], &options].concat());
+    assert_eq!(code, Some(0), "{said}");
+    let (code, _, said) = suite(folder.path(), &["explain", gone]);
+    assert!(code == Some(2) && said.contains("is retired, and has no successor"), "{said}");
 }
 
 #[test]

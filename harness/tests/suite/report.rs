@@ -36,6 +36,7 @@ fn absent(name: &str, role: Role, language: &str, why: &str) -> Peer {
 /// A passing decode of `DescribeConfigsResponse`. Tests override fields as needed.
 fn pass(name: &str, version: i16, slug: &str) -> Outcome {
     Outcome {
+        origin: Default::default(),
         peer: name.into(),
         role: Role::Codec,
         message: "DescribeConfigsResponse".into(),

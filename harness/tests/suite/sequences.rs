@@ -65,18 +65,3 @@ fn the_other_group_and_the_other_transaction_have_different_names() {
     let (code, printed, said) = suite(folder.path(), &[&["certify", "broker", &broker(None)][..], &options].concat());
     assert_eq!(code, Some(0), "{printed}{said}");
 }
-
-#[test]
-fn only_a_sequence_that_raises_a_counter_is_saved() {
-    let folder = tempfile::tempdir().unwrap();
-    let brokers = [broker(None), broker(None)];
-    let harvest = |counters: &[u8]| {
-        std::fs::write(folder.path().join("counters"), counters).unwrap();
-        let options = ["--sequences", "3", "--allow-writes", "--counters", "counters"];
-        suite(folder.path(), &[&["diff-brokers", &brokers[0], &brokers[1]][..], &options].concat())
-    };
-    let (code, _, said) = harvest(&[0; 7]);
-    assert!(code == Some(2) && said.contains("32-bit"), "{said}");
-    assert_eq!(harvest(&[0; 8]).0, Some(0));
-    assert!(!folder.path().join("conform-cases").exists());
-}

@@ -1,6 +1,7 @@
 //! Only harm fails a variation of a case, and no missing precondition goes unmentioned.
 
-use base::rows::{Level, Outcome, Reason, Verdict};
+use base::profile::Rule;
+use base::rows::{Level, Origin, Outcome, Reason, Verdict};
 use brokers::run::{Access, LiveBroker, Settings, Target};
 use brokers::{Consent, Send};
 use kafka_conform::catalogue::{Catalogue, Selection};
@@ -110,5 +111,37 @@ fn without_the_consent_an_edge_has_only_a_value_of_real_traffic() {
         let is_extreme = ["-lowest-from-", "-highest-from-"].iter().any(|word| case.head.slug.contains(word));
         assert!(case.consent == Consent::Hostile || !is_extreme && body.to_string().len() < 9000, "{}", case.head.slug);
         assert!(!case.may_harm_others() && !case.needs().contains(&Consent::BrokerWrites), "{}", case.head.slug);
+    }
+}
+
+/// A user's case that a correct broker fails.
+fn own_failing_case(name: &str) -> Outcome {
+    let step = json!({ "send": { "Topics": [] }, "expect": { "ControllerId": 4242 } });
+    let case = json!({ "id": name, "versions": "9", "level": "must", "cite": ["MetadataResponse"], "stated": true,
+        "requires": "The controller is the node 4242.", "steps": [step] });
+    let file = json!({ "api": "Metadata", "cases": [case] }).to_string();
+    let case = brokers::load(&[("mine.json", &file)], definitions::bundled()).unwrap().remove(0);
+    let target = Target::new(vec![fake_broker::start(0, None).unwrap().0], "model@1");
+    let settings = Settings { seed: 1, consents: Consent::ALL.into(), level: Level::Must };
+    let broker = LiveBroker::connect(target, definitions::bundled(), settings).unwrap();
+    broker.run_case(&case, codec::ApiVersion(9))
+}
+
+#[test]
+fn the_name_of_a_users_case_decides_nothing() {
+    let seen = |name| {
+        let found = own_failing_case(name);
+        (found.verdict, found.origin.clone(), found.input.clone(), Rule::of_outcome(&found).map(|rule| &rule.id))
+    };
+    let like_bundled = [
+        "next-offset-from-a-retry",
+        "edge-id-0-from-mine",
+        "setting-1-harmless-request",
+        "harmless-request-of-mine",
+        "request-cut-short-of-mine",
+        "frame-of-mine",
+    ];
+    for name in std::iter::once("mine").chain(like_bundled) {
+        assert_eq!(seen(name), (Verdict::Fail, Origin::Own, None, None), "{name}");
     }
 }

@@ -38,10 +38,11 @@ impl ApiFacts {
         self.bound.iter().flat_map(|bound| &bound.cases)
     }
 
-    /// The versions at which a request of the case `slug` has the same effect as at `named`.
-    pub fn alike(&self, named: ApiVersion, slug: &str, body: &Json) -> Option<VersionRange> {
+    /// The versions at which a request of the bundled case `name`, or of another, has the same effect as at `named`.
+    pub fn alike(&self, named: ApiVersion, name: Option<&str>, body: &Json) -> Option<VersionRange> {
         let binds = |bound: &&Bound| {
-            bound.cases.iter().any(|glob| matches(glob, slug)) || bound.request.iter().any(|form| form.fits(body))
+            bound.cases.iter().any(|glob| name.is_some_and(|name| matches(glob, name)))
+                || bound.request.iter().any(|form| form.fits(body))
         };
         let alike = self.alike.iter().copied().find(|range| range.contains(named))?;
         Some(self.bound.iter().filter(binds).map(|bound| bound.versions).fold(alike, VersionRange::intersect))

@@ -3,14 +3,14 @@
 
 use cases::kebab;
 use codec::{ApiVersion, MessageKind, MessageSpec, Protocol, VersionRange};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
 
 use super::cite::{self, About, Authority};
-use super::{Lint, ids};
+use super::{Lint, ids, ledger};
 use crate::judge::Subject;
-use crate::rows::{Basis, CaseInfo, Level, Op, Role};
+use crate::rows::{Basis, CaseInfo, Level, Op, Origin, Role};
 
 /// The longest time that a case may ask for, in milliseconds.
 pub const LONGEST_MS: u64 = 60_000;
@@ -35,29 +35,22 @@ pub fn api(text: &str) -> Option<String> {
     serde_json::from_str(text).ok().map(|File { api }| api)
 }
 
-/// Returns a content hash of each case, keyed by role, API and id: `broker/alter-configs/unknown-topic`. The hash
-/// ignores wording, citations and the basis. It also ignores the versions, because the id of each check includes its version.
-/// Fails if a file cannot be parsed.
-pub fn contents(role: &str, files: &[(&str, &str)]) -> Result<BTreeMap<String, String>, String> {
-    let mut contents = BTreeMap::new();
-    for (file, text) in files {
-        let raw: RawFile = serde_json::from_str(text).map_err(|error| format!("{file}: {error}"))?;
-        for mut case in raw.cases {
-            let id = format!("{role}/{}/{}", kebab(&raw.api), case["id"].as_str().unwrap_or_default());
-            for variant in case.get_mut("variants").and_then(Json::as_array_mut).into_iter().flatten() {
-                variant.as_object_mut().into_iter().for_each(|variant| drop(variant.remove("note")));
-            }
-            if let Some(case) = case.as_object_mut() {
-                ["id", "requires", "cite", "stated", "harm", "versions"]
-                    .into_iter()
-                    .for_each(|key| drop(case.remove(key)));
-            }
-            if contents.insert(id.clone(), ids::hash(case)).is_some() {
-                return Err(format!("{file}: there is another case with the id {id}"));
-            }
-        }
+/// A hash of what a case sends and expects. It ignores wording, citations and the basis. It also ignores the versions,
+/// because the id of each check includes its version.
+pub fn content_hash(mut case: Json) -> String {
+    for variant in case.get_mut("variants").and_then(Json::as_array_mut).into_iter().flatten() {
+        variant.as_object_mut().into_iter().for_each(|variant| drop(variant.remove("note")));
     }
-    Ok(contents)
+    if let Some(case) = case.as_object_mut() {
+        case.retain(|key, _| key == "level" || !HeadSource::KEYS.contains(&key.as_str()));
+    }
+    ids::hash(case)
+}
+
+/// The API and the cases of a file, as it has them.
+pub fn cases_in((file, text): (&str, &str)) -> Result<(String, Vec<Json>), String> {
+    let raw: RawFile = crate::format::from_json(text).map_err(|error| format!("{file}: {error}"))?;
+    Ok((raw.api, raw.cases))
 }
 
 /// A location in a case and an error message.
@@ -77,6 +70,7 @@ pub struct Head {
     pub file: String,
     /// The last part of its ids, unique within its API: `unknown-topic`.
     pub slug: String,
+    pub origin: Origin,
     /// The API under test.
     pub api: String,
     /// The versions of that API that the case runs at.
@@ -94,38 +88,50 @@ pub struct Head {
     pub sends: String,
 }
 
-#[derive(Deserialize)]
+/// The keys that every broker and client case has in a file.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct RawHead {
-    id: String,
-    versions: String,
-    level: Level,
-    cite: Vec<String>,
-    stated: Option<bool>,
-    harm: Option<String>,
-    requires: String,
+pub struct HeadSource {
+    pub id: String,
+    pub versions: String,
+    pub level: Level,
+    pub cite: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stated: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub harm: Option<String>,
+    pub requires: String,
+}
+
+impl HeadSource {
+    const KEYS: [&str; 7] = ["id", "versions", "level", "cite", "stated", "harm", "requires"];
+
+    /// Removes these keys from `case` and parses them.
+    pub fn take(case: &mut Map<String, Json>) -> Result<HeadSource, Wrong> {
+        let own = HeadSource::KEYS.iter().filter_map(|key| case.remove_entry(*key)).collect();
+        at("", HeadSource::deserialize(Json::Object(own)))
+    }
 }
 
 impl Head {
     /// Removes the common keys from `case` and parses them. The role parses the remaining keys.
     pub fn take(role: Role, file: &str, api: &str, case: &mut Map<String, Json>) -> Result<Head, Wrong> {
-        const KEYS: [&str; 7] = ["id", "versions", "level", "cite", "stated", "harm", "requires"];
-        let own: Map<String, Json> = KEYS.iter().filter_map(|key| case.remove_entry(*key)).collect();
-        let raw: RawHead = at("", RawHead::deserialize(Json::Object(own)))?;
+        let raw = HeadSource::take(case)?;
+        let versions = at("versions", raw.versions.parse())?;
         let basis = Basis::of_keys(raw.stated, raw.harm.as_deref()).or_else(|(key, what)| at(key, Err(what)))?;
-        let mut sends = Json::Object(case.clone());
-        forget_expectations(&mut sends);
+        let origin = ledger::origin_in_file(&format!("{}/{}/{}", role.name(), kebab(api), raw.id), versions);
         Ok(Head {
             role,
             file: file.to_owned(),
             slug: raw.id,
             api: api.to_owned(),
-            versions: at("versions", raw.versions.parse())?,
+            origin,
+            versions,
             level: raw.level,
             cite: raw.cite,
             basis,
             requires: raw.requires,
-            sends: ids::hash(sends),
+            sends: ids::hash(without_expectations(case)),
         })
     }
 
@@ -135,6 +141,7 @@ impl Head {
         Subject {
             role: self.role,
             case: self.id(version),
+            origin: self.origin.clone(),
             api: self.api.clone(),
             message: request.map_or_else(|| self.api.clone(), |spec| spec.name.to_string()),
             version,
@@ -177,16 +184,17 @@ impl Head {
     }
 }
 
-/// Removes the keys that only the judge reads.
-fn forget_expectations(json: &mut Json) {
-    match json {
-        Json::Object(members) => {
-            members.retain(|name, _| !["expect", "variants", "needs", "consent"].contains(&name.as_str()));
-            members.values_mut().for_each(forget_expectations);
+/// A copy without the keys that only the judge reads.
+fn without_expectations(members: &Map<String, Json>) -> Json {
+    fn copy(json: &Json) -> Json {
+        match json {
+            Json::Object(members) => without_expectations(members),
+            Json::Array(elements) => elements.iter().map(copy).collect(),
+            other => other.clone(),
         }
-        Json::Array(elements) => elements.iter_mut().for_each(forget_expectations),
-        _ => {}
     }
+    let sent = members.iter().filter(|(name, _)| !["expect", "variants", "needs", "consent"].contains(&name.as_str()));
+    Json::Object(sent.map(|(name, member)| (name.clone(), copy(member))).collect())
 }
 
 /// A function that lints a case, given the request definition of its API.
@@ -215,8 +223,14 @@ pub fn load_some<C: AsRef<Head>>(
     for file in files {
         load_file(*file, protocol, is_of_kind, read, lint, &mut cases, &mut errors);
     }
-    let mut seen = BTreeMap::new();
-    for case in &cases {
+    errors.extend(duplicates(&cases));
+    if errors.is_empty() { Ok(cases) } else { Err(errors) }
+}
+
+/// An error for each case that has the id of an earlier one.
+pub fn duplicates<C: AsRef<Head>>(cases: &[C]) -> Vec<Lint> {
+    let (mut seen, mut errors) = (BTreeMap::new(), Vec::new());
+    for case in cases {
         let Head { file, api, slug, versions, .. } = case.as_ref();
         // A derived case may have another form at other versions.
         let earlier: &mut Vec<VersionRange> = seen.entry((api, slug)).or_default();
@@ -227,7 +241,7 @@ pub fn load_some<C: AsRef<Head>>(
             errors.push(Lint { file: file.clone(), case: slug.clone(), place: "id".into(), what });
         }
     }
-    if errors.is_empty() { Ok(cases) } else { Err(errors) }
+    errors
 }
 
 fn load_file<C>(
@@ -296,10 +310,7 @@ mod tests {
 
     #[test]
     fn a_basis_changes_no_hash() {
-        let hashes = |more: Json| {
-            let file = json!({ "api": "Fetch", "cases": [case(more.clone())] }).to_string();
-            (contents("broker", &[("fetch.json", &file)]).unwrap(), head(more).unwrap().sends)
-        };
+        let hashes = |more: Json| (content_hash(case(more.clone()).into()), head(more).unwrap().sends);
         assert_eq!(hashes(json!({ "stated": true })), hashes(json!({})));
         assert_eq!(hashes(json!({ "harm": HARM })), hashes(json!({})));
     }

@@ -2,12 +2,10 @@
 //! corrections.
 
 use super::bundled;
-use super::ids::Ids;
+use super::ledger::{self, Content};
 use crate::rows::Run;
 use crate::{output, pattern};
 use std::sync::LazyLock;
-
-static IDS: LazyLock<Ids> = LazyLock::new(|| Ids::parse(bundled::text("ids.txt")).unwrap_or_default());
 
 /// Keys as in `ids.txt`, or globs of such keys, each with the last release that had the case in an older form.
 static CORRECTED: LazyLock<Vec<(&str, Release)>> = LazyLock::new(|| {
@@ -59,9 +57,13 @@ fn key_of(id: &str) -> String {
     }
 }
 
+pub fn is_retired(id: &str) -> bool {
+    ledger::entry(&key_of(id)).is_some_and(|entry| matches!(entry.content, Content::Retired(_)))
+}
+
 /// Returns the id of the case that replaces a retired one. The version may be a glob.
 pub fn successor(id: &str) -> Option<String> {
-    let slug = IDS.successor(&key_of(id))?;
+    let Content::Retired(Some(slug)) = ledger::entry(&key_of(id))?.content else { return None };
     Some(format!("{}/{slug}", id.rsplit_once('/')?.0))
 }
 
@@ -75,7 +77,8 @@ pub fn current(id: &str) -> String {
     }
     let Some((_, slug)) = id.rsplit_once('/').filter(|_| pattern::is_glob(id)) else { return id.to_owned() };
     let version = id.rsplit('/').nth(1).filter(|part| part.starts_with('v')).unwrap_or("*");
-    let successors = IDS.successors().filter_map(|(key, new)| {
+    let successors = ledger::retired().filter_map(|(key, entry)| {
+        let Content::Retired(Some(new)) = entry.content else { return None };
         let folder = key.strip_suffix(slug)?.strip_suffix('/')?;
         let is_meant = (0..=i8::MAX).any(|number| pattern::matches(id, &format!("{folder}/v{number}/{slug}")));
         is_meant.then(|| format!("{folder}/{version}/{new}"))

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::file::Head;
 use super::rule::{Expected, Rule};
 use crate::pattern::matches;
-use crate::rows::Role;
+use crate::rows::{CheckId, Role};
 
 /// A kind of invalid input.
 #[derive(Debug, Default, Deserialize)]
@@ -50,22 +50,23 @@ impl Input {
     }
 
     /// The id of the input of a codec case, or `None` if a correct peer may send it.
-    pub fn of_vector((message, slug): (&str, &str), rule: &Rule) -> Option<&'static str> {
+    pub fn of_vector(listed: Option<CheckId>, rule: &Rule) -> Option<&'static str> {
         if rule.result == Expected::Valid {
             return None;
         }
-        let by_name = Input::listing(Role::Codec, &format!("{message}/{slug}"));
+        let by_name = listed.and_then(|id| Input::listing(Role::Codec, &id.case()));
         let by_rule = || Input::all().iter().find(|input| input.rules.contains(&rule.id));
         Some(&by_name.or_else(by_rule).unwrap_or_else(Input::other).id)
     }
 
     /// Likewise for a case of a broker or a client. `is_hostile` decides if the file does not name the case.
     pub fn of_case(head: &Head, is_hostile: bool) -> Option<&'static str> {
-        let name = format!("{}/{}", kebab(&head.api), head.slug);
-        if FILE.legal.lists(head.role, &name) {
+        let name = head.origin.listed_name(&head.slug).map(|name| format!("{}/{name}", kebab(&head.api)));
+        if name.as_ref().is_some_and(|name| FILE.legal.lists(head.role, name)) {
             return None;
         }
-        Some(&Input::listing(head.role, &name).or_else(|| is_hostile.then(Input::other))?.id)
+        let listing = name.and_then(|name| Input::listing(head.role, &name));
+        Some(&listing.or_else(|| is_hostile.then(Input::other))?.id)
     }
 
     /// Whether the file lists a broker case as one with invalid input.

@@ -7,8 +7,8 @@ pub mod file;
 pub mod history;
 pub mod ids;
 pub mod input;
+pub mod ledger;
 pub mod repeated_keys;
-pub mod requests;
 pub mod rule;
 pub mod severe;
 

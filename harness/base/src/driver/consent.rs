@@ -7,14 +7,14 @@ use codec::{FRAME_SIZE_LIMIT, MessageKind, NodeRef, Protocol, Value, WireType, d
 use messages::owned::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, EndTxnRequest, TxnOffsetCommitRequest};
 use messages::owned::{Message as _, Request};
 use records::Budget;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::call::NotSent;
 use crate::api::{self, Access, ApiFacts};
 use crate::wire::header::{Header, start_of_header};
 
 /// A permission that the broker's owner must give before a case runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Consent {
     /// Well-formed read-only requests, such as ApiVersions, Metadata and DescribeConfigs.

@@ -637,7 +637,7 @@ mod tests {
         let entry = caused(known(&["client/produce/v9/session-a"], 0, "error-hidden", "never"), "it loses *");
         let race = [Known { varies: true, ..entry }];
         let loss = |(slug, faults)| {
-            let about = json!({ "api": "M", "version": 0, "rate": { "faults": faults, "attempts": 5 } });
+            let about = json!({ "api": "M", "version": 0, "case_kind": "session", "rate": { "faults": faults, "attempts": 5 } });
             let row = failed(&format!("client/produce/v9/session-{slug}"), Class::ErrorHidden, "it loses one");
             Outcome { role: Role::Client, about: serde_json::from_value(about).unwrap(), ..row }
         };
@@ -670,7 +670,9 @@ mod tests {
         use Verdict::*;
         let entry = [known(&["client/*"], 2, "lossy", "never")];
         let lucky = || outcome("client/fetch/v4/session-b", Pass, None);
-        let mut run = results(vec![failed("client/fetch/v4/session-a", Class::Lossy, ""), lucky()]);
+        let origin = crate::rows::Origin::Session { work: "commit".into(), trouble: "closed".into() };
+        let mut run =
+            results(vec![Outcome { origin, ..failed("client/fetch/v4/session-a", Class::Lossy, "") }, lucky()]);
         mark_known(&mut run, "peer", &entry, true);
         assert_eq!(verdicts(&run), [Known, Pass]);
         let mut mended = results(vec![lucky()]);

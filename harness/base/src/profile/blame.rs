@@ -36,7 +36,7 @@ fn race(outcome: &Outcome) -> Option<(&str, Option<&str>)> {
 
 impl Fault<'_> {
     fn is_in_the_way_of(&self, profile: &Profile, outcome: &Outcome) -> bool {
-        self.profile.name != profile.name && self.rule.is_some_and(|rule| rule.is_needed_by(&outcome.case))
+        self.profile.name != profile.name && self.rule.is_some_and(|rule| rule.is_needed_by(outcome))
     }
 
     /// `rule` is the one that the violation breaks.

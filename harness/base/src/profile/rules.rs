@@ -5,10 +5,10 @@ use std::sync::{LazyLock, Mutex};
 
 use serde::{Deserialize, Serialize};
 
-use crate::case::bundled;
+use crate::case::{bundled, ledger};
 use crate::parallel::locked;
-use crate::pattern::{alternatives, matches};
-use crate::rows::{Contradiction, Kind, Outcome, Race, Role};
+use crate::pattern::{alternatives, matches, without_groups};
+use crate::rows::{CheckId, Contradiction, Kind, Outcome, Race, Role};
 use crate::spec::{self, Statement};
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -75,22 +75,30 @@ impl Rule {
         Rule::all().find(|rule| rule.id == id)
     }
 
-    /// A case in other settings has the rule of the plain one.
+    /// The rule of a bundled check.
     pub fn of_case(id: &str) -> Option<&'static Rule> {
-        // Each part of a report asks for the same cases.
-        type ByCheck = HashMap<(Role, String), Option<&'static Rule>>;
-        static FOUND: LazyLock<Mutex<ByCheck>> = LazyLock::new(Mutex::default);
-        let (role, case) = role_and_plain_case(id)?;
-        let (role, _) = Rule::ROLES.into_iter().find(|(known, _)| known.name() == role)?;
-        let find = |(_, case): &(Role, String)| {
-            Rule::of_role(role).iter().find(|rule| rule.cases.iter().any(|glob| matches(glob, case)))
-        };
-        *locked(&FOUND).entry((role, case)).or_insert_with_key(find)
+        let origin = ledger::origin(&CheckId::parse(id)?.key()).unwrap_or_default();
+        Rule::of_listed(origin.listed(id)?)
     }
 
-    /// Whether a case of another rule fails too on a peer that breaks this one.
-    pub(super) fn is_needed_by(&self, id: &str) -> bool {
-        role_and_plain_case(id).is_some_and(|(_, case)| self.needed_by.iter().any(|glob| matches(glob, &case)))
+    /// The rule of the case that gave an outcome. A user's case has none.
+    pub fn of_its_case(outcome: &Outcome) -> Option<&'static Rule> {
+        Rule::of_listed(outcome.listed()?)
+    }
+
+    /// The first rule that lists a case.
+    pub fn of_listed(id: CheckId) -> Option<&'static Rule> {
+        // Each part of a report asks for the same cases, and most globs are about other subjects.
+        static SUBJECTS: LazyLock<Mutex<HashMap<(Role, String), Listing>>> = LazyLock::new(Mutex::default);
+        let mut subjects = locked(&SUBJECTS);
+        let listing = subjects.entry((id.role, id.subject.to_owned())).or_insert_with(|| Listing::of(id));
+        let find = |name: &String| listing.globs.iter().find(|(glob, _)| matches(glob, name)).map(|(_, rule)| *rule);
+        *listing.found.entry(id.name.to_owned()).or_insert_with_key(find)
+    }
+
+    /// Whether the case of an outcome fails too on a peer that breaks this rule.
+    pub(super) fn is_needed_by(&self, outcome: &Outcome) -> bool {
+        outcome.listed().is_some_and(|id| self.needed_by.iter().any(|glob| matches(glob, &id.case())))
     }
 
     /// Globs that match at least the ids of its checks.
@@ -112,7 +120,7 @@ impl Rule {
 
     /// The rule that the first wrong exchange of a check breaks, which need not be that of its case.
     pub fn of_outcome(outcome: &Outcome) -> Option<&'static Rule> {
-        let of_case = || Rule::of_case(&outcome.case);
+        let of_case = || Rule::of_its_case(outcome);
         let Some(symptom) = outcome.symptom() else {
             return of_case().filter(|_| !outcome.blames_helper() && !outcome.always_must);
         };
@@ -147,15 +155,28 @@ impl Rule {
     }
 }
 
-/// The second is `FOLDER/SLUG`, as the globs of a rule have it.
-fn role_and_plain_case(id: &str) -> Option<(&str, String)> {
-    let [role, folder, _, slug] = Vec::from_iter(id.split('/'))[..] else { return None };
-    Some((role, format!("{folder}/{}", plain_slug(slug))))
+/// What the rules say about the cases of one subject.
+struct Listing {
+    /// The globs of names, in the order of the rules.
+    globs: Vec<(String, &'static Rule)>,
+    found: HashMap<String, Option<&'static Rule>>,
 }
 
-/// The slug of a case without the row of settings in which it runs.
-pub fn plain_slug(slug: &str) -> &str {
-    slug.strip_prefix("setting-").and_then(|rest| Some(rest.split_once('-')?.1)).unwrap_or(slug)
+impl Listing {
+    fn of(CheckId { role, subject, .. }: CheckId) -> Listing {
+        type Glob = (String, String, &'static Rule);
+        static GLOBS: LazyLock<HashMap<Role, Vec<Glob>>> = LazyLock::new(|| {
+            let of_rule = |rule: &'static Rule| {
+                rule.cases.iter().flat_map(|glob| without_groups(glob)).map(move |glob| {
+                    let (subject, name) = glob.split_once('/').expect("a glob of a rule is SUBJECT/NAME");
+                    (subject.to_owned(), name.to_owned(), rule)
+                })
+            };
+            Rule::ROLES.map(|(role, _)| (role, Rule::of_role(role).iter().flat_map(of_rule).collect())).into()
+        });
+        let own = GLOBS.get(&role).into_iter().flatten().filter(|(glob, ..)| matches(glob, subject));
+        Listing { globs: own.map(|(_, name, rule)| (name.clone(), *rule)).collect(), found: HashMap::new() }
+    }
 }
 
 /// `rule B7: A broker ...`
@@ -186,7 +207,7 @@ mod tests {
     #[test]
     fn a_rule_is_needed_only_by_existing_cases() {
         let ids = Vec::from_iter(Edition::all().iter().flat_map(|edition| edition.ids(Role::Broker)));
-        let cases = Vec::from_iter(ids.iter().filter_map(|id| Some(role_and_plain_case(id)?.1)));
+        let cases = Vec::from_iter(ids.iter().filter_map(|id| Some(CheckId::parse(id)?.case())));
         for glob in Rule::all().flat_map(|rule| &rule.needed_by).flat_map(|glob| alternatives(glob)) {
             assert!(cases.iter().any(|case| matches(&glob, case)), "{glob} is in no profile");
         }

@@ -49,8 +49,6 @@ pub struct About {
 pub enum CaseKind {
     /// A whole session of a client, and not a single call.
     Session,
-    /// A recorded sequence, behind which no rule stands.
-    Oracle,
 }
 
 impl About {

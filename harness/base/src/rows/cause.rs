@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde_json::Value as Json;
 
-use super::{CaseKind, Class, Kind, Outcome, Reason, Role, Stall, Symptom, UNREADABLE, word};
+use super::{Class, Kind, Outcome, Reason, Role, Stall, Symptom, UNREADABLE, word};
 
 /// Two outcomes show the same fault if their causes are equal. See docs/maintainers/judging.md.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -196,14 +196,6 @@ impl Outcome {
     /// The number of the step or call at which a check failed.
     pub fn failed_step(&self) -> usize {
         self.symptom_or_quote().and_then(|symptom| symptom.step).unwrap_or(1)
-    }
-
-    pub fn case_kind(&self) -> Option<CaseKind> {
-        if self.symptom().is_some() {
-            return self.about.as_ref()?.case_kind;
-        }
-        let kinds = [("/session-", CaseKind::Session), ("/oracle-", CaseKind::Oracle)];
-        kinds.into_iter().find(|(start, _)| self.case.contains(start)).map(|(_, kind)| kind)
     }
 
     /// The `detail` as the judge wrote it, without the sentence that a known deviation put in front of it.

@@ -5,7 +5,8 @@ use serde::Deserialize as _;
 use serde_json::{Map, Value as Json, json};
 
 use super::sentence::Sentence;
-use crate::rows::{Kind, Reason, Role, Symptom, Verdict};
+use crate::case::ledger;
+use crate::rows::{CheckId, Kind, Origin, Reason, Role, Symptom, Verdict};
 
 /// How the detail of a row starts whose evidence was withheld. Such a row has no symptom in any format.
 const WITHHELD: &str = "The report omits the bytes";
@@ -33,12 +34,21 @@ fn upgrade_outcome(row: &mut Row) {
         (text(row, "verdict") == "known").then(|| without_last_remark(text(row, "detail")).into())
     });
     fill(row, "reason", |row| Some(json!(Words::of(row)?.reason()?)));
+    fill(row, "origin", |row| Some(json!(origin(CheckId::parse(text(row, "case"))?))));
+    if let Some(about) = row.get_mut("about").and_then(Json::as_object_mut) {
+        about.retain(|key, value| key != "case_kind" || value != "oracle");
+    }
     if let Some(symptom) = quoted_symptom(row) {
         fill(row, "about", |row| {
             Some(json!({ "api": row.get("api"), "version": row.get("version"), "assumed": true }))
         });
         row["about"].as_object_mut().map(|about| about.insert("symptom".to_owned(), json!(symptom)));
     }
+}
+
+/// The ledger has each case that a release has had, apart from the derived ones of codecs.
+fn origin(id: CheckId) -> Origin {
+    ledger::origin(&id.key()).unwrap_or(if id.role == Role::Codec { Origin::Bundled } else { Origin::Own })
 }
 
 fn text<'r>(row: &'r Row, key: &str) -> &'r str {
@@ -166,6 +176,18 @@ mod tests {
         let known = |detail: &str| read(1, json!({ "verdict": "known", "detail": detail })).known.unwrap();
         assert_eq!(known("It is (too) slow. (step 1 (Fetch version 4): silent)"), "It is (too) slow.");
         assert_eq!(known("It is (too) slow."), "It is (too) slow.");
+    }
+
+    #[test]
+    fn an_earlier_row_gets_its_origin_from_the_ledger() {
+        let origin = |case: &str| read(12, json!({ "case": case })).origin;
+        let in_settings = Origin::InSettings { base: "lz4-is-read-back".into() };
+        assert_eq!(origin("broker/produce/v8/aged-lz4-is-read-back"), in_settings);
+        assert_eq!(origin("broker/produce/v8/lz4-is-read-back"), Origin::Bundled);
+        assert_eq!(origin("broker/produce/v8/setting-1-mine"), Origin::Own);
+        let about = json!({ "api": "CreateTopics", "version": 7, "case_kind": "oracle" });
+        let of_oracle = read(12, json!({ "case": "broker/create-topics/v7/oracle-a7298a56", "about": about }));
+        assert_eq!((of_oracle.is_of_session(), of_oracle.origin), (false, Origin::Own));
     }
 
     #[test]

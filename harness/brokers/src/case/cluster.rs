@@ -1,6 +1,6 @@
 //! What a case can ask of a cluster: the node that gets a request, and what happens to a node before it.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use messages::owned::{FetchRequest, ListOffsetsRequest, ProduceRequest, Request as _};
@@ -11,20 +11,30 @@ use base::driver::Route;
 pub(crate) const NODES: [&str; 3] = ["leader", "follower", "bystander"];
 
 /// `given.cluster`: the case needs several nodes.
-#[derive(Clone, Copy, Debug, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Cluster {
     /// The replicas of the scratch topic: 1 for the leader, or 2 for the follower too.
-    #[serde(default = "two")]
+    #[serde(default = "two", skip_serializing_if = "is_two")]
     pub replicas: usize,
+}
+
+impl Default for Cluster {
+    fn default() -> Cluster {
+        Cluster { replicas: two() }
+    }
 }
 
 fn two() -> usize {
     2
 }
 
+fn is_two(replicas: &usize) -> bool {
+    *replicas == two()
+}
+
 /// The node that gets a step's request, if that is not the node under test. Its number is that of its connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Recipient {
     /// A second node. It coordinates none of the case's groups and transactions.
@@ -36,7 +46,7 @@ pub enum Recipient {
 }
 
 /// What happens before a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Upset {
     /// The node under test is killed.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use base::api::{self, Limit};
@@ -18,7 +18,7 @@ const LONGEST_TEXT: i64 = 32_767;
 pub(crate) const REPLICATION_FACTOR: &str = "ReplicationFactor";
 
 /// What a case needs of one broker config.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Need {
     /// This number or a higher one.

@@ -24,7 +24,7 @@ impl Case {
         let has_state = !self.records.is_empty()
             || self.steps[..step].iter().any(|one| one.api == ProduceRequest::API || !one.keep.is_empty());
         let is_about_growth = self.head.api == CreatePartitionsRequest::API
-            || self.head.slug.contains("growth")
+            || self.is_about_growth
             || self.steps[step + 1..].iter().any(grows);
         let partitions = topic["Count"].as_i64()?.try_into().ok()?;
         (topic["Name"] == "$topic" && !has_state && !is_about_growth).then_some(Growth { step, partitions })

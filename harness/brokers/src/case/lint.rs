@@ -58,7 +58,7 @@ impl Lint<'_> {
         if case.is_disruptive && case.consent != Consent::BrokerWrites {
             self.wrong("disruptive", "a disruptive case needs consent \"broker-writes\"");
         }
-        if case.step_levels.contains(&Some(Level::Must)) {
+        if case.steps.iter().any(|step| step.level == Some(Level::Must)) {
             self.wrong("steps", "the level of a step is \"should\" or \"observed\": only a whole case is a must");
         }
         if case.topic.is_none() && !case.records.is_empty() {
@@ -307,7 +307,11 @@ mod tests {
     fn unknown_keys_are_refused() {
         assert!(changed("/retries", json!(1))[0].contains("unknown field `retries`"));
         let errors = changed("/steps/0/wihtin_ms", json!(1));
-        assert!(errors[0].starts_with("some.json: some-case: steps[0]: unknown field `wihtin_ms`"), "{}", errors[0]);
+        assert!(
+            errors[0].starts_with("some.json: some-case: steps[0].wihtin_ms: unknown field `wihtin_ms`"),
+            "{}",
+            errors[0]
+        );
         assert!(changed("/level", json!("may"))[0].contains("unknown variant `may`"));
         let errors = load(&[("some.json", "{\"api\":")], definitions::bundled()).unwrap_err();
         assert!(errors[0].to_string().starts_with("some.json: EOF while parsing"), "{}", errors[0]);

@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn nine_fields_in_ten_are_reached_and_the_others_have_a_reason() {
-        let written = crate::fixture::cases().iter().filter(|case| case.head.file.ends_with(".json"));
+        let written = crate::fixture::cases().iter().filter(|case| case.head.origin.is_bundled());
         let reach = Reach::of(definitions::bundled(), &written.cloned().collect::<Vec<_>>(), &|_| true);
         let shares = [reach.request_fields, reach.response_fields];
         for share in &shares {

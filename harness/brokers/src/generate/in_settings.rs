@@ -43,14 +43,14 @@ mod fit;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use codec::ApiVersion;
-use serde_json::{Value as Json, json};
-
 use self::fit::Base;
-use super::written::{self, id};
+use super::tables::Cell;
+use super::{Extent, Wanted, id};
+use crate::Consent;
+use crate::case::Source;
 use crate::stage::Setting::{self, *};
 use base::profile::Edition;
-use base::rows::Role;
+use base::rows::{CheckId, Origin, Role};
 
 /// Each setting of the first five rows is in three of them, and no two are in the same three. So each pair of settings occurs
 /// together, and each without the other. A row's number is a part of ids.
@@ -78,14 +78,6 @@ const IN_EACH_OWN_DRAW: [&str; 2] = ["headers-are-kept", "committed-records-are-
 /// The sample has one in so many of the cases whose settings only repeat, pipeline and reuse, and of the cells of tables.
 const SAMPLED_ONE_IN: u32 = 8;
 
-/// How many of these cases to derive.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Extent {
-    /// One row for each written case about records or offsets, some for the others, and all that a profile has.
-    Sample,
-    All,
-}
-
 /// A draft counts too, so that a night can judge it before it is frozen.
 fn is_in_a_profile(id: &str) -> bool {
     static IDS: LazyLock<BTreeSet<&str>> =
@@ -101,38 +93,19 @@ fn slug_in(row: usize, slug: &str) -> String {
     format!("setting-{}-{slug}", row + 1)
 }
 
-/// Returns each derived case with its API.
-pub(crate) fn of_written_cases(extent: Extent, select: &dyn Fn(&str) -> bool) -> Vec<(&'static str, Json)> {
-    let mut all = Vec::new();
-    for written in written::all() {
-        let (api, case, slug) = (written.api, &written.case, written.slug());
-        let Some(version) = written.usual_version() else { continue };
-        let aged = format!("aged-{slug}");
-        let is_selected = |slug: &str| select(&id(api, version, slug));
-        if !is_selected(&aged) && !(0..ROWS.len()).any(|row| is_selected(&slug_in(row, slug))) {
-            continue;
-        }
-        let base = Base::new(api, version, case);
-        if extent == Extent::All && base.can_age() && is_selected(&aged) {
-            let mut case = derive(&base, &aged, &[Far]);
-            // Its rows judge what is a must.
-            if case["level"] == "must" {
-                case["level"] = "should".into();
-                case.as_object_mut()
-                    .into_iter()
-                    .for_each(|keys| keys.retain(|key, _| key != "harm" && key != "stated"));
-            }
-            all.push((api, case));
-        }
-        let rows = rows(&base);
-        let drawn = drawn_rows(slug, &Vec::from_iter(rows.iter().map(|(row, _)| *row)));
-        for (row, settings) in rows {
-            let slug = slug_in(row, slug);
-            let is_taken = extent == Extent::All || drawn.contains(&row) || is_in_a_profile(&id(api, version, &slug));
-            all.extend((is_taken && is_selected(&slug)).then(|| (api, derive(&base, &slug, &settings))));
-        }
+/// The sample has one row for each written case about records or offsets, some for the others, and all that a profile has.
+pub(super) fn of_written_case(case: &Source, wanted: &Wanted) -> Vec<Source> {
+    let Some(version) = case.usual_version() else { return Vec::new() };
+    let id_in = |row: usize| id(&case.api, version, &slug_in(row, &case.head.id));
+    if !(0..ROWS.len()).any(|row| wanted.has(&id_in(row))) {
+        return Vec::new();
     }
-    all
+    let base = Base::new(version, case);
+    let rows = rows(&base);
+    let drawn = drawn_rows(&case.head.id, &Vec::from_iter(rows.iter().map(|(row, _)| *row)));
+    let is_taken = |row: usize| wanted.extent == Extent::All || drawn.contains(&row) || is_in_a_profile(&id_in(row));
+    let rows = rows.into_iter().filter(|(row, _)| wanted.has(&id_in(*row)) && is_taken(*row));
+    rows.map(|(row, settings)| derive(&base, row, &settings)).collect()
 }
 
 /// The settings of each row that fit a case. A row that adds nothing to another is left out.
@@ -164,43 +137,38 @@ fn drawn_rows(slug: &str, rows: &[usize]) -> Vec<usize> {
     rows.iter().copied().filter(is_taken).collect()
 }
 
-/// A table has many similar cells, so each runs in one row. Returns the id of that case.
-pub(crate) fn id_for_cell(cell_id: &str, extent: Extent) -> Option<String> {
-    let (folder, slug) = cell_id.rsplit_once('/')?;
-    let id = format!("{folder}/{}", slug_in(row_of_cell(slug), slug));
-    (extent == Extent::All || draw(slug).is_multiple_of(SAMPLED_ONE_IN) || is_in_a_profile(&id)).then_some(id)
+/// A table has many similar cells, so each runs in one row.
+pub(super) fn of_cell(cell: &Cell, wanted: &Wanted) -> Option<Source> {
+    let plain = CheckId::parse(cell.id())?;
+    let row = (draw(plain.name) / SAMPLED_ONE_IN) as usize % PAIRWISE;
+    let id = CheckId { name: &slug_in(row, plain.name), ..plain }.to_string();
+    let is_sampled = || draw(plain.name).is_multiple_of(SAMPLED_ONE_IN) || is_in_a_profile(&id);
+    let case = (wanted.has(&id) && (wanted.extent == Extent::All || is_sampled())).then(|| cell.to_source())?;
+    let base = Base::new(plain.version, &case);
+    let settings = base.has_data().then(|| base.fitting(ROWS[row]))?;
+    (!settings.is_empty()).then(|| derive(&base, row, &settings))
 }
 
-fn row_of_cell(slug: &str) -> usize {
-    (draw(slug) / SAMPLED_ONE_IN) as usize % PAIRWISE
-}
-
-pub(crate) fn of_cell(api: &'static str, cell: &Json) -> Option<Json> {
-    let (slug, version) = (cell["id"].as_str()?, cell["versions"].as_str()?.parse().ok()?);
-    let (base, row) = (Base::new(api, ApiVersion(version), cell), row_of_cell(slug));
-    let settings = base.fitting(ROWS[row]);
-    (base.has_data() && !settings.is_empty()).then(|| derive(&base, &slug_in(row, slug), &settings))
-}
-
-fn derive(base: &Base, slug: &str, settings: &[Setting]) -> Json {
+fn derive(base: &Base, row: usize, settings: &[Setting]) -> Source {
     let mut case = base.case.clone();
     let names = Vec::from_iter(settings.iter().map(base::rows::word));
-    let requires = case["requires"].as_str().unwrap_or_default().trim_end_matches('.');
-    case["requires"] = format!("{requires} (in the settings {}).", names.join(", ")).into();
-    (case["id"], case["versions"], case["consent"]) = (slug.into(), base.version.to_string().into(), "writes".into());
-    case["given"]["settings"] = names.into();
-    if case["given"]["topic"].is_null() {
-        case["given"]["topic"] = json!({});
-    }
-    if settings.contains(&Huge) {
-        case["given"]["topic"]["max.message.bytes"] = "2000000".into();
-    }
+    case.origin = Origin::InSettings { base: case.head.id.as_str().into() };
+    case.head.id = slug_in(row, &case.head.id);
+    case.head.versions = base.version.to_string();
+    case.head.requires =
+        format!("{} (in the settings {}).", case.head.requires.trim_end_matches('.'), names.join(", "));
+    case.consent = Some(Consent::Writes);
+    case.given_mut().settings = settings.iter().copied().collect();
+    let topic = case.given_mut().topic.get_or_insert_default();
+    topic.extend(settings.contains(&Huge).then(|| ("max.message.bytes".to_owned(), "2000000".to_owned())));
     case
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::generate::{tables, written};
+    use base::pattern::Patterns;
 
     #[test]
     fn each_pair_of_settings_occurs_together_and_apart() {
@@ -214,10 +182,12 @@ mod tests {
 
     #[test]
     fn the_sample_has_each_row_and_setting_and_is_a_part_of_all() {
+        let cases = |extent| {
+            let wanted = Wanted { extent, patterns: &Patterns::default() };
+            Vec::from_iter(tables::apis().flat_map(written::of).flat_map(|case| of_written_case(case, &wanted)))
+        };
         let ids = |extent| {
-            let text = |case: &Json, key: &str| case[key].as_str().unwrap().to_owned();
-            let cases = of_written_cases(extent, &|_| true).into_iter();
-            Vec::from_iter(cases.map(|(api, case)| id(api, text(&case, "versions"), &text(&case, "id"))))
+            BTreeSet::from_iter(cases(extent).iter().map(|case| id(&case.api, &case.head.versions, &case.head.id)))
         };
         let (sample, all) = (ids(Extent::Sample), ids(Extent::All));
         let drawn = sample.iter().filter(|id| !is_in_a_profile(id));
@@ -226,10 +196,7 @@ mod tests {
         for row in 0..ROWS.len() {
             assert!(sample.iter().any(|id| id.contains(&slug_in(row, ""))), "row {row}");
         }
-        let cases = of_written_cases(Extent::Sample, &|_| true);
-        for setting in ROWS.concat() {
-            let has_it = |case: &Json| case["given"]["settings"].as_array().unwrap().contains(&json!(setting));
-            assert!(cases.iter().any(|(_, case)| has_it(case)), "{setting:?}");
-        }
+        let sampled = BTreeSet::from_iter(cases(Extent::Sample).iter().flat_map(|case| case.given().settings.clone()));
+        assert_eq!(sampled, BTreeSet::from_iter(ROWS.concat()));
     }
 }

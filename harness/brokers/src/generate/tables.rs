@@ -1,6 +1,6 @@
 //! Broker cases that are derived from complete lists: every config key, every right, every state of a coordinator.
 //!
-//! A table is a function that returns its cells. Each cell becomes an ordinary case, in the format of `vectors/broker/`.
+//! A table is a function that returns its cells. Each cell becomes an ordinary case. The cells of `harmless` follow the definitions.
 //! See docs/maintainers/generated-cases.md.
 
 // The tables, with the level of most of their cells:
@@ -94,6 +94,7 @@ mod cell;
 mod changes;
 mod fences;
 mod group_states;
+pub mod harmless;
 mod histories;
 mod items;
 mod keys;
@@ -113,61 +114,46 @@ mod serving;
 pub(super) mod step;
 mod transaction_states;
 
-use std::collections::BTreeMap;
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 
-use serde_json::Value as Json;
-
-use self::cell::Cell;
+pub(super) use self::cell::Cell;
 pub use self::step::{apis, version_of};
-use super::in_settings::{self, Extent};
-use super::varied;
-pub(crate) use crate::generate::written::case as written_case;
+use super::Wanted;
 
-const TABLES: [fn() -> Vec<Cell>; 20] = [
-    keys::cells,
-    levels::cells,
-    rights::cells,
-    acl_sets::cells,
-    limits::cells,
-    names::cells,
-    old_ids::cells,
-    items::cells,
-    group_states::cells,
-    transaction_states::cells,
-    owners::cells,
-    fences::cells,
-    changes::cells,
-    queues::cells,
-    refusals::cells,
-    serving::cells,
-    listings::cells,
-    histories::cells,
-    memory::cells,
-    ordinary::cells,
+type Cells = fn() -> Vec<Cell>;
+
+/// Each with the name that the origin of its cells has.
+const TABLES: [(&str, Cells); 20] = [
+    ("keys", keys::cells),
+    ("levels", levels::cells),
+    ("rights", rights::cells),
+    ("acl-sets", acl_sets::cells),
+    ("limits", limits::cells),
+    ("names", names::cells),
+    ("old-ids", old_ids::cells),
+    ("items", items::cells),
+    ("group-states", group_states::cells),
+    ("transaction-states", transaction_states::cells),
+    ("owners", owners::cells),
+    ("fences", fences::cells),
+    ("changes", changes::cells),
+    ("queues", queues::cells),
+    ("refusals", refusals::cells),
+    ("serving", serving::cells),
+    ("listings", listings::cells),
+    ("histories", histories::cells),
+    ("memory", memory::cells),
+    ("ordinary", ordinary::cells),
 ];
 
-/// Returns the cells whose ids `select` takes. Each API has one case file, as a pair of its name and the contents.
-pub fn files<'t>(extent: Extent, select: impl Fn(&str) -> bool) -> Vec<(&'t str, &'t str)> {
-    // A command may load cases several times, and most of these loads take few cells.
-    static CELLS: LazyLock<Vec<Cell>> = LazyLock::new(|| TABLES.iter().flat_map(|table| table()).collect());
-    let mut by_api: BTreeMap<&str, Vec<Json>> = BTreeMap::new();
-    for cell in CELLS.iter() {
-        let is_selected = select(&cell.id);
-        let is_varied = in_settings::id_for_cell(&cell.id, extent).is_some_and(|id| select(&id));
-        if is_selected || is_varied {
-            let (cases, api, case) = (by_api.entry(cell.api).or_default(), cell.api, cell.clone().into_case());
-            let varied = is_varied.then(|| in_settings::of_cell(api, &case)).flatten();
-            cases.extend(is_selected.then_some(case).into_iter().chain(varied));
-        }
-    }
-    for (api, case) in
-        [in_settings::of_written_cases(extent, &select), varied::cases(extent, &select)].into_iter().flatten()
-    {
-        by_api.entry(api).or_default().push(case);
-    }
-    by_api.retain(|_, cases| !cases.is_empty());
-    // Leaking is harmless: a command loads its cases once and uses them until it exits.
-    let file = |(api, cases)| (api, &*format!(r#"{{"api":"{api}","cases":{}}}"#, Json::Array(cases)).leak());
-    by_api.into_iter().map(file).collect()
+/// The cells of each table that has a wanted one.
+pub(super) fn cells(wanted: &Wanted) -> impl Iterator<Item = &'static Cell> {
+    // A command may load cases several times.
+    static BUILT: [OnceLock<Vec<Cell>>; TABLES.len()] = [const { OnceLock::new() }; _];
+    let names = wanted.tables();
+    let is_wanted = move |name: &str| names.as_ref().is_none_or(|names| names.iter().any(|one| **one == *name));
+    let tables = TABLES.iter().zip(&BUILT).filter(move |((name, _), _)| is_wanted(name));
+    tables.flat_map(|((name, cells), built)| {
+        built.get_or_init(|| cells().into_iter().map(|cell| cell.in_table(name)).collect())
+    })
 }

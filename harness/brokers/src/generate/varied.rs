@@ -2,7 +2,7 @@
 //! See docs/maintainers/generated-cases.md.
 //!
 //! Each operator proposes variations of each case. Many of them show the same situation, so only one for each situation
-//! becomes a check. An id is permanent, so that is the one that `ids.txt` already has, or else the shortest.
+//! becomes a check. An id is permanent, so `vectors/variations.txt` lists those that were chosen.
 
 // The boundary values:
 //
@@ -30,22 +30,26 @@ mod next;
 mod repeats;
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashSet};
-use std::sync::LazyLock;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
-use codec::{ApiVersion, VersionRange};
-use serde_json::{Value as Json, json};
+use codec::ApiVersion;
+use serde_json::json;
 
-use super::in_settings::Extent;
-use super::tables::step::version_of;
-use super::written::{self, Written};
+use super::{Extent, Wanted, tables, written};
+use crate::Consent;
+use crate::case::source::{Source, StepSource, VariantSource};
 use crate::case::template::texts_in;
-use crate::case::varied::FROM;
 use base::case::bundled;
+use base::case::file::HeadSource;
+use base::rows::{Level, Operator, Origin};
+
+/// The list of the chosen variations.
+pub const FILE: &str = "variations.txt";
 
 /// A way to go on after the first steps of a case.
 struct Variation {
-    base: &'static Written,
+    base: &'static Source,
+    operator: Operator,
     version: ApiVersion,
     /// The number of steps of the case that lead to it.
     leading: usize,
@@ -58,144 +62,174 @@ struct Variation {
     /// The sample has one in so many of its kind.
     sampled_one_in: u32,
     /// Completes the check, which has the leading steps so far.
-    complete: Box<dyn Fn(&mut Check) + Send + Sync>,
+    complete: Box<dyn Fn(&mut Source)>,
 }
 
-/// A check while an operator writes it.
-struct Check {
-    /// The case as a file has it.
-    case: Json,
-    /// Its id without role and version.
-    key: String,
+/// A line of [`FILE`].
+struct Choice<'l> {
+    line: &'l str,
+    api: &'l str,
+    base: &'l str,
+    id: String,
 }
 
-static CHOSEN: LazyLock<Vec<Variation>> = LazyLock::new(|| {
-    let recorded = bundled::text("ids.txt").lines().filter_map(|line| line.split(' ').next()?.strip_prefix("broker/"));
-    let recorded = HashSet::<&str>::from_iter(recorded);
-    let mut by_situation: BTreeMap<String, Vec<Variation>> = BTreeMap::new();
-    for base in written::all().iter().filter(|base| base.can_be_varied()) {
-        for variation in [edges::of(base), next::of(base), crowds::of(base), repeats::of(base)].into_iter().flatten() {
-            by_situation.entry(variation.situation.clone()).or_default().push(variation);
+fn choices(list: &str) -> impl Iterator<Item = Choice<'_>> {
+    list.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
+        let [api, base, version, _, name] = Vec::from_iter(line.split(' '))[..] else { return None };
+        Some(Choice { line, api, base, id: super::id(api, version, &slug(name, base)) })
+    })
+}
+
+fn slug(name: &str, base: &str) -> String {
+    format!("{name}-from-{base}")
+}
+
+fn proposals(base: &'static Source) -> impl Iterator<Item = Variation> {
+    [edges::of(base), next::of(base), crowds::of(base), repeats::of(base)].into_iter().flatten()
+}
+
+/// The chosen variations with the wanted ids. The operators run only on the cases that those vary.
+fn chosen(wanted: &Wanted) -> Vec<Variation> {
+    let (mut proposed, mut bases) = (HashMap::new(), HashSet::new());
+    let take = |Choice { line, api, base, .. }| {
+        if bases.insert((api, base)) {
+            for one in written::named(api, base).into_iter().flat_map(proposals) {
+                proposed.entry(one.line()).or_insert(one);
+            }
         }
-    }
-    let choose = |mut alike: Vec<Variation>| {
-        alike.sort_by_cached_key(|one| (!recorded.contains(&*one.key()), one.rank()));
-        alike.into_iter().next()
+        proposed.remove(line)
     };
-    by_situation.into_values().filter_map(choose).collect()
-});
+    choices(bundled::text(FILE)).filter(|choice| wanted.has(&choice.id)).filter_map(take).collect()
+}
 
-/// Returns each check with its API.
-pub(crate) fn cases(extent: Extent, select: &dyn Fn(&str) -> bool) -> Vec<(&'static str, Json)> {
-    let is_taken = |one: &&Variation| {
-        let is_sampled = crc32fast::hash(one.key().as_bytes()).is_multiple_of(one.sampled_one_in);
-        (extent == Extent::All || is_sampled) && select(&written::id(one.base.api, one.version, &one.slug()))
-    };
-    CHOSEN.iter().filter(is_taken).map(|one| (one.base.api, one.to_case())).collect()
+pub(super) fn sources(wanted: &Wanted) -> Vec<Source> {
+    let is_sampled = |one: &Variation| crc32fast::hash(one.key().as_bytes()).is_multiple_of(one.sampled_one_in);
+    chosen(wanted)
+        .iter()
+        .filter(|one| wanted.extent == Extent::All || is_sampled(one))
+        .map(Variation::to_source)
+        .collect()
+}
+
+/// Returns the text of [`FILE`] for today's cases. A situation keeps the variation that `list` has, and a new one gets the best.
+pub fn renewed(list: &str) -> String {
+    let listed = HashSet::<&str>::from_iter(choices(list).map(|choice| choice.line));
+    let mut by_situation: BTreeMap<String, Vec<Variation>> = BTreeMap::new();
+    for one in tables::apis().flat_map(written::of).filter(|base| base.can_be_varied()).flat_map(proposals) {
+        by_situation.entry(one.situation.clone()).or_default().push(one);
+    }
+    let choose =
+        |alike: Vec<Variation>| alike.into_iter().min_by_key(|one| (!listed.contains(&*one.line()), one.rank()));
+    let head = list.lines().take_while(|line| line.starts_with('#')).map(str::to_owned);
+    head.chain(by_situation.into_values().filter_map(choose).map(|one| one.line())).map(|line| line + "\n").collect()
 }
 
 impl Variation {
-    fn slug(&self) -> String {
-        format!("{}{FROM}{}", self.name, self.base.slug())
+    fn line(&self) -> String {
+        format!("{} {} {} {} {}", self.base.api, self.base.head.id, self.version, self.step, self.name)
     }
 
+    /// Its id without role and version.
     fn key(&self) -> String {
-        format!("{}/{}", cases::kebab(self.base.api), self.slug())
+        format!("{}/{}", cases::kebab(&self.base.api), slug(&self.name, &self.base.head.id))
     }
 
     /// The best is about the API of its step, and has the version that most brokers have, something to lose, and few
     /// steps. A step that expects much has much to return.
     fn rank(&self) -> impl Ord + use<> {
-        let usual = version_of(self.base.api).map_or(0, |(_, version)| version);
-        let (earlier, step) = (&self.base.steps()[..self.step], &self.base.steps()[self.step]);
-        let has_state = self.base.case["given"]["records"].is_array()
-            || earlier.iter().any(|step| self.base.changes_state(step) && written::succeeds(step));
-        let is_aside = self.base.api_of(step) != self.base.api;
-        let expected = Reverse(step["expect"].as_object().map_or(0, |paths| paths.len()));
-        (is_aside, self.version.0.abs_diff(usual), !has_state, self.leading, expected, self.base.slug())
+        let base = self.base;
+        let usual = tables::version_of(&base.api).map_or(0, |(_, version)| version);
+        let (earlier, step) = (&base.steps[..self.step], &base.steps[self.step]);
+        let has_state =
+            !base.given().records.is_empty() || earlier.iter().any(|step| base.changes_state(step) && step.succeeds());
+        let is_aside = base.api_of(step) != base.api;
+        let expected = Reverse(step.expect.as_object().map_or(0, |paths| paths.len()));
+        (is_aside, self.version.0.abs_diff(usual), !has_state, self.leading, expected, &base.head.id)
     }
 
-    fn to_case(&self) -> Json {
-        let base = &self.base.case;
-        let mut case = json!({
-            "id": self.slug(),
-            "versions": VersionRange::new(self.version, self.version).to_string(),
-            "level": "observed",
-            "consent": "writes",
-            "cite": [format!("{}Request", self.base.api)],
-            "given": base.get("given").cloned().unwrap_or_else(|| json!({})),
-            "needs": base.get("needs").cloned().unwrap_or_else(|| json!({})),
-            "steps": Json::from_iter(self.base.steps()[..self.leading].iter().map(as_precondition)),
-            "variants": self.leading_variants(),
-            "finally": base.get("finally").cloned().unwrap_or_else(|| json!([])),
-        });
-        case["given"].as_object_mut().map(|given| given.remove("settings"));
-        let mut check = Check { case, key: self.key() };
-        (self.complete)(&mut check);
-        check.drop_cleanup_without_values(self.base);
-        check.case
-    }
-
-    fn leading_variants(&self) -> Json {
-        let last = self.base.steps().len() - 1;
-        let with_step = |variant: &Json| {
-            let (step, mut variant) = (variant["step"].as_u64().map_or(last, |step| step as usize), variant.clone());
-            variant["step"] = step.into();
-            (step < self.leading).then_some(variant)
+    fn to_source(&self) -> Source {
+        let base = self.base;
+        let head = HeadSource {
+            id: slug(&self.name, &base.head.id),
+            versions: self.version.to_string(),
+            level: Level::Observed,
+            cite: vec![format!("{}Request", base.api)],
+            ..HeadSource::default()
         };
-        self.base.case["variants"].as_array().into_iter().flatten().filter_map(with_step).collect()
+        let steps = Vec::from_iter(base.steps[..self.leading].iter().map(as_precondition));
+        let first_step = steps.iter().rposition(|step| step.needs).map_or(0, |last| last + 1);
+        let mut check = Source {
+            api: base.api.clone(),
+            origin: Origin::Variation { base: base.head.id.as_str().into(), operator: self.operator, first_step },
+            head,
+            consent: Some(Consent::Writes),
+            given: Some(base.given().clone()),
+            needs: base.needs.clone(),
+            steps,
+            variants: self.leading_variants(),
+            finally: Some(base.finally.clone().unwrap_or_default()),
+            ..Source::default()
+        };
+        check.given_mut().settings.clear();
+        (self.complete)(&mut check);
+        drop_cleanup_without_values(&mut check, base);
+        check
+    }
+
+    fn leading_variants(&self) -> Vec<VariantSource> {
+        let with_step = |variant: &VariantSource| {
+            let step = variant.step.unwrap_or(self.base.steps.len() - 1);
+            (step < self.leading).then(|| VariantSource { step: Some(step), ..variant.clone() })
+        };
+        self.base.variants.iter().filter_map(with_step).collect()
     }
 }
 
 /// The written case judges its own steps.
-fn as_precondition(step: &Json) -> Json {
-    let mut step = step.clone();
-    if step["pipelined"] != true {
-        step["needs"] = true.into();
-    }
-    step
+fn as_precondition(step: &StepSource) -> StepSource {
+    StepSource { needs: step.needs || !step.pipelined, ..step.clone() }
 }
 
-impl Check {
-    fn list(&mut self, key: &str) -> &mut Vec<Json> {
-        self.case[key].as_array_mut().expect("a check has this list")
+/// Adds the last step, which expects what Apache Kafka has answered.
+fn end_with(check: &mut Source, step: StepSource, is_hostile: bool) {
+    let key = format!("{}/{}", cases::kebab(&check.api), check.head.id);
+    let mut expected = answers::expectations(&key, check.api_of(&step), is_hostile).into_iter();
+    check.steps.push(StepSource { expect: expected.next().unwrap_or_else(|| json!({})), ..step });
+    let other =
+        |expect| VariantSource { expect, note: "another answer that is right".to_owned(), ..VariantSource::default() };
+    check.variants.extend(expected.map(other));
+    if is_hostile {
+        check.consent = Some(Consent::Hostile);
     }
+}
 
-    /// Gives the check a scratch topic or group, if the case has none.
-    fn provide(&mut self, resource: &str, plain: Json) {
-        if self.case["given"][resource].is_null() {
-            self.case["given"][resource] = plain;
-        }
-    }
-
-    /// Adds the last step, which expects what Apache Kafka has answered.
-    fn end_with(&mut self, mut step: Json, api: &str, is_hostile: bool) {
-        let mut expected = answers::expectations(&self.key, api, is_hostile).into_iter();
-        step["expect"] = expected.next().unwrap_or_else(|| json!({}));
-        self.list("steps").push(step);
-        let others = expected.map(|expect| json!({ "expect": expect, "note": "another answer that is right" }));
-        self.list("variants").extend(others);
-        if is_hostile {
-            self.case["consent"] = "hostile".into();
-        }
-    }
-
-    /// Drops each cleanup step that needs a value from a step that the check lacks.
-    fn drop_cleanup_without_values(&mut self, base: &Written) {
-        let own = Vec::from_iter(self.list("steps").iter().flat_map(written::kept_by));
-        let lost = Vec::from_iter(base.steps().iter().flat_map(written::kept_by).filter(|name| !own.contains(name)));
-        self.list("finally").retain(|step| texts_in(step).iter().all(|text| lost.iter().all(|name| name != text)));
-    }
+/// Drops each cleanup step that needs a value from a step that the check lacks.
+fn drop_cleanup_without_values(check: &mut Source, base: &Source) {
+    let own = Vec::from_iter(check.steps.iter().flat_map(StepSource::kept));
+    let lost = Vec::from_iter(base.steps.iter().flat_map(StepSource::kept).filter(|name| !own.contains(name)));
+    check.finally_mut().retain(|step| texts_in(&step.send).iter().all(|text| lost.iter().all(|name| name != text)));
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base::pattern::Patterns;
+
+    fn all() -> Vec<Variation> {
+        chosen(&Wanted { extent: Extent::All, patterns: &Patterns::default() })
+    }
+
+    #[test]
+    fn the_list_has_one_variation_for_each_situation() {
+        let list = bundled::text(FILE);
+        assert!(renewed(list) == list, "run `vectors lint --record`");
+        assert_eq!(all().len(), choices(list).count());
+    }
 
     #[test]
     fn each_answer_is_of_a_check_and_few_checks_lack_one() {
-        let keys = HashSet::<String>::from_iter(CHOSEN.iter().map(Variation::key));
-        assert_eq!(keys.len(), CHOSEN.len(), "two variations have one id");
+        let keys = HashSet::<String>::from_iter(all().iter().map(Variation::key));
+        assert_eq!(keys.len(), all().len(), "two variations have one id");
         assert_eq!(answers::keys().find(|key| !keys.contains(*key)), None);
         // Apache Kafka answers a few only with a retriable error, or late.
         let due = keys.iter().filter(|key| key.contains("/edge-") || key.contains("/next-")).count();
@@ -205,10 +239,10 @@ mod tests {
     #[test]
     fn a_producer_commits_offsets_only_inside_its_transaction() {
         // Any other such commit can leave a transaction open for ever in a partition that all groups share.
-        for one in CHOSEN.iter().filter(|one| one.name.starts_with("next-offset-by-producer")) {
-            let apis = one.base.steps()[..one.leading].iter().map(|step| one.base.api_of(step));
+        for one in all().iter().filter(|one| one.name.starts_with("next-offset-by-producer")) {
+            let apis = one.base.steps[..one.leading].iter().map(|step| one.base.api_of(step));
             assert!(apis.into_iter().any(|api| api == "AddOffsetsToTxn"), "{}", one.key());
         }
-        assert!(CHOSEN.iter().any(|one| one.name.starts_with("next-offset-by-producer")));
+        assert!(all().iter().any(|one| one.name.starts_with("next-offset-by-producer")));
     }
 }

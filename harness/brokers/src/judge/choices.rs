@@ -58,9 +58,9 @@ impl Choice {
         format!("{BEFORE_NAME}{}. {}", self.name, self.why)
     }
 
-    fn concerns(&self, slug: &str, request: &Request, path: &Path) -> bool {
+    fn concerns(&self, name: Option<&str>, request: &Request, path: &Path) -> bool {
         self.apis.contains(&request.api)
-            && (self.cases.is_empty() || self.cases.iter().any(|glob| matches(glob, slug)))
+            && (self.cases.is_empty() || self.cases.iter().any(|glob| name.is_some_and(|name| matches(glob, name))))
             && self.request.iter().all(|form| request.body.as_ref().is_some_and(|body| form.fits(body)))
             && self.field.iter().all(|field| path.last_field().ends_with(field))
     }
@@ -142,7 +142,7 @@ impl Judge<'_> {
             StepVersion::Max => request.version,
         };
         let older = Vec::from_iter(api::named(&request.api)?.older_errors(named, request.version));
-        let is_observed = self.case.step_levels.get(index) == Some(&Some(Level::Observed));
+        let is_observed = self.case.steps.get(index).is_some_and(|step| step.level == Some(Level::Observed));
         let is_binding = self.case.head.level == Level::Must && !is_observed;
         let body = std::cell::LazyCell::new(|| {
             unpacked(request, answer).ok().flatten().unwrap_or_else(|| answer.body().json())
@@ -159,7 +159,7 @@ impl Judge<'_> {
             }
             let mut choices = CHOICES.differs.iter().filter(|_| is_binding);
             let choice = choices.find(|choice| {
-                choice.concerns(self.case.base_slug(), request, &wrong.path) && choice.explains(wrong, &body)
+                choice.concerns(self.case.base_name(), request, &wrong.path) && choice.explains(wrong, &body)
             });
             excuse = Some(Excuse::Chosen(choice?));
         }
@@ -175,7 +175,7 @@ impl Judge<'_> {
     ) -> Option<&'static str> {
         let explains = |choice: &&Choice| {
             let shows = |wrong: &WrongValue| {
-                choice.concerns(self.case.base_slug(), request, &wrong.path) && choice.is_at(&wrong.path, answer.body())
+                choice.concerns(self.case.base_name(), request, &wrong.path) && choice.is_at(&wrong.path, answer.body())
             };
             !mismatch.values.is_empty() && mismatch.values.iter().all(shows)
         };
@@ -197,7 +197,7 @@ impl Judge<'_> {
         let is_alone = beside_records.count() == 1 && !mismatch.must;
         CHOICES.not_applicable.iter().filter(|choice| is_moot || choice.always && is_alone).find(|choice| {
             let shows = |path: &&Path| {
-                choice.concerns(self.case.base_slug(), request, path) && choice.is_at(path, answer.body())
+                choice.concerns(self.case.base_name(), request, path) && choice.is_at(path, answer.body())
             };
             paths.iter().any(shows)
         })

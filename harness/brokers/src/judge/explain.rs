@@ -93,7 +93,7 @@ impl Judge<'_> {
         let needs_setup = answer.filter(|_| is_unmet).and_then(|answer| self.lacking_setup(request, answer, &mismatch));
         let level = match kind {
             Kind::UnmetPrecondition => Some(Level::Observed),
-            _ => mismatch.must.then_some(Level::Must).or_else(|| *self.case.step_levels.get(index)?),
+            _ => mismatch.must.then_some(Level::Must).or_else(|| self.case.steps.get(index)?.level),
         };
         Deviation {
             class: mismatch.class,

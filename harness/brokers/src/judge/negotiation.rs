@@ -1,8 +1,5 @@
 //! Chooses another version for a case or a step if the broker lacks the one that the case names.
 
-use std::collections::HashSet;
-use std::sync::LazyLock;
-
 use codec::{ApiVersion, FieldDefault, FieldSpec, MessageKind, MessageSpec, Protocol, VersionRange};
 use messages::owned::{FindCoordinatorRequest, Request as _};
 use serde_json::Value as Json;
@@ -12,12 +9,9 @@ use crate::message::encode_json;
 use crate::transcript::Facts;
 use crate::{Case, Send, Step, StepVersion};
 use base::api;
-use base::case::bundled;
 use base::case::expect::{Expect, Matcher, Path};
-use base::rows::Reason;
+use base::rows::{Origin, Reason};
 
-/// The generated cases that have one version for each API.
-const GENERATED: [&str; 2] = ["refused-before-login", "malformed-requests"];
 /// The key of unknown tagged fields in a header or a struct.
 const TAGS: &str = "_tags";
 
@@ -62,14 +56,8 @@ fn follows_check(case: &Case, step: &Step, at: ApiVersion) -> bool {
 }
 
 /// Whether the case holds beyond its versions. `apis.toml` says where a bundled rule ends, but knows no case of a user.
-/// The oracle has only the answers of the versions that it recorded.
 fn is_about_a_rule(case: &Case) -> bool {
-    static BUNDLED: LazyLock<HashSet<&str>> =
-        LazyLock::new(|| bundled::text("ids.txt").lines().filter_map(|line| line.split(' ').next()).collect());
-    let slug = &*case.head.slug;
-    let is_bundled =
-        GENERATED.contains(&slug) || BUNDLED.contains(&*format!("broker/{}/{slug}", cases::kebab(&case.head.api)));
-    is_bundled && !case.unadvertised && !case.is_of_oracle()
+    case.head.origin != Origin::Own && !case.unadvertised && !case.is_about_its_version()
 }
 
 /// Says which of the advertised versions kept a case from running, if any did. `why` is the reason that the run gave.
@@ -134,7 +122,7 @@ fn as_good(protocol: &Protocol, case: &Case, step: &Step, named: ApiVersion) -> 
         Send::Malformed => return request.valid_versions,
         _ => return VersionRange::NONE,
     };
-    let alike = api::named(&step.api).and_then(|facts| facts.alike(named, case.base_slug(), body));
+    let alike = api::named(&step.api).and_then(|facts| facts.alike(named, case.base_name(), body));
     // A version without a field for errors can still show a success.
     let is_success = |path: &str, matcher: &Matcher| path == ERROR_CODE && *matcher == Matcher::Is(0.into());
     let mut expected = Vec::new();

@@ -6,7 +6,7 @@ use messages::owned::*;
 use super::LiveBroker;
 use super::policy::Policy;
 use super::repeats::{Attempt, Ending, Fault, History, Lesson, Next, Settings, next};
-use crate::generate::tables;
+use crate::generate::written;
 use crate::stage::{FurtherTopic, Setting};
 use crate::traffic::Traffic;
 use crate::transcript::{Stopped, Transcript};
@@ -93,7 +93,8 @@ impl<'r, 'p> Repeating<'r, 'p> {
         if !is_harm || has_died || broker.is_gone() || broker.given_up().is_some() || interrupted() {
             return false;
         }
-        let written = tables::written_case(&case.head.api, case.base_slug()).filter(|one| !one.may_harm_others());
+        let written =
+            case.base_name().and_then(|name| written::case(&case.head.api, name)).filter(|one| !one.may_harm_others());
         written.is_some_and(|one| fault_of(&Repeating::new(broker, &one, version).one_round()) == fault_of(varied))
     }
 

@@ -59,8 +59,16 @@ pub fn judge(path: &Path) -> anyhow::Result<Judged> {
     let role = if head.peer.role == Role::Client { Role::Client } else { Role::Broker };
     let outcome = |(anomaly, tally): (&Anomaly, &Tally)| {
         let (api, message, case) = (API.to_owned(), API.to_owned(), anomaly.id_in(role));
-        let subject =
-            Subject { role, case, api, message, version: ApiVersion(0), op: Op::Exchange, level: anomaly.level() };
+        let subject = Subject {
+            role,
+            case,
+            origin: base::rows::Origin::Bundled,
+            api,
+            message,
+            version: ApiVersion(0),
+            op: Op::Exchange,
+            level: anomaly.level(),
+        };
         let judgement = judgement(&head, &view, anomaly, tally);
         let story = tally.proof.as_ref().filter(|_| judgement.verdict == Verdict::Fail).map(|proof| {
             let events = Vec::from_iter(times(tally).iter().filter_map(|at| events.get(at)));

@@ -148,7 +148,7 @@ fn of_early_close(request: &Request, work: Work) -> Option<SessionCase> {
     let about = About::new(api, "guide:network");
     let (name, member) = work.named();
     let requires = format!("{member} survives a close while its first {api} request waits for a response.");
-    is_of_joining.then(|| about.case(&format!("{name}-late-at-close"), requires, Plan { steps, ..plan }))
+    is_of_joining.then(|| about.case((name, "late-at-close"), requires, Plan { steps, ..plan }))
 }
 
 /// No poll may report an error. No source demands that, so it is a `should`.

@@ -96,10 +96,8 @@ mod workloads;
 mod works;
 pub mod written;
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use cases::kebab;
 use codec::{ApiVersion, Protocol, VersionRange};
 
 pub use self::errors::FILE;
@@ -113,7 +111,7 @@ pub use self::written::{is_session, load};
 use crate::server::model;
 use base::case::file::Head;
 use base::peer::session::Feature;
-use base::rows::{Basis, Level, Role};
+use base::rows::{Basis, Level, Origin, Role};
 
 /// The start of each id, by which users select sessions.
 const PREFIX: &str = "session-";
@@ -152,12 +150,13 @@ impl<'a> About<'a> {
     }
 
     /// Returns a `must`. The judge lowers the level of a deviation that only costs time.
-    fn case(&self, slug: &str, requires: String, plan: Plan) -> SessionCase {
+    fn case(&self, (work, trouble): (&str, &str), requires: String, plan: Plan) -> SessionCase {
         let version = errors::request(self.api).version;
         let head = Head {
             role: Role::Client,
             file: FILE.to_owned(),
-            slug: format!("{PREFIX}{slug}"),
+            slug: format!("{PREFIX}{}", joined(work, trouble)),
+            origin: Origin::Session { work: work.into(), trouble: trouble.into() },
             api: self.api.to_owned(),
             versions: VersionRange::new(ApiVersion(self.since.unwrap_or(version)), ApiVersion(version)),
             level: Level::Must,
@@ -168,6 +167,11 @@ impl<'a> About<'a> {
         };
         SessionCase::new(head, plan)
     }
+}
+
+/// Joins two parts of a name, of which one may be empty.
+fn joined(first: &str, second: &str) -> String {
+    format!("{first}-{second}").trim_matches('-').to_owned()
 }
 
 impl SessionCase {
@@ -182,8 +186,13 @@ impl SessionCase {
 
     /// Returns the same case under one more condition, which `plan` has.
     fn varied(&self, slug: &str, condition: &str, plan: Plan) -> SessionCase {
+        let mut origin = self.head.origin.clone();
+        if let Origin::Session { trouble, .. } = &mut origin {
+            *trouble = joined(trouble, slug).into();
+        }
         let head = Head {
-            slug: format!("{}-{slug}", self.head.slug),
+            slug: joined(&self.head.slug, slug),
+            origin,
             requires: format!("{}, with {condition}.", self.head.requires.trim_end_matches('.')),
             ..self.head.clone()
         };
@@ -261,10 +270,4 @@ pub fn generate(protocol: &Protocol) -> Vec<SessionCase> {
 /// Each generated case at each of its versions.
 pub fn checks() -> impl Iterator<Item = (&'static SessionCase, ApiVersion)> {
     all().iter().flat_map(SessionCase::checks)
-}
-
-/// The hash of each case, as `vectors/ids.txt` has it.
-pub fn contents() -> BTreeMap<String, String> {
-    let id = |head: &Head| format!("client/{}/{}", kebab(&head.api), head.slug);
-    all().iter().map(|case| (id(&case.head), case.head.sends.clone())).collect()
 }

@@ -71,5 +71,5 @@ pub fn case() -> SessionCase {
     let steps = vec![Open(Who::Producer), SendKeys, Flush, SendKeys, Flush];
     let plan = Plan { partitions: PARTITIONS as i32, steps, ..Work::Producer.blank() };
     let requires = "A producer chooses a partition for each key in any way, and the result names that way.";
-    about.case("partitioner", requires.to_owned(), plan).at_level(Level::Observed)
+    about.case(("partitioner", ""), requires.to_owned(), plan).at_level(Level::Observed)
 }

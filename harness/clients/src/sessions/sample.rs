@@ -5,10 +5,8 @@ use std::mem::discriminant;
 
 use serde_json::json;
 
-use super::{FILE, SessionCase};
-
-/// The file of the sessions with which `fuzz client` has found bugs.
-const FOUND: &str = "found-sessions.json";
+use super::SessionCase;
+use base::rows::Origin;
 
 impl SessionCase {
     pub fn has_traffic(&self) -> bool {
@@ -36,7 +34,7 @@ impl SessionCase {
 
 /// Returns those of the cases that the sample leaves out. It has all that a user wrote.
 pub fn outside_of_sample<'c>(cases: impl Iterator<Item = &'c SessionCase>) -> Vec<&'c SessionCase> {
-    let mut cases = Vec::from_iter(cases.filter(|case| [FILE, FOUND].contains(&&*case.head.file)));
+    let mut cases = Vec::from_iter(cases.filter(|case| case.head.origin != Origin::Own));
     cases.sort_by_key(|case| case.lot());
     let mut covered = BTreeSet::new();
     let mut is_in = |case: &SessionCase| {

@@ -128,11 +128,7 @@ pub fn cases() -> Vec<SessionCase> {
     let case = |slug: &str, what: &str, plan| {
         let cite = if slug.starts_with("magic") { "guide:message-format" } else { "guide:record-batch" };
         let about = About { api: FetchRequest::API, since: Some(if slug == "zstd" { 10 } else { 4 }), cite };
-        about.case(
-            &format!("log-{slug}"),
-            format!("A consumer returns the right records from a log with {what}."),
-            plan,
-        )
+        about.case(("log", slug), format!("A consumer returns the right records from a log with {what}."), plan)
     };
     let mut cases = Vec::from_iter(KINDS.map(|kind| case(kind.0, kind.1, plan(kind))));
     let plain: Kind = ("", "", false, |log| log.plain(json!({})));

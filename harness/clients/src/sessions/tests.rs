@@ -161,7 +161,7 @@ fn a_member_that_keeps_its_position_in_a_rebalance_gets_something_to_commit() {
     let steps = vec![Step::Append, Step::Open(Who::Consumer), Step::Settle];
     let plan = Plan { steps, partitions: 1, committed: [].into(), ..works::Work::Group.blank() };
     let abilities = Abilities { features: plan.needs.clone(), ..Abilities::default() };
-    let case = About::new("Heartbeat", "").case("settles", String::new(), plan);
+    let case = About::new("Heartbeat", "").case(("settles", ""), String::new(), plan);
     let (mut client, mut position, mut uncommitted) = (None, 0, None);
     let record = run(&case, ApiVersion(4), &abilities, &mut |message, _| {
         let (driver, member) = client.get_or_insert_with(|| opened(&message));
@@ -194,7 +194,7 @@ fn a_member_that_keeps_its_position_in_a_rebalance_gets_something_to_commit() {
 fn a_member_that_is_away_when_the_watch_starts_is_watched_once_it_is_back() {
     let plan = Plan { steps: vec![Step::Open(Who::Consumer), Step::Stay(300)], ..works::Work::Group.blank() };
     let abilities = Abilities { features: plan.needs.clone(), ..Abilities::default() };
-    let case = About::new("Heartbeat", "").case("stays", String::new(), plan);
+    let case = About::new("Heartbeat", "").case(("stays", ""), String::new(), plan);
     // The member leaves at its first poll. After two seconds, it joins in each of so many polls.
     let detail = |mut joins: u32| {
         let (mut client, mut left) = (None, None::<Instant>);

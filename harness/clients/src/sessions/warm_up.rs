@@ -19,7 +19,7 @@ pub fn warm_up(abilities: &Abilities, ask: Ask) -> bool {
     [(Work::Producer, producer), (Work::Consumer, consumer)].into_iter().all(|(work, steps)| {
         let about = About::new(MetadataRequest::API, "");
         let version = ApiVersion(errors::request(about.api).version);
-        let case = about.case("", String::new(), Plan { steps, ..work.blank() });
+        let case = about.case(("", ""), String::new(), Plan { steps, ..work.blank() });
         let record = run(&case, version, abilities, ask);
         matches!(judge(&case, version, &record).verdict, Verdict::Pass | Verdict::Unsupported)
     })

@@ -116,8 +116,8 @@ impl Work {
 
     /// Returns a case in which the client reaches its goal. `when` is the rest of that sentence.
     pub(super) fn case(self, about: &About, (slug, when): (&str, &str), plan: Plan) -> SessionCase {
-        let ((name, who), dash) = (self.named(), if slug.is_empty() { "" } else { "-" });
-        about.case(&format!("{name}{dash}{slug}"), format!("{who} {}{when}.", self.goal()), plan)
+        let (name, who) = self.named();
+        about.case((name, slug), format!("{who} {}{when}.", self.goal()), plan)
     }
 }
 

@@ -14,7 +14,7 @@ use crate::server::model::Change;
 use base::case::Lint;
 use base::case::file::{self, Head, Wrong, at};
 use base::peer::session::Feature;
-use base::rows::{Basis, Role};
+use base::rows::{Basis, Origin, Role};
 
 /// The keys beside those of a [`Head`]. One that is absent has the value that is usual for the work.
 #[derive(Deserialize, Serialize)]
@@ -123,7 +123,9 @@ pub fn read(file: &str, api: &str, json: &Json) -> Result<SessionCase, Wrong> {
     }
     let head = Head::take(Role::Client, file, api, &mut json)?;
     let plan = at("", WrittenPlan::deserialize(Json::Object(json)))?.into_plan()?;
-    Ok(SessionCase::new(head, plan))
+    let of_plan = || Origin::Session { work: plan.work.named().0.into(), trouble: head.slug.as_str().into() };
+    let origin = if head.origin.is_bundled() { of_plan() } else { Origin::Own };
+    Ok(SessionCase::new(Head { origin, ..head }, plan))
 }
 
 /// Reads each element of a list, so that an error has its index.
@@ -301,7 +303,10 @@ mod tests {
     fn each_generated_case_reads_back_as_it_is() {
         for case in super::super::all() {
             let read = read(&case.head.file, &case.head.api, &case.to_json()).unwrap();
-            assert_eq!(format!("{:?}", read.head), format!("{:?}", case.head));
+            assert_eq!(
+                format!("{:?}", Head { origin: case.head.origin.clone(), ..read.head }),
+                format!("{:?}", case.head)
+            );
             assert_eq!((json!(read.plan), &read.plan.faults), (json!(case.plan), &case.plan.faults));
         }
     }

@@ -10,13 +10,11 @@ use serde_json::json;
 use show::text::{counted, visible};
 
 use super::{Known, Side, asked, described};
-use base::interrupt::interrupted;
 use base::parallel::locked;
 use base::peer::broker::data::IN_MEMORY;
 use base::rows::PROGRAM;
 use base::{output, procfs};
 use brokers::run::Settings;
-use brokers::search::harvest::{Crop, Harvest};
 use brokers::search::hunt::{Cause, Hunt, News};
 
 /// The sequences that run at the same time.
@@ -89,33 +87,6 @@ pub(super) fn run(
     }
     output::result(&text, || json!({ "type": "sequences", "causes": causes, "saved": saved, "tally": tally }))?;
     Ok(counted(tally.sequences, "sequence"))
-}
-
-/// Saves the sequences that add coverage. Returns what was tried, in words.
-pub(super) fn harvest(
-    sides: &[Side; 2],
-    settings: &Settings,
-    sequences: u64,
-    counters: &Path,
-    out: &Path,
-    known: &Known,
-) -> anyhow::Result<String> {
-    let targets = sides.each_ref().map(|side| &side.target);
-    let hunt = Hunt { targets, settings, sequences, workers: 1, is_explained: &|_| false, restart: &|_| false };
-    let mut harvest = Harvest::new(&hunt, counters)?;
-    let bar = base::progress::counting(ProgressBar::new(sequences), "sequences");
-    while harvest.generated < sequences && !interrupted() {
-        for Crop { id, file, branches } in harvest.next_batch()? {
-            let file = save(&id, &known.without_secrets(&file), out)?;
-            let text = format!("{id} raises {}, saved as {file}\n", counted(branches, "counter"));
-            bar.suspend(|| {
-                output::result(&text, || json!({ "type": "coverage", "case": id, "counters": branches, "file": file }))
-            })?;
-        }
-        bar.set_position(harvest.generated);
-    }
-    bar.finish_and_clear();
-    Ok(counted(harvest.generated, "sequence"))
 }
 
 fn tell(Cause { found, sequence, case, kills }: &Cause, out: &Path, known: &Known) -> anyhow::Result<()> {

@@ -12,7 +12,7 @@ use crate::cmd::{CommandResult, Exit, Failure};
 use crate::report::html::link;
 use base::output;
 use base::profile::{Edition, Profile, Rule};
-use base::rows::{Basis, Role};
+use base::rows::{Basis, Origin, Role};
 
 /// Goes on under the value of a line.
 const NEXT_LINE: &str = "\n          ";
@@ -44,7 +44,7 @@ fn rule(role: Role, id: &str) -> CommandResult {
     let profiles = Vec::from_iter(profiles.map(Profile::title));
     let symptoms = Vec::from_iter(rule.symptoms.iter().map(|kind| kind.sentence()));
     let is_stated = cases.iter().any(|case| matches!(case.info.basis, Some(Basis::Stated)));
-    let plain = globs_of(cases.into_iter().filter(|case| !case.id.contains("/setting-")));
+    let plain = globs_of(cases.into_iter().filter(|case| !matches!(case.origin, Origin::InSettings { .. })));
     let lines = [
         ("free", rule.free.clone()),
         ("context", Some(rule.place.clone())),

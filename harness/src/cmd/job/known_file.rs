@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::cmd::Failure;
 use crate::cmd::selection::cases_like;
 use crate::report::findings;
+use base::case::ledger;
 use base::format::{self, Format};
 use base::pattern::name_and_version;
 use base::peer::{Known, mark_known};
@@ -31,7 +32,9 @@ pub(super) fn read(path: &Path, vectors: &[PathBuf]) -> Result<Vec<Known>, Failu
     known.iter_mut().flat_map(|entry| &mut entry.cases).for_each(|id| *id = base::case::history::current(id));
     let named: Vec<String> = known.iter().flat_map(|entry| entry.cases.clone()).collect();
     if !named.is_empty() {
-        let ids: Vec<String> = cases_like(&named, vectors)?.list_with_load().into_iter().map(|case| case.id).collect();
+        let ids = cases_like(&named, vectors)?.list_with_load().into_iter().map(|case| case.id);
+        // A case may have been retired without a successor since the file was written.
+        let ids = Vec::from_iter(ids.chain(ledger::retired_ids()));
         check_known(&known, &ids).map_err(wrong)?;
     }
     Ok(known)

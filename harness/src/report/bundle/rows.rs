@@ -100,5 +100,6 @@ fn text_length(outcome: &Outcome) -> usize {
     let Outcome { peer, message, api, case, at, detail, known, declared, input, about, .. } = outcome;
     let optional = [at.as_ref().map(|at| &at.path), detail.as_ref(), known.as_ref(), declared.as_ref()];
     let optional = optional.into_iter().flatten().chain(input).chain(about.as_ref().map(|about| &about.api));
-    [peer, message, api, case].into_iter().chain(optional).map(String::len).sum()
+    let origin = serde_json::to_string(&outcome.origin).map_or(0, |text| text.len());
+    origin + [peer, message, api, case].into_iter().chain(optional).map(String::len).sum::<usize>()
 }

@@ -9,7 +9,7 @@ use super::finished::{Finished, LateJudge};
 use base::parallel::locked;
 use base::rows::Outcome;
 use base::wire::watch::{Watch, Witnessed};
-use brokers::generate::harmless::format_check;
+use brokers::generate::tables::harmless::format_check;
 use brokers::transcript::Transcript;
 
 #[derive(Default)]

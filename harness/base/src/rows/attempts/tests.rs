@@ -251,7 +251,12 @@ fn a_session_that_lost_data_is_repeated_and_no_pass_forgives_it() {
         let (mut rest, mut all) = (letters.chars(), Vec::new());
         let settled = run(&mut all, &RepeatTime::for_jobs(1), &mut |ran| {
             let case = "client/produce/v9/session-commit".to_owned();
-            let pass = Outcome { case, elapsed_ms, ..of_letter('.', ran).outcome };
+            let pass = Outcome {
+                case,
+                origin: crate::rows::Origin::Session { work: "commit".into(), trouble: "closed".into() },
+                elapsed_ms,
+                ..of_letter('.', ran).outcome
+            };
             let class = Some(Class::ErrorHidden);
             let loss = Outcome { verdict: Verdict::Fail, class, severity: class.map(Class::severity), ..pass.clone() };
             Attempt::new(if rest.next() == Some('l') { loss } else { pass }, ran)

@@ -3,7 +3,7 @@
 use codec::ApiVersion;
 use serde_json::Value as Json;
 
-use crate::generate::written;
+use crate::case::source::{Source, StepSource};
 use crate::stage::{RENUMBERED, Setting};
 
 const READERS: [&str; 5] = ["Fetch", "ListOffsets", "OffsetForLeaderEpoch", "DescribeProducers", "ShareFetch"];
@@ -17,32 +17,22 @@ const NOT_FAR: [&str; 2] = ["timestamp-too-far-back", "time-in-an-empty-topic"];
 
 /// A case from which others are derived.
 pub(super) struct Base<'c> {
-    api: &'static str,
     pub version: ApiVersion,
-    pub case: &'c Json,
-    /// Its setup and its steps as text.
+    pub case: &'c Source,
     text: String,
 }
 
 impl<'c> Base<'c> {
-    pub fn new(api: &'static str, version: ApiVersion, case: &'c Json) -> Base<'c> {
-        Base { api, version, case, text: format!("{}{}{}", case["given"], case["steps"], case["needs"]) }
+    pub fn new(version: ApiVersion, case: &'c Source) -> Base<'c> {
+        Base { version, case, text: case.text() }
     }
 
-    fn steps(&self) -> impl Iterator<Item = &'c Json> + use<'c> {
-        self.case["steps"].as_array().into_iter().flatten()
-    }
-
-    fn api_of(&self, step: &'c Json) -> &'c str {
-        step["api"].as_str().unwrap_or(self.api)
-    }
-
-    fn steps_of(&self, api: &'c str) -> impl Iterator<Item = &'c Json> {
-        self.steps().filter(move |step| self.api_of(step) == api)
+    fn steps_of(&self, api: &'c str) -> impl Iterator<Item = &'c StepSource> {
+        self.case.steps.iter().filter(move |step| self.case.api_of(step) == api)
     }
 
     fn sends(&self, apis: &[&str]) -> bool {
-        self.steps().any(|step| apis.contains(&self.api_of(step)))
+        self.case.steps.iter().any(|step| apis.contains(&self.case.api_of(step)))
     }
 
     fn mentions(&self, words: &[&str]) -> bool {
@@ -50,45 +40,30 @@ impl<'c> Base<'c> {
     }
 
     /// Whether a step of an API names a version below this one.
-    fn is_below(&self, api: &'c str, version: i64) -> bool {
-        let own = (api == self.api).then_some(self.version.0.into());
-        let named = |step: &Json| if step["version"].is_null() { own } else { step["version"].as_i64() };
-        self.steps_of(api).any(|step| named(step).is_some_and(|named| named < version))
+    fn is_below(&self, api: &'c str, version: i16) -> bool {
+        let named = |step| if self.case.sets_version_of(step) { Some(self.version) } else { step.exact_version() };
+        self.steps_of(api).any(|step| named(step).is_some_and(|named| named.0 < version))
     }
 
     fn writes(&self) -> bool {
-        self.sends(&["Produce"]) || self.case["given"]["records"].is_array()
+        self.sends(&["Produce"]) || !self.case.given().records.is_empty()
     }
 
     /// Whether it is about the records or the offsets of its topic.
     pub fn has_data(&self) -> bool {
-        self.case["given"]["topic"].is_object() && (self.writes() || self.sends(&READERS) || self.sends(&OFFSET_APIS))
+        self.case.given().topic.is_some() && (self.writes() || self.sends(&READERS) || self.sends(&OFFSET_APIS))
     }
 
     /// A compacted topic refuses DeleteRecords, and retention would race with it.
     fn cleans_itself(&self) -> bool {
-        ["cleanup.policy", "retention.ms", "retention.bytes"]
-            .iter()
-            .any(|key| !self.case["given"]["topic"][key].is_null())
-    }
-
-    pub fn can_age(&self) -> bool {
-        let given = &self.case["given"];
-        given["topic"].is_object()
-            && given["cluster"].is_null()
-            && given["listener"].is_null()
-            && self.case["consent"] != "hostile"
-            && NOT_FAR.iter().all(|slug| self.case["id"] != *slug)
-            && !self.cleans_itself()
-            && self.sends(&READERS)
-            && !self.sends(&CREATORS)
+        let mut configs = self.case.given().topic.iter().flatten();
+        configs.any(|(name, _)| ["cleanup.policy", "retention.ms", "retention.bytes"].contains(&name.as_str()))
     }
 
     /// Whether it is a short conversation of a correct client about its own topic, group or transaction.
     fn is_ordinary(&self) -> bool {
-        let given = &self.case["given"];
-        ["topic", "group", "member", "transaction"].iter().any(|key| !given[key].is_null())
-            && written::is_ordinary(self.api, self.case)
+        let given = self.case.given();
+        (given.topic.is_some() || given.group || given.member || given.transaction) && self.case.is_ordinary()
     }
 
     /// Whether the size of a batch or of a response decides an answer.
@@ -101,13 +76,12 @@ impl<'c> Base<'c> {
             fetch["MinBytes"].as_i64() > Some(1) || limits.filter_map(Json::as_i64).any(|limit| limit < 1 << 20)
         };
         self.mentions(&[".bytes", "Length", "Size\"", "\"repeat\""])
-            || self.steps_of("Fetch").chain(self.steps_of("ShareFetch")).any(|step| is_limited(&step["send"]))
+            || self.steps_of("Fetch").chain(self.steps_of("ShareFetch")).any(|step| is_limited(&step.send))
     }
 
     /// Whether each fetch can be repeated and changed: none is in a session of the case, or waits beside another request.
     fn has_plain_fetches(&self) -> bool {
-        let is_plain =
-            |step: &Json| step["pipelined"].is_null() && !step["expect"].is_string() && step["deadline_ms"].is_null();
+        let is_plain = |step: &StepSource| step.is_sent_alone() && step.deadline_ms.is_none();
         !self.mentions(&["\"SessionEpoch"]) && self.steps_of("Fetch").all(is_plain)
     }
 
@@ -122,28 +96,27 @@ impl<'c> Base<'c> {
     }
 
     fn has_successful_writes(&self) -> bool {
-        let succeeds = |step: &Json| {
-            let mut codes =
-                step["expect"].as_object().into_iter().flatten().filter(|(path, _)| path.ends_with("ErrorCode"));
-            step["expect"] == 0 || step["expect"].is_object() && codes.all(|(_, code)| *code == 0)
+        let is_plain = |step: &StepSource| {
+            step.expects_no_error(|code| *code == 0) && step.send["Acks"] == -1 && step.within_ms.is_none()
         };
-        let is_plain = |step: &Json| succeeds(step) && step["send"]["Acks"] == -1 && step["within_ms"].is_null();
         self.steps_of("Produce").all(is_plain)
     }
 
     fn fits(&self, setting: Setting) -> bool {
-        let has_topic = self.case["given"]["topic"].is_object();
+        let has_topic = self.case.given().topic.is_some();
         let has_batches =
             self.has_data() && self.writes() && !self.is_below("Produce", 3) && !self.is_below("Fetch", 4);
         match setting {
             Setting::Pipelined | Setting::Repeated => true,
             Setting::Reused => !self.sends(&["CreateTopics"]),
             // The topic of that case would refuse the records of the neighbours.
-            Setting::ManyPartitions | Setting::ManyTopics => self.fits(Setting::Busy) && self.case["id"] != NOT_FAR[0],
+            Setting::ManyPartitions | Setting::ManyTopics => {
+                self.fits(Setting::Busy) && self.case.head.id != NOT_FAR[0]
+            }
             Setting::Busy => {
                 self.has_data()
                     && (has_batches || !self.writes())
-                    && self.steps().all(|step| RENUMBERED.contains(&self.api_of(step)))
+                    && self.case.steps.iter().all(|step| RENUMBERED.contains(&self.case.api_of(step)))
                     && self.has_plain_fetches()
                     && !self.counts_bytes()
             }
@@ -151,13 +124,13 @@ impl<'c> Base<'c> {
                 self.has_data()
                     && !self.cleans_itself()
                     && !self.sends(&CREATORS)
-                    && NOT_FAR.iter().all(|slug| self.case["id"] != *slug)
+                    && NOT_FAR.iter().all(|slug| self.case.head.id != *slug)
                     && !self.mentions(&[".bytes", "timestamp.before", "timestamp.difference"])
                     // Apache Kafka finds nothing if the first segment with such a time has only deleted records.
                     && !self.mentions(&["\"Timestamp\":0}", "\"Timestamp\":0,"])
             }
             Setting::Large => has_batches && !self.counts_bytes(),
-            Setting::Huge => self.api == "Produce" && self.fits(Setting::Large) && self.has_plain_writes(),
+            Setting::Huge => self.case.api == "Produce" && self.fits(Setting::Large) && self.has_plain_writes(),
             // A session decides which partition gets the bytes of a small response.
             Setting::Session => {
                 has_topic
@@ -182,20 +155,21 @@ impl<'c> Base<'c> {
             // A probe of a deleted topic may create it again.
             Setting::Probed => self.has_data() && self.sends(&CHANGERS) && !self.sends(&["DeleteTopics"]),
             // Only the first write grows. One of the setup would be the same in many cases.
-            Setting::ManyRecords | Setting::Full if !self.case["given"]["records"].is_null() => false,
+            Setting::ManyRecords | Setting::Full if !self.case.given().records.is_empty() => false,
             Setting::ManyRecords => self.fits(Setting::ManyTopics) && has_batches && self.has_growable_write(),
             Setting::Full => {
-                ["Produce", "EndTxn"].contains(&self.api) && self.fits(Setting::Large) && self.has_growable_write()
+                ["Produce", "EndTxn"].contains(&&*self.case.api)
+                    && self.fits(Setting::Large)
+                    && self.has_growable_write()
             }
             // On a slow broker, the writes of these settings would hold up a member or a step with a deadline.
             Setting::Deep | Setting::Unanswered => {
                 self.has_data()
                     && self.has_plain_fetches()
-                    && self.case["given"]["member"].is_null()
+                    && !self.case.given().member
                     && !self.sends(&["DeleteTopics"])
-                    && self
-                        .steps()
-                        .all(|step| step["deadline_ms"].is_null() && !HAS_TIMERS.contains(&self.api_of(step)))
+                    && !self.sends(&HAS_TIMERS)
+                    && self.case.steps.iter().all(|step| step.deadline_ms.is_none())
             }
         }
     }

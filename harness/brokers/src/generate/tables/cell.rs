@@ -1,8 +1,12 @@
 //! One cell of a table, which becomes one case.
 
-use serde_json::{Value as Json, json};
-
 use super::step::{GUEST, Step};
+use crate::Consent;
+use crate::case::configs::Need;
+use crate::case::source::{Given, Source, VariantSource};
+use crate::generate::id;
+use base::case::file::HeadSource;
+use base::rows::{Level, Origin};
 
 /// What the cells of a table share.
 pub(super) struct Table {
@@ -15,12 +19,11 @@ pub(super) struct Table {
 }
 
 #[derive(Clone)]
-pub(super) struct Cell {
+pub(crate) struct Cell {
     /// The id of its one check.
-    pub id: String,
-    pub api: &'static str,
-    /// The case as a file has it, without its steps.
-    case: Json,
+    id: String,
+    /// The case without its steps.
+    case: Source,
     steps: Vec<Step>,
     cleanup: Vec<Step>,
 }
@@ -29,24 +32,32 @@ impl Table {
     /// Starts a cell for the API and version of the step `about`. The words of `name` complete its id.
     pub fn cell(&self, about: &Step, name: &str, requires: impl Into<String>) -> Cell {
         let slug = format!("{} {name}", self.name).trim().to_lowercase().replace([' ', '.', '_'], "-");
-        let id = format!("broker/{}/v{}/{slug}", cases::kebab(about.api), about.version);
+        let id = id(about.api, about.version, &slug);
         let response = format!("{}Response", about.api);
-        let mut case = json!({
-            "id": slug,
-            "versions": about.version.to_string(),
-            "level": if self.harm.is_some() { "must" } else { "should" },
-            "consent": "writes",
-            "cite": Vec::from_iter(self.cite.iter().copied().chain([response.as_str()])),
-            "requires": requires.into(),
-        });
-        if let Some(harm) = self.harm {
-            case["harm"] = harm.into();
-        }
-        Cell { id, api: about.api, case, steps: Vec::new(), cleanup: Vec::new() }
+        let head = HeadSource {
+            id: slug,
+            versions: about.version.to_string(),
+            level: if self.harm.is_some() { Level::Must } else { Level::Should },
+            cite: self.cite.iter().map(|&cite| cite.to_owned()).chain([response]).collect(),
+            stated: None,
+            harm: self.harm.map(str::to_owned),
+            requires: requires.into(),
+        };
+        let case = Source { api: about.api.to_owned(), head, consent: Some(Consent::Writes), ..Source::default() };
+        Cell { id, case, steps: Vec::new(), cleanup: Vec::new() }
     }
 }
 
 impl Cell {
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    pub(super) fn in_table(mut self, name: &str) -> Cell {
+        self.case.origin = Origin::Table(name.into());
+        self
+    }
+
     /// Adds steps that lead to the cell's situation. Other cases judge them, so here they are preconditions.
     pub fn after(self, steps: impl IntoIterator<Item = Step>) -> Cell {
         self.then(steps.into_iter().map(Step::needed))
@@ -62,44 +73,55 @@ impl Cell {
         self
     }
 
-    /// Sets a key of `given`. A cell gets a plain topic, a group, a transactional id and the guest by using them.
-    pub fn given(mut self, key: &str, value: impl Into<Json>) -> Cell {
-        self.case["given"][key] = value.into();
+    /// Changes its setup. A cell gets a plain topic, a group, a transactional id and the guest by using them.
+    pub fn given(mut self, change: impl FnOnce(&mut Given)) -> Cell {
+        change(self.case.given_mut());
+        self
+    }
+
+    /// Gives it a topic with these configs.
+    pub fn in_topic(self, configs: &[(&str, &str)]) -> Cell {
+        let configs = configs.iter().map(|&(name, value)| (name.to_owned(), value.to_owned()));
+        self.given(|given| given.topic = Some(configs.collect()))
+    }
+
+    /// Its topic has to get its further partitions late, also on a broker that cannot do that.
+    pub fn about_growth(mut self) -> Cell {
+        self.case.is_about_growth = true;
         self
     }
 
     /// States what the cell needs of a broker config.
-    pub fn needs(mut self, config: &str, need: Json) -> Cell {
-        self.case["needs"][config] = need;
+    pub fn needs(mut self, config: &str, need: Need) -> Cell {
+        self.case.needs.insert(config.to_owned(), need);
         self
     }
 
     /// States that the cell needs exactly this value of a broker config.
     pub fn needs_value(self, config: &str, value: impl ToString) -> Cell {
-        self.needs(config, json!({ "one_of": [value.to_string()] }))
+        self.needs(config, Need::OneOf(vec![value.to_string()]))
     }
 
     /// A deviation in this cell breaks only a `should`, whatever the level of its table.
     pub fn should(mut self) -> Cell {
-        self.case["level"] = "should".into();
-        self.case.as_object_mut().expect("a case is an object").remove("harm");
+        self.case.lower_to(Level::Should);
         self
     }
 
     pub fn alters_broker(mut self) -> Cell {
-        self.case["consent"] = "broker-writes".into();
+        self.case.consent = Some(Consent::BrokerWrites);
         self
     }
 
     /// The cell sends a value that a broker might store, and then fail to read.
     pub fn hostile(mut self) -> Cell {
-        self.case["consent"] = "hostile".into();
+        self.case.consent = Some(Consent::Hostile);
         self
     }
 
     /// The cell could delete other people's records, or disturb their clients.
     pub fn disruptive(mut self) -> Cell {
-        self.case["disruptive"] = true.into();
+        self.case.disruptive = true;
         self.alters_broker()
     }
 
@@ -108,25 +130,25 @@ impl Cell {
         if condition { change(self) } else { self }
     }
 
-    pub fn into_case(self) -> Json {
-        let Cell { mut case, mut steps, cleanup, .. } = self;
-        let mut variants = Vec::new();
+    pub fn to_source(&self) -> Source {
+        let Cell { mut case, mut steps, cleanup, .. } = self.clone();
         for (index, step) in steps.iter_mut().enumerate() {
-            step.variants.iter_mut().for_each(|variant| variant["step"] = index.into());
-            variants.append(&mut step.variants);
+            case.variants.extend(step.variants.drain(..).map(|variant| VariantSource { step: Some(index), ..variant }));
         }
-        let steps: Vec<Json> = steps.into_iter().map(Step::into_json).collect();
-        if steps.iter().any(|step| step["connection"] == GUEST) {
-            case["given"]["guest"] = GUEST.into();
+        case.steps = steps.into_iter().map(Step::into_source).collect();
+        case.finally = Some(cleanup.into_iter().map(Step::into_cleanup).collect());
+        if case.steps.iter().any(|step| step.connection == Some(GUEST)) {
+            case.given_mut().guest = Some(GUEST);
         }
-        case["steps"] = steps.into();
-        case["variants"] = variants.into();
-        case["finally"] = cleanup.into_iter().map(Step::into_cleanup).collect();
-        let text = case.to_string();
-        for (name, plain) in [("topic", json!({})), ("group", true.into()), ("transaction", true.into())] {
-            if text.contains(&format!("${name}")) && case["given"].get(name).is_none() {
-                case["given"][name] = plain;
-            }
+        let text = serde_json::to_string(&case).expect("each key is a string");
+        if text.contains("$topic") {
+            case.given_mut().topic.get_or_insert_default();
+        }
+        if text.contains("$group") {
+            case.given_mut().group = true;
+        }
+        if text.contains("$transaction") {
+            case.given_mut().transaction = true;
         }
         case
     }

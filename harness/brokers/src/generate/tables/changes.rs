@@ -7,6 +7,7 @@ use super::cell::{Cell, Table};
 use super::requests::configs::GROUP;
 use super::requests::groups::Protocol::Consumer;
 use super::requests::{groups::*, logs::*};
+use crate::case::configs::Need;
 
 const CHANGES: Table = Table { name: "changes", harm: None, cite: &[] };
 
@@ -48,6 +49,6 @@ fn assignment_waits() -> Cell {
         .after([Consumer.is_on(), GROUP.set(INTERVAL, "15000"), GROUP.has(INTERVAL, "15000")])
         .after([Consumer.join_for(FIRST, &[0]).keeps("$turn", "MemberEpoch"), Consumer.join(SECOND)])
         .then([is_unchanged])
-        .needs("group.consumer.max.assignment.interval.ms", json!({ "at_least": 15_000 }))
+        .needs("group.consumer.max.assignment.interval.ms", Need::AtLeast(15_000))
         .finally([Consumer.leave(FIRST), Consumer.leave(SECOND), GROUP.delete(INTERVAL)])
 }

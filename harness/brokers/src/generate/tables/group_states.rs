@@ -12,6 +12,7 @@ use super::cell::{Cell, Table};
 use super::requests::groups::Protocol::{Consumer, Share, Streams};
 use super::requests::{groups::*, transactions::*};
 use super::step::{Step, send};
+use crate::case::configs::Need;
 
 const STATES: Table = Table {
     name: "states",
@@ -369,7 +370,7 @@ fn newer_heartbeats(state: State, protocol: Protocol) -> Cell {
         .then([has_offset(0, state.offset())])
         .when(is_upgrade, allows_migration)
         // If the two classic members exceed the limit, Kafka says that it finds no group, and not that the group is full.
-        .when(is_upgrade && state == Preparing, |cell| cell.needs("group.consumer.max.size", json!({ "at_least": 3 })))
+        .when(is_upgrade && state == Preparing, |cell| cell.needs("group.consumer.max.size", Need::AtLeast(3)))
 }
 
 fn newer_describes(state: State, protocol: Protocol) -> Cell {

@@ -1,7 +1,7 @@
 //! Every way to read a log, on logs with each kind of history.
 
 use codec::ErrorCode;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
 use super::cell::{Cell, Table};
 use super::requests::{logs::*, transactions::*};
@@ -20,7 +20,7 @@ const TAIL: [&str; 3] = ["x", "y", "z"];
 
 struct History {
     name: &'static str,
-    configs: Json,
+    configs: &'static [(&'static str, &'static str)],
     steps: Vec<Step>,
     /// The start and the end of the log after the steps.
     start: i64,
@@ -30,7 +30,7 @@ struct History {
 }
 
 fn histories() -> Vec<History> {
-    let history = |name, start, end, steps| History { name, configs: json!({}), steps, start, end, has_markers: false };
+    let history = |name, start, end, steps| History { name, configs: &[], steps, start, end, has_markers: false };
     let own = Producer::own();
     let write = || produce(0, batch(&["a", "b", "c"]));
     let ended = |name, end: Step| {
@@ -51,9 +51,9 @@ fn histories() -> Vec<History> {
         history("each codec", 0, 12, compressed.into()),
         history("a repeated batch", 0, 2, vec![start().with("TransactionalId", ()), repeated(), again]),
         history("added partitions", 0, 3, [vec![write()], grow_to(2), vec![produce(1, batch(&["d"]))]].concat()),
-        History { configs: json!({ "segment.ms": "1" }), ..history("several segments", 0, 3, vec![write()]) },
+        History { configs: &[("segment.ms", "1")], ..history("several segments", 0, 3, vec![write()]) },
         History {
-            configs: json!({ "max.message.bytes": "1000" }),
+            configs: &[("max.message.bytes", "1000")],
             ..history("a refused batch", 0, 3, vec![write(), too_large])
         },
         ended("a committed transaction", own.commit()),
@@ -71,7 +71,7 @@ fn cell(history: &History, reads: Vec<Step>) -> Cell {
     let requires = format!("{} finds the right offsets in a log with {}.", reads[0].api, history.name);
     HISTORIES
         .cell(&reads[0], &format!("of {}", history.name), requires)
-        .given("topic", history.configs.clone())
+        .in_topic(history.configs)
         .after(history.steps.clone())
         .then([
             produce(0, json!({ "Records": [record(0), record(1)] })).shows(BASE_OFFSET, history.end),

@@ -120,7 +120,7 @@ pub(super) fn cells() -> Vec<Cell> {
         of_access(),
     ];
     let too_large = writes("batch too large", 2, batch_with_value_of(2000), ErrorCode::MESSAGE_TOO_LARGE).cells();
-    let too_large = too_large.map(|cell| cell.given("topic", json!({ "max.message.bytes": "1000" })));
+    let too_large = too_large.map(|cell| cell.in_topic(&[("max.message.bytes", "1000")]));
     let of_users = of_users().into_iter().flat_map(Row::cells).map(Cell::alters_broker);
     rows.into_iter().flatten().flat_map(Row::cells).chain(too_large).chain(of_users).collect()
 }

@@ -1,11 +1,11 @@
 //! Every config key, by both APIs that alter configs, with each operation, and with values at and beyond its bounds.
 
 use codec::ErrorCode;
-use serde_json::json;
 
 use super::cell::{Cell, Table};
 use super::requests::configs::{CLUSTER, GROUP, METRICS, NODE, Operation, Resource, TOPIC};
 use super::step::Step;
+use crate::case::configs::Need;
 use crate::generate::configs::{CATALOGUE, Key, Type};
 
 const KEYS: Table = Table {
@@ -141,7 +141,9 @@ fn of_node(api: Api, name: &str, key: &Key, heir: Option<&str>) -> Cell {
         .then([NODE.has_none_from(NODE, name)])
         .finally([NODE.delete(name), CLUSTER.delete(name)])
         // A network thread that ends takes its connections along, and that of the case may be one of them.
-        .when(name == "num.network.threads", |cell| cell.needs(name, json!({ "one_of": ["1", for_node] })))
+        .when(name == "num.network.threads", |cell| {
+            cell.needs(name, Need::OneOf(vec!["1".to_owned(), for_node.to_owned()]))
+        })
         .disruptive()
 }
 

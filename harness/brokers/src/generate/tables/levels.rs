@@ -7,6 +7,7 @@ use super::cell::{Cell, Table};
 use super::requests::configs::{CLUSTER, NODE, Resource, TOPIC};
 use super::requests::logs::{BASE_OFFSET, batch_with_value_of, fetch, produce, starts_at};
 use super::step::{Step, variable};
+use crate::case::configs::Need;
 
 const LEVELS: Table = Table {
     name: "levels",
@@ -133,8 +134,8 @@ fn retention((key, limit): (&str, &str), (word, level): (&str, Resource)) -> Cel
     let requires = format!("The {above} of the {word} deletes records only of topics that are described with it.");
     LEVELS
         .cell(&TOPIC.delete(key), &format!("{key} of the {word}"), requires)
-        .given("topic", json!({ key: "-1" }))
-        .needs("log.retention.check.interval.ms", json!({ "at_most": CHECK_MS }))
+        .in_topic(&[(key, "-1")])
+        .needs("log.retention.check.interval.ms", Need::AtMost(CHECK_MS as i64))
         .after([NODE.offers(above), produce(0, batch_with_value_of(100))])
         .after(change(level, above, Some(limit), NODE))
         .then([starts_at(0, 0).after_ms(2 * CHECK_MS)])

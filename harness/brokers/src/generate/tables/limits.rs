@@ -6,6 +6,7 @@ use serde_json::json;
 use super::cell::{Cell, Table};
 use super::requests::{PATIENT_MS, access::*, groups::*, logs::*, transactions::*};
 use super::step::{Step, send};
+use crate::case::configs::Need;
 
 const LIMITS: Table = Table { name: "limits", harm: None, cite: &["guide:error-codes"] };
 
@@ -58,8 +59,7 @@ fn of_sizes(side: Side) -> Vec<Cell> {
     let read = |field| fetch(0).with(field, 2 * SIZE).shows(BATCHES, json!({ "subset_of": fitting }));
     let log = || vec![write(SIZE), write(side.of(SIZE)), write(SIZE)];
     let mut cells = vec![
-        side.cell("largest batch", vec![], vec![written, stored])
-            .given("topic", json!({ "max.message.bytes": SIZE.to_string() })),
+        side.cell("largest batch", vec![], vec![written, stored]).in_topic(&[("max.message.bytes", &SIZE.to_string())]),
         side.cell("size of a response", log(), vec![read("MaxBytes")]),
         side.cell("size of a partition", log(), vec![read("Topics/0/Partitions/0/PartitionMaxBytes")]),
     ];
@@ -159,6 +159,6 @@ fn of_administration(side: Side) -> Vec<Cell> {
         iterations("fewest iterations", ITERATIONS, Side::Below),
         iterations("most iterations", 16_384, Side::Above),
         side.cell("size of a page", grow_to(count), vec![page])
-            .needs("max.request.partition.size.limit", json!({ "at_least": PAGE })),
+            .needs("max.request.partition.size.limit", Need::AtLeast(PAGE)),
     ]
 }

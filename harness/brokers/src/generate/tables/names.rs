@@ -71,7 +71,7 @@ fn topic(class: &str, end: &str) -> Cell {
     let requires = format!("A topic with {class} in its name keeps that name, and a second one starts afresh.");
     NAMES
         .cell(&metadata(name), &format!("topic with {class}"), requires)
-        .given("topic", json!({ stamped.0: stamped.1 }))
+        .in_topic(&[(stamped.0, stamped.1)])
         .then(["first", "second"].into_iter().flat_map(life))
         .finally([delete_topics(&[name])])
 }
@@ -88,7 +88,7 @@ fn group(class: &str, end: &str) -> Cell {
             list_groups().at(2).shows(LISTED, json!({ "all": { "not": "$group" } })).soon(),
         ]
     };
-    cell("group", class, [7, 3].map(life)).given("names_end", end)
+    cell("group", class, [7, 3].map(life)).given(|given| given.names_end = Some(end.to_owned()))
 }
 
 fn transaction(class: &str, end: &str) -> Cell {
@@ -102,7 +102,7 @@ fn transaction(class: &str, end: &str) -> Cell {
         .shows("TransactionStates[].TransactionalId", json!({ "includes": ["$transaction"] }));
     cell("transactional id", class, [life(start(), Producer::own(), 2), life(again, successor, 4)])
         .then([is_in_state("CompleteCommit").should(), listed.should()])
-        .given("names_end", end)
+        .given(|given| given.names_end = Some(end.to_owned()))
 }
 
 fn user(class: &str, end: &str) -> Cell {

@@ -6,6 +6,7 @@ use serde_json::json;
 use super::cell::{Cell, Table};
 use super::requests::{PATIENT_MS, groups::*, logs::*};
 use super::step::{Step, send};
+use crate::case::configs::Need;
 
 const OLD_IDS: Table = Table { name: "old-id", harm: None, cite: &["KIP-516"] };
 
@@ -27,7 +28,7 @@ pub(super) fn cells() -> Vec<Cell> {
         |epoch: i32| reads.clone().with("SessionId", "$session").with("SessionEpoch", epoch).with("Topics", json!([]));
     cells.push(
         cell("in a session", Some(opens), in_session(1).gets(ErrorCode::INCONSISTENT_TOPIC_ID))
-            .needs("max.incremental.fetch.session.cache.slots", json!({ "at_least": 1000 }))
+            .needs("max.incremental.fetch.session.cache.slots", Need::AtLeast(1000))
             .finally([in_session(-1)]),
     );
     cells
@@ -40,7 +41,7 @@ fn cell(name: &str, earlier: Option<Step>, request: Step) -> Cell {
     // In a cluster, `$topic` draws both topics to the node under test.
     OLD_IDS
         .cell(&request, name, requires)
-        .given("topic", json!({}))
+        .in_topic(&[])
         .after([create_topic(NEW), is_empty(), metadata(NEW).at(12).keeps("$old", "Topics[0].TopicId")])
         .after(earlier)
         .after([delete_topics(&[NEW]), is_missing(NEW), create_topic(NEW).soon(), is_empty()])

@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 use super::cell::{Cell, Table};
 use super::requests::{PATIENT_MS, groups::*, logs::*, transactions::*};
 use super::step::{Step, send, variable};
+use crate::case::configs::Need;
 
 const ORDINARY: Table = Table {
     name: "ordinary",
@@ -111,7 +112,7 @@ fn revoked(name: &str, what: &str, lost: Json) -> Cell {
     let requires = format!("A fetch session forgets {what} at once, and goes on with the others.");
     ORDINARY
         .cell(&goes_on, name, requires)
-        .needs("max.incremental.fetch.session.cache.slots", json!({ "at_least": 1 }))
+        .needs("max.incremental.fetch.session.cache.slots", Need::AtLeast(1))
         .after(two_topics())
         .after([opens])
         .after(written())
@@ -145,8 +146,8 @@ fn many_transactions() -> Cell {
     let requires = "Each transaction has the whole timeout, however long its producer has worked before.";
     ORDINARY
         .cell(&own.commit(), "many transactions", requires)
-        .needs("transaction.max.timeout.ms", json!({ "at_least": TRANSACTION_TIMEOUT_MS }))
-        .needs("connections.max.idle.ms", json!({ "at_least": TRANSACTION_TIMEOUT_MS }))
+        .needs("transaction.max.timeout.ms", Need::AtLeast(TRANSACTION_TIMEOUT_MS as i64))
+        .needs("connections.max.idle.ms", Need::AtLeast(TRANSACTION_TIMEOUT_MS as i64))
         .after([start().with("TransactionTimeoutMs", TRANSACTION_TIMEOUT_MS)])
         .then([transaction(0, 0), transaction(1, pause_ms), transaction(2, pause_ms)].concat())
         .finally([init()])
@@ -188,8 +189,8 @@ fn old_member(protocol: Protocol) -> Cell {
     let session = format!("group.{}.session.timeout.ms", protocol.name());
     ORDINARY
         .cell(&beat(0), "old member", "A member whose heartbeats come in time outlives its session timeout.")
-        .needs(&session, json!({ "at_least": 2 * NEWER_HEARTBEAT_MS }))
-        .needs("connections.max.idle.ms", json!({ "at_least": 2 * NEWER_HEARTBEAT_MS }))
+        .needs(&session, Need::AtLeast((2 * NEWER_HEARTBEAT_MS) as i64))
+        .needs("connections.max.idle.ms", Need::AtLeast((2 * NEWER_HEARTBEAT_MS) as i64))
         .after([protocol.is_on(), protocol.join(FIRST).soon().keeps(&epoch(0), "MemberEpoch")])
         .then((0..beats).map(|number| beat(number).after_ms(NEWER_HEARTBEAT_MS)))
         .finally([protocol.leave(FIRST), delete_group()])

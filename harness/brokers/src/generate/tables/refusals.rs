@@ -206,7 +206,7 @@ fn of_topics() -> Vec<Cell> {
         cell("an impossible cursor", [], each(&page, INVALID, cursors)),
         cell("a negative offset", [ends_at(0, 0)], [delete_records(-2).gets(ErrorCode::OFFSET_OUT_OF_RANGE)]),
         cell("a compacted log", [produce(0, batch(&["a"]))], [delete_records(1).gets(ErrorCode::POLICY_VIOLATION)])
-            .given("topic", json!({ "cleanup.policy": "compact" }))
+            .in_topic(&[("cleanup.policy", "compact")])
             .then([starts_at(0, 0)]),
     ]
 }
@@ -336,9 +336,8 @@ fn of_unknown_codes() -> Vec<Cell> {
 fn of_internal_topics() -> Vec<Cell> {
     // The key's version, and "conform-none" as the name of a group or as a transactional id.
     let key = |version: i16| json!({ "hex": format!("{version:04x} 000c {}", codec::hex(b"conform-none")) });
-    let topics =
-        [("offsets", "__consumer_offsets", "group", 2), ("transactions", "__transaction_state", "transaction", 0)];
-    let of_topic = |(word, topic, coordinated, version): (&str, &str, &str, i16)| {
+    let topics = [("offsets", "__consumer_offsets", true, 2), ("transactions", "__transaction_state", false, 0)];
+    let of_topic = |(word, topic, is_of_groups, version): (&str, &str, bool, i16)| {
         let tombstone = json!({ "Records": [{ "Key": key(version), "Value": null }] });
         [produce(0, tombstone).with("TopicData/0/Name", topic), delete_records(0).with("Topics/0/Name", topic)].map(
             |request| {
@@ -347,7 +346,7 @@ fn of_internal_topics() -> Vec<Cell> {
                     .shows(&format!("Topics[Name={topic}].IsInternal"), true);
                 let is_refused = request.gets(ErrorCode::INVALID_TOPIC_EXCEPTION).or_another_error();
                 cell(&format!("the internal topic of {word}"), [exists], [is_refused])
-                    .given(coordinated, true)
+                    .given(|given| (given.group, given.transaction) = (is_of_groups, !is_of_groups))
                     .disruptive()
             },
         )

@@ -1,7 +1,11 @@
 //! One step of a derived case: a request, and what its response must show.
 
-use codec::ErrorCode;
-use serde_json::{Map, Value as Json, json};
+use codec::{ApiVersion, ErrorCode};
+use serde_json::{Value as Json, json};
+
+use crate::case::source::{NamedVersion, StepSource, VariantSource};
+use crate::{Recipient, Upset};
+use base::rows::Level;
 
 /// The connection of the user who has only the rights that a case grants.
 pub(crate) const GUEST: usize = 1;
@@ -89,18 +93,18 @@ pub(crate) struct Step {
     pub version: i16,
     /// The path of the error code that [`Step::gets`] is about.
     code_path: String,
-    /// The step as a case file has it, without `api` and `version`.
-    json: Json,
-    /// Other responses that pass, as a case file has them, without `step`.
-    pub variants: Vec<Json>,
+    /// Without `api` and `version`.
+    source: StepSource,
+    /// Other responses that pass, without `step`.
+    pub variants: Vec<VariantSource>,
 }
 
 /// A request that succeeds.
 pub(crate) fn send(api: &'static str, body: Json) -> Step {
     let (_, version, code_path) = APIS.iter().find(|(name, ..)| *name == api).expect("the API has a row in APIS");
-    let step =
-        Step { api, version: *version, code_path: (*code_path).to_owned(), json: Json::Null, variants: Vec::new() };
-    step.option("send", body).gets(ErrorCode::NONE)
+    let source = StepSource { send: body, ..StepSource::default() };
+    Step { api, version: *version, code_path: (*code_path).to_owned(), source, variants: Vec::new() }
+        .gets(ErrorCode::NONE)
 }
 
 impl Step {
@@ -110,7 +114,7 @@ impl Step {
 
     /// Sets a field of the request. The parts of its path are separated by slashes: `Topics/0/Name`.
     pub fn with(mut self, path: &str, value: impl Into<Json>) -> Step {
-        let field = path.split('/').fold(&mut self.json["send"], |json, part| match part.parse::<usize>() {
+        let field = path.split('/').fold(&mut self.source.send, |json, part| match part.parse::<usize>() {
             Ok(index) => &mut json[index],
             Err(_) => &mut json[part],
         });
@@ -137,12 +141,12 @@ impl Step {
     /// Expects that the broker closes the connection. An error in its place passes too.
     pub fn closes_or_fails(self) -> Step {
         let fails = json!({ &self.code_path: { "not": 0 } });
-        self.option("expect", "closed").or(fails, "refused with an error code")
+        self.expects("closed").or(fails, "refused with an error code")
     }
 
     /// Forgets all expectations.
     pub fn whatever(self) -> Step {
-        self.option("expect", Map::new())
+        self.expects(json!({}))
     }
 
     /// Forgets all expectations, and expects success at another path than usual.
@@ -151,7 +155,7 @@ impl Step {
     }
 
     pub fn shows(mut self, path: &str, matcher: impl Into<Json>) -> Step {
-        self.json["expect"][path] = matcher.into();
+        self.source.expect[path] = matcher.into();
         self
     }
 
@@ -163,26 +167,31 @@ impl Step {
     /// Also accepts the code with which these releases of Apache Kafka answer.
     pub fn or_in(mut self, releases: &str, code: ErrorCode) -> Step {
         let note = format!("error code {}, as in Apache Kafka {releases}", code.0);
-        self.variants.push(json!({ "releases": releases, "expect": { &self.code_path: code.0 }, "note": note }));
+        let expect = json!({ &self.code_path: code.0 });
+        self.variants.push(VariantSource {
+            releases: Some(releases.to_owned()),
+            expect,
+            note,
+            ..VariantSource::default()
+        });
         self
     }
 
     /// Also accepts any other error.
-    pub fn or_another_error(mut self) -> Step {
-        let mut expect = self.json["expect"].clone();
+    pub fn or_another_error(self) -> Step {
+        let mut expect = self.source.expect.clone();
         expect[&self.code_path] = json!({ "not": 0 });
-        self.variants.push(json!({ "expect": expect, "note": "refused with another error code" }));
-        self
+        self.or(expect, "refused with another error code")
     }
 
     /// Also accepts this response.
     pub fn or(mut self, expect: Json, note: &str) -> Step {
-        self.variants.push(json!({ "expect": expect, "note": note }));
+        self.variants.push(VariantSource { expect, note: note.to_owned(), ..VariantSource::default() });
         self
     }
 
     pub fn keeps(mut self, variable: &str, path: &str) -> Step {
-        self.json["keep"][variable.trim_start_matches('$')] = path.into();
+        self.source.keep.insert(variable.trim_start_matches('$').to_owned(), path.to_owned());
         self
     }
 
@@ -192,45 +201,45 @@ impl Step {
     }
 
     pub fn within_ms(self, time: u64) -> Step {
-        self.option("within_ms", time)
+        self.set(|step| step.within_ms = Some(time))
     }
 
     pub fn after_ms(self, time: u64) -> Step {
-        self.option("after_ms", time)
+        self.set(|step| step.after_ms = Some(time))
     }
 
     /// Makes the case `unsupported` on a broker that answers otherwise.
     pub fn needed(self) -> Step {
         // The format allows no precondition among steps that are sent together.
-        if self.json["pipelined"] == true { self.should() } else { self.option("needs", true) }
+        if self.source.pipelined { self.should() } else { self.set(|step| step.needs = true) }
     }
 
     pub fn is_needed(&self) -> bool {
-        self.json["needs"] == true
+        self.source.needs
     }
 
     /// Whether a deviation in this step has the level of its case.
     pub fn is_binding(&self) -> bool {
-        !self.is_needed() && self.json["level"].is_null()
+        !self.is_needed() && self.source.level.is_none()
     }
 
     /// A deviation in this step breaks only a `should`.
     pub fn should(self) -> Step {
-        self.option("level", "should")
+        self.set(|step| step.level = Some(Level::Should))
     }
 
     pub fn by_guest(self) -> Step {
-        self.option("connection", GUEST)
+        self.on(GUEST)
     }
 
     /// Leaves the request waiting, on a connection of its own.
     pub fn left_waiting(self) -> Step {
-        self.option("connection", GUEST + 1).option("expect", "nothing")
+        self.on(GUEST + 1).expects("nothing")
     }
 
     /// Sends the next request before it reads the response to this one.
     pub fn pipelined(self) -> Step {
-        self.option("pipelined", true)
+        self.set(|step| step.pipelined = true)
     }
 
     /// Sends the request on a connection of its own, and reads its response with that of the next step.
@@ -239,36 +248,44 @@ impl Step {
     }
 
     pub fn beside_next_on(self, connection: usize) -> Step {
-        self.option("connection", connection).pipelined()
+        self.on(connection).pipelined()
     }
 
     pub fn on_another_connection(self) -> Step {
-        self.option("connection", GUEST + 1)
+        self.on(GUEST + 1)
     }
 
-    /// Sends the request to another node of a cluster: `follower` or `successor`.
-    pub fn to(self, node: &str) -> Step {
-        self.option("to", node)
+    /// Sends the request to another node of a cluster.
+    pub fn to(self, node: Recipient) -> Step {
+        self.set(|step| step.to = Some(node))
     }
 
-    /// What happens in a cluster before the request: `move-leader` or `kill-leader`.
-    pub fn before(self, upset: &str) -> Step {
-        self.option("before", upset)
+    /// What happens in a cluster before the request.
+    pub fn before(self, upset: Upset) -> Step {
+        self.set(|step| step.before = Some(upset))
     }
 
-    fn option(mut self, key: &str, value: impl Into<Json>) -> Step {
-        self.json[key] = value.into();
+    fn on(self, connection: usize) -> Step {
+        self.set(|step| step.connection = Some(connection))
+    }
+
+    fn expects(self, expect: impl Into<Json>) -> Step {
+        self.set(|step| step.expect = expect.into())
+    }
+
+    fn set(mut self, change: impl FnOnce(&mut StepSource)) -> Step {
+        change(&mut self.source);
         self
     }
 
-    pub fn into_json(self) -> Json {
-        let (api, version) = (self.api, self.version);
-        self.option("api", api).option("version", version).json
+    pub fn into_source(self) -> StepSource {
+        let version = Some(NamedVersion::Exact(ApiVersion(self.version)));
+        StepSource { api: Some(self.api.to_owned()), version, ..self.source }
     }
 
     /// The request alone, for `finally`.
-    pub fn into_cleanup(mut self) -> Json {
-        json!({ "api": self.api, "version": self.version, "send": self.json["send"].take() })
+    pub fn into_cleanup(self) -> StepSource {
+        StepSource { connection: None, ..self.into_source().request() }
     }
 }
 

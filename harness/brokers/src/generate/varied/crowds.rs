@@ -2,44 +2,46 @@
 
 use serde_json::{Value as Json, json};
 
-use super::{Check, Variation};
+use super::Variation;
+use crate::case::Source;
+use crate::case::configs::Need;
 use crate::generate::tables::requests::groups::{self, HEARTBEAT_MS, Protocol, SESSION_MS};
 use crate::generate::tables::requests::transactions::{self, Producer};
 use crate::generate::tables::step::{Step, variable};
-use crate::generate::written::{self, Written};
 use base::driver::group::member_id;
+use base::rows::Operator;
 
 /// A case has eight connections, and a classic member needs its own while it joins.
 const NEWCOMERS: usize = 7;
 /// The newcomers get so long to reach the coordinator before the first member ends the rebalance.
 const ARRIVAL_MS: u64 = 1000;
 
-pub(super) fn of(base: &'static Written) -> Vec<Variation> {
+pub(super) fn of(base: &'static Source) -> Vec<Variation> {
     let Some(version) = base.usual_version() else { return Vec::new() };
-    let alone = base.steps().iter().enumerate().take_while(|(_, step)| written::is_sent_alone(step));
-    let mut changes = alone.filter(|(_, step)| base.changes_state(step) && written::succeeds(step));
-    let variation =
-        |step: usize, name: &str, kind: String, complete: Box<dyn Fn(&mut Check) + Send + Sync>| Variation {
-            base,
-            version,
-            leading: step + 1,
-            step,
-            name: name.to_owned(),
-            situation: format!("{name} {kind}"),
-            sampled_one_in: 1,
-            complete,
-        };
-    let Some((at, first)) = changes.next().filter(|(_, step)| step["send"]["GroupId"] == "$group") else {
+    let alone = base.steps.iter().enumerate().take_while(|(_, step)| step.is_sent_alone());
+    let mut changes = alone.filter(|(_, step)| base.changes_state(step) && step.succeeds());
+    let variation = |step: usize, name: &str, kind: String, complete: Box<dyn Fn(&mut Source)>| Variation {
+        base,
+        operator: Operator::Crowd,
+        version,
+        leading: step + 1,
+        step,
+        name: name.to_owned(),
+        situation: format!("{name} {kind}"),
+        sampled_one_in: 1,
+        complete,
+    };
+    let Some((at, first)) = changes.next().filter(|(_, step)| step.send["GroupId"] == "$group") else {
         return Vec::new();
     };
     if let Some(protocol) = Protocol::with_heartbeat(base.api_of(first)) {
-        let join = first["send"].clone();
+        let join = first.send.clone();
         return vec![variation(at, "crowd", protocol.name(), Box::new(move |check| newer(check, protocol, &join)))];
     }
-    let kept = written::kept_from(first, "MemberId").zip(written::kept_from(first, "GenerationId"));
+    let kept = first.kept_from("MemberId").zip(first.kept_from("GenerationId"));
     let synced = changes.next().filter(|(_, step)| base.api_of(step) == "SyncGroup");
     let (Some((id, turn)), Some((end, _)), "JoinGroup") = (kept, synced, base.api_of(first)) else { return Vec::new() };
-    let kind = format!("classic {}", first["send"]["GroupInstanceId"].is_null());
+    let kind = format!("classic {}", first.send["GroupInstanceId"].is_null());
     let of_kind = |(name, work): (&str, Work)| {
         let founder = Founder { id: id.clone(), turn: turn.clone(), joined_at: at };
         variation(end, name, kind.clone(), Box::new(move |check| founder.meet_crowd(check, work)))
@@ -70,19 +72,19 @@ struct Founder {
 }
 
 impl Founder {
-    fn meet_crowd(&self, check: &mut Check, work: Work) {
+    fn meet_crowd(&self, check: &mut Source, work: Work) {
         let is_late = work != Work::AtOnce;
         let when = if is_late { ", after its first has outlived its session timeout" } else { "" };
-        check.case["requires"] = format!("A classic group grows to eight members{when}, and each can commit.").into();
-        check.provide("topic", json!({}));
-        let join = &mut check.list("steps")[self.joined_at];
+        check.head.requires = format!("A classic group grows to eight members{when}, and each can commit.");
+        check.given_mut().topic.get_or_insert_default();
+        let join = &mut check.steps[self.joined_at];
         if is_late {
-            join["send"]["SessionTimeoutMs"] = SESSION_MS.into();
+            join.send["SessionTimeoutMs"] = SESSION_MS.into();
         }
-        let join = join["send"].clone();
+        let join = join.send.clone();
         let mut steps = Vec::new();
         if is_late {
-            check.case["needs"]["group.min.session.timeout.ms"] = json!({ "at_most": SESSION_MS });
+            check.needs.insert("group.min.session.timeout.ms".to_owned(), Need::AtMost(SESSION_MS as i64));
             let beat = groups::heartbeat(&self.id, &*self.turn).after_ms(HEARTBEAT_MS);
             steps.extend(vec![beat; (SESSION_MS / HEARTBEAT_MS) as usize + 1]);
         }
@@ -96,12 +98,12 @@ impl Founder {
             let own = Producer::own();
             let commit = groups::from(own.commit_offset(9), &self.id, "$crowded");
             steps.extend([transactions::start(), own.add_group(), commit, own.commit()]);
-            check.provide("transaction", true.into());
-            check.list("finally").push(transactions::init().into_cleanup());
+            check.given_mut().transaction = true;
+            check.finally_mut().push(transactions::init().into_cleanup());
         }
-        check.list("steps").extend(steps.into_iter().map(Step::into_json));
+        check.steps.extend(steps.into_iter().map(Step::into_source));
         let leaves = Vec::from_iter(members.iter().map(|id| groups::leave(id).into_cleanup()));
-        check.list("finally").splice(..0, leaves);
+        check.finally_mut().splice(..0, leaves);
     }
 
     /// All members join as the first did, and it gives each another assignment.
@@ -127,9 +129,9 @@ impl Founder {
 }
 
 /// In the protocols of KIP-848 and later, no request waits for another member.
-fn newer(check: &mut Check, protocol: Protocol, join: &Json) {
+fn newer(check: &mut Source, protocol: Protocol, join: &Json) {
     let name = protocol.name();
-    check.case["requires"] = format!("A {name} group grows to eight members, and each stays in it.").into();
+    check.head.requires = format!("A {name} group grows to eight members, and each stays in it.");
     let ids = Vec::from_iter((0..NEWCOMERS).map(|number| (member_id(number as u64), variable("crowd", number))));
     let joins = |(id, epoch): &(String, String)| {
         let fields = join.as_object().into_iter().flatten().filter(|(field, _)| *field != "InstanceId");
@@ -137,6 +139,6 @@ fn newer(check: &mut Check, protocol: Protocol, join: &Json) {
         step.with("MemberId", &**id).keeps(epoch, "MemberEpoch")
     };
     let steps = ids.iter().map(joins).chain(ids.iter().map(|(id, epoch)| protocol.heartbeat(id, &**epoch)));
-    check.list("steps").extend(steps.map(Step::into_json));
-    check.list("finally").splice(..0, ids.iter().map(|(id, _)| protocol.leave(id).into_cleanup()));
+    check.steps.extend(steps.map(Step::into_source));
+    check.finally_mut().splice(..0, ids.iter().map(|(id, _)| protocol.leave(id).into_cleanup()));
 }

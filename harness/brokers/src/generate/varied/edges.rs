@@ -6,12 +6,13 @@ use std::sync::LazyLock;
 use codec::{ApiVersion, FieldDefault, FieldSpec, FieldType, Fixed, MessageKind, MessageSpec};
 use serde_json::{Value as Json, json};
 
-use super::{Check, Variation};
+use super::{Variation, end_with};
+use crate::case::source::{Source, StepSource};
 use crate::generate::boundaries::{self, FIXED, is_no_other_producer};
-use crate::generate::written::{self, Written};
 use base::api::{self, Access, ApiFacts};
 use base::case::bundled;
 use base::case::expect::map;
+use base::rows::Operator;
 
 /// The sample has one in so many of the hostile values, in an API that not every client uses.
 const SAMPLED_ONE_IN: u32 = 4;
@@ -47,19 +48,19 @@ enum Value {
     LongestScratchName,
 }
 
-pub(super) fn of(base: &'static Written) -> Vec<Variation> {
+pub(super) fn of(base: &'static Source) -> Vec<Variation> {
     let mut all = Vec::new();
     // An edge may end a request that others wait for.
-    let alone = base.steps().iter().enumerate().take_while(|(_, step)| written::is_sent_alone(step));
+    let alone = base.steps.iter().enumerate().take_while(|(_, step)| step.is_sent_alone());
     for (index, step) in alone.filter(|(index, step)| can_be_varied(step) && !may_wait(base, *index)) {
         let api = base.api_of(step);
         let (Some(facts), Some(spec)) = (api::named(api), definitions::bundled().api(api, MessageKind::Request)) else {
             continue;
         };
-        let only_reads = facts.access(Some(&step["send"])) == Access::Read;
+        let only_reads = facts.access(Some(&step.send)) == Access::Read;
         for (of_case, version) in versions(base, step) {
             let mut search = Search { spec, version, only_reads, edges: Vec::new() };
-            search.structure(&spec.fields, &step["send"], "", "");
+            search.structure(&spec.fields, &step.send, "", "");
             let variations = search.edges.into_iter().map(|edge| edge.variation(base, of_case, index, facts));
             all.extend(variations.flatten());
         }
@@ -67,29 +68,25 @@ pub(super) fn of(base: &'static Written) -> Vec<Variation> {
     all
 }
 
-fn can_be_varied(step: &Json) -> bool {
+fn can_be_varied(step: &StepSource) -> bool {
     // Only its response names a token, so the cleanup could not remove that of a varied request.
-    let keeps_token = written::kept_from(step, "Hmac").is_some();
-    written::succeeds(step)
-        && step["needs"].is_null()
-        && step["send"]["MaxWaitMs"].as_i64() <= Some(LONGEST_WAIT_MS)
-        && !keeps_token
+    let keeps_token = step.kept_from("Hmac").is_some();
+    step.succeeds() && !step.needs && step.send["MaxWaitMs"].as_i64() <= Some(LONGEST_WAIT_MS) && !keeps_token
 }
 
 /// Whether a step is the join or the sync of one of several members, which a broker may hold until the others have come.
-fn may_wait(base: &Written, index: usize) -> bool {
-    let is_new_member = |step: &&Json| base.api_of(step) == "JoinGroup" && step["send"]["MemberId"] == "";
-    ["JoinGroup", "SyncGroup"].contains(&base.api_of(&base.steps()[index]))
-        && base.steps()[..=index].iter().filter(is_new_member).count() > 1
+fn may_wait(base: &Source, index: usize) -> bool {
+    let is_new_member = |step: &&StepSource| base.api_of(step) == "JoinGroup" && step.send["MemberId"] == "";
+    ["JoinGroup", "SyncGroup"].contains(&base.api_of(&base.steps[index]))
+        && base.steps[..=index].iter().filter(is_new_member).count() > 1
 }
 
 /// Pairs a version of the case with that of its step. A step at the broker's highest version has unknown fields.
-fn versions(base: &Written, step: &Json) -> Vec<(ApiVersion, ApiVersion)> {
-    if step["version"].is_null() && base.api_of(step) == base.api {
+fn versions(base: &Source, step: &StepSource) -> Vec<(ApiVersion, ApiVersion)> {
+    if base.sets_version_of(step) {
         return base.usual_and_highest_version().map(|version| (version, version)).collect();
     }
-    let named = step["version"].as_i64().and_then(|version| i16::try_from(version).ok());
-    Vec::from_iter(base.usual_version().zip(named.map(ApiVersion)))
+    Vec::from_iter(base.usual_version().zip(step.exact_version()))
 }
 
 /// Finds the edges of a request.
@@ -185,20 +182,20 @@ fn names_resource(field: &FieldSpec, now: &Json) -> bool {
 impl Edge {
     fn variation(
         self,
-        base: &'static Written,
+        base: &'static Source,
         version: ApiVersion,
         index: usize,
         facts: &'static ApiFacts,
     ) -> Option<Variation> {
-        let (api, step) = (&*facts.name, &base.steps()[index]);
+        let (api, step) = (&*facts.name, &base.steps[index]);
         let is_hostile = !self.is_in_real_traffic(api);
-        // Written cases and the codec's cases have the other nulls and empty lists.
+        // Source cases and the codec's cases have the other nulls and empty lists.
         if is_hostile && [Value::Null, Value::NoElement].contains(&self.value) {
             return None;
         }
         // These depend on few fields, and none on the length of a text.
         if ![Value::LongestText, Value::LongestScratchName].contains(&self.value) {
-            let body = self.applied_to(&step["send"]);
+            let body = self.applied_to(&step.send);
             let is_spared = !facts.is_disruptive(Some(&body)) && facts.access(Some(&body)) != Access::BrokerWrite;
             if !is_spared || !facts.is_answered((&body).into()) {
                 return None;
@@ -211,10 +208,10 @@ impl Edge {
         let field = Vec::from_iter(words.into_iter().map(cases::kebab)).join("-");
         Some(Variation {
             base,
+            operator: Operator::Edge,
             version,
             // A step that waits for a state goes first, unless it changes that state.
-            leading: index
-                + usize::from(!step["within_ms"].is_null() && facts.access(Some(&step["send"])) == Access::Read),
+            leading: index + usize::from(step.within_ms.is_some() && facts.access(Some(&step.send)) == Access::Read),
             step: index,
             name: format!("edge-{field}-{}", self.word),
             situation: format!("edge {api} {} {}", self.path, self.word),
@@ -253,7 +250,7 @@ impl Edge {
         body
     }
 
-    fn complete(&self, check: &mut Check, api: &str, step: &Json, is_hostile: bool) {
+    fn complete(&self, check: &mut Source, api: &str, step: &StepSource, is_hostile: bool) {
         let Edge { path, word, .. } = self;
         let value = match self.value {
             Value::Number(number) => number.to_string(),
@@ -261,16 +258,15 @@ impl Edge {
             Value::LongestText | Value::LongestScratchName => "a text of about 32 kB".to_owned(),
             Value::Null | Value::Empty => (*word).to_owned(),
         };
-        check.case["requires"] = format!("If {path} of {api} is {value}, a broker answers, and keeps its data.").into();
-        let mut varied = written::request_of(step);
-        varied["send"] = self.applied_to(&step["send"]);
-        check.end_with(varied, api, is_hostile);
+        check.head.requires = format!("If {path} of {api} is {value}, a broker answers, and keeps its data.");
+        end_with(check, StepSource { send: self.applied_to(&step.send), ..step.request() }, is_hostile);
         // A broker may have created something under the other name, so the cleanup is repeated with that.
-        if let Some(old) = step["send"].pointer(&self.pointer).and_then(Json::as_str).filter(|old| !old.is_empty())
+        if let Some(old) = step.send.pointer(&self.pointer).and_then(Json::as_str).filter(|old| !old.is_empty())
             && [Value::LongestText, Value::LongestScratchName].contains(&self.value)
         {
-            let renamed = |step: &Json| map(step, &|text| if text == old { self.json() } else { text.into() });
-            let cleanup = check.list("finally");
+            let rename = |text: &str| if text == old { self.json() } else { text.into() };
+            let renamed = |step: &StepSource| StepSource { send: map(&step.send, &rename), ..step.clone() };
+            let cleanup = check.finally_mut();
             cleanup.extend(Vec::from_iter(cleanup.iter().map(renamed).filter(|one| !cleanup.contains(one))));
         }
     }

@@ -3,12 +3,13 @@
 
 use serde_json::{Value as Json, json};
 
-use super::{Check, Variation};
+use super::{Variation, end_with};
+use crate::case::source::{Source, StepSource};
 use crate::generate::tables::requests::groups::{self, Protocol};
 use crate::generate::tables::requests::logs::produce;
 use crate::generate::tables::requests::transactions::{self, Producer};
 use crate::generate::tables::step::Step;
-use crate::generate::written::{self, Written};
+use base::rows::Operator;
 
 const SAMPLED_ONE_IN: u32 = 8;
 /// The end of a transaction takes a moment to reach its partitions.
@@ -43,19 +44,19 @@ struct Member {
     instance: Json,
 }
 
-pub(super) fn of(base: &'static Written) -> Vec<Variation> {
+pub(super) fn of(base: &'static Source) -> Vec<Variation> {
     let (Some(version), true) = (base.usual_version(), uses_first_protocol(base)) else { return Vec::new() };
     let (mut cast, mut history, mut all) = (Cast::default(), Vec::new(), Vec::new());
-    let steps = base.steps().iter().enumerate().take_while(|(_, step)| base.api_of(step) != "DeleteTopics");
+    let steps = base.steps.iter().enumerate().take_while(|(_, step)| base.api_of(step) != "DeleteTopics");
     for (index, step) in steps.filter(|(_, step)| base.changes_state(step)) {
         let api = base.api_of(step);
         cast.hear(api, step);
-        if !written::succeeds(step) {
+        if !step.succeeds() {
             continue;
         }
         history.push(told(api, step));
         history.dedup();
-        if !written::is_sent_alone(step) {
+        if !step.is_sent_alone() {
             continue;
         }
         let ends_transaction = ["EndTxn", "InitProducerId"].contains(&api);
@@ -65,11 +66,12 @@ pub(super) fn of(base: &'static Written) -> Vec<Variation> {
                 actor.replace('-', " "),
                 request.api,
                 index + 1,
-                base.slug()
+                base.head.id
             );
             let request = if ends_transaction { request.after_ms(SETTLING_MS) } else { request };
             all.push(Variation {
                 base,
+                operator: Operator::Next,
                 version,
                 leading: index + 1,
                 step: index,
@@ -84,63 +86,63 @@ pub(super) fn of(base: &'static Written) -> Vec<Variation> {
 }
 
 /// The requests here are those of the first protocol of transactions. The table `states` has those of KIP-890.
-fn uses_first_protocol(base: &Written) -> bool {
-    let is_of_second = |step: &Json| {
-        let version = base.version_of(step);
+fn uses_first_protocol(base: &Source) -> bool {
+    let is_of_second = |step: &StepSource| {
+        let version = base.version_of(step).map(|version| version.0);
         match base.api_of(step) {
             "EndTxn" | "TxnOffsetCommit" => version.is_none_or(|version| version >= 5),
-            "Produce" => step["send"]["TransactionalId"].is_string() && version.is_none_or(|version| version >= 12),
+            "Produce" => step.send["TransactionalId"].is_string() && version.is_none_or(|version| version >= 12),
             _ => false,
         }
     };
-    !base.steps().iter().any(is_of_second)
+    !base.steps.iter().any(is_of_second)
 }
 
 /// What a step adds to the history of a case.
-fn told(api: &str, step: &Json) -> String {
+fn told(api: &str, step: &StepSource) -> String {
     // The names of variables and instances differ from case to case.
-    let value = |field: &&str| match &step["send"][*field] {
+    let value = |field: &&str| match &step.send[*field] {
         Json::String(_) => "some".to_owned(),
         other => other.to_string(),
     };
-    let kind = if step["send"]["TransactionalId"].is_string() { "transactional" } else { "" };
+    let kind = if step.send["TransactionalId"].is_string() { "transactional" } else { "" };
     format!("{api} {kind} {:?}", Vec::from_iter(TELLING.iter().map(value)))
 }
 
-fn complete(check: &mut Check, requires: &str, request: Step) {
-    check.case["requires"] = requires.into();
-    let (api, step) = (request.api, request.into_json());
-    for (resource, plain) in [("topic", json!({})), ("group", true.into())] {
-        if step.to_string().contains(&format!("${resource}")) {
-            check.provide(resource, plain);
-        }
+fn complete(check: &mut Source, requires: &str, request: Step) {
+    check.head.requires = requires.to_owned();
+    let step = request.into_source();
+    let text = json!(step).to_string();
+    if text.contains("$topic") {
+        check.given_mut().topic.get_or_insert_default();
     }
-    check.end_with(step, api, false);
-    if check.case["given"]["transaction"] == true {
+    check.given_mut().group |= text.contains("$group");
+    end_with(check, step, false);
+    if check.given().transaction {
         // A new producer aborts whatever is open.
-        check.list("finally").insert(0, transactions::init().into_cleanup());
+        check.finally_mut().insert(0, transactions::init().into_cleanup());
     }
 }
 
 impl Cast {
-    fn hear(&mut self, api: &str, step: &Json) {
-        let body = &step["send"];
+    fn hear(&mut self, api: &str, step: &StepSource) {
+        let body = &step.send;
         match api {
             "InitProducerId" => self.hear_init(step),
             "JoinGroup" => self.hear_join(step),
             _ if let Some(protocol) = Protocol::with_heartbeat(api) => self.hear_heartbeat(protocol, step),
-            _ if written::succeeds(step) => self.producers.iter_mut().for_each(|writer| writer.hear(api, body)),
+            _ if step.succeeds() => self.producers.iter_mut().for_each(|writer| writer.hear(api, body)),
             _ => {}
         }
     }
 
-    fn hear_init(&mut self, step: &Json) {
-        let is_transactional = step["send"]["TransactionalId"] == "$transaction";
+    fn hear_init(&mut self, step: &StepSource) {
+        let is_transactional = step.send["TransactionalId"] == "$transaction";
         let earlier = self.producers.iter().rfind(|writer| is_transactional && writer.is_transactional);
-        let id = written::kept_from(step, "ProducerId").map(Json::from);
+        let id = step.kept_from("ProducerId").map(Json::from);
         let id = id.or_else(|| Some(earlier?.producer.id.clone()));
-        if let (Some(id), Some(epoch)) = (id, written::kept_from(step, "ProducerEpoch"))
-            && (is_transactional || step["send"]["TransactionalId"].is_null())
+        if let (Some(id), Some(epoch)) = (id, step.kept_from("ProducerEpoch"))
+            && (is_transactional || step.send["TransactionalId"].is_null())
         {
             self.producers.push(Writer {
                 producer: Producer { id, epoch: epoch.into() },
@@ -152,21 +154,21 @@ impl Cast {
         }
     }
 
-    fn hear_join(&mut self, step: &Json) {
-        let (body, instance) = (&step["send"], &step["send"]["GroupInstanceId"]);
+    fn hear_join(&mut self, step: &StepSource) {
+        let (body, instance) = (&step.send, &step.send["GroupInstanceId"]);
         let returns = !instance.is_null() && self.members.iter().any(|member| member.instance == *instance);
         self.joins += usize::from(body["MemberId"] == "" && !returns);
         self.add_member(None, step, "GenerationId", instance);
     }
 
-    fn hear_heartbeat(&mut self, protocol: Protocol, step: &Json) {
-        self.add_member(Some(protocol), step, "MemberEpoch", &step["send"]["InstanceId"]);
+    fn hear_heartbeat(&mut self, protocol: Protocol, step: &StepSource) {
+        self.add_member(Some(protocol), step, "MemberEpoch", &step.send["InstanceId"]);
     }
 
-    fn add_member(&mut self, protocol: Option<Protocol>, step: &Json, turn: &str, instance: &Json) {
-        let sent = step["send"]["MemberId"].as_str().filter(|id| !id.is_empty()).map(str::to_owned);
-        if let (Some(id), Some(turn)) = (written::kept_from(step, "MemberId").or(sent), written::kept_from(step, turn))
-            && step["send"]["GroupId"] == "$group"
+    fn add_member(&mut self, protocol: Option<Protocol>, step: &StepSource, turn: &str, instance: &Json) {
+        let sent = step.send["MemberId"].as_str().filter(|id| !id.is_empty()).map(str::to_owned);
+        if let (Some(id), Some(turn)) = (step.kept_from("MemberId").or(sent), step.kept_from(turn))
+            && step.send["GroupId"] == "$group"
         {
             self.members.push(Member { protocol, id, turn, instance: instance.clone() });
         }

@@ -4,9 +4,10 @@
 use codec::ErrorCode;
 use serde_json::{Value as Json, json};
 
-use super::{Check, Variation};
+use super::Variation;
+use crate::case::source::{Source, StepSource};
 use crate::generate::tables::requests::logs::{IN_FLIGHT, OLD_AGE};
-use crate::generate::written::{self, Written};
+use base::rows::{Level, Operator};
 
 /// The most requests that an idempotent producer has in flight.
 const OF_A_PRODUCER: usize = 5;
@@ -32,30 +33,31 @@ enum Way {
     NextInSession,
 }
 
-pub(super) fn of(base: &'static Written) -> Vec<Variation> {
+pub(super) fn of(base: &'static Source) -> Vec<Variation> {
     let Some(version) = base.usual_version() else { return Vec::new() };
-    let alone = base.steps().iter().enumerate().take_while(|(_, step)| written::is_sent_alone(step));
-    let own = alone.filter(|(_, step)| base.api_of(step) == base.api && written::succeeds(step));
-    let variation = |(index, step): (usize, &'static Json)| {
+    let alone = base.steps.iter().enumerate().take_while(|(_, step)| step.is_sent_alone());
+    let own = alone.filter(|(_, step)| base.api_of(step) == base.api && step.succeeds());
+    let variation = |(index, step): (usize, &'static StepSource)| {
         let way = Way::of(base, step)?;
         let (times, kind) = if let Way::InFlight = way { (IN_FLIGHT, "in-flight") } else { (OLD_AGE, "in-a-row") };
         Some(Variation {
             base,
+            operator: Operator::Again,
             version,
             leading: index + 1,
             step: index,
             name: format!("again-{times}-{kind}"),
-            situation: format!("again {} {kind} {}", base.api, step["send"]["TransactionalId"].is_string()),
+            situation: format!("again {} {kind} {}", base.api, step.send["TransactionalId"].is_string()),
             sampled_one_in: 1,
-            complete: Box::new(move |check| way.complete(check, base.api, step, times)),
+            complete: Box::new(move |check| way.complete(check, &base.api, step, times)),
         })
     };
     own.filter_map(variation).collect()
 }
 
 impl Way {
-    fn of(base: &Written, step: &Json) -> Option<Way> {
-        let body = &step["send"];
+    fn of(base: &Source, step: &StepSource) -> Option<Way> {
+        let body = &step.send;
         if let Some(batch) = body.pointer(BATCH) {
             return batch["BaseSequence"]
                 .as_i64()
@@ -65,7 +67,7 @@ impl Way {
         match body["SessionEpoch"].as_i64() {
             Some(1..) => Some(Way::NextInSession),
             Some(0) => None,
-            _ => (!base.changes_state(step) || REPEATABLE.contains(&base.api)).then_some(Way::InFlight),
+            _ => (!base.changes_state(step) || REPEATABLE.contains(&&*base.api)).then_some(Way::InFlight),
         }
     }
 
@@ -82,15 +84,15 @@ impl Way {
         }
     }
 
-    fn complete(self, check: &mut Check, api: &str, step: &Json, times: usize) {
+    fn complete(self, check: &mut Source, api: &str, step: &StepSource, times: usize) {
         let how = if let Way::InFlight = self { "that are in flight at once" } else { "that follow each other" };
-        check.case["requires"] = format!("A broker answers {times} {api} requests {how}, and keeps its data.").into();
+        check.head.requires = format!("A broker answers {times} {api} requests {how}, and keeps its data.");
         if !matches!(self, Way::InFlight) {
-            (check.case["level"], check.case["harm"]) = ("must".into(), HARM_OF_AGE.into());
+            (check.head.level, check.head.harm) = (Level::Must, Some(HARM_OF_AGE.to_owned()));
         }
         for number in 1..=times {
-            let mut again = written::request_of(step);
-            let (body, is_last) = (&mut again["send"], number == times);
+            let mut again = step.request();
+            let (body, is_last) = (&mut again.send, number == times);
             if !body["MaxWaitMs"].is_null() {
                 body["MaxWaitMs"] = 0.into();
             }
@@ -105,11 +107,9 @@ impl Way {
             if let Some((counter, added)) = counter {
                 *counter = (counter.as_i64().unwrap_or(0) + added as i64).into();
             }
-            again["expect"] = self.expectation();
-            if is_pipelined && !is_last {
-                again["pipelined"] = true.into();
-            }
-            check.list("steps").push(again);
+            again.expect = self.expectation();
+            again.pipelined = is_pipelined && !is_last;
+            check.steps.push(again);
         }
     }
 }

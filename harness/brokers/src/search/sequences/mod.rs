@@ -90,7 +90,6 @@ mod guest;
 mod logs;
 mod operators;
 mod queues;
-pub(super) mod recorded;
 pub(super) mod saved;
 mod scene;
 pub(super) mod shapes;
@@ -104,14 +103,16 @@ pub(super) mod view;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use anyhow::anyhow;
 use codec::{ApiVersion, Protocol, VersionRange};
 use messages::owned::{ApiVersionsRequest, ConsumerGroupHeartbeatRequest, Request as _, ShareGroupHeartbeatRequest};
-use serde_json::{Map, Value as Json, json};
+use serde_json::Value as Json;
 
 use self::scene::{Acts, Scene};
 use crate::Case;
+use crate::case::source::{Given, NamedVersion, Source, StepSource};
 use crate::case::template::texts_in;
+use base::case::file::HeadSource;
+use base::rows::{Level, Origin};
 
 /// A sequence ends with the act that reaches this number of steps.
 const STEPS: usize = 40;
@@ -216,21 +217,18 @@ impl Move {
     }
 
     /// The step of a case.
-    fn to_json(&self) -> Map<String, Json> {
-        let mut step = Map::from_iter([("api", json!(self.api)), ("version", json!(self.version))].map(owned));
-        step.insert("send".to_owned(), self.body.clone());
+    fn to_step(&self) -> StepSource {
         let connection = if self.is_of_guest { GUEST } else { usize::from(self.timing == Timing::Blocks) };
-        step.extend((connection > 0).then(|| owned(("connection", connection.into()))));
-        step.extend(self.is_open().then(|| owned(("pipelined", true.into()))));
-        if !self.keep.is_empty() {
-            step.insert("keep".to_owned(), self.keep.iter().cloned().collect());
+        StepSource {
+            api: Some(self.api.to_owned()),
+            version: Some(NamedVersion::Exact(ApiVersion(self.version))),
+            connection: (connection > 0).then_some(connection),
+            send: self.body.clone(),
+            pipelined: self.is_open(),
+            keep: self.keep.iter().map(|(name, path)| (name.clone(), (*path).to_owned())).collect(),
+            ..StepSource::default()
         }
-        step
     }
-}
-
-fn owned((key, value): (&str, Json)) -> (String, Json) {
-    (key.to_owned(), value)
 }
 
 /// Requests on a new scratch topic, and on groups and transactions of their own.
@@ -316,29 +314,32 @@ impl Sequence {
         names.filter(|name| scene::kind_of(name) == Some(kind)).collect()
     }
 
-    /// A case file with these steps. `head` has the keys that all cases share.
-    fn file(&self, protocol: &Protocol, common: &Common, api: &str, mut head: Json, steps: Vec<Json>) -> Json {
-        let mut given = json!({ "topic": self.configs });
-        for (key, names) in [("group", groups::NAMES), ("transaction", transactions::NAMES)] {
-            if names.iter().any(|name| self.names(name)) {
-                given[key] = true.into();
-            }
+    /// A case about `api` with its steps, which expect nothing.
+    fn source(&self, protocol: &Protocol, common: &Common, api: &str, head: HeadSource) -> Source {
+        let has_guest = self.names(guest::PRINCIPAL) || self.moves.iter().any(|one| one.is_of_guest);
+        let given = Given {
+            topic: Some(self.configs.clone()),
+            group: groups::NAMES.iter().any(|name| self.names(name)),
+            transaction: transactions::NAMES.iter().any(|name| self.names(name)),
+            guest: has_guest.then_some(GUEST),
+            ..Given::default()
+        };
+        Source {
+            api: api.to_owned(),
+            origin: Origin::Own,
+            head: HeadSource { level: Level::Observed, ..head },
+            given: Some(given),
+            steps: self.moves.iter().map(Move::to_step).collect(),
+            finally: Some(self.cleanup(protocol, common).iter().map(Move::to_step).collect()),
+            ..Source::default()
         }
-        if self.names(guest::PRINCIPAL) || self.moves.iter().any(|one| one.is_of_guest) {
-            given["guest"] = GUEST.into();
-        }
-        head["given"] = given;
-        head["steps"] = steps.into();
-        head["finally"] = self.cleanup(protocol, common).iter().map(|one| Json::from(one.to_json())).collect();
-        json!({ "api": api, "cases": [head] })
     }
 
     /// The case that plays it. The scratch names follow from `number`.
     pub fn case(&self, protocol: &Protocol, common: &Common, number: u64) -> anyhow::Result<Case> {
-        let head = json!({ "id": format!("sequence-{number}"), "versions": "0", "level": "observed", "cite": [], "requires": "" });
-        let steps = self.moves.iter().map(|one| one.to_json().into()).collect();
-        let file = self.file(protocol, common, ApiVersionsRequest::API, head, steps).to_string();
-        only(crate::load_linted(&[("sequence", &file)], protocol))
+        let head =
+            HeadSource { id: format!("sequence-{number}"), versions: VERSION.to_string(), ..HeadSource::default() };
+        self.source(protocol, common, ApiVersionsRequest::API, head).load(protocol).map_err(anyhow::Error::msg)
     }
 }
 
@@ -375,9 +376,3 @@ pub fn apis(protocol: &Protocol) -> BTreeSet<&'static str> {
 
 /// The version at which [`Sequence::case`] runs.
 pub(super) const VERSION: ApiVersion = ApiVersion(0);
-
-fn only(loaded: Result<Vec<Case>, Vec<base::case::Lint>>) -> anyhow::Result<Case> {
-    let first =
-        |errors: Vec<base::case::Lint>| anyhow!("{}", errors.first().map(ToString::to_string).unwrap_or_default());
-    loaded.map_err(first)?.pop().ok_or_else(|| anyhow!("the file has no case"))
-}

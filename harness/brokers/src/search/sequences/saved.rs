@@ -4,16 +4,19 @@ use std::collections::BTreeMap;
 
 use codec::Protocol;
 use messages::owned::{ConsumerGroupHeartbeatRequest, Request as _};
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
 
 use super::view::STAND_INS;
 use super::{ASSIGNMENT_INTERVAL, AT_ONCE_MS, CLEANER, Common, Move, Sequence, Timing};
+use crate::case::Source;
+use crate::case::configs::Need;
 use crate::case::template::texts_in;
 use crate::search::difference::Difference;
 use crate::{Case, Consent};
 use base::api;
 use base::case::expect::Datum;
+use base::case::file::HeadSource;
 
 /// The path of a difference in when a response comes, and its two values.
 pub(crate) const WHEN: &str = "the time of the response";
@@ -33,26 +36,38 @@ pub(crate) struct Witness<'w> {
     pub reference: &'w str,
 }
 
+/// What the step that shows a difference expects.
+struct Ending {
+    expect: Json,
+    deadline_ms: Option<u64>,
+}
+
+impl Ending {
+    fn of(expect: Json) -> Ending {
+        Ending { expect, deadline_ms: None }
+    }
+}
+
 impl Witness<'_> {
     /// Returns case files that may tell the brokers apart, the most precise first, each with its case.
     pub fn cases(&self, protocol: &Protocol, common: &Common) -> Vec<(Json, Case)> {
         self.endings().into_iter().filter_map(|ending| self.case(protocol, common, ending).ok()).collect()
     }
 
-    /// The keys of the step that shows the difference.
-    fn endings(&self) -> Vec<Json> {
+    /// The ways to expect what the first broker did in the step that shows the difference.
+    fn endings(&self) -> Vec<Ending> {
         let Difference { path, values: [want, got] } = self.difference;
         let usual = self.codes(self.step);
         if path == WHEN {
             let waits = want.as_ref().is_some_and(|want| want == TIMES[1]);
             return vec![if waits {
-                json!({ "expect": "silent" })
+                Ending::of("silent".into())
             } else {
-                json!({ "expect": usual, "deadline_ms": AT_ONCE_MS })
+                Ending { expect: usual, deadline_ms: Some(AT_ONCE_MS) }
             }];
         }
         if path.is_empty() {
-            return vec![json!({ "expect": usual })];
+            return vec![Ending::of(usual)];
         }
         let own = Vec::from_iter(self.sequence.moves[self.step].keep.iter().map(|(name, _)| format!("${name}")));
         let can_say = |value: &Json| is_plain(value) && !own.iter().any(|name| value == name);
@@ -89,26 +104,52 @@ impl Witness<'_> {
         expected.extend(
             values.filter(|(_, values)| values.iter().all(can_say)).take(2).map(|(path, values)| (path, values.into())),
         );
-        expected.into_iter().map(|(path, value)| json!({ "expect": { path: value } })).collect()
+        expected.into_iter().map(|(path, value)| Ending::of(json!({ path: value }))).collect()
     }
 
     fn codes(&self, step: usize) -> Json {
         codes(&self.sequence.moves[step], &self.views[step][0])
     }
 
-    fn case(&self, protocol: &Protocol, common: &Common, ending: Json) -> anyhow::Result<(Json, Case)> {
-        let mut expected =
-            Vec::from_iter((0..self.sequence.moves.len()).map(|step| json!({ "expect": self.codes(step) })));
-        expected[self.step] = ending;
+    /// Returns a case file, and its case.
+    fn case(&self, protocol: &Protocol, common: &Common, ending: Ending) -> anyhow::Result<(Json, Case)> {
+        let (moves, last) = (&self.sequence.moves, &self.sequence.moves[self.step]);
         let path = &self.difference.path;
         let what = if path.is_empty() { "the response".to_owned() } else { without_selectors(path) };
-        let requires = format!("After these steps, {what} is as on {}.", self.reference);
-        Draft { sequence: self.sequence, about: self.step, expected, requires }.case(protocol, common)
+        let head = HeadSource {
+            versions: last.version.to_string(),
+            cite: vec![format!("{}Response", last.api)],
+            requires: format!("After these steps, {what} is as on {}.", self.reference),
+            ..HeadSource::default()
+        };
+        let mut source = self.sequence.source(protocol, common, last.api, head);
+        // A coordinator learns of the new topic a little later than its leader.
+        let first_pause = if moves.iter().any(|one| one.api.contains("Group")) { PACE_MS } else { 0 };
+        for (index, step) in source.steps.iter_mut().enumerate() {
+            let pause = moves[..index].last().map_or(first_pause, |before| before.pause_ms(PACE_MS));
+            (step.after_ms, step.expect) = ((pause > 0).then_some(pause), self.codes(index));
+        }
+        let step = &mut source.steps[self.step];
+        (step.expect, step.deadline_ms) = (ending.expect, ending.deadline_ms);
+        let text = json!([source.steps, self.sequence.configs]).to_string();
+        source.head.id = format!("sequence-{}", codec::hex(&Sha256::digest(text)[..4]));
+        if moves.iter().any(|one| one.timing == Timing::Compacts) {
+            source.needs.insert(CLEANER.0.to_owned(), Need::AtMost(CLEANER.1 as i64));
+        }
+        if self.sequence.sends(ConsumerGroupHeartbeatRequest::API) {
+            source.needs.insert(ASSIGNMENT_INTERVAL.to_owned(), Need::AtMost(0));
+        }
+        forget_unused(&mut source);
+        let load = |source: &Source| source.load(protocol).map_err(anyhow::Error::msg);
+        let is_hostile = load(&source)?.needed.contains(&Consent::Hostile);
+        source.consent = Some(if is_hostile { Consent::Hostile } else { Consent::Writes });
+        let case = load(&source)?;
+        case.lints(protocol).pop().map_or(Ok((source.to_file(), case)), |lint| Err(anyhow::Error::msg(lint)))
     }
 }
 
 /// Expects the error codes in the view of a response.
-pub(super) fn codes(asked: &Move, view: &Json) -> Json {
+fn codes(asked: &Move, view: &Json) -> Json {
     if asked.is_unanswered() {
         return "nothing".into();
     }
@@ -129,64 +170,16 @@ pub(super) fn codes(asked: &Move, view: &Json) -> Json {
     Json::Object(expected.collect())
 }
 
-/// A sequence with expectations.
-pub(super) struct Draft<'d> {
-    pub sequence: &'d Sequence,
-    /// The step that gives the case its API and its version.
-    pub about: usize,
-    /// More keys for each step.
-    pub expected: Vec<Json>,
-    pub requires: String,
-}
-
-impl Draft<'_> {
-    /// Returns a case file, and its case.
-    pub fn case(self, protocol: &Protocol, common: &Common) -> anyhow::Result<(Json, Case)> {
-        let (moves, last) = (&self.sequence.moves, &self.sequence.moves[self.about]);
-        let mut steps: Vec<Map<String, Json>> = moves.iter().map(Move::to_json).collect();
-        // A coordinator learns of the new topic a little later than its leader.
-        let first_pause = if moves.iter().any(|one| one.api.contains("Group")) { PACE_MS } else { 0 };
-        for (index, step) in steps.iter_mut().enumerate() {
-            let pause = moves[..index].last().map_or(first_pause, |before| before.pause_ms(PACE_MS));
-            step.extend((pause > 0).then(|| ("after_ms".to_owned(), pause.into())));
-            step.extend(self.expected[index].as_object().cloned().unwrap_or_default());
-        }
-        let text = json!([steps, self.sequence.configs]).to_string();
-        let id = format!("sequence-{}", codec::hex(&Sha256::digest(text)[..4]));
-        let mut head = json!({
-            "id": id, "versions": last.version.to_string(), "level": "observed", "consent": "hostile",
-            "cite": [format!("{}Response", last.api)], "requires": self.requires,
-        });
-        if moves.iter().any(|one| one.timing == Timing::Compacts) {
-            head["needs"][CLEANER.0] = json!({ "at_most": CLEANER.1 });
-        }
-        if self.sequence.sends(ConsumerGroupHeartbeatRequest::API) {
-            head["needs"][ASSIGNMENT_INTERVAL] = json!({ "at_most": 0 });
-        }
-        let mut file =
-            self.sequence.file(protocol, common, last.api, head, steps.into_iter().map(Json::from).collect());
-        forget_unused(&mut file);
-        let load = |file: &Json| super::only(crate::load(&[("sequence", &file.to_string())], protocol));
-        if !load(&file)?.needed.contains(&Consent::Hostile) {
-            file["cases"][0]["consent"] = "writes".into();
-        }
-        Ok((file.clone(), load(&file)?))
-    }
-}
-
 /// Removes the variables that no step uses.
-fn forget_unused(file: &mut Json) {
-    let texts = texts_in(file).join(" ");
-    for step in file["cases"][0]["steps"].as_array_mut().into_iter().flatten().filter_map(Json::as_object_mut) {
-        step.get_mut("keep").and_then(Json::as_object_mut).into_iter().for_each(|keep| {
-            keep.retain(|name, _| texts.contains(&format!("${name}")));
-        });
-        step.retain(|key, value| key != "keep" || *value != json!({}));
+fn forget_unused(source: &mut Source) {
+    let texts = texts_in(&json!(source)).join(" ");
+    for step in &mut source.steps {
+        step.keep.retain(|name, _| texts.contains(&format!("${name}")));
     }
 }
 
 /// Whether a case can expect this value as it is.
-pub(super) fn is_plain(value: &Json) -> bool {
+fn is_plain(value: &Json) -> bool {
     !value.is_object() && !value.is_array() && !STAND_INS.iter().any(|text| value == text)
 }
 
@@ -197,7 +190,7 @@ pub(crate) fn without_selectors(path: &str) -> String {
 }
 
 /// The sorted values at each path without selectors.
-pub(super) fn columns(view: &Json) -> BTreeMap<String, Vec<Json>> {
+fn columns(view: &Json) -> BTreeMap<String, Vec<Json>> {
     fn collect(path: &str, value: &Json, all: &mut BTreeMap<String, Vec<Json>>) {
         match value {
             Json::Object(fields) if !fields.contains_key("hex") => {

@@ -2,6 +2,7 @@ use messages::owned::{
     CreateAclsRequest, DeleteAclsRequest, FetchRequest, JoinGroupRequest, MetadataRequest, ProduceRequest,
     ShareAcknowledgeRequest,
 };
+use serde_json::json;
 
 use super::view::Names;
 use super::*;

@@ -33,8 +33,10 @@ fn start(scene: &mut Scene, number: usize, old: Option<&Producer>) -> Option<Pro
     let mut body = json!({ "TransactionalId": transaction, "TransactionTimeoutMs": 60_000 });
     // A producer may name itself to get its next epoch (KIP-360).
     if let Some(old) = old.filter(|_| scene.one_in(2)) {
-        body.as_object_mut()?
-            .extend([("ProducerId", json!(old.id)), ("ProducerEpoch", json!(old.epoch))].map(super::owned));
+        body.as_object_mut()?.extend(
+            [("ProducerId", json!(old.id)), ("ProducerEpoch", json!(old.epoch))]
+                .map(|(key, value)| (key.to_owned(), value)),
+        );
     }
     scene.say::<InitProducerIdRequest>(..=5, body)?.timing = Timing::Lags;
     old.iter().flat_map(|old| &old.added).for_each(|place| scene.state.append(*place, 1));

@@ -7,6 +7,7 @@ use codec::ErrorCode;
 use serde_json::json;
 
 use super::State::{self, *};
+use crate::case::configs::Need;
 use crate::generate::tables::cell::{Cell, Table};
 use crate::generate::tables::requests::groups::*;
 use crate::generate::tables::step::{Step, send};
@@ -110,7 +111,7 @@ fn old_member() -> Cell {
     let requires = "A member that is older than its session timeout commits, rebalances and leaves as a new one does.";
     ORDINARY
         .cell(&beat("$turn"), "old member", requires)
-        .needs("group.min.session.timeout.ms", json!({ "at_most": SESSION_MS }))
+        .needs("group.min.session.timeout.ms", Need::AtMost(SESSION_MS as i64))
         .after(start)
         .then(ages.into_iter().chain(alone).chain(rebalance).chain(work))
         .finally([leave("$me"), leave("$other")])

@@ -1,12 +1,12 @@
 //! The configs of a topic, a node and the cluster, as far as their effect shows in a log.
 
 use codec::ErrorCode;
-use serde_json::json;
 
 use super::event::Event::{self, *};
 use super::event::Subject::Topic;
 use super::logs::write;
 use super::state::*;
+use crate::case::configs::Need;
 use crate::generate::tables::cell::Cell;
 use crate::generate::tables::requests::configs::{CLUSTER, NODE, Resource, TOPIC};
 use crate::generate::tables::requests::logs::*;
@@ -89,8 +89,8 @@ fn retention((word, level): (&str, Resource<'static>), of_topic: &'static str, l
     let stays = [write(&["a"]).needed(), starts_at(0, 0).after_ms(limit + 2 * CHECK_MS)];
     let prepare = move |cell: Cell| {
         // With the broker's time, a record is too young for the default retention.
-        cell.given("topic", json!({ "message.timestamp.type": "LogAppendTime" }))
-            .needs("log.retention.check.interval.ms", json!({ "at_most": CHECK_MS }))
+        cell.in_topic(&[("message.timestamp.type", "LogAppendTime")])
+            .needs("log.retention.check.interval.ms", Need::AtMost(CHECK_MS as i64))
             .when(level != TOPIC, Cell::disruptive)
     };
     config

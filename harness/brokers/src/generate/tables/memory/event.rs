@@ -2,12 +2,14 @@
 
 use serde_json::json;
 
+use crate::case::configs::Need;
 use crate::generate::tables::cell::Cell;
 use crate::generate::tables::requests::configs::TOPIC;
 use crate::generate::tables::requests::groups::*;
 use crate::generate::tables::requests::logs::*;
 use crate::generate::tables::requests::transactions::init;
 use crate::generate::tables::step::Step;
+use crate::{Cluster, Recipient, Upset};
 
 /// What an event happens to: `$topic`, `$group` or `$transaction`.
 #[derive(Clone, Copy, PartialEq)]
@@ -103,7 +105,7 @@ impl Event {
         match self {
             TopicDeletion => cell.after(deletion()).then(probe),
             Recreation => recreate(cell).then(probe),
-            Growth => cell.after(grow_to(2)).then(probe),
+            Growth => cell.about_growth().after(grow_to(2)).then(probe),
             Reconfiguration => {
                 cell.after([TOPIC.set(UNRELATED.0, UNRELATED.1), TOPIC.has(UNRELATED.0, UNRELATED.1)]).then(probe)
             }
@@ -113,8 +115,8 @@ impl Event {
             Rebalance => visit(cell, protocol).then(probe),
             ProducerRestart => cell.after([init().soon()]).then(probe),
             Failover => in_cluster(cell)
-                .after([metadata("$topic").whatever().before("kill-leader").to("follower")])
-                .then(probe.map(|step| step.to("successor").within_ms(FAILOVER_MS))),
+                .after([metadata("$topic").whatever().before(Upset::KillLeader).to(Recipient::Follower)])
+                .then(probe.map(|step| step.to(Recipient::Successor).within_ms(FAILOVER_MS))),
             Removal | Expiry | Return => cell.then(probe),
         }
     }
@@ -132,7 +134,7 @@ fn recreate(cell: Cell) -> Cell {
     let keeps_records = json!([{ "Name": "retention.ms", "Value": "-1" }]);
     cell.after(deletion())
         .after([create_topic("$topic").with("Topics/0/Configs", keeps_records).soon(), list_offset(0, LATEST).soon()])
-        .needs("log.message.timestamp.before.max.ms", json!({ "at_least": i64::MAX }))
+        .needs("log.message.timestamp.before.max.ms", Need::AtLeast(i64::MAX))
 }
 
 fn visit(cell: Cell, protocol: Option<Protocol>) -> Cell {
@@ -144,21 +146,21 @@ fn visit(cell: Cell, protocol: Option<Protocol>) -> Cell {
 
 fn in_cluster(cell: Cell) -> Cell {
     let is_replicated = metadata("$topic").shows("Topics[0].Partitions[0].IsrNodes", ["$leader", "$follower"]);
-    cell.given("cluster", json!({})).after([is_replicated.soon()])
+    cell.given(|given| given.cluster = Some(Cluster::default())).after([is_replicated.soon()])
 }
 
 /// The probe's requests about the log follow the leader. The node under test still coordinates.
 fn move_leader(cell: Cell, probe: Vec<Step>) -> Cell {
     // The suite finds the leader for the first kind of request. The second needs the follower to have become it.
     let recipient = |step: &Step| match step.api {
-        "Produce" | "Fetch" | "ListOffsets" => Some("successor"),
-        "OffsetForLeaderEpoch" | "ShareFetch" | "ShareAcknowledge" => Some("follower"),
+        "Produce" | "Fetch" | "ListOffsets" => Some(Recipient::Successor),
+        "OffsetForLeaderEpoch" | "ShareFetch" | "ShareAcknowledge" => Some(Recipient::Follower),
         _ => None,
     };
-    let follower_leads = probe.iter().any(|step| recipient(step) == Some("follower"));
+    let follower_leads = probe.iter().any(|step| recipient(step) == Some(Recipient::Follower));
     let leader = if follower_leads { json!("$follower") } else { json!({ "not": "$leader" }) };
     let has_moved = metadata("$topic").shows("Topics[0].Partitions[0].LeaderId", leader);
     in_cluster(cell)
-        .after([has_moved.before("move-leader").soon(), list_offset(0, LATEST).to("successor").soon()])
+        .after([has_moved.before(Upset::MoveLeader).soon(), list_offset(0, LATEST).to(Recipient::Successor).soon()])
         .then(probe.into_iter().map(|step| recipient(&step).into_iter().fold(step, Step::to)))
 }

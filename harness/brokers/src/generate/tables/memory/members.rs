@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 use super::event::Event::{self, *};
 use super::event::Subject::{self, Group, Topic};
 use super::state::*;
+use crate::case::configs::Need;
 use crate::generate::tables::cell::Cell;
 use crate::generate::tables::requests::groups::Protocol::{Consumer, Share};
 use crate::generate::tables::requests::groups::*;
@@ -31,8 +32,8 @@ fn of_a_member(state: State) -> State {
 }
 
 fn allow_short_session(cell: Cell) -> Cell {
-    cell.needs("group.min.session.timeout.ms", json!({ "at_most": SESSION_MS }))
-        .needs("connections.max.idle.ms", json!({ "at_least": 10_000 }))
+    cell.needs("group.min.session.timeout.ms", Need::AtMost(SESSION_MS as i64))
+        .needs("connections.max.idle.ms", Need::AtLeast(10_000))
 }
 
 /// A broker may ask a member to join again at any time.
@@ -156,7 +157,7 @@ fn classic_follower() -> State {
 fn session_timeout() -> State {
     let set = [join_as_me().with("SessionTimeoutMs", SESSION_MS), sync("$me", "$turn")];
     of_a_member(State::new("session timeout", &[Group], set))
-        .prepare(|cell| allow_short_session(cell).needs("group.max.session.timeout.ms", json!({ "at_least": 30_000 })))
+        .prepare(|cell| allow_short_session(cell).needs("group.max.session.timeout.ms", Need::AtLeast(30_000)))
         .returns(
             "with a longer one",
             "A member that joins again has the session timeout of that request.",

@@ -7,6 +7,7 @@ use super::event::{Event::*, Subject::Topic};
 use super::logs::write;
 use super::offsets::of_share_group;
 use super::state::*;
+use crate::case::configs::Need;
 use crate::generate::tables::requests::groups::*;
 use crate::generate::tables::requests::logs::*;
 use crate::generate::tables::step::Step;
@@ -44,7 +45,7 @@ fn fetch_session() -> State {
     State::new("fetch session", &[Topic], [write(&["a"]), opens(fetch(1).with("MaxWaitMs", 0), "$session")])
         .harm("A consumer in a fetch session misses records, or gets them from another offset than it asked for.")
         .cite(&["KIP-227"])
-        .prepare(|cell| cell.needs("max.incremental.fetch.session.cache.slots", json!({ "at_least": 1000 })))
+        .prepare(|cell| cell.needs("max.incremental.fetch.session.cache.slots", Need::AtLeast(1000)))
         .survives(
             &[Growth, Reconfiguration, RecordDeletion],
             [

@@ -31,8 +31,10 @@ pub fn read(content: Vec<u8>) -> Result<Vec<u8>, String> {
 pub fn text_of(content: &[u8]) -> Option<Cow<'_, str>> {
     // A raw body may start like a byte order mark.
     let is_text = |text: &Cow<str>| text.len() == content.len() || text.starts_with(|first: char| first.is_ascii());
-    let has_no_controls = |text: &Cow<str>| !text.chars().any(|letter| letter.is_control() && !letter.is_whitespace());
-    crate::text::decoded(content).filter(is_text).map(plain).filter(has_no_controls)
+    let is_control = |letter: char| letter.is_control() && !letter.is_whitespace();
+    // An escape counts as text only where it starts a terminal's colour.
+    let has_no_controls = |text: &Cow<str>| text.split("\u{1b}[").all(|part| !part.contains(is_control));
+    crate::text::decoded(content).filter(is_text).filter(has_no_controls).map(plain)
 }
 
 /// Removes a terminal's colours, and turns the line ends of old Macs into the usual ones.
@@ -40,15 +42,7 @@ fn plain(text: Cow<'_, str>) -> Cow<'_, str> {
     if !text.contains(['\u{1b}', '\r']) {
         return text;
     }
-    let mut parts = text.split("\u{1b}[");
-    let start = parts.next().unwrap_or_default().to_owned();
-    let text = parts.fold(start, |text, part| {
-        match part.trim_start_matches(|code: char| code.is_ascii_digit() || code == ';').strip_prefix('m') {
-            Some(rest) => text + rest,
-            None => text + "\u{1b}[" + part,
-        }
-    });
-    text.replace("\r\n", "\n").replace('\r', "\n").into()
+    anstream::adapter::strip_str(&text).to_string().replace("\r\n", "\n").replace('\r', "\n").into()
 }
 
 /// Detects the format of `text` and returns the bytes that it represents.

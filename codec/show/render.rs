@@ -306,9 +306,11 @@ pub fn object_tree(
         }
         if is_below {
             let bars: String = more.iter().skip(1).chain([&false]).map(bar).collect();
-            for part in wrapped(&line.note, width.saturating_sub(bars.len()).max(NARROWEST)) {
+            let wrapping = textwrap::Options::new(width.saturating_sub(bars.len()).max(NARROWEST));
+            let whole_words = wrapping.break_words(false).word_splitter(textwrap::WordSplitter::NoHyphenation);
+            for part in textwrap::wrap(&line.note, whole_words) {
                 page.add(format!("\n{bars}"));
-                page.styled(FAINT, |page| page.add(part));
+                page.styled(FAINT, |page| page.add(&*part));
             }
         }
         match written {
@@ -317,18 +319,6 @@ pub fn object_tree(
         }
     });
     written.and_then(|()| page.flush())
-}
-
-/// Wraps text at `width` characters. Longer words are not split.
-fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in text.split(' ') {
-        match lines.last_mut().filter(|line| line.chars().count() + 1 + word.chars().count() <= width) {
-            Some(line) => *line += &format!(" {word}"),
-            None => lines.push(word.to_owned()),
-        }
-    }
-    lines
 }
 
 fn before_value(line: &Line) -> &'static str {

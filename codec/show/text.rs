@@ -111,17 +111,8 @@ pub fn visible_line(text: &str) -> String {
 
 /// Returns the text of a file in UTF-8, or in UTF-16 with a byte order mark, as Windows tools write it. The mark is removed.
 pub fn decoded(content: &[u8]) -> Option<std::borrow::Cow<'_, str>> {
-    let wide = |rest: &[u8], order: fn([u8; 2]) -> u16| match rest.as_chunks() {
-        (pairs, []) => {
-            char::decode_utf16(pairs.iter().copied().map(order)).collect::<Result<String, _>>().ok().map(Into::into)
-        }
-        _ => None,
-    };
-    match content {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => std::str::from_utf8(rest).ok().map(Into::into),
-    }
+    let (encoding, mark) = encoding_rs::Encoding::for_bom(content).unwrap_or((encoding_rs::UTF_8, 0));
+    encoding.decode_without_bom_handling_and_without_replacement(&content[mark..])
 }
 
 #[cfg(test)]

@@ -188,9 +188,9 @@ fn written_paste(bytes: &[u8]) {
 
 fn any_properties(content: &[u8]) {
     let entry = String::from_utf8_lossy(content).into_owned();
-    let settings = properties::parse(content).unwrap_or_default();
-    // A byte of ISO 8859-1 has two in UTF-8, and a key of librdkafka may become a longer one.
-    assert!(settings.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() <= 3 * content.len());
+    let settings = properties::parse(&entry).unwrap_or_default();
+    // A key of librdkafka may become a longer one.
+    assert!(settings.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() <= 3 * entry.len());
     for entry in settings.values().chain([&entry]) {
         let options = properties::jaas_options(entry).unwrap_or_default();
         assert!(options.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() <= entry.len());
@@ -212,7 +212,7 @@ fn written_properties(input: &[u8]) {
     let quoted = password.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r");
     let (key, entry) = (format!("{key}."), format!("a.Module required username=u password=\"{quoted}\";"));
     let file = format!("#comment\n{}={}\n", stored(&key), stored(&entry));
-    let settings = properties::parse(file.as_bytes()).unwrap_or_else(|error| panic!("{error}: {file}"));
+    let settings = properties::parse(&file).unwrap_or_else(|error| panic!("{error}: {file}"));
     assert_eq!(Vec::from_iter(&settings), [(&key, &entry)], "{file}");
     let options = properties::jaas_options(&entry).unwrap_or_else(|error| panic!("{error}: {entry}"));
     assert_eq!((options.len(), &*options["username"], &*options["password"]), (2, "u", password), "{entry}");

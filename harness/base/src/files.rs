@@ -32,7 +32,13 @@ pub fn read_all(input: impl Read, limit: u64) -> io::Result<Vec<u8>> {
 pub fn read_text(path: &Path) -> io::Result<String> {
     show::text::decoded(&read(path, TEXT_LIMIT)?)
         .map(Into::into)
-        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "the file is not UTF-8 text"))
+        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "the file is not UTF-8 text: save it as UTF-8"))
+}
+
+/// Like [`read_text`], for a file of any size. The caller has to check that the result is UTF-8.
+pub fn text_stream(input: impl Read) -> impl io::BufRead {
+    let decoder = encoding_rs_io::DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input);
+    io::BufReader::with_capacity(64 << 10, decoder)
 }
 
 /// Reads at most the last 1 MiB of a log, since a log can grow without limit.

@@ -115,7 +115,7 @@ fn end_if_blocked() {
         }
         let now = worked();
         // On an overloaded machine, a thread can have work and get no core. This thread is always one of the busy ones.
-        let is_working = now.saturating_sub(before) >= WORK || crate::procfs::busy_threads(std::process::id()) > 1;
+        let is_working = now.saturating_sub(before) >= WORK || crate::system::busy_threads(std::process::id()) > 1;
         idle = if is_working { 0 } else { idle + 1 };
         before = now;
     }

@@ -10,7 +10,6 @@
 )]
 
 pub mod api;
-pub mod as_hex;
 pub mod capture;
 pub mod case;
 mod compiled_in;
@@ -25,7 +24,6 @@ pub mod parallel;
 pub mod pattern;
 pub mod peer;
 pub mod private;
-pub mod procfs;
 pub mod profile;
 pub mod progress;
 pub mod rows;
@@ -35,9 +33,12 @@ pub mod socket;
 pub mod spec;
 pub mod starvation;
 pub mod stored;
+pub mod system;
 pub mod timeouts;
 pub mod wire;
 pub mod writer;
 
 #[cfg(test)]
 use data as _;
+
+pub use faster_hex::{nopfx_ignorecase as as_hex, option_nopfx_ignorecase as as_optional_hex};

@@ -3,7 +3,8 @@
 use std::sync::{LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::parallel::{cores, locked, runnable_threads};
+use crate::parallel::{cores, locked};
+use crate::system::runnable_threads;
 
 const TICK: Duration = Duration::from_millis(50);
 /// If a tick is this late, the whole process stood still.

@@ -3,6 +3,7 @@
 mod config;
 mod damage;
 mod foreign;
+mod https;
 mod oauth;
 pub mod properties;
 mod providers;

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use super::{Session, one_line, others_go_on};
 use base::interrupt::pause;
-use base::parallel::{cores, has_idle_core, in_parts, locked, runnable_threads};
+use base::parallel::{cores, has_idle_core, in_parts, locked};
 use base::peer::process::MEMORY_LIMIT;
 use base::peer::{Adapter, is_holding_back};
-use base::procfs;
+use base::system;
 
 /// The most processes. Each runs one case at a time.
 const MOST: usize = 40;
@@ -79,7 +79,7 @@ impl<T> Queue<'_, T> {
 
     /// Whether a core is idle or the others are stuck.
     fn has_room(&self) -> bool {
-        let threads_per_core = runnable_threads().unwrap_or_default() / cores();
+        let threads_per_core = system::runnable_threads().unwrap_or_default() / cores();
         let is_needed = needs_a_hand(&locked(&self.processes), self.steady, Instant::now(), threads_per_core);
         (is_needed || has_idle_core()) && !is_holding_back()
     }
@@ -127,7 +127,7 @@ impl<T: Sync> Crew<'_, T> {
         judge: impl Fn(&mut Adapter, &T) + Sync,
     ) -> anyhow::Result<Option<String>> {
         // Each spare process may fill its memory cap.
-        let spare = procfs::size("meminfo", "MemAvailable").map_or(0, |left| left / MEMORY_LIMIT) as usize;
+        let spare = system::available_memory().map_or(0, |left| left / MEMORY_LIMIT) as usize;
         let processes = MOST.min(self.steady + spare).min(self.cases.len().div_ceil(self.worth_a_process));
         let queue = Queue {
             cases: self.cases,

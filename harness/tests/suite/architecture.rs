@@ -36,7 +36,7 @@ fn without_tests(text: &str) -> &str {
 const LAYERS: [(&str, &str); 4] = [
     (
         "harness/base/src",
-        "as_hex compiled_in files writer format parallel pattern procfs shell socket spec starvation timeouts secrets private capture output progress \
+        "system compiled_in files writer format parallel pattern shell socket spec starvation timeouts secrets private capture output progress \
          interrupt wire rows judge case api stored profile peer mutation driver lib",
     ),
     ("harness/brokers/src", "stress *"),

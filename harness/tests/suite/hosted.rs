@@ -145,7 +145,6 @@ fn a_command_supplies_each_new_token() {
 }
 
 #[test]
-#[ignore = "needs curl"]
 fn a_provider_is_asked_again_unless_its_status_is_final() {
     let with_statuses = |statuses: &'static [u16]| {
         let provider = TcpListener::bind("127.0.0.1:0").unwrap();

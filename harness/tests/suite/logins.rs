@@ -67,20 +67,19 @@ pub fn guarded_broker() -> String {
 }
 
 #[test]
-#[ignore = "needs curl"]
 fn a_token_comes_from_an_oidc_provider() {
     let provider = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("sasl.oauthbearer.token.endpoint.url=http://{}/token", provider.local_addr().unwrap());
     std::thread::spawn(move || {
         for mut client in provider.incoming().flatten() {
             let mut request = Vec::new();
-            while !request.ends_with(b"grant_type=client_credentials&scope=a%20b") {
+            while !request.ends_with(b"grant_type=client_credentials&scope=a+b") {
                 let mut byte = [0];
                 client.read_exact(&mut byte).unwrap();
                 request.extend(byte);
             }
             // "id:secret" in base64.
-            let body = match String::from_utf8_lossy(&request).contains("Authorization: Basic aWQ6c2VjcmV0\r\n") {
+            let body = match String::from_utf8_lossy(&request).contains("authorization: Basic aWQ6c2VjcmV0\r\n") {
                 true => r#"{"access_token":"a-password","expires_in":0}"#,
                 false => r#"{"error":"invalid_client"}"#,
             };
@@ -116,8 +115,8 @@ fn provider_with_tls(folder: &Path) -> (String, Receiver<String>) {
     let serve = move |stream| {
         let mut client = BufReader::new(StreamOwned::new(ServerConnection::new(config.clone()).ok()?, stream));
         let head = Vec::from_iter((&mut client).lines().map_while(Result::ok).take_while(|line| !line.is_empty()));
-        head.iter().find(|line| *line == "Authorization: Basic aWQ6c2VjcmV0")?;
-        let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok())?;
+        head.iter().find(|line| *line == "authorization: Basic aWQ6c2VjcmV0")?;
+        let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok())?;
         sender.send(std::io::read_to_string((&mut client).take(length)).ok()?).ok()?;
         let body = r#"{"access_token":"a-password"}"#;
         write!(client.get_mut(), "HTTP/1.0 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len()).ok()?;
@@ -129,7 +128,7 @@ fn provider_with_tls(folder: &Path) -> (String, Receiver<String>) {
 
 /// Each file has the layout of a published one, with values of our own, and trusts the provider of this test.
 #[test]
-#[ignore = "needs curl and OpenSSL"]
+#[ignore = "needs OpenSSL"]
 fn files_of_vendors_and_programs_get_their_token() {
     let (folder, address) = (tempfile::tempdir().unwrap(), guarded_broker());
     let (url, forms) = provider_with_tls(folder.path());
@@ -162,6 +161,8 @@ fn files_of_vendors_and_programs_get_their_token() {
         assert!(code == Some(0) && !said.contains("no effect"), "{source}: {said}");
         assert_eq!(forms.try_iter().last(), Some(format!("grant_type=client_credentials{rest}")), "{source}");
     }
+    let (code, _, said) = certify(&kcat.replace("/token", "/token?secret=<hunter2>"));
+    assert!(code == Some(2) && said.contains("no URL") && !said.contains("hunter2"), "{said}");
     let (code, _, said) = certify(&kcat);
     assert!(code == Some(2) && said.contains("certificate") && forms.try_recv().is_err(), "{said}");
 }

@@ -50,11 +50,11 @@ impl Results {
     }
 
     fn read(
-        mut lines: impl BufRead,
+        lines: impl BufRead,
         admit: Admit,
         keep: &mut dyn FnMut(Outcome) -> Option<Outcome>,
     ) -> anyhow::Result<Results> {
-        let (mut run, mut format) = (None, 1);
+        let (mut lines, mut run, mut format) = (crate::files::text_stream(lines), None, 1);
         let (mut peers, mut outcomes): (Vec<Peer>, Vec<Outcome>) = (Vec::new(), Vec::new());
         let (mut seen_peers, mut seen_outcomes, mut cut) = (HashSet::new(), HashSet::new(), false);
         let hashers = [RandomState::new(), RandomState::new()];
@@ -67,10 +67,6 @@ impl Results {
                 0 => break,
                 ROW_LIMIT => return Err(here(format!("a row must be smaller than {} MiB", ROW_LIMIT >> 20))),
                 _ => {}
-            }
-            // An editor on Windows may have added a byte order mark.
-            if number == 1 && line.starts_with("\u{feff}".as_bytes()) {
-                line.drain(..3);
             }
             if line.trim_ascii().is_empty() {
                 continue;

@@ -45,6 +45,8 @@ pub struct Options {
     pub tls: bool,
     /// The trusted certificate authorities. Defaults to the system's.
     pub ca: Option<Pem>,
+    /// Whether the system's authorities are trusted beside those.
+    pub with_system_ca: bool,
     /// The client's own certificate chain and key.
     pub identity: Option<(Pem, Pem)>,
     /// Whether a trusted certificate is accepted whatever name it has.
@@ -82,11 +84,15 @@ impl Tls {
         self.config.client_auth_cert_resolver.has_certs()
     }
 
+    /// The state of a new connection, before its handshake.
+    pub fn connection(&self) -> io::Result<ClientConnection> {
+        ClientConnection::new(self.config.clone(), self.name.clone()).map_err(io::Error::other)
+    }
+
     /// Performs the handshake. Its failures have the kind `PermissionDenied`.
     pub(super) fn start(&self, stream: TcpStream, urgency: Urgency) -> io::Result<Stream> {
         let failed = |what: &str| Err(io::Error::new(ErrorKind::PermissionDenied, what));
-        let connection = ClientConnection::new(self.config.clone(), self.name.clone()).map_err(io::Error::other)?;
-        let mut stream = StreamOwned::new(connection, Timed::new(stream));
+        let mut stream = StreamOwned::new(self.connection()?, Timed::new(stream));
         let deadline = Instant::now() + ANSWER;
         while stream.conn.is_handshaking() {
             let left = urgency.left(deadline);
@@ -107,7 +113,7 @@ impl Tls {
                         failed(what)
                     };
                 }
-                Err(error) => return failed(&format!("the TLS handshake failed: {}", tls_error(&error))),
+                Err(error) => return failed(&format!("the TLS handshake failed: {}", tls_error(&error, "the broker"))),
             }
         }
         Ok(Stream::Tls(Box::new(stream)))
@@ -122,12 +128,12 @@ fn server_name(host: &str) -> anyhow::Result<ServerName<'static>> {
     ServerName::try_from(host.to_owned()).map_err(|_| anyhow!("{host:?} is not a valid TLS server name"))
 }
 
-/// Describes a TLS handshake error, with a remedy if one is known.
-fn tls_error(error: &io::Error) -> String {
+/// Describes an error of a TLS connection to `server`, with a remedy if one is known.
+pub fn tls_error(error: &io::Error, server: &str) -> String {
     use rustls::{AlertDescription, Error};
     match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
-            "the broker's certificate has an untrusted issuer: pass the CA certificate with --ca FILE".to_owned()
+            format!("{server}'s certificate has an untrusted issuer: pass the CA certificate with --ca FILE")
         }
         Some(Error::InvalidCertificate(CertificateError::NotValidForNameContext { expected, presented })) => {
             // rustls has the names only in forms such as `DnsName("a")`.
@@ -136,12 +142,12 @@ fn tls_error(error: &io::Error) -> String {
                 .map(|name| name.split_once('(').map_or(&**name, |(_, rest)| rest.trim_matches(['"', ')'])));
             let names = Some(names.collect::<Vec<_>>().join(", ")).filter(|names| !names.is_empty());
             let (host, names) = (expected.to_str(), names.map_or(String::new(), |names| format!(", only for {names}")));
-            format!("the broker's certificate is not valid for name {host}{names}: use a host name that is in it")
+            format!("{server}'s certificate is not valid for name {host}{names}: use a host name that is in it")
         }
         Some(Error::AlertReceived(AlertDescription::CertificateRequired)) => {
             "the broker requires a client certificate: add --cert FILE and --key FILE".to_owned()
         }
-        Some(Error::InvalidCertificate(other)) => format!("the broker's certificate {}", certificate::fault(other)),
+        Some(Error::InvalidCertificate(other)) => format!("{server}'s certificate {}", certificate::fault(other)),
         _ => error.to_string(),
     }
 }

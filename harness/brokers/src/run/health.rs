@@ -30,7 +30,7 @@ impl Health {
     pub fn let_settle(&self) {
         const LONGEST: Duration = Duration::from_millis(250);
         let deadline = Instant::now() + LONGEST;
-        while self.memory.pid.is_some_and(|pid| base::procfs::busy_threads(pid) > 0) && Instant::now() < deadline {
+        while self.memory.pid.is_some_and(|pid| base::system::busy_threads(pid) > 0) && Instant::now() < deadline {
             pause(Duration::from_millis(2));
         }
     }
@@ -103,7 +103,7 @@ impl Memory {
 
 /// The peak resident memory of a process in bytes, or `None` without `/proc`.
 fn peak_memory(pid: u32) -> Option<u64> {
-    base::procfs::size(&format!("{pid}/status"), "VmHWM")
+    base::system::peak_memory(pid.cast_signed())
 }
 
 #[cfg(all(test, target_os = "linux"))]

@@ -252,13 +252,13 @@ pub struct History {
 
 /// Calls `visit` with each line that is not blank, until it returns false. A last line without its end is dropped if
 /// `visit` rejects it, because a killed run leaves one.
-pub fn each_line(mut file: impl BufRead, mut visit: impl FnMut(&[u8]) -> anyhow::Result<bool>) -> anyhow::Result<()> {
-    let mut line = Vec::new();
+pub fn each_line(file: impl BufRead, mut visit: impl FnMut(&[u8]) -> anyhow::Result<bool>) -> anyhow::Result<()> {
+    let (mut file, mut line) = (base::files::text_stream(file), Vec::new());
     for number in 1.. {
         line.clear();
         let length = file.by_ref().take(LINE_LIMIT).read_until(b'\n', &mut line)? as u64;
         ensure!(length < LINE_LIMIT, "line {number}: a line must be smaller than {} MiB", LINE_LIMIT >> 20);
-        let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line).trim_ascii();
+        let text = line.trim_ascii();
         match if text.is_empty() { Ok(length > 0) } else { visit(text) } {
             Ok(true) => {}
             Err(error) if line.ends_with(b"\n") || number == 1 => bail!("line {number}: {error}"),

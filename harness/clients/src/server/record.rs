@@ -35,7 +35,7 @@ pub struct ServedRequest {
     /// The decoded request, or a one-sentence error.
     pub decoded: Result<Request, String>,
     /// The response frame, before `cut` or `split` is applied.
-    #[serde(with = "base::as_hex::optional")]
+    #[serde(with = "base::as_optional_hex")]
     pub answer: Option<Vec<u8>>,
     /// Whether the script sends the complete frame with the request's correlation id.
     pub delivered: bool,

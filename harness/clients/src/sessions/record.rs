@@ -61,7 +61,7 @@ pub struct Exchange {
     pub connection: usize,
     #[serde(with = "base::as_hex")]
     pub request: Vec<u8>,
-    #[serde(with = "base::as_hex::optional")]
+    #[serde(with = "base::as_optional_hex")]
     pub response: Option<Vec<u8>>,
 }
 

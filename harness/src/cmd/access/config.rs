@@ -45,7 +45,7 @@ pub struct Config {
 
 impl Config {
     pub fn read(path: &Path) -> anyhow::Result<Config> {
-        let content = files::read(path, files::TEXT_LIMIT)?;
+        let content = files::read_text(path)?;
         let written = properties::in_order(&content)?;
         damage::check(&written)?;
         let mut settings = properties::by_key(&written);
@@ -60,7 +60,7 @@ impl Config {
         {
             bail!("write {key} in lower case");
         }
-        let config = Config { settings, jaas, lines: Lines::of(&properties::decoded(&content)), written };
+        let config = Config { settings, jaas, lines: Lines::of(&content), written };
         match config.protocol().as_str() {
             "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL" => Ok(config),
             _ => Err(anyhow!("{}, which does not exist", config.quoted("security.protocol"))),

@@ -2,20 +2,22 @@
 
 use super::config::{Config, UNSECURED};
 use super::damage::first_word;
+use super::https;
 use super::tokens::{self, Effort, Token};
 use crate::cmd::keystore::Stores;
 use anyhow::{Context as _, anyhow};
 use base::interrupt::{interrupted, pause};
 use base::peer::Renew;
+use base::wire::tls::{Options, Pem, tls_error};
 use base::{files, output};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value as Json, json};
-use std::io::Write as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use ureq::Error;
 
 /// The names of each setting in Java's properties, in JAAS, in librdkafka and in Strimzi.
 const URL: [&str; 2] = ["sasl.oauthbearer.token.endpoint.url", "oauth.token.endpoint.uri"];
@@ -37,10 +39,9 @@ const BACKOFF: [&str; 2] = ["sasl.login.retry.backoff.ms", "sasl.login.retry.bac
 
 /// The HTTP statuses after which Apache Kafka's client does not ask the provider again.
 const FINAL_STATUSES: [u16; 17] = [400, 401, 402, 403, 404, 405, 406, 407, 409, 410, 411, 412, 413, 414, 415, 501, 505];
-/// The exit codes of curl for a name, a connection or a transfer that failed.
-const OF_NETWORK: [i32; 9] = [5, 6, 7, 18, 28, 35, 52, 55, 56];
-/// The exit code of curl for a certificate that it does not trust.
-const UNTRUSTED: i32 = 60;
+/// The bytes that a form escapes.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'*');
+const LONGEST_ANSWER: u64 = 1 << 20;
 
 fn setting(config: &Config, names: &[&str]) -> Option<String> {
     names.iter().find_map(|name| config.get(name).or(config.jaas.get(*name).map(String::as_str))).map(str::to_owned)
@@ -84,25 +85,22 @@ pub fn source(config: &Config, ca: Option<&Path>) -> anyhow::Result<Option<Renew
     let mut credentials =
         [setting(config, &ID).with_context(missing)?, setting(config, &SECRET).with_context(missing)?];
     if setting(config, &ENCODES).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-        credentials = credentials.map(|text| url_encoded(&text));
+        credentials = credentials.map(|text| utf8_percent_encode(&text, ESCAPED).to_string());
     }
-    let field = |(name, keys): (&str, &[&str])| Some(format!("&{name}={}", url_encoded(&setting(config, keys)?)));
-    let scope: String = [("scope", &SCOPE[..]), ("audience", &AUDIENCE)].into_iter().filter_map(field).collect();
-    let basic = base64::engine::general_purpose::STANDARD.encode(credentials.join(":"));
-    let request = vec![
-        ("url", url),
-        ("header", format!("Authorization: Basic {basic}")),
-        ("data", format!("grant_type=client_credentials{scope}")),
-    ];
-    let own = authorities(config)?;
-    let ca = ca.map(|path| path.display().to_string()).filter(|_| own.is_none());
-    let backoff = Backoff::of(config)?;
-    let attempt = move || {
-        fetch_trusting(own.as_deref(), &request).or_else(|refusal| match &ca {
-            Some(ca) if refusal.is_of_certificate => fetch(&[&request[..], &[("cacert", ca.clone())]].concat()),
-            _ => Err(refusal),
-        })
+    let optional = [("scope", &SCOPE[..]), ("audience", &AUDIENCE)].into_iter();
+    let optional = optional.filter_map(|(name, keys)| Some((name, setting(config, keys)?)));
+    let form = Vec::from_iter([("grant_type", "client_credentials".to_owned())].into_iter().chain(optional));
+    let login = format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(credentials.join(":")));
+    let trust = match authorities(config)? {
+        None => Options {
+            ca: ca.map(Pem::read).transpose().map_err(anyhow::Error::msg)?,
+            with_system_ca: true,
+            ..Options::default()
+        },
+        own => Options { ca: own, ..Options::default() },
     };
+    let backoff = Backoff::of(config)?;
+    let attempt = move || fetch(&url, &login, &form, &trust);
     Ok(Some(tokens::kept(move |effort| match effort {
         Effort::OneAttempt => attempt().map_err(|refusal| refusal.error),
         Effort::WithRetries => backoff.retry(&attempt),
@@ -114,13 +112,6 @@ struct Refusal {
     error: anyhow::Error,
     /// Whether the same request may succeed later.
     is_retriable: bool,
-    is_of_certificate: bool,
-}
-
-impl From<anyhow::Error> for Refusal {
-    fn from(error: anyhow::Error) -> Refusal {
-        Refusal { error, is_retriable: false, is_of_certificate: false }
-    }
 }
 
 /// The pauses between attempts double, until their time is up (KIP-768).
@@ -166,31 +157,12 @@ fn of_truststore(option: &str) -> Option<&str> {
 }
 
 /// The certificates that the file trusts for the provider, as PEM.
-fn authorities(config: &Config) -> anyhow::Result<Option<Vec<u8>>> {
+fn authorities(config: &Config) -> anyhow::Result<Option<Pem>> {
     let of_jaas = config.jaas.iter().filter_map(|(name, value)| Some((of_truststore(name)?, value.as_str())));
     let keys = ["ssl.ca.location", "ssl.truststore.certificates"].into_iter().zip(CA);
     let others = keys.filter_map(|(key, own)| Some((key, config.get(own)?)));
     let settings = of_jaas.chain(others).map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-    Ok(Stores(&settings).authorities().map_err(anyhow::Error::msg)?.map(|pem| pem.text))
-}
-
-/// Like [`fetch`]. If there are `authorities`, curl trusts them.
-fn fetch_trusting(authorities: Option<&[u8]>, request: &[(&str, String)]) -> Result<Token, Refusal> {
-    let Some(text) = authorities else { return fetch(request) };
-    let file = tempfile::NamedTempFile::new().and_then(|file| std::fs::write(&file, text).map(|()| file));
-    let file = file.map_err(|error| anyhow!("cannot write the provider's certificates for curl: {error}"))?;
-    fetch(&[request, &[("cacert", file.path().display().to_string())]].concat())
-}
-
-fn url_encoded(text: &str) -> String {
-    let encoded = |byte: u8| {
-        if byte.is_ascii_alphanumeric() || b"-._*".contains(&byte) {
-            char::from(byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    };
-    text.bytes().map(encoded).collect()
+    Stores(&settings).authorities().map_err(anyhow::Error::msg)
 }
 
 /// The scheme, the host and the path of a URL. Its other parts may hold a secret.
@@ -201,46 +173,26 @@ fn without_login(url: &str) -> String {
     if scheme.is_empty() { place.to_owned() } else { format!("{}://{place}", first_word(scheme)) }
 }
 
-/// Requests a token with curl, which knows the machine's proxies.
-fn fetch(request: &[(&str, String)]) -> Result<Token, Refusal> {
-    let failed = |why: &str| {
-        anyhow!("cannot get a token from {}: {}", without_login(&request[0].1), base::peer::cut(why.trim()))
+/// Requests a token once.
+fn fetch(url: &str, login: &str, form: &[(&str, String)], trust: &Options) -> Result<Token, Refusal> {
+    let refusal = |why: &str, is_retriable| Refusal {
+        error: anyhow!("cannot get a token from {}: {}", without_login(url), base::peer::cut(why.trim())),
+        is_retriable,
     };
-    let run = || {
-        let mut curl = Command::new("curl");
-        curl.args([
-            "-q",
-            "--silent",
-            "--show-error",
-            "--globoff",
-            "--proto",
-            "=http,https",
-            "--max-time",
-            "30",
-            "--max-filesize",
-            "1M",
-            "--write-out",
-            "\\n%{http_code}",
-        ]);
-        // The secret goes through a pipe, because every user on the machine can see arguments.
-        let mut curl =
-            curl.args(["--config", "-"]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        let lines: String = request.iter().map(|(option, value)| format!("{option} = {}\n", json!(value))).collect();
-        curl.stdin.take().map_or(Ok(()), |mut input| input.write_all(lines.as_bytes()))?;
-        curl.wait_with_output()
+    let ask = || {
+        let request = https::agent(url, trust.clone()).post(url).header("Authorization", login);
+        let mut response = request.send_form(form.iter().map(|(name, value)| (name, value)))?;
+        Ok((response.status().as_u16(), response.body_mut().with_config().limit(LONGEST_ANSWER).read_to_vec()?))
     };
-    let output = run().map_err(|error| failed(&format!("curl did not start: {error}")))?;
-    if !output.status.success() {
-        let code = output.status.code().unwrap_or_default();
-        return Err(Refusal {
-            error: failed(&String::from_utf8_lossy(&output.stderr)),
-            is_retriable: OF_NETWORK.contains(&code),
-            is_of_certificate: code == UNTRUSTED,
-        });
-    }
-    let output = String::from_utf8_lossy(&output.stdout);
-    let (body, status) = output.rsplit_once('\n').unwrap_or_default();
-    let (answer, status) = (serde_json::from_str::<Json>(body), status.parse().unwrap_or(0));
+    let (status, body) = ask().map_err(|error| match error {
+        // These errors would quote the whole URL.
+        Error::BadUri(_) | Error::Http(_) => refusal("it is no URL that starts with https:// or http://", false),
+        // TLS reports an untrusted certificate as invalid data.
+        Error::Io(error) => refusal(&tls_error(&error, "the provider"), error.kind() != std::io::ErrorKind::InvalidData),
+        Error::Timeout(_) | Error::HostNotFound | Error::ConnectionFailed => refusal(&error.to_string(), true),
+        _ => refusal(&error.to_string(), false),
+    })?;
+    let answer = serde_json::from_slice::<Json>(&body);
     let is_success = (200..300).contains(&status);
     let why = match &answer {
         Ok(answer) if let Some(token) = Token::of_response(answer).filter(|_| is_success) => return Ok(token),
@@ -251,7 +203,7 @@ fn fetch(request: &[(&str, String)]) -> Result<Token, Refusal> {
         Err(_) if is_success => format!("HTTP {status}: the answer is not JSON"),
         Err(_) => format!("HTTP {status}"),
     };
-    Err(Refusal { is_retriable: !is_success && !FINAL_STATUSES.contains(&status), ..failed(&why).into() })
+    Err(refusal(&why, !is_success && !FINAL_STATUSES.contains(&status)))
 }
 
 /// Makes a token without a signature, which only a test broker accepts.

@@ -1,4 +1,6 @@
 //! Parses a client's configuration file, in the format of Java or of librdkafka, and the JAAS entry in it.
+//!
+//! The crate java-properties would unescape the raw values of librdkafka, and does not tell on which line a setting ends.
 
 use anyhow::{Context as _, ensure};
 use std::collections::HashMap;
@@ -27,7 +29,7 @@ pub(super) struct Setting {
 }
 
 /// Returns the last value of each key in a file.
-pub fn parse(content: &[u8]) -> anyhow::Result<HashMap<String, String>> {
+pub fn parse(content: &str) -> anyhow::Result<HashMap<String, String>> {
     Ok(by_key(&in_order(content)?))
 }
 
@@ -37,8 +39,8 @@ pub(super) fn by_key(settings: &[Setting]) -> HashMap<String, String> {
 
 /// Returns the settings of a file, as `Properties.load` and Kafka read them. Values are trimmed. Two sections
 /// of an INI file must not describe different connections, or one cluster would get the password of another.
-pub(super) fn in_order(content: &[u8]) -> anyhow::Result<Vec<Setting>> {
-    let text = decoded(content).replace("\r\n", "\n");
+pub(super) fn in_order(content: &str) -> anyhow::Result<Vec<Setting>> {
+    let text = content.replace("\r\n", "\n");
     let mut lines = text.split(['\n', '\r']).map(str::trim_start).zip(1..);
     let mut settings = Settings::default();
     while let Some((first, number)) = lines.next() {
@@ -72,11 +74,6 @@ pub(super) fn in_order(content: &[u8]) -> anyhow::Result<Vec<Setting>> {
         settings.insert(Setting { key, value, line: number, last_line })?;
     }
     Ok(settings.in_order)
-}
-
-pub(super) fn decoded(content: &[u8]) -> std::borrow::Cow<'_, str> {
-    // Java's own encoding for these files is ISO 8859-1.
-    show::text::decoded(content).unwrap_or_else(|| content.iter().map(|byte| char::from(*byte)).collect())
 }
 
 #[derive(Default)]
@@ -210,23 +207,21 @@ mod tests {
     #[test]
     fn a_file_is_read_by_the_rules_of_properties_load() {
         for (text, value) in [
-            (&b"a=b"[..], "b"),
-            (b"  a : b  \r\n", "b"),
-            (b"a b", "b"),
-            (b"a==b", "=b"),
-            (b"# a=c\\\na=b\r! a=d", "b"),
-            (b"a=b\\\r\n   c\\\\\nd=e", "bc\\"),
-            (b"a=\\\"b\\\" \\u00e9\\t\\q", "\"b\" \u{e9}\tq"),
-            (b"a=C:\\certs", "C:certs"),
-            (b"a=\xe9", "\u{e9}"),
-            (b"\xef\xbb\xbfa=\xc3\xa9", "\u{e9}"),
-            (b"\xff\xfea\0=\0b\0", "b"),
-            (b"a=c\na=b", "b"),
-            (b"a\\=c=d\na", ""),
+            ("a=b", "b"),
+            ("  a : b  \r\n", "b"),
+            ("a b", "b"),
+            ("a==b", "=b"),
+            ("# a=c\\\na=b\r! a=d", "b"),
+            ("a=b\\\r\n   c\\\\\nd=e", "bc\\"),
+            ("a=\\\"b\\\" \\u00e9\\t\\q", "\"b\" \u{e9}\tq"),
+            ("a=C:\\certs", "C:certs"),
+            ("a=\u{e9}", "\u{e9}"),
+            ("a=c\na=b", "b"),
+            ("a\\=c=d\na", ""),
         ] {
-            assert_eq!(parse(text).unwrap()["a"], value, "{}", text.escape_ascii());
+            assert_eq!(parse(text).unwrap()["a"], value, "{}", text.escape_debug());
         }
-        assert!(parse(b"\na=C:\\users").unwrap_err().to_string().starts_with("line 2"));
+        assert!(parse("\na=C:\\users").unwrap_err().to_string().starts_with("line 2"));
     }
 
     #[test]
@@ -234,17 +229,17 @@ mod tests {
         for key in ["bootstrap.servers", "sasl.password", "sasl.jaas.config", "security.protocol", "ssl.key.location"] {
             for first in ["[test]\n", ""] {
                 let text = format!("{first}{key}=hunter1\n [production] ; live\r\n{key} = hunter2");
-                let error = parse(text.as_bytes()).unwrap_err().to_string();
+                let error = parse(&text).unwrap_err().to_string();
                 assert!(error.contains(&format!("[production] set {key}")) && !error.contains("hunter"), "{error}");
             }
         }
-        let text = b"[producer]\nsasl.password=a\nclient.id=p\n[consumer]\nsasl.password=a\nclient.id=c";
+        let text = "[producer]\nsasl.password=a\nclient.id=p\n[consumer]\nsasl.password=a\nclient.id=c";
         assert_eq!(parse(text).unwrap()["sasl.password"], "a");
     }
 
     #[test]
     fn keys_of_librdkafka_have_no_escapes() {
-        let settings = parse(b"sasl.password=a\\u\\\nsasl.mechanisms=PLAIN").unwrap();
+        let settings = parse("sasl.password=a\\u\\\nsasl.mechanisms=PLAIN").unwrap();
         assert_eq!([&settings["sasl.password"], &settings["sasl.mechanism"]], ["a\\u\\", "PLAIN"]);
     }
 

@@ -38,7 +38,7 @@ fn provided(class: &str, place: &str) -> anyhow::Result<String> {
         Some("EnvVarConfigProvider") => std::env::var(key).map_err(|_| anyhow!("the variable {key} is not set")),
         Some("DirectoryConfigProvider") => files::read_text(&Path::new(path).join(key)).map_err(unreadable),
         Some("FileConfigProvider") => {
-            let content = files::read(Path::new(path), files::TEXT_LIMIT).map_err(unreadable)?;
+            let content = files::read_text(Path::new(path)).map_err(unreadable)?;
             properties::parse(&content)?.remove(key).with_context(|| format!("{path} has no {key}"))
         }
         _ => Err(anyhow!(
@@ -63,8 +63,7 @@ mod tests {
             let classes = [("e", "EnvVar"), ("f", "File"), ("d", "Directory")].map(class).concat();
             let value = value.replace("DIR", folder.path().to_str().unwrap());
             let mut settings =
-                properties::parse(format!("config.providers=e, f,d,vault\n{classes}sasl.a={value}").as_bytes())
-                    .unwrap();
+                properties::parse(&format!("config.providers=e, f,d,vault\n{classes}sasl.a={value}")).unwrap();
             fill(&mut settings).map(|()| settings["sasl.a"].clone())
         };
         assert_eq!(filled("<${f:DIR/secrets:user}|${d:DIR:secrets}>").unwrap(), "<alice|user=alice>");

@@ -13,7 +13,7 @@ use super::{Known, Side, asked, described};
 use base::parallel::locked;
 use base::peer::broker::data::IN_MEMORY;
 use base::rows::PROGRAM;
-use base::{output, procfs};
+use base::{output, system};
 use brokers::run::Settings;
 use brokers::search::hunt::{Cause, Hunt, News};
 
@@ -25,7 +25,7 @@ const WORKERS: usize = 32;
 pub(super) fn keep_files_in_memory(sequences: u64) {
     let needed = sequences.saturating_mul(256 << 10).saturating_add(2 << 30);
     let free = rustix::fs::statvfs(IN_MEMORY).map_or(0, |folder| folder.f_bavail.saturating_mul(folder.f_frsize));
-    let has_room = free.min(procfs::size("meminfo", "MemAvailable").unwrap_or_default() / 2) >= needed;
+    let has_room = free.min(system::available_memory().unwrap_or_default() / 2) >= needed;
     if has_room && std::env::var_os("TMPDIR").is_none() && tempfile::tempdir_in(IN_MEMORY).is_ok() {
         let _ = tempfile::env::override_temp_dir(Path::new(IN_MEMORY));
     }

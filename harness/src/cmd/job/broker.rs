@@ -12,7 +12,7 @@ use crate::session::{Leeway, OVERLAP, Plan, Session};
 use base::peer::check_name;
 use base::profile::{Claim, FEWEST_TOPICS};
 use base::rows::{Results, Role, Verdict};
-use base::{output, procfs};
+use base::{output, system};
 use brokers::run::{Access, Target, new_run_id};
 use brokers::{Case, Consent};
 
@@ -111,7 +111,7 @@ impl OwnBroker {
 impl Subject for OwnBroker {
     fn prepare(&mut self, job: &mut Job) -> Result<Plan, Failure> {
         let (args, claim) = (&self.args, job.terms.claim.as_ref());
-        let is_no_server = |pid: &u32| i32::try_from(*pid).ok().and_then(procfs::is_server) == Some(false);
+        let is_no_server = |pid: &u32| i32::try_from(*pid).ok().and_then(system::is_server) == Some(false);
         if let Some(pid) = args.pid.filter(is_no_server).filter(|_| claim.is_some_and(Claim::needs_pid)) {
             let hint = "name the broker itself, not a script that started it";
             return Err(Failure::usage(format!("--pid {pid}: this process listens on no port: {hint}")));

@@ -9,8 +9,8 @@ use std::thread;
 use std::time::Duration;
 
 use crate::parallel::locked;
-use crate::procfs;
 use crate::socket::unless_closed;
+use crate::system;
 
 const POLL: Duration = Duration::from_millis(20);
 
@@ -71,7 +71,8 @@ impl Links {
             let mut is_cut = || {
                 locked(&self.isolated).clone().into_iter().any(|(isolated, pid)| {
                     known.take_if(|(earlier, _)| *earlier != pid);
-                    isolated == node || known.get_or_insert_with(|| (pid, procfs::has_connection(pid, source))).1
+                    isolated == node
+                        || known.get_or_insert_with(|| (pid, system::has_connection(pid, source) == Some(true))).1
                 })
             };
             loop {

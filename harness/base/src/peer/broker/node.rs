@@ -16,7 +16,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use crate::interrupt::interrupted;
 use crate::parallel::locked;
 use crate::peer::process::Guarded;
-use crate::{files, output, procfs};
+use crate::{files, output, system};
 
 /// The timeout for one command of `prepare`, and for the start, if one process starts at a time.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -81,7 +81,7 @@ impl Node {
                 return Err(self.failed(&format!("it did not answer ApiVersions within {} s", limit.as_secs())));
             }
         }
-        let is_ours = procfs::listens(process.pid().as_raw_nonzero().get(), self.address.port()) != Some(false);
+        let is_ours = system::listens(process.pid().as_raw_nonzero().get(), self.address.port()) != Some(false);
         *locked(&self.process) = is_ours.then_some(process);
         Ok(is_ours)
     }

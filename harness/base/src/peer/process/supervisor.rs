@@ -3,7 +3,7 @@
 //! It adopts the peer's orphans, so it can find and kill every descendant. It exits when the peer exits, and kills the
 //! peer when the suite exits. Its standard error is a socket, on which suite and supervisor detect each other's exit.
 
-use crate::procfs;
+use crate::system;
 use rustix::io::Errno;
 use rustix::process::{
     Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, setpriority_process, setsid, wait, waitpid,
@@ -84,7 +84,7 @@ pub fn run(mut arguments: impl Iterator<Item = OsString>) -> io::Result<()> {
     let watched = mode == WATCHED;
     let limit = match mode.to_str() {
         Some(WATCHED) => Some(MEMORY_LIMIT),
-        Some(BROKER) => procfs::size("meminfo", "MemTotal").map(|all| all / 4),
+        Some(BROKER) => system::total_memory().map(|all| all / 4),
         _ => None,
     };
     let mut command = Command::new(arguments.next().unwrap_or_default());
@@ -212,7 +212,7 @@ fn watch(mut suite: UnixStream, log: Option<&fs::File>, limit: Option<u64>) -> u
         let Some(limit) = limit else { continue };
         // Brokers are the only capped processes that have a log. Cases judge a broker's memory use, so the supervisor
         // kills it only if the machine runs short of memory, which several brokers may cause together.
-        if log.is_some() && procfs::size("meminfo", "MemAvailable").is_some_and(|left| left >= limit) {
+        if log.is_some() && system::available_memory().is_some_and(|left| left >= limit) {
             continue;
         }
         let started = Instant::now();
@@ -243,12 +243,12 @@ fn memory_taken(limit: u64) -> u64 {
 
 /// Resident memory of a process in bytes.
 fn resident(pid: i32) -> u64 {
-    procfs::size(&format!("{pid}/status"), "VmRSS").unwrap_or(0)
+    system::resident_memory(pid).unwrap_or(0)
 }
 
 /// The proportional set size of a process in bytes: each shared page is divided among its users.
 fn proportional(pid: i32) -> u64 {
-    procfs::size(&format!("{pid}/smaps_rollup"), "Pss").unwrap_or_else(|| resident(pid))
+    system::proportional_memory(pid).unwrap_or_else(|| resident(pid))
 }
 
 /// Reads `stderr` to EOF in a thread, then sends its tail.

@@ -22,14 +22,14 @@ use crate::parallel::locked;
 #[allow(deprecated, reason = "ring builds without CMake, and nothing here has to stay secret for decades")]
 pub(super) fn tls_config(options: &Options) -> anyhow::Result<ClientConfig> {
     let (mut roots, mut given) = (RootCertStore::empty(), Vec::new());
-    match &options.ca {
-        Some(ca) => {
-            given = certificates(ca)?;
-            if roots.add_parsable_certificates(given.clone()).0 == 0 {
-                bail!("{}: no certificate in it is well-formed", ca.source);
-            }
+    if let Some(ca) = &options.ca {
+        given = certificates(ca)?;
+        if roots.add_parsable_certificates(given.clone()).0 == 0 {
+            bail!("{}: no certificate in it is well-formed", ca.source);
         }
-        None => drop(roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs)),
+    }
+    if options.ca.is_none() || options.with_system_ca {
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let usual = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build();

@@ -343,7 +343,9 @@ fn confirmed(peer: &Peer) -> Result<Vec<String>, Failure> {
         let mut answer = String::new();
         std::io::stdin().read_line(&mut answer)?;
         if answer.trim() == "yes" {
-            let words = peer.options.iter().flat_map(|option| base::shell::words(option)).map(Into::into);
+            let bundled = (!peer.certified).then(|| peer.peer.clone());
+            let options = peer.options.iter().flat_map(|option| base::shell::words(option));
+            let words = bundled.into_iter().chain(options).map(Into::into);
             let words = base::private::arguments::expanded(words).map_err(Failure::usage)?;
             return Ok(words.iter().map(|word| word.to_string_lossy().into_owned()).collect());
         }

@@ -15,7 +15,7 @@ const RETIRED: &str = "retired";
 const AUTHOR: &str = "# author ";
 
 const HEAD: &str = "\
-# `kafka-conform vectors derive` writes this file. It has a line for each case derived from the definitions:
+# `cargo xtask vectors derive` writes this file. It has a line for each case derived from the definitions:
 # its id, its versions, a hash of its rule, bytes and value, and the codecs that confirmed those bytes and that value.
 # A line without codecs is for bytes or a value that a codec may reject. See docs/maintainers/write-cases.md.
 ";

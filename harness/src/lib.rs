@@ -9,7 +9,8 @@ pub mod proxy;
 pub mod record;
 pub mod report;
 pub mod session;
-mod stress;
+#[expect(missing_docs, reason = "it is public only for xtask")]
+pub mod stress;
 pub mod tester;
 
 use data as _;

@@ -214,7 +214,7 @@ pub struct Session<'a> {
 
 impl<'a> Session<'a> {
     /// A run with the bundled definitions.
-    pub(crate) fn new(
+    pub fn new(
         cases: &'a Catalogue,
         plan: &'a Plan,
         selected: BTreeSet<String>,

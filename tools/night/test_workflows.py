@@ -136,7 +136,7 @@ class Rules(unittest.TestCase):
     def test_the_first_step_of_switching_the_workflows_on_is_to_send_the_private_reports(self):
         steps = (ROOT / "docs/maintainers/nightly.md").read_text().split("To switch the workflows on:")[1]
         self.assertRegex(steps, r"^\s*1\. .*SECURITY\.md#send-the-private-reports")
-        self.assertIn("kafka-conform known drafts", (ROOT / "SECURITY.md").read_text().split("# Send the private reports")[1])
+        self.assertIn("cargo xtask known drafts", (ROOT / "SECURITY.md").read_text().split("# Send the private reports")[1])
 
     def test_a_release_waits_for_core_on_each_system(self):
         build, publish = (ROOT / ".github/workflows/release.yml").read_text().split("\n  publish:\n")

@@ -1,11 +1,13 @@
 //! `coverage`: finds what the codec cases or the broker cases do not test.
 
-use super::selection::{cases_like, loaded};
-use super::{CommandResult, Exit, Failure};
-use crate::catalogue::{Catalogue, Sample, Selection};
-use crate::tester::coverage::{Coverage, measure};
+pub mod mutants;
+
+use self::mutants::{Coverage, measure};
 use base::output;
 use brokers::case::reach::Reach;
+use kafka_conform::catalogue::{Catalogue, Sample, Selection};
+use kafka_conform::cmd::selection::{cases_like, loaded};
+use kafka_conform::cmd::{CommandResult, Exit, Failure};
 
 /// Show what the codec cases or the broker cases do not test
 ///
@@ -14,8 +16,8 @@ use brokers::case::reach::Reach;
 /// that none expects. Each field comes with the reason.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
-  kafka-conform coverage DescribeConfigsResponse
-  kafka-conform coverage --role broker Fetch
+  cargo xtask coverage DescribeConfigsResponse
+  cargo xtask coverage --role broker Fetch
 
 Exits with 1 if a mutant survives, which means that its rule is untested. The lists for brokers exit with 0.")]
 pub struct Args {
@@ -26,7 +28,7 @@ pub struct Args {
     #[arg(long, default_value = "codec", value_parser = ["codec", "broker"])]
     role: String,
     #[command(flatten)]
-    output: super::options::Output,
+    output: kafka_conform::cmd::options::Output,
     /// Also print the case that caught each mutant
     #[arg(long)]
     verbose: bool,
@@ -39,7 +41,7 @@ pub fn run(args: Args) -> CommandResult {
     let names = args
         .messages
         .iter()
-        .map(|name| super::layout::messages(protocol, name, None))
+        .map(|name| kafka_conform::cmd::layout::messages(protocol, name, None))
         .collect::<Result<Vec<_>, _>>()?;
     let names: Vec<String> = names.concat().iter().map(|spec| spec.name.to_string()).collect();
     if args.role == "broker" {
@@ -48,7 +50,7 @@ pub fn run(args: Args) -> CommandResult {
     let mut patterns = Vec::new();
     for name in &names {
         // The frames of all messages count for a header.
-        let is_header = super::message(protocol, name)?.api_key.is_none();
+        let is_header = kafka_conform::cmd::message(protocol, name)?.api_key.is_none();
         patterns.push(if is_header { "codec/**".to_owned() } else { format!("codec/{}/**", cases::kebab(name)) });
     }
     let cases = loaded(Catalogue::select(&Selection { sample: Sample::Small, ..Selection::like(&patterns) }), &[])?;

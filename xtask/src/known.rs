@@ -1,26 +1,25 @@
-//! `known`: runs the proofs of known deviations, groups the failures of a run by cause, and drafts private reports.
+//! `known`: runs the proofs of known deviations, and drafts private reports.
 
-use super::selection::bundled_cases;
-use super::{Adapters, CommandResult, Exit, Failure, globs};
-use crate::report::drafts;
+mod drafts;
+
 use anyhow::anyhow;
 use base::interrupt::interrupted;
 use base::output;
-use base::peer::{PeerVersion, cause_of, manifests, symptom_pattern};
-use base::rows::{Outcome, Results, Verdict, word};
+use base::peer::{PeerVersion, manifests};
+use kafka_conform::cmd::selection::bundled_cases;
+use kafka_conform::cmd::{Adapters, CommandResult, Exit, Failure, globs};
 use serde_json::json;
 use show::text::{counted, visible};
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Verify known deviations by running their proofs.
+/// Run the proofs of known deviations, or draft the private reports of severe ones
 #[derive(clap::Args)]
 pub struct Args {
     #[command(flatten)]
     adapters: Adapters,
     #[command(flatten)]
-    output: super::options::Output,
+    output: kafka_conform::cmd::options::Output,
     #[command(subcommand)]
     what: What,
 }
@@ -37,17 +36,6 @@ enum What {
         /// Run the proofs for all peers. This is slow, because each peer is built first
         #[arg(long, conflicts_with = "peer")]
         all: bool,
-    },
-    /// Group the failures of a run by known deviation and by what went wrong
-    ///
-    /// Each group shows patterns for the `cause` key. Use it to check that all outcomes of an entry are one fault.
-    Causes {
-        /// The report folder of the run, its results.jsonl or a bundle
-        results: PathBuf,
-        /// Instead, update known.txt beside each peer's manifest: add the failures that one entry explains, and remove
-        /// the checks that pass
-        #[arg(long)]
-        write_known: bool,
     },
     /// Print a private report for each product that has severe faults which nobody has reported. Do not publish this output
     ///
@@ -66,8 +54,6 @@ pub fn run(args: Args) -> CommandResult {
     args.output.apply();
     match &args.what {
         What::Verify { peer, all } => verify(&args.adapters, peer, *all),
-        What::Causes { results, write_known: false } => causes(&load(results)?),
-        What::Causes { results, write_known: true } => write_lists(&args.adapters, &load(results)?),
         What::Drafts { peer } => print_drafts(&args.adapters, peer),
     }
 }
@@ -79,70 +65,18 @@ fn print_drafts(adapters: &Adapters, named: &[String]) -> CommandResult {
     if chosen.is_empty() {
         return Err(Failure::nothing_selected("--peer selects no peer: `kafka-conform peers list` shows all peers"));
     }
-    super::options::warn_unmatched("--peer", named, &Vec::from_iter(all.iter().map(|one| &one.name)), "peer")?;
+    kafka_conform::cmd::options::warn_unmatched(
+        "--peer",
+        named,
+        &Vec::from_iter(all.iter().map(|one| &one.name)),
+        "peer",
+    )?;
     let drafts = drafts::of(&chosen, &bundled_cases()?.list());
     for draft in &drafts {
         output::result(&draft.render(), || json!(draft))?;
     }
     let faults = counted(drafts.iter().map(drafts::Draft::count).sum::<usize>(), "severe fault");
     output::tell(format!("{} with {faults} that nobody has reported", counted(drafts.len(), "draft")));
-    Ok(Exit::Expected)
-}
-
-fn load(path: &Path) -> Result<Results, Failure> {
-    let results = super::saved_run::load_counting(path, &mut Default::default())?;
-    if results.outcomes.is_empty() {
-        return Err(Failure::nothing_selected("the results have no outcomes"));
-    }
-    Ok(results)
-}
-
-fn write_lists(adapters: &Adapters, results: &Results) -> CommandResult {
-    let mut exit = None;
-    for manifest in manifests(&adapters.outside)? {
-        let Some((path, changes)) = manifest.write_known_list(&results.outcomes)? else { continue };
-        let (path, added, removed) = (path.display().to_string(), changes.added, changes.removed);
-        let mut text = format!("{path}: {} added, {removed} removed\n", counted(added, "check"));
-        for (check, fitting) in &changes.unassigned {
-            text += &match fitting.is_empty() {
-                true => format!("  {check}: it fits no entry with a list. Explain it in the manifest\n"),
-                false => format!("  {check}: {} fit it. Add it to one of them by hand\n", fitting.join(" and ")),
-            };
-        }
-        let unassigned = changes.unassigned.iter().map(|(check, fitting)| json!({ "case": check, "fits": fitting }));
-        let json =
-            json!({ "file": path, "added": added, "removed": removed, "unassigned": Vec::from_iter(unassigned) });
-        output::result(&visible(&text), || json)?;
-        exit = if changes.unassigned.is_empty() { exit.or(Some(Exit::Expected)) } else { Some(Exit::Failed) };
-    }
-    exit.ok_or_else(|| {
-        Failure::nothing_selected("no peer of this run has a known deviation with an `id` and without `cases`")
-    })
-}
-
-fn causes(results: &Results) -> CommandResult {
-    let mut entries: BTreeMap<_, BTreeMap<_, Vec<&Outcome>>> = BTreeMap::new();
-    for outcome in results.outcomes.iter().filter(|outcome| matches!(outcome.verdict, Verdict::Fail | Verdict::Known)) {
-        let entry = (&outcome.peer, outcome.known.as_deref().unwrap_or("not listed"));
-        entries.entry(entry).or_default().entry((outcome.class, cause_of([outcome]))).or_default().push(outcome);
-    }
-    for ((peer, why), groups) in &entries {
-        output::print(&format!("{}: {}\n", visible(peer), visible(why)))?;
-        for ((class, cause), outcomes) in groups {
-            let class = class.map(word).unwrap_or_default();
-            let line = format!("{:>6} {class} {cause:?}, such as {}", outcomes.len(), outcomes[0].case);
-            let symptoms = BTreeSet::from_iter(outcomes.iter().copied().filter_map(symptom_pattern));
-            let line = symptoms.iter().fold(line, |text, symptom| format!("{text}\n         {symptom:?}"));
-            let json = || {
-                json!({ "peer": peer, "why": why, "class": class, "cause": cause, "symptoms": symptoms,
-                "count": outcomes.len(), "case": outcomes[0].case })
-            };
-            output::result(&format!("{}\n", visible(&line)), json)?;
-        }
-    }
-    if entries.is_empty() {
-        output::print("no check failed\n")?;
-    }
     Ok(Exit::Expected)
 }
 
@@ -153,7 +87,7 @@ fn verify(adapters: &Adapters, named: &[String], all: bool) -> CommandResult {
     let mut endings = BTreeMap::new();
     let manifests = manifests(&adapters.outside)?;
     let names = manifests.iter().flat_map(|one| one.versions.iter().map(|version| format!("{}@{version}", one.name)));
-    super::options::warn_unmatched("--peer", named, &Vec::from_iter(names), "peer")?;
+    kafka_conform::cmd::options::warn_unmatched("--peer", named, &Vec::from_iter(names), "peer")?;
     for manifest in manifests {
         let pairs =
             manifest.known.iter().flat_map(|entry| manifest.versions.iter().map(move |version| (entry, version)));

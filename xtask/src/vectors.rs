@@ -1,35 +1,35 @@
-//! `vectors`: lints, derives, attests and exports cases.
+//! `vectors`: lints, derives and attests cases.
 
-use super::select::{Select, select_cases};
-use super::selection::{bundled_cases, cases_like};
-use super::{CommandResult, Exit, Failure};
-use crate::catalogue::{Catalogue, Texts};
-use crate::codecs::attest::{self, Attestation, Change};
-use crate::codecs::{Allowed, Expected, Files, LeftOut, Vector, Vectors, Why};
-use crate::tester::coverage::{Coverage, measure};
-use crate::tester::spec_lint;
+pub mod attest;
+mod promote;
+mod spec_lint;
+
+use self::attest::{Attestation, Change};
+use crate::coverage::mutants::{Coverage, measure};
 use anyhow::Context as _;
 use base::case::bundled;
 use base::interrupt;
-use base::rows::{Level, Role};
-use base::writer::{self, Draft, Kind};
+use base::rows::Role;
+use base::writer;
 use base::{case, output, peer};
 use brokers::generate::varied;
 use cases::{
     kebab,
     ledger::{self, Ledger},
 };
-use codec::{MessageSpec, hex};
+use codec::MessageSpec;
 use indicatif::{MultiProgress, ProgressDrawTarget};
-use serde::Serialize;
-use serde_json::Value as Json;
+use kafka_conform::catalogue::{Catalogue, Texts};
+use kafka_conform::cmd::select::{Select, select_cases};
+use kafka_conform::cmd::selection::{bundled_cases, cases_like};
+use kafka_conform::cmd::{CommandResult, Exit, Failure};
+use kafka_conform::codecs::{Expected, Files, LeftOut, Vector, Vectors, Why};
 use show::text::visible;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Lint the cases, confirm them with other codecs, or export them.
+/// Lint the cases, or confirm them with other codecs
 #[derive(clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -41,9 +41,7 @@ enum What {
     Lint(Lint),
     Derive(Derive),
     Attest(Attest),
-    Export(Export),
-    #[command(hide = true)]
-    Promote(super::promote::Args),
+    Promote(promote::Args),
 }
 
 /// Load every case and report errors with their file, case and location
@@ -67,8 +65,8 @@ struct Lint {
 /// `sources.json`. Runs skip a case unless two codec families have confirmed it.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
-  kafka-conform vectors derive
-  kafka-conform vectors derive --check DescribeConfigsResponse
+  cargo xtask vectors derive
+  cargo xtask vectors derive --check DescribeConfigsResponse
 
 Exit codes: 0 all cases are recorded; 1 the file is out of date (--check); 3 an author could not run.")]
 struct Derive {
@@ -88,8 +86,8 @@ struct Derive {
 /// remain.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
-  kafka-conform vectors attest --check
-  kafka-conform vectors attest --check --case 'codec/describe-configs-response/*'
+  cargo xtask vectors attest --check
+  cargo xtask vectors attest --check --case 'codec/describe-configs-response/*'
 
 Exit codes: 0 two families confirm every vector; 1 an author disagrees, or a vector lacks two families;
 3 an author could not run, or the run was interrupted.")]
@@ -102,31 +100,13 @@ struct Attest {
     case: Vec<String>,
 }
 
-/// Print codec vectors as JSON lines, with recipes expanded
-#[derive(clap::Args)]
-#[command(after_help = "Examples:
-  kafka-conform vectors export --out vectors.jsonl
-  kafka-conform vectors export --case 'codec/metadata-*'")]
-struct Export {
-    /// Export only these cases, by id or glob; repeatable. Defaults to all
-    #[arg(long, value_name = "ID|GLOB")]
-    case: Vec<String>,
-    /// Output format
-    #[arg(long, value_name = "FORMAT", default_value = "jsonl", value_parser = ["jsonl"])]
-    format: String,
-    /// Output file. Defaults to standard output
-    #[arg(long, value_name = "FILE")]
-    out: Option<PathBuf>,
-}
-
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     match args.what {
         What::Lint(args) => lint(args),
         What::Derive(args) => derive(args),
         What::Attest(args) => attest(args),
-        What::Export(args) => export(args),
-        What::Promote(args) => super::promote::run(args),
+        What::Promote(args) => promote::run(args),
     }
 }
 
@@ -188,7 +168,7 @@ fn renew(file: &str, text: &str, record: bool) -> anyhow::Result<Option<String>>
         writer::edit(&path, text).with_context(|| format!("writing {}", path.display()))?;
     }
     let is_stale = !record && text != bundled::text(file);
-    Ok(is_stale.then(|| format!("{file}: out of date: run `kafka-conform vectors lint --record`")))
+    Ok(is_stale.then(|| format!("{file}: out of date: run `cargo xtask vectors lint --record`")))
 }
 
 /// Returns a line for each case that is not as the ledger says. With `record`, adds the new cases first.
@@ -215,7 +195,7 @@ fn said(lints: &[String]) -> CommandResult {
 fn derive(args: Derive) -> CommandResult {
     let protocol = definitions::bundled();
     for name in &args.messages {
-        super::message(definitions::home(protocol, name), name)?;
+        kafka_conform::cmd::message(definitions::home(protocol, name), name)?;
     }
     let wanted = |name: &str| args.messages.is_empty() || args.messages.iter().any(|wanted| wanted == name);
     let specs: Vec<&Arc<MessageSpec>> =
@@ -304,7 +284,7 @@ fn stale(vectors: &Vectors) -> Vec<String> {
         let few: Vec<&str> = slugs.iter().take(3).copied().collect();
         let more =
             if slugs.len() > few.len() { format!(" and {} more", slugs.len() - few.len()) } else { String::new() };
-        let todo = format!("run `kafka-conform vectors derive {message}`");
+        let todo = format!("run `cargo xtask vectors derive {message}`");
         format!("{}: {message}: {}{more}: {what}: {todo}", ledger::FILE, few.join(", "))
     };
     slugs.iter().map(line).collect()
@@ -399,90 +379,4 @@ fn record(attestation: &Attestation<'_>, vectors: &Vectors) -> anyhow::Result<Ve
         }
     }
     Ok(lines)
-}
-
-/// A line of the export.
-#[derive(Serialize)]
-struct Exported<'c> {
-    id: &'c str,
-    message: &'c str,
-    api_key: Option<i16>,
-    version: i16,
-    part: &'static str,
-    rule: &'c str,
-    result: Expected,
-    level: Level,
-    outcomes: &'c [Allowed],
-    requires: &'c str,
-    cite: &'c [String],
-    bytes: Option<String>,
-    value: Option<Json>,
-    values: Vec<Json>,
-    source: &'c [String],
-    parent: Option<String>,
-    mutation: Option<&'c str>,
-    derived: bool,
-}
-
-fn export(args: Export) -> CommandResult {
-    let Export { case, format: _, out } = args;
-    let cases = cases_like(&case, &[])?;
-    let selected = select_cases(&cases, &[Role::Codec], &Select { case, ..Select::default() })?;
-    match out {
-        None => output::print_with(|out| write_export(&cases.vectors, &selected, out))?,
-        Some(path) => Draft::new(&path, Kind::Vectors, |out| write_export(&cases.vectors, &selected, out))
-            .and_then(|draft| draft.publish().map(drop))
-            .with_context(|| format!("{} cannot be written", path.display()))?,
-    }
-    Ok(Exit::Expected)
-}
-
-/// Writes one line for each case. The output is streamed, because it adds up to tens of megabytes.
-fn write_export(vectors: &Vectors, selected: &BTreeSet<String>, out: &mut dyn Write) -> std::io::Result<()> {
-    let ids: BTreeMap<&str, &Vector> = vectors.cases.iter().map(|case| (case.id.as_str(), case)).collect();
-    // If a case has several versions, the highest wins.
-    let mut by_version: Vec<&Vector> = vectors.cases.iter().collect();
-    by_version.sort_by_key(|case| case.version.0);
-    let places: BTreeMap<(&str, &str), &str> = by_version.iter().map(|case| (case.place(), &*case.id)).collect();
-    for case in vectors.cases.iter().filter(|case| selected.contains(&case.id)) {
-        let line = Exported {
-            id: &case.id,
-            message: &case.spec.name,
-            api_key: case.spec.api_key.map(|key| key.0),
-            version: case.version.0,
-            part: case.part.name(),
-            rule: &case.rule.id,
-            result: case.rule.result,
-            level: case.level,
-            outcomes: &case.rule.outcomes,
-            requires: &case.info.requires,
-            cite: &case.info.cite,
-            bytes: case.bytes.as_deref().map(hex),
-            value: case.value(),
-            values: case.values(),
-            source: &case.source,
-            parent: case.parent.as_deref().map(|parent| full_id(case, parent, &ids, &places)),
-            mutation: case.mutation.as_deref(),
-            derived: case.derived,
-        };
-        serde_json::to_writer(&mut *out, &line)?;
-        out.write_all(b"\n")?;
-    }
-    Ok(())
-}
-
-/// Returns the full id of a case's parent, at the case's own version if the parent has that version.
-fn full_id(
-    case: &Vector,
-    parent: &str,
-    ids: &BTreeMap<&str, &Vector>,
-    places: &BTreeMap<(&str, &str), &str>,
-) -> String {
-    let message = case.place().0;
-    let own = format!("codec/{message}/v{}/{parent}", case.version);
-    match (ids.contains_key(parent), ids.contains_key(own.as_str())) {
-        (true, _) => parent.to_owned(),
-        (false, true) => own,
-        (false, false) => places.get(&(message, parent)).map_or(own, |id| (*id).to_owned()),
-    }
 }

@@ -27,9 +27,12 @@ class Binary:
 
     @staticmethod
     def of_proof() -> "Binary":
-        """The binary whose `known verify` started this proof, else that of the checkout, else the one on PATH."""
+        """The binary whose `known verify` started this proof, else that of the checkout, else the one on PATH.
+
+        xtask also has the commands `explain` and `peers`.
+        """
         candidates = Path(f"/proc/{os.getppid()}/exe").resolve(), BUILT
-        return Binary(next((path for path in candidates if path.name.startswith(NAME) and path.is_file()), NAME))
+        return Binary(next((path for path in candidates if path.name.startswith((NAME, "xtask")) and path.is_file()), NAME))
 
     def output(self, *words: str, shows_progress: bool = False) -> str:
         """Runs a command that must succeed."""

@@ -6,7 +6,7 @@ use clap::CommandFactory as _;
 use std::fmt::Write as _;
 
 /// The commands by task, each with its summary.
-const GROUPS: [(&str, &[(&str, &str)]); 6] = [
+const GROUPS: [(&str, &[(&str, &str)]); 5] = [
     (
         "Judge an implementation",
         &[
@@ -44,16 +44,15 @@ const GROUPS: [(&str, &[(&str, &str)]); 6] = [
             ("encode", "Turn JSON into bytes"),
             ("layout", "Show what a message looks like on the wire"),
             ("compare", "Decode the same bytes with every codec"),
+            ("vectors", "Export the codec cases"),
         ],
     ),
-    ("Set up", &[("completions", "Print the completions for a shell"), ("help", "Show the help of a command")]),
     (
-        "For maintainers of the suite",
+        "Other",
         &[
-            ("vectors", "Lint, derive, confirm and export the cases"),
-            ("known", "Run the proofs of known deviations"),
             ("fake", "Run a peer with a deliberate fault"),
-            ("coverage", "Find the rules that no codec case tests"),
+            ("completions", "Print the completions for a shell"),
+            ("help", "Show the help of a command"),
         ],
     ),
 ];

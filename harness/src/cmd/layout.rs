@@ -84,13 +84,13 @@ fn site(args: &Args) -> CommandResult {
 }
 
 /// Parses a version such as `4` or `v4`.
-pub(super) fn version(text: &str) -> anyhow::Result<ApiVersion> {
+pub fn version(text: &str) -> anyhow::Result<ApiVersion> {
     let number = text.strip_prefix('v').unwrap_or(text).parse();
     number.map(ApiVersion).map_err(|_| anyhow!("{text:?} is not a version such as 4"))
 }
 
 /// Looks up a single message, or the request and response of an API, by name or key. `only` filters by kind.
-pub(super) fn messages<'p>(
+pub fn messages<'p>(
     protocol: &'p Protocol,
     name: &str,
     only: Option<MessageKind>,
@@ -147,7 +147,7 @@ pub(super) fn unknown_api(protocol: &Protocol, name: &str) -> Failure {
 }
 
 /// Rejects a version that the message does not have.
-pub(super) fn check_version(spec: &MessageSpec, version: ApiVersion) -> Result<(), Failure> {
+pub fn check_version(spec: &MessageSpec, version: ApiVersion) -> Result<(), Failure> {
     if spec.valid_versions.contains(version) {
         return Ok(());
     }

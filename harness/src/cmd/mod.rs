@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 pub use access::properties;
+pub use program::program;
 
 mod access;
 pub mod adapter;
@@ -17,9 +18,9 @@ mod arguments;
 mod audit;
 mod baseline;
 pub mod broker;
+mod causes;
 mod certify;
 pub mod compare;
-pub mod coverage;
 pub mod decode;
 pub mod diff_brokers;
 pub mod encode;
@@ -33,7 +34,6 @@ mod help;
 pub mod interop;
 mod job;
 pub mod keystore;
-mod known;
 mod last_screen;
 pub mod layout;
 pub mod list;
@@ -43,7 +43,7 @@ mod next;
 mod only_failed;
 pub mod options;
 pub mod peers;
-mod promote;
+mod program;
 pub mod proxy;
 pub mod rejudge;
 mod releases;
@@ -52,7 +52,7 @@ mod sample;
 mod saved_case;
 mod saved_run;
 pub mod select;
-mod selection;
+pub mod selection;
 mod short_help;
 mod side;
 mod stress;
@@ -147,7 +147,7 @@ impl Failure {
 }
 
 /// Looks up one message by its name in any spelling. The error suggests similar names.
-fn message<'p>(protocol: &'p Protocol, name: &str) -> Result<&'p Arc<MessageSpec>, Failure> {
+pub fn message<'p>(protocol: &'p Protocol, name: &str) -> Result<&'p Arc<MessageSpec>, Failure> {
     match layout::messages(protocol, name, None).as_deref() {
         Ok([spec]) => Ok(spec),
         Ok([one, other]) => {
@@ -158,7 +158,7 @@ fn message<'p>(protocol: &'p Protocol, name: &str) -> Result<&'p Arc<MessageSpec
 }
 
 /// Compiles the globs that the user gave.
-fn globs(texts: &[String]) -> Result<Globs, Failure> {
+pub fn globs(texts: &[String]) -> Result<Globs, Failure> {
     Globs::new(texts).map_err(Failure::of_usage)
 }
 
@@ -242,8 +242,6 @@ enum Command {
     Layout(layout::Args),
     Peers(peers::Args),
     Fake(fake::Args),
-    Coverage(coverage::Args),
-    Known(known::Args),
     Vectors(vectors::Args),
     Report(report::Args),
     Verify(verify::Args),
@@ -275,8 +273,6 @@ impl Cli {
             Command::Layout(args) => layout::run(args),
             Command::Peers(args) => peers::run(args),
             Command::Fake(args) => fake::run(args),
-            Command::Coverage(args) => coverage::run(args),
-            Command::Known(args) => known::run(args),
             Command::Vectors(args) => vectors::run(args),
             Command::Report(args) => report::run(args),
             Command::Verify(args) => verify::run(args),

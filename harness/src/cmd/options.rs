@@ -23,7 +23,8 @@ pub struct Output {
 }
 
 impl Output {
-    pub(super) fn apply(&self) {
+    /// Makes the output follow the option.
+    pub fn apply(&self) {
         if self.format == Format::Json {
             output::prefer_json();
         }
@@ -68,7 +69,7 @@ pub(super) fn warn_unused(is_unused: bool, option: &str, situation: &str) {
 }
 
 /// Warns of each pattern of an option that matches none of `names`.
-pub(super) fn warn_unmatched(
+pub fn warn_unmatched(
     option: &str,
     patterns: &[String],
     names: &[impl AsRef<str>],

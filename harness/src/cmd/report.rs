@@ -75,6 +75,7 @@ enum What {
         /// The report folder, its results.jsonl or a bundle
         run: PathBuf,
     },
+    Causes(super::causes::Args),
     /// Regenerate the report from the results of a run
     Render {
         /// Output folder for the report
@@ -157,6 +158,7 @@ fn past(page: &Path, folders: Vec<PathBuf>) -> Result<Vec<Past>, Failure> {
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
     match args.what {
+        What::Causes(args) => super::causes::run(&args),
         What::Diff { before, after } => {
             let (mut of_before, mut of_after) = Default::default();
             let (before, after) = (load_verdicts(&before, &mut of_before)?, load_verdicts(&after, &mut of_after)?);

@@ -7,7 +7,7 @@ use super::Cli;
 use base::rows::PROGRAM;
 
 /// For each command: its common options, or `*` for all, and the rest of an example.
-const COMMANDS: [(&str, &str, &str); 40] = [
+const COMMANDS: &[(&str, &str, &str)] = &[
     ("adapter new", "*", "--role client --language python"),
     ("broker", "*", "--listen 9092 --topic orders"),
     (
@@ -19,7 +19,6 @@ const COMMANDS: [(&str, &str, &str); 40] = [
     ("certify codec", "profile bundle baseline case out trace", "-- python3 my_codec.py"),
     ("compare", "api version peer", "--api MetadataRequest --version 1 00000001 0001 61"),
     ("completions", "*", "bash"),
-    ("coverage", "*", "--role broker Fetch"),
     ("decode", "request response api version filter format", "@trace.pcapng --format list"),
     ("diff-brokers", "inputs sequences case allow-writes config", "apache-kafka@3.9.2 apache-kafka@4.4.0"),
     ("encode", "*", "--response --api AlterConfigs --version 2 --body '{}'"),
@@ -31,9 +30,6 @@ const COMMANDS: [(&str, &str, &str); 40] = [
     ("fuzz client", "peer seconds seed api", "--seconds 60 -- python3 my_client.py"),
     ("fuzz codec", "peer seconds seed api", "--seconds 60 -- python3 my_codec.py"),
     ("interop", "client broker application allow-writes config out", "--client kadm --broker apache-kafka@4.4.0"),
-    ("known causes", "*", "conform-report/latest"),
-    ("known drafts", "*", "--peer librdkafka"),
-    ("known verify", "*", "--peer kafka-protocol"),
     ("layout", "*", "DescribeConfigs 4 --response"),
     ("list", "*", "'codec/describe-configs-response/v4/*'"),
     ("matrix", "peer role all case baseline out", "--peer kafka-protocol --role codec"),
@@ -41,16 +37,14 @@ const COMMANDS: [(&str, &str, &str); 40] = [
     ("peers list", "*", "--format json"),
     ("proxy", "upstream listen show pcap config", "--upstream 127.0.0.1:9092 --show"),
     ("rejudge", "*", "kept --out report"),
+    ("report causes", "*", "conform-report/latest"),
     ("report diff", "*", "before after"),
     ("report findings", "*", "conform-report/latest"),
     ("report history", "*", "--out conform-report/history.html"),
     ("report merge", "*", "--out both first second"),
     ("report render", "*", "acme.zip --out report"),
     ("stress", "allow-writes seconds faults client config out", "127.0.0.1:9092 --allow-writes --seconds 60"),
-    ("vectors attest", "*", "--check"),
-    ("vectors derive", "*", "--check DescribeConfigsResponse"),
     ("vectors export", "*", "--out vectors.jsonl"),
-    ("vectors lint", "*", "--record"),
     ("verify", "*", "acme.zip --profile core"),
 ];
 

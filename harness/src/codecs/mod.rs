@@ -1,12 +1,10 @@
 //! The codec cases in `vectors/codec/*.json`.
 
-pub mod attest;
 mod batches;
 pub mod case_of;
 pub mod fuzz;
 pub mod judge;
 mod load;
-pub mod promote;
 pub mod reference;
 
 use base::case::ledger::origin_in_file;
@@ -22,6 +20,16 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// The families of authors.
+pub fn families<'s>(sources: &'s BTreeMap<String, Source>, authors: &[String]) -> BTreeSet<&'s str> {
+    authors.iter().filter_map(|author| family(sources, author)).collect()
+}
+
+/// The family of an author.
+pub fn family<'s>(sources: &'s BTreeMap<String, Source>, author: &str) -> Option<&'s str> {
+    Some(&sources.get(author.split('@').next()?)?.family)
+}
 
 /// An entry of `vectors/sources.json`, which cases can cite or name as an author.
 #[derive(Clone, Debug, Deserialize)]
@@ -352,7 +360,7 @@ impl Vectors {
 
     /// Whether these authors cover two families and at least one has its own definitions.
     pub fn vouch(&self, authors: &[String]) -> bool {
-        attest::families(&self.sources, authors).len() >= 2 && self.has_own_definitions(authors)
+        families(&self.sources, authors).len() >= 2 && self.has_own_definitions(authors)
     }
 
     /// Returns the valid cases in which no author has its own definitions. Their `reasoning` explains why.

@@ -99,7 +99,7 @@ fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&
 }
 
 /// The command of a proof and what it prints. It has the paths of a checkout in which the peer is built.
-pub(super) fn proof_line(proof: &Proof, name: &str, version: &str) -> String {
+pub fn proof_line(proof: &Proof, name: &str, version: &str) -> String {
     let fill = |word: &String| {
         word.replace("{dir}", &format!("adapters/{name}"))
             .replace("{build}", &format!("target/peers/{name}/{version}"))

@@ -195,7 +195,7 @@ fn of_peer(row: &Row, cases: &BTreeMap<String, CaseInfo>) -> String {
 }
 
 /// A code span that keeps the backticks of its text, which may be a quoted command.
-pub(super) fn code(raw: &str) -> String {
+pub fn code(raw: &str) -> String {
     let text = visible_line(raw);
     match text.split(|letter| letter != '`').map(str::len).max().unwrap_or_default() {
         0 => format!("`{text}`"),

@@ -14,7 +14,6 @@ pub(crate) mod certificate;
 mod comparison;
 mod diagnosis;
 pub mod diff;
-pub mod drafts;
 pub mod evidence;
 mod exchanges;
 pub mod failure;

@@ -155,7 +155,7 @@ pub(crate) fn id_text(text: &str) -> String {
 }
 
 /// Escapes text for Markdown and HTML, on one line.
-pub(crate) fn markdown_text(raw: &str) -> String {
+pub fn markdown_text(raw: &str) -> String {
     let mut escaped = String::with_capacity(raw.len());
     for character in visible_line(raw).chars() {
         match character {

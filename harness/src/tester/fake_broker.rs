@@ -1,5 +1,5 @@
 //! Deliberately faulty brokers that test the suite itself. The model broker passes every case, and a fault alters the
-//! requests or responses of one API. [`check`] verifies that the case written for that fault catches it.
+//! requests or responses of one API. `cargo xtask faults` verifies that the case written for that fault catches it.
 
 #[macro_use]
 mod fault;
@@ -7,8 +7,7 @@ mod access;
 mod cluster;
 mod configs;
 mod groups;
-mod hunted;
-mod legal;
+pub mod legal;
 mod multiplied;
 #[cfg(test)]
 mod pairs;
@@ -19,36 +18,26 @@ mod topics;
 mod transactions;
 mod varied;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
 
-use codec::ApiVersion;
 use messages::owned::{InitProducerIdRequest, MetadataRequest, Request as _};
 use tempfile::NamedTempFile;
 
 pub use clients::server::ScriptFile as Script;
 pub use fault::Fault;
-pub(crate) use hunted::{hunt, hunt_all};
-pub(crate) use legal::{check_legal, legal_variants};
+pub use legal::legal_variants;
 pub use races::RACES;
-pub(crate) use rare::{RARE, check_rare};
+pub use rare::RARE;
 
 use base::peer::{Listeners, Login};
-use base::profile::{Edition, is_violation};
-use base::rows::{Level, Outcome, Role, Verdict};
+use base::rows::Level;
 use brokers::run::{Access, LiveBroker, Settings, Target};
 use brokers::{Case, Consent};
 use clients::server::Server;
 use clients::server::model::login::{GUEST, MECHANISMS, PASSWORD, Stage, USER};
 use clients::server::tls::{AUTHORITY, CLIENT};
-
-/// Number of brokers tested concurrently. Most of the time is spent waiting to confirm that nothing arrives.
-const PARTS: usize = 32;
-/// Faults that break only a `should` of a case in a profile, because no client suffers from them.
-const HARMLESS: [&str; 3] = ["zstd-at-any-version", "a-batch-of-each-partition", "password-comes-back"];
 
 /// Every fault.
 pub const FAULTS: &[Fault] = all_of![
@@ -99,25 +88,8 @@ pub fn play(port: u16, fault: Option<&'static Fault>, script: Script) -> io::Res
     Ok((address, listeners))
 }
 
-/// Returns the id of the case that caught each fault, or `None` if the designated case missed it.
-pub fn check(faults: &'static [Fault], cases: &[Case]) -> anyhow::Result<Vec<Option<String>>> {
-    let cases = &at_once(cases);
-    let next = AtomicUsize::new(0);
-    let work = || {
-        let numbers =
-            std::iter::from_fn(|| Some(next.fetch_add(1, Ordering::Relaxed)).filter(|number| *number < faults.len()));
-        numbers.map(|number| Ok((number, caught(&faults[number], cases)?))).collect::<anyhow::Result<Vec<_>>>()
-    };
-    let found = thread::scope(|scope| {
-        let workers: Vec<_> = (0..PARTS).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().map(joined).collect::<anyhow::Result<Vec<_>>>()
-    })?;
-    let found: BTreeMap<usize, Option<String>> = found.into_iter().flatten().collect();
-    Ok(found.into_values().collect())
-}
-
 /// Disables retries, because the model applies changes immediately. Steps that wait for a timeout keep theirs.
-fn at_once(cases: &[Case]) -> Vec<Case> {
+pub fn at_once(cases: &[Case]) -> Vec<Case> {
     let mut cases = cases.to_vec();
     let steps = cases.iter_mut().flat_map(|case| &mut case.steps);
     for step in steps.filter(|step| step.within_ms <= 10_000) {
@@ -128,61 +100,8 @@ fn at_once(cases: &[Case]) -> Vec<Case> {
     cases
 }
 
-fn joined<T>(thread: thread::ScopedJoinHandle<'_, T>) -> T {
-    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-}
-
-/// Runs the case that targets a fault, newest version first. If a profile has the case, the fault must violate that profile.
-fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String>> {
-    let (api, slug) = fault.case.split_once('/').unwrap_or_default();
-    let about = cases.iter().filter(|case| case.head.slug == slug);
-    let (broker, _identity) = meet(Some(fault), about.clone().any(|case| case.cluster.is_some()))?;
-    let versions = about.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
-    let mut versions: Vec<_> = versions
-        .filter(|(case, version)| case.head.id(*version) == format!("broker/{api}/v{version}/{slug}"))
-        .collect();
-    let is_frozen = |(case, version): &(&Case, ApiVersion)| {
-        let id = case.head.id(*version);
-        Edition::latest().ids(Role::Broker).any(|frozen| frozen == id)
-    };
-    let is_in_profile = versions.iter().any(is_frozen) && !HARMLESS.contains(&fault.name);
-    versions.retain(|check| !is_in_profile || is_frozen(check));
-    let mut outcomes = versions.into_iter().rev().map(|(case, version)| broker.run_case(case, version));
-    let catches = |outcome: &Outcome| if is_in_profile { is_violation(outcome) } else { outcome.class.is_some() };
-    Ok(outcomes.find(catches).map(|outcome| outcome.case))
-}
-
-/// Returns the failures of a correct broker, which must be empty.
-pub fn control(cases: &[Case]) -> anyhow::Result<Vec<Outcome>> {
-    // Run malformed-request cases separately: their hundreds of concurrent requests would delay the other cases.
-    let (malformed, others): (Vec<Case>, Vec<Case>) = cases.iter().cloned().partition(Case::is_malformed);
-    let (of_clusters, others): (Vec<Case>, Vec<Case>) = others.into_iter().partition(|case| case.cluster.is_some());
-    Ok([held_against(&others, false)?, held_against(&of_clusters, true)?, held_against(&malformed, false)?].concat())
-}
-
-fn held_against(cases: &[Case], is_cluster: bool) -> anyhow::Result<Vec<Outcome>> {
-    let run = |part: usize| -> anyhow::Result<Vec<Outcome>> {
-        let (broker, _identity) = meet(None, is_cluster)?;
-        let of_part = cases.iter().skip(part).step_by(PARTS);
-        let all = of_part.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
-        let outcomes = all.map(|(case, version)| (case, broker.run_case(case, version)));
-        // On a busy machine, a broker may time out once.
-        let good = [Verdict::Pass, Verdict::Variant, Verdict::Unsupported, Verdict::Flaky];
-        let is_wrong = |(case, outcome): &(&Case, Outcome)| {
-            let only_differs = case.is_varied() && outcome.level == Level::Observed || outcome.lacks_precondition();
-            !good.contains(&outcome.verdict) && !only_differs
-        };
-        Ok(outcomes.filter(is_wrong).map(|(_, outcome)| outcome).collect())
-    };
-    thread::scope(|scope| {
-        let parts: Vec<_> = (0..PARTS).map(|part| scope.spawn(move || run(part))).collect();
-        let outcomes: anyhow::Result<Vec<Vec<Outcome>>> = parts.into_iter().map(joined).collect();
-        Ok(outcomes?.concat())
-    })
-}
-
 /// Starts a new broker and connects to it. Also returns the client's PEM file, which must outlive the cases.
-fn meet(fault: Option<&'static Fault>, is_cluster: bool) -> anyhow::Result<(LiveBroker<'static>, NamedTempFile)> {
+pub fn meet(fault: Option<&'static Fault>, is_cluster: bool) -> anyhow::Result<(LiveBroker<'static>, NamedTempFile)> {
     meet_with(fault, Script::of_nodes(if is_cluster { 3 } else { 1 }))
 }
 
@@ -204,7 +123,8 @@ fn meet_with(fault: Option<&'static Fault>, script: Script) -> anyhow::Result<(L
 
 #[cfg(test)]
 mod tests {
-    use codec::ErrorCode;
+    use base::rows::{Outcome, Verdict};
+    use codec::{ApiVersion, ErrorCode};
     use messages::owned::create_topics_response::CreatableTopicResult;
     use messages::owned::*;
 

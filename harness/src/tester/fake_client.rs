@@ -1,5 +1,5 @@
 //! Deliberately faulty clients that test the suite itself. A small client built on the reference codec enables one
-//! fault by name. [`check`] verifies that a case written for that fault catches it.
+//! fault by name. `cargo xtask faults` verifies that a case written for that fault catches it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
@@ -15,14 +15,13 @@ use base::rows::Class;
 use clients::calls::{OPTIONS, operations};
 use show::error_name;
 
-mod check;
 mod connection;
 mod faults;
 mod records;
 mod sessions;
-pub use check::{Checked, check};
 use connection::Connection;
 pub use faults::FAULTS;
+pub use sessions::FEATURES;
 
 /// A fault, and the cases that must catch it.
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +39,8 @@ pub struct Fault {
 }
 
 impl Fault {
-    fn is_of_sessions(&self) -> bool {
+    /// Whether session cases target it.
+    pub fn is_of_sessions(&self) -> bool {
         self.cases.contains("/session-")
     }
 }

@@ -33,7 +33,7 @@ fn without_tests(text: &str) -> &str {
 }
 
 /// The sources of each crate of the harness, with its layers in their order. Cargo keeps the order of the crates.
-const LAYERS: [(&str, &str); 4] = [
+const LAYERS: [(&str, &str); 5] = [
     (
         "harness/base/src",
         "system compiled_in files writer format parallel pattern shell socket spec starvation timeouts secrets private capture output progress \
@@ -42,6 +42,7 @@ const LAYERS: [(&str, &str); 4] = [
     ("harness/brokers/src", "stress *"),
     ("harness/clients/src", "server *"),
     ("harness/src", "codecs catalogue proxy interop report record session stress explorer tester cmd lib main"),
+    ("xtask/src", "coverage faults known vectors lib main"),
 ];
 
 /// Each source of the harness, by its path below `src`, without tests and comment lines.

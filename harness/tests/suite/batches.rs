@@ -5,7 +5,7 @@ use base::peer::Handshake;
 use base::rows::{Class, Level, Op, Verdict};
 use codec::{hex, parse_hex};
 use kafka_conform::catalogue::Catalogue;
-use kafka_conform::codecs::attest::families;
+use kafka_conform::codecs::families;
 use kafka_conform::codecs::judge::{self, Observation};
 use kafka_conform::codecs::{Expected, Vector};
 use serde_json::{Value as Json, json};

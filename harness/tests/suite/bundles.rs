@@ -210,7 +210,7 @@ fn each_reader_takes_a_folder_its_rows_or_a_bundle() {
         ("report merge RUN", "result: failed"),
         ("report diff out RUN", "no change"),
         ("report history RUN --format json", "{\"history\""),
-        ("known causes RUN", "null-documentation"),
+        ("report causes RUN", "null-documentation"),
         (&baseline, "0 new failures"),
     ] {
         forms.rotate_left(1);

@@ -549,7 +549,6 @@ fn wrong_usage_says_what_to_do() {
     check_failure(&["layout", "AlterConfigs", "3"], 2, &["0-2"]);
     check_failure(&["layout", "AlterConfigs", "-1"], 2, &["0-2"]);
     check_failure(&["layout", "AlterConfigs"], 2, &["VERSION"]);
-    check_failure(&["coverage", "EnvelopeRequest"], 4, &["EnvelopeRequest has no codec cases yet"]);
     let input = run_with_input(&["decode", "--request", "-"], b"not hex");
     assert_eq!(input.status.code(), Some(2));
     assert!(stderr(&input).contains("standard input: "));
@@ -690,7 +689,6 @@ fn output_that_cannot_be_written_is_an_error() {
         &["report", "render", "--out", folder, rows],
         &["report", "diff", rows, rows],
         &["vectors", "export", "--case", case],
-        &["coverage", "AlterConfigsRequest"],
         &["fake", "codec", "--list"],
     ];
     for arguments in commands {

@@ -1,30 +1,13 @@
-//! Tests the tester: a case about the fault catches a faulty codec, and a correct codec passes. `.ci/run` covers every
-//! fault with `fake codec --check`.
+//! The lists of faulty peers. The tests of xtask check that the cases catch them.
 
 use crate::binary;
 use base::case::cite;
-use base::rows::Class;
 use definitions::bundled;
-use kafka_conform::catalogue::{Catalogue, Selection};
+use kafka_conform::catalogue::Catalogue;
 use kafka_conform::tester::fake_broker;
-use kafka_conform::tester::fake_codec::{Due, FAULTS, Fault, Found, Switch, check};
+use kafka_conform::tester::fake_codec::{FAULTS, Fault};
 use std::collections::BTreeSet;
 use std::process::Command;
-
-fn fault(switch: Switch) -> Fault {
-    *FAULTS.iter().find(|fault| fault.switch == Some(switch)).expect("every switch has a fault")
-}
-
-fn found(fault: Fault, cases: &Catalogue) -> Found {
-    let mut found = check(&[fault], cases, &binary()).unwrap_or_else(|error| panic!("{error:#}"));
-    found.remove(0)
-}
-
-/// Only the cases that expose the faults below, because each fault runs against every given case.
-fn few() -> Catalogue {
-    let patterns = ["codec/describe-configs-request/*", "codec/request-header/*"].map(str::to_owned);
-    Catalogue::select(&Selection::like(&patterns)).unwrap_or_else(|lints| panic!("{}", lints.join("\n")))
-}
 
 #[test]
 fn there_are_many_faults_and_half_of_them_were_seen_in_public() {
@@ -52,34 +35,6 @@ fn the_report_of_each_fault_is_cited_by_a_case() {
         Catalogue::shared().vectors.cases.iter().flat_map(|case| &case.info.cite).map(String::as_str).collect();
     let reports: BTreeSet<&str> = FAULTS.iter().flat_map(|fault| fault.reports).copied().collect();
     assert_eq!(reports.difference(&cited).collect::<Vec<_>>(), Vec::<&&str>::new());
-}
-
-#[test]
-fn a_fault_that_is_not_there_is_not_caught() {
-    let few = few();
-    // One that is judged in this process, one that needs its own, and one that the probe finds.
-    for switch in [Switch::NullTextEmpty, Switch::NullArrayCrashes, Switch::Echo] {
-        let mut neutral = fault(switch);
-        assert!(found(neutral, &few).is_caught(), "{switch:?}");
-        neutral.switch = None;
-        assert_eq!(found(neutral, &few), Found::Nothing(None), "{switch:?}");
-    }
-}
-
-#[test]
-fn it_is_not_enough_that_some_case_fails() {
-    let few = few();
-    for (rule, glob, class) in [
-        ("well-formed", "*", Class::TooLenient),
-        ("truncated", "*", Class::WrongValue),
-        ("well-formed", "codec/request-header/*", Class::WrongValue),
-        ("no-such-rule", "*", Class::WrongValue),
-    ] {
-        let mut fault = fault(Switch::SeveralKeysLost);
-        fault.due = Due::Case { rule, cases: glob, class };
-        let found = found(fault, &few);
-        assert!(matches!(&found, Found::Nothing(Some(other)) if other.contains("describe-configs-request")), "{found}");
-    }
 }
 
 #[test]

@@ -13,7 +13,7 @@ use clients::sessions::search::{Finding, Search};
 use clients::sessions::{self, Abilities};
 use codec::{ApiVersion, Protocol};
 use kafka_conform::catalogue::{Catalogue, Selection};
-use kafka_conform::tester::fake_client::{self, FAULTS, FakeClient};
+use kafka_conform::tester::fake_client::FakeClient;
 use serde_json::{Value as Json, json};
 
 /// Runs a case and judges its record after a round trip through JSON.
@@ -33,16 +33,6 @@ fn run(
 
 fn timed_out() -> Answer {
     Answer::Line(json!({ "error": "timed out" }))
-}
-
-#[test]
-fn each_faulty_client_is_caught_and_a_right_one_passes_all() {
-    let cases = Catalogue::select(&Selection::like(["client/**"])).unwrap();
-    let checked = fake_client::check(&cases).unwrap();
-    let missed = FAULTS.iter().zip(&checked.found).filter(|(_, found)| found.is_err());
-    assert_eq!(missed.map(|(fault, found)| (fault.name, found.clone())).collect::<Vec<_>>(), []);
-    assert_eq!(checked.control, Vec::<String>::new());
-    assert!(FAULTS.len() >= 30);
 }
 
 #[test]

@@ -751,15 +751,6 @@ fn the_same_bytes_are_not_two_cases() {
     assert!(lints.iter().any(|lint| lint.what.contains("the same bytes as")), "{lints:?}");
 }
 
-#[test]
-fn every_layout_that_is_wrong_in_one_thing_is_caught_by_a_case() {
-    let covered =
-        kafka_conform::tester::coverage::measure(definitions::bundled(), &Catalogue::shared().vectors).unwrap();
-    assert!(covered.len() > 2000, "{}", covered.len());
-    let untested: Vec<_> = covered.iter().filter(|mutant| mutant.caught_by.is_none()).collect();
-    assert!(untested.is_empty(), "{untested:?}");
-}
-
 /// Versions with the same wire format, according to the definitions' history. Early versions of DescribeConfigs,
 /// AlterConfigs and ApiVersions were bumped only for quotas (KIP-219). Later ApiVersions bumps changed what a broker
 /// may list.

@@ -43,7 +43,7 @@ fn a_new_fault_in_the_api_of_a_listed_one_fails_the_run() {
     exits(planted(&["--known", "known.toml"]), 0);
 
     exits(planted(&["--out", "report"]), 1);
-    let causes = Command::new(binary()).current_dir(folder).args(["known", "causes", "report"]).output().unwrap();
+    let causes = Command::new(binary()).current_dir(folder).args(["report", "causes", "report"]).output().unwrap();
     let text = String::from_utf8_lossy(&causes.stdout);
     assert!(
         text.contains(": not listed\n     1 wrong-value [") && text.contains("validate-only-changes"),
@@ -60,42 +60,6 @@ fn every_bundled_entry_has_a_cause() {
         vague.extend(manifest.known.iter().filter(lacks).map(|entry| format!("{}: {}", manifest.name, entry.why)));
     }
     assert!(vague.is_empty(), "these entries need a `cause` that is more than `*`: {vague:#?}");
-}
-
-#[test]
-fn verify_does_not_succeed_without_running_a_proof() {
-    let folder = tempfile::tempdir().unwrap();
-    let manifest = r#"
-        name = "mine"
-        role = ["codec"]
-        language = "sh"
-        versions = ["1"]
-        run = ["true"]
-        known = [{ cases = ["codec/*"], count = 1, version = "1", class = "hang", why = "w", reported = "never", severe = true }]
-    "#;
-    std::fs::write(folder.path().join("adapter.toml"), manifest).unwrap();
-    let mut command = Command::new(binary());
-    let output = command.args(["known", "--adapters"]).arg(folder.path()).args(["verify", "--peer", "mine"]).output();
-    let output = output.unwrap();
-    assert_eq!(output.status.code(), Some(4), "{output:?}");
-    assert!(String::from_utf8_lossy(&output.stderr).contains("is withheld"), "{output:?}");
-}
-
-#[test]
-fn verify_goes_on_after_a_proof_that_does_not_run_and_runs_a_shared_one_once() {
-    let folder = tempfile::tempdir().unwrap();
-    let entry = |why: &str, run: &str| {
-        let fault = format!(r#"cases = ["codec/{why}/*"], count = 1, version = "1", class = "lossy", why = "{why}""#);
-        format!(r#"{{ {fault}, reported = "never", proof = {{ run = {run}, shows = "seen" }} }}"#)
-    };
-    let counts = r#"["sh", "-c", "echo seen | tee -a runs"]"#;
-    let known = [entry("a", r#"["./missing"]"#), entry("b", counts), entry("c", counts)].join(", ");
-    let peer = "name = 'mine'\nrole = ['codec']\nlanguage = 'sh'\nversions = ['1']\nrun = ['true']";
-    std::fs::write(folder.path().join("adapter.toml"), format!("{peer}\nknown = [{known}]")).unwrap();
-    let (code, printed, said) =
-        crate::promises::suite(folder.path(), &["known", "--adapters", ".", "verify", "--peer", "mine"]);
-    assert!(code != Some(0) && printed.contains("3 entries, 2 reproduced"), "{code:?} {printed}{said}");
-    assert_eq!(std::fs::read_to_string(folder.path().join("runs")).unwrap(), "seen\n");
 }
 
 #[test]
@@ -144,7 +108,7 @@ fn one_command_lists_the_checks_of_an_explained_fault() {
         ))
         .0
     };
-    let refresh = || run("known causes out --write-known");
+    let refresh = || run("report causes out --write-known");
     let listed = || std::fs::read_to_string(&list).unwrap().lines().skip(3).collect::<Vec<_>>().join("\n");
 
     write_manifest(&["--fault", "null-text-empty"]);

@@ -244,7 +244,7 @@ fn files_of_format_7_have_symptoms_and_a_written_session() {
     let client = "--vectors SAMPLE/vectors --case client/produce/v13/session-sample -- SUITE fake client --fault new-id-for-a-retry";
     for (command, exit, words) in [
         ("rejudge SAMPLE/recording --vectors SAMPLE/vectors", 1, "writes a record twice"),
-        ("known causes SAMPLE/results.jsonl", 0, "symptom: duplicate-record"),
+        ("report causes SAMPLE/results.jsonl", 0, "symptom: duplicate-record"),
         (&format!("certify client --baseline SAMPLE/results.jsonl {client}"), 0, "1 baseline fault"),
         (&format!("certify client --known SAMPLE/known.toml {client}"), 0, "1 known fault"),
         ("peers list --adapters SAMPLE/adapter", 0, "sample@1"),
@@ -263,7 +263,7 @@ fn files_of_format_8_have_traffic_settings_and_invariants() {
     let folder = tempfile::tempdir().unwrap();
     for (command, sample, exit, words) in [
         ("rejudge", "recording", 1, "only on partition 1"),
-        ("known causes", "results.jsonl", 0, "symptom: broken-invariant"),
+        ("report causes", "results.jsonl", 0, "symptom: broken-invariant"),
         ("rejudge", "history.jsonl", 0, "late-fetch"),
     ] {
         let path = format!("{RELEASES}/format-8/{sample}");

@@ -57,8 +57,8 @@ const KILLS: Row =
     ("stress ours --adapters ours --faults kill --work produce --seconds 3 --rate 300 --patience 6", "Produce");
 const ALL: [Row; 10] = [CERTIFY, DIFF, SEQUENCES, FUZZ, STRESS, INTEROP, PROXY, MATRIX, REPEAT, KILLS];
 
-/// The commands that send no request to a broker. `known` leaves that to the proofs, and `fake` has only its own brokers.
-const WITHOUT_BROKER: &str = "adapter broker compare completions coverage decode encode explain fake known layout list peers \
+/// The commands that send no request to a broker. `fake` has only its own brokers.
+const WITHOUT_BROKER: &str = "adapter broker compare completions decode encode explain fake layout list peers \
                               rejudge report vectors verify";
 
 /// Whether the command starts its broker. It then has no login, and the data ends with the broker.

@@ -1,10 +1,10 @@
 //! Measures the coverage of the codec cases by mutation. Some case must catch each layout with a single fault.
 //! Otherwise, the rule that the fault breaks is untested.
 
-use crate::codecs::{Allowed, Expected, Vector, Vectors};
 use cases::{Part, PartLayout};
 use codec::mutant::{Mutant, Mutation, mutants};
 use codec::{AbsentFields, ApiVersion, DecodeErrorKind, Element, FrameLayout, Layout, PathStep, Protocol, WireType};
+use kafka_conform::codecs::{Allowed, Expected, Vector, Vectors};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

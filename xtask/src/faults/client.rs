@@ -6,8 +6,6 @@ use std::time::Duration;
 
 use codec::{ApiVersion, Protocol};
 
-use super::{FAULTS, FakeClient, Fault};
-use crate::catalogue::Catalogue;
 use base::judge::outcome_of;
 use base::parallel::in_parts;
 use base::pattern::Globs;
@@ -15,6 +13,8 @@ use base::peer::OperationSupport;
 use base::rows::{Level, Op, Outcome, Verdict, with_retries};
 use clients::calls::{Client, ClientCase};
 use clients::sessions::{self, Abilities, SessionCase};
+use kafka_conform::catalogue::Catalogue;
+use kafka_conform::tester::fake_client::{FAULTS, FEATURES, FakeClient, Fault};
 
 /// Number of cases that run concurrently. They spend most of their time waiting.
 const AT_ONCE: usize = 24;
@@ -38,7 +38,7 @@ fn judged(
 
 /// Runs the session cases that target a fault, side by side. Returns the case that caught it, or what was unexpected.
 fn in_sessions(protocol: &Protocol, fault: &Fault, about: &Globs) -> anyhow::Result<String> {
-    let abilities = Abilities { features: super::sessions::FEATURES.into(), ..Abilities::default() };
+    let abilities = Abilities { features: FEATURES.into(), ..Abilities::default() };
     let checks = Vec::from_iter(sessions::checks().filter(|(case, version)| about.matches(&case.head.id(*version))));
     let judged = |(case, version): &(&SessionCase, ApiVersion)| {
         let mut client = FakeClient::new(fault.name);

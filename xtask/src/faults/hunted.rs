@@ -4,13 +4,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use indicatif::ProgressBar;
 
-use super::{Fault, start};
 use base::parallel::in_parts;
 use base::rows::Level;
 use brokers::Consent;
 use brokers::run::{Settings, Target};
 use brokers::search::hunt::{Cause, Hunt, News};
 use brokers::search::sequences::apis;
+use kafka_conform::tester::fake_broker::{Fault, start};
 
 /// The brokers that are searched at the same time, and the sequences on each.
 const PARTS: usize = 24;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::issues::proof_line;
-use super::markdown::{code, text as escaped};
-use super::words::class_meaning;
-use crate::catalogue::Listed;
 use base::case::severe;
 use base::pattern::Globs;
 use base::peer::{Known, Manifest};
 use base::rows::Class;
+use kafka_conform::catalogue::Listed;
+use kafka_conform::report::issues::proof_line;
+use kafka_conform::report::markdown::code;
+use kafka_conform::report::words::{class_meaning, markdown_text as escaped};
 use serde::Serialize;
 use show::text::{counted, visible};
 

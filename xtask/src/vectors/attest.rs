@@ -3,8 +3,6 @@
 //! An author confirms a vector if it encodes the value to exactly these bytes and decodes the bytes to the value. Some
 //! libraries support only one direction, and the output says so.
 
-use crate::codecs::judge::{self, Observation};
-use crate::codecs::{Allowed, Expected, Source, Vector, Vectors};
 use base::interrupt::interrupted;
 use base::output;
 use base::parallel::locked;
@@ -15,6 +13,8 @@ use base::timeouts::REPLY;
 use cases::Part;
 use codec::{ApiKey, ApiVersion, MessageKind, Protocol};
 use indicatif::{MultiProgress, ProgressBar};
+use kafka_conform::codecs::judge::{self, Observation};
+use kafka_conform::codecs::{Allowed, Expected, Source, Vector, Vectors, families, family};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -253,16 +253,6 @@ impl Attestation<'_> {
         };
         groups.iter().map(change).filter(|change| !change.add.is_empty() || !change.remove.is_empty()).collect()
     }
-}
-
-/// The families of authors.
-pub fn families<'s>(sources: &'s BTreeMap<String, Source>, authors: &[String]) -> BTreeSet<&'s str> {
-    authors.iter().filter_map(|author| family(sources, author)).collect()
-}
-
-/// The family of an author.
-fn family<'s>(sources: &'s BTreeMap<String, Source>, author: &str) -> Option<&'s str> {
-    Some(&sources.get(author.split('@').next()?)?.family)
 }
 
 /// Runs the selected valid vectors through their authors. With `others`, runs them through every codec in

@@ -1,15 +1,19 @@
 //! `vectors promote`: makes a codec case from bytes that a fuzzer found.
 
-use super::layout::{check_version, version};
-use super::selection::cases_like;
-use super::{CommandResult, Exit, Failure};
-use crate::codecs::promote::{Find, Opinion, opinion};
-use crate::codecs::{Expected, Files, Vector, Vectors};
+mod find;
+mod opinion;
+
+use self::find::Find;
+use self::opinion::{Opinion, opinion};
 use anyhow::Context as _;
 use base::rows::{Role, Verdict, word};
 use base::{files, interrupt, output, peer};
 use cases::{Part, kebab};
 use codec::{ApiVersion, MessageSpec, properties::named_message};
+use kafka_conform::cmd::layout::{check_version, version};
+use kafka_conform::cmd::selection::cases_like;
+use kafka_conform::cmd::{CommandResult, Exit, Failure};
+use kafka_conform::codecs::{Expected, Files, Vector, Vectors};
 use serde_json::{Value as Json, json};
 use show::text::visible;
 use std::collections::BTreeSet;
@@ -21,8 +25,8 @@ use std::path::PathBuf;
 /// The case goes to standard output, and what the codecs say goes to standard error.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
-  kafka-conform vectors promote fuzz/artifacts/decode/crash-1f2e
-  kafka-conform vectors promote body.bin --api DescribeConfigsResponse --version 4 --write
+  cargo xtask vectors promote fuzz/artifacts/decode/crash-1f2e
+  cargo xtask vectors promote body.bin --api DescribeConfigsResponse --version 4 --write
 
 Exit codes: 0 other codecs confirm the case: two families if it is valid, otherwise one; 1 they do not, or the bytes
 make no new case; 2 usage error.")]
@@ -53,7 +57,7 @@ pub fn run(args: Args) -> CommandResult {
     let input =
         files::read(&args.file, files::TEXT_LIMIT).with_context(|| format!("reading {}", args.file.display()))?;
     let (spec, version, bytes) = match (&args.message, args.version) {
-        (Some(name), Some(version)) => (super::message(protocol, name)?.clone(), version, &input[..]),
+        (Some(name), Some(version)) => (kafka_conform::cmd::message(protocol, name)?.clone(), version, &input[..]),
         _ => {
             let named = named_message(protocol, &input);
             let (layout, bytes) = named.ok_or_else(|| Failure::usage("the file names no message: give --api"))?;

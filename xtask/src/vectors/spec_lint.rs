@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use serde::Deserialize;
 
-use crate::catalogue::Catalogue;
 use base::case::bundled;
 use base::profile::Rule;
 use base::spec::{self, Block, Chapter};
 use cases::kebab;
+use kafka_conform::catalogue::Catalogue;
 
 /// The head of a table of checks.
 const HEAD: [&str; 3] = ["if", "then", "case"];
@@ -153,7 +153,7 @@ fn errors_without_a_row(checks: &[Check]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalogue::{Sample, Selection};
+    use kafka_conform::catalogue::{Sample, Selection};
 
     #[test]
     fn the_text_and_the_cases_cover_each_other_and_each_gap_is_found() {

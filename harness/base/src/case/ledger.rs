@@ -22,7 +22,7 @@ const HEAD: &str = "\
 ";
 const RETIRED: &str = "retired";
 const NONE: &str = "-";
-const NOT_RECORDED: &str = "this id is not recorded: run `kafka-conform vectors lint --record`";
+const NOT_RECORDED: &str = "this id is not recorded: run `cargo xtask vectors lint --record`";
 
 /// The key and the rest of each bundled line, in ascending order. A command parses only the few that it needs.
 static BUNDLED: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {

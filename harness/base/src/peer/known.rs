@@ -158,7 +158,7 @@ impl Known {
                 }
                 _ if is_whole && !not_passed.contains(&outcome.case) => {
                     (outcome.verdict, outcome.known) = (Verdict::UnexpectedPass, Some(self.why.clone()));
-                    let advice = "`known causes REPORT --write-known` removes it";
+                    let advice = "`report causes REPORT --write-known` removes it";
                     outcome.detail = Some(format!("{} lists this check, and {advice}: {}", listed::FILE, self.why));
                 }
                 _ => {}
@@ -230,7 +230,10 @@ impl Known {
             return Some("a race, a crash and a severe fault need `cases`".to_owned());
         }
         if self.cases.is_empty() && self.interop.is_empty() {
-            return Some(format!("{} has no check of it: `known causes REPORT --write-known` adds them", listed::FILE));
+            return Some(format!(
+                "{} has no check of it: `report causes REPORT --write-known` adds them",
+                listed::FILE
+            ));
         }
         let mut unknown = HashSet::<&str>::from_iter(self.cases.iter().map(String::as_str));
         ids.for_each(|id| _ = unknown.remove(id));

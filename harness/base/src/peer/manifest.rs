@@ -461,8 +461,9 @@ pub fn checkout() -> Option<PathBuf> {
     let built_in = Path::new(env!("CARGO_MANIFEST_DIR")).parent()?.parent()?;
     let is_inside = std::env::current_exe().is_ok_and(|program| program.starts_with(built_in));
     // Cargo sets this variable for `run` and `test`, wherever the target folder is.
-    let is_by_cargo = std::env::var_os("CARGO_MANIFEST_DIR")
-        .is_some_and(|folder| Path::new(&folder).starts_with(built_in.join("harness")));
+    let is_by_cargo = std::env::var_os("CARGO_MANIFEST_DIR").is_some_and(|folder| {
+        ["harness", "xtask"].iter().any(|own| Path::new(&folder).starts_with(built_in.join(own)))
+    });
     (is_one(built_in) && (is_inside || is_by_cargo)).then(|| built_in.to_path_buf())
 }
 

@@ -188,7 +188,9 @@ fn fetch(url: &str, login: &str, form: &[(&str, String)], trust: &Options) -> Re
         // These errors would quote the whole URL.
         Error::BadUri(_) | Error::Http(_) => refusal("it is no URL that starts with https:// or http://", false),
         // TLS reports an untrusted certificate as invalid data.
-        Error::Io(error) => refusal(&tls_error(&error, "the provider"), error.kind() != std::io::ErrorKind::InvalidData),
+        Error::Io(error) => {
+            refusal(&tls_error(&error, "the provider"), error.kind() != std::io::ErrorKind::InvalidData)
+        }
         Error::Timeout(_) | Error::HostNotFound | Error::ConnectionFailed => refusal(&error.to_string(), true),
         _ => refusal(&error.to_string(), false),
     })?;

@@ -18,8 +18,9 @@ pub struct Fault {
     /// Public reports of such a fault.
     pub reports: &'static [&'static str],
     /// The case, such as `metadata/missing-topic`.
-    pub(super) case: &'static str,
-    pub(super) hook: &'static dyn Hook,
+    pub case: &'static str,
+    /// What makes the model wrong.
+    pub hook: &'static dyn Hook,
 }
 
 /// How a fault is injected into the API whose request is `R`.

@@ -1,23 +1,13 @@
 //! Faults that strike one request or batch in hundreds. No case meets them, and `stress` must catch each.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use codec::ErrorCode;
-use indicatif::ProgressBar;
 use messages::owned::*;
 use records::{Budget, OwnedBatch};
 
 use super::fault::{Fault, Wrong};
-use crate::stress::{Entry, Plan};
-use base::rows::{Level, Peer, Role, Run, Verdict};
-use brokers::run::Target;
-use brokers::stress::event::Part;
-use brokers::stress::workload::Settings;
-use brokers::stress::{self, FILE};
-use clients::server::ScriptFile;
-use clients::server::Server;
 use clients::server::model::{Api as _, Call};
 
 /// Whether a number is one of those that are picked, one in `among`.
@@ -64,7 +54,8 @@ fn rarely_written(asked: &ProduceRequest, call: &Call, how: fn(&mut OwnedBatch))
     asked.clone()
 }
 
-pub(crate) const RARE: &[Fault] = faults! {
+/// Every rare fault.
+pub const RARE: &[Fault] = faults! {
     ProduceRequest {
         "rare-wrong-offset": "one acknowledgement in 300 names the next offset", []
             => "stress/inconsistent-offset", Instead(|model, call, asked| {
@@ -184,51 +175,4 @@ pub(crate) const RARE: &[Fault] = faults! {
 
 fn dirty(asked: &FetchRequest, is_dirty: bool) -> FetchRequest {
     FetchRequest { isolation_level: if is_dirty { 0 } else { asked.isolation_level }, ..asked.clone() }
-}
-
-/// Stresses a new broker of three nodes, and returns the anomalies in the form of [`Fault::case`].
-fn caught_by_stress(fault: Option<&'static Fault>, seed: u64, time: Duration) -> anyhow::Result<BTreeSet<String>> {
-    const RATE: u64 = 4000;
-    // Only the faults that stall wait for this long.
-    const PATIENCE: Duration = Duration::from_secs(15);
-    let (server, folder) =
-        (Server::model(&ScriptFile::of_nodes(3), 0, fault.map(|fault| fault.hook))?, tempfile::tempdir()?);
-    let (target, mut settings) =
-        (&Target::new(vec![server.address()], "fake"), Settings::new("stress", seed, RATE, PATIENCE));
-    // All faulty brokers run at once, and two more groups for each would take the time that its fault needs.
-    if fault.is_some_and(|fault| !fault.case.ends_with("two-owners")) {
-        settings.parts.retain(|part| !matches!(part, Part::ConsumerGroups | Part::MixedGroups));
-    }
-    let plan = Plan {
-        target,
-        entry: &Entry::of(target)?,
-        settings,
-        time,
-        faults: [].into(),
-        folder: folder.path(),
-        own: None,
-        has_exited: &|| false,
-        overtime: Duration::ZERO,
-    };
-    plan.run(Run::default(), Peer::that_ran("fake".to_owned(), Role::Broker), Vec::new(), &ProgressBar::hidden())?;
-    let judged = stress::judge(&folder.path().join(FILE))?;
-    let outcomes = judged.results.outcomes.iter().filter(|outcome| outcome.level != Level::Observed);
-    let failures = outcomes.filter(|outcome| matches!(outcome.verdict, Verdict::Fail | Verdict::Differs));
-    let found = BTreeSet::from_iter(failures.map(|outcome| outcome.case.replace("broker/stress/v0/", "stress/")));
-    if let Some(missed) = fault.filter(|fault| !found.contains(fault.case)) {
-        let kept = folder.keep().join(FILE);
-        base::output::tell(format_args!("{} was missed: {}\nhistory: {}", missed.name, judged.summary, kept.display()));
-    }
-    Ok(found)
-}
-
-/// Says for each rare fault whether `stress` finds its anomaly. Also returns what it finds without a fault.
-pub(crate) fn check_rare(seed: u64, time: Duration) -> anyhow::Result<(Vec<Option<&'static str>>, BTreeSet<String>)> {
-    let found = base::parallel::in_parts(RARE.len() + 1, |number| caught_by_stress(RARE.get(number), seed, time));
-    let mut found = found.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
-    let control = found.pop().unwrap_or_default();
-    Ok((
-        RARE.iter().zip(found).map(|(fault, found)| found.contains(fault.case).then_some(fault.case)).collect(),
-        control,
-    ))
 }

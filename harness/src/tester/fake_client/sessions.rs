@@ -19,6 +19,7 @@ use base::peer::session::Feature::{self, Consumer, Group, Idempotent, ReadCommit
 use base::peer::session::{Position, Produced};
 use base::wire::security::Security;
 
+/// What its sessions can do.
 pub const FEATURES: [Feature; 12] = [
     Feature::Producer,
     Idempotent,

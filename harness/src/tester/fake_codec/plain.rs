@@ -1,6 +1,6 @@
 //! A second, simple codec over the same layouts. It works value by value, without spans, and has a switch for each
-//! common implementation mistake. Without a switch it behaves like the reference codec. The control run of `fake codec
-//! --check` verifies this on every case.
+//! common implementation mistake. Without a switch it behaves like the reference codec. The control run of
+//! `cargo xtask faults codec` verifies this on every case.
 
 mod decode;
 mod encode;

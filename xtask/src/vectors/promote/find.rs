@@ -1,6 +1,5 @@
 //! Shrinks bytes that a fuzzer found, and names the rule that they fall under and the valid case that is nearest to them.
 
-use crate::codecs::{Expected, Vector, Vectors};
 use anyhow::bail;
 use base::mutation::{each_shorter, smallest};
 use cases::{Part, PartLayout, fields_of, kebab, recipe};
@@ -8,6 +7,7 @@ use codec::{
     AnomalyKind, ApiVersion, DecodeError, DecodeErrorKind, Element, Layout, MessageKind, MessageSpec, Protocol, Tree,
     Value, View, WireType,
 };
+use kafka_conform::codecs::{Expected, Vector, Vectors};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 
@@ -367,8 +367,8 @@ fn mutation(at: usize, was: &[u8], with: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalogue::Catalogue;
     use definitions::bundled;
+    use kafka_conform::catalogue::Catalogue;
 
     /// The bundled cases got their rules without this code.
     #[test]

@@ -1,14 +1,10 @@
-//! Turns bytes that a fuzzer found into a codec case, and asks other codecs about it.
+//! Asks another codec about a new case.
 
-mod find;
-
-pub use find::Find;
-
-use super::attest::{Standing, judged, standing};
-use super::{Vector, judge};
+use crate::vectors::attest::{Standing, judged, standing};
 use base::peer::{Adapter, PeerVersion};
 use base::rows::{Outcome, Verdict};
 use codec::Protocol;
+use kafka_conform::codecs::{Vector, judge};
 
 /// What one codec does with a case.
 pub struct Opinion {

@@ -169,7 +169,9 @@ pub(super) fn lint(pattern: &str, is_private: bool) -> Option<String> {
     if let Some(kind) = pattern.strip_prefix(SYMPTOM).and_then(|rest| rest.split([' ', ':', '*']).next())
         && Kind::ALL.iter().all(|known| word(known) != kind)
     {
-        return Some(format!("cause: {pattern:?} starts with no kind of symptom; `known causes` shows those of a run"));
+        return Some(format!(
+            "cause: {pattern:?} starts with no kind of symptom; `report causes` shows those of a run"
+        ));
     }
     let words: Vec<&str> = pattern.split(|letter: char| !letter.is_ascii_alphanumeric()).collect();
     let has_bytes = words.iter().any(|word| word.len() >= 8 && is_hex(word.trim_start_matches("0x")))

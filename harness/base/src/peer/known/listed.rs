@@ -15,7 +15,7 @@ pub const FILE: &str = "known.txt";
 
 const HEAD: &str = "\
 # The checks that show each known deviation of adapter.toml.
-# `kafka-conform known causes REPORT --write-known` writes this file.
+# `kafka-conform report causes REPORT --write-known` writes this file.
 ";
 
 /// The ids of checks, by the id of their entry.

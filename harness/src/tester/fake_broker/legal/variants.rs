@@ -20,7 +20,8 @@ const LOGGERS: i8 = 8;
 /// The sources of a config that a request has set for a node or for all nodes.
 const SET_AT_RUN_TIME: [i8; 2] = [2, 3];
 
-pub(super) const BLENDS: &[Blend] = &[
+/// Every legal variant.
+pub const BLENDS: &[Blend] = &[
     Blend { profiles: &["core", "topics", "transactions"], variants: OF_REDPANDA },
     Blend { profiles: &["core", "topics"], variants: OF_SERVICES },
     Blend { profiles: &["core"], variants: OF_OTHER_STORES },

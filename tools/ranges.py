@@ -65,6 +65,6 @@ def extend_alike(file: Path, grown: dict[str, Growth]) -> None:
 
 def extend(root: Path, grown: dict[str, Growth]) -> list[str]:
     """Returns the cases that a person has to extend."""
-    extend_alike(root / "apis.toml", grown)
+    extend_alike(root / "vectors/apis.toml", grown)
     files = sorted(file for role in ("broker", "client") for file in (root / "vectors" / role).glob("*.json"))
     return [case for file in files for case in extend_cases(file, grown)]

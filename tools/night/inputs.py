@@ -17,7 +17,7 @@ from .shards import Shard
 from .suite import ROOT
 
 # The code and data that run and judge the cases of all roles.
-JUDGE = ("harness/src/", "harness/base/", "harness/brokers/", "harness/clients/", "codec/", "schemas/", "vectors/", "apis.toml", "Cargo.lock")
+JUDGE = ("harness/src/", "harness/base/", "harness/brokers/", "harness/clients/", "codec/", "schemas/", "vectors/", "Cargo.lock")
 # The site is made anew each night, so what only shows or groups results is no input. Proofs run weekly.
 NOT_JUDGE = (
     "harness/src/report/", "harness/src/tester/", "harness/src/explorer.rs", "harness/src/cmd/decode", "codec/tests/",

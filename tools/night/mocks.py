@@ -27,7 +27,7 @@ def checkout(folder: Path) -> Path:
     """A copy of the scripts and the manifests, whose `target` folder is empty."""
     for part in ".ci", "tools", "adapters", "lab":
         shutil.copytree(ROOT / part, folder / part, symlinks=True, ignore=shutil.ignore_patterns("target", "node_modules"))
-    for part in "vectors", "schemas", "harness", "apis.toml":
+    for part in "vectors", "schemas", "harness":
         (folder / part).symlink_to(ROOT / part)
     return folder
 

@@ -38,7 +38,7 @@ fn next_definition(text: &str) -> Option<Json> {
 /// Returns a copy of the checkout's data after the tool's run, and the cases that it did not extend.
 fn checkout_with_next_release() -> (tempfile::TempDir, String) {
     let copy = tempfile::tempdir().unwrap();
-    let data = ["schemas", "tools", "vectors", "apis.toml"];
+    let data = ["schemas", "tools", "vectors"];
     assert!(Command::new("cp").arg("-R").args(data).arg(copy.path()).current_dir(ROOT).status().unwrap().success());
     let path = copy.path().join("kafka-clients-99.0.0.jar");
     let mut jar = zip::ZipWriter::new(fs::File::create(&path).unwrap());

@@ -1,4 +1,4 @@
-//! What clients with default settings do all day, and a plain case never does. `tools/traffic/ordinary.txt` lists that.
+//! What clients with default settings do all day, and a plain case never does. `lab/traffic/ordinary.txt` lists that.
 //!
 //! Each request has to succeed. `group_states/ordinary.rs` has the cells about the members of a group.
 

@@ -159,7 +159,7 @@ fn cross(rows: &[Row], trouble: Trouble, often: Often, is_right: impl Fn(Row, &E
     assert!(wrong.is_empty(), "{trouble:?} {often:?}\n{wrong}");
 }
 
-/// The rows that end soon. `durability` waits minutes for a broker that never takes a record, and has its own test for that.
+/// The rows that end soon. Kills wait for a write that succeeds, so they have their own test for lasting trouble.
 fn quick(often: Often) -> Vec<Row> {
     ALL.into_iter().filter(|&row| row != KILLS || !matches!(often, Often::Always)).collect()
 }
@@ -260,8 +260,8 @@ fn an_api_that_always_closes_gives_no_success() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
-fn durability_gives_no_success_under_lasting_trouble() {
+#[ignore = "it waits for timeouts"]
+fn kills_give_no_success_under_lasting_trouble() {
     use Trouble::{Closed, Malformed, Refusal, WrongId};
     std::thread::scope(|scope| {
         for trouble in [Malformed, WrongId, Closed, Refusal] {

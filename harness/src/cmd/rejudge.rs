@@ -4,7 +4,7 @@ mod notes;
 
 pub(super) use self::notes::{FEW, Notes, some_of};
 use super::last_screen::finish;
-use super::selection::cases_like;
+use super::selection::{cases_like, pattern_for};
 use super::{Adapters, CommandResult, Failure};
 use crate::catalogue::{Catalogue, earlier};
 use crate::codecs::{self, Vector, judge::Observation};
@@ -62,8 +62,8 @@ pub struct Args {
 const MOST_ATTEMPTS: usize = 64;
 /// The memory for the attempts of one check, in bytes.
 const ATTEMPTS_MEMORY: usize = 640 << 20;
-/// The most APIs and messages that records may name. The protocol has far fewer.
-const MOST_FAMILIES: usize = 10_000;
+/// The most APIs, messages and bundled checks of brokers that records may name. There are half as many.
+const MOST_PATTERNS: usize = 20_000;
 /// The most checks of one peer whose cases this release lacks, and the longest id of one, in bytes.
 const MOST_UNKNOWN: usize = 20_000;
 const LONGEST_ID: usize = 1000;
@@ -147,8 +147,8 @@ fn cases_in(files: &[PathBuf], vectors: &[PathBuf]) -> Result<Catalogue, Failure
     let mut selected = BTreeSet::new();
     for path in files {
         for line in record::lines(path)? {
-            selected.extend(family(&line?));
-            if selected.len() > MOST_FAMILIES {
+            selected.extend(case_in(&line?).map(pattern_for));
+            if selected.len() > MOST_PATTERNS {
                 return Err(Failure::usage(format!("{}: too many APIs: not a file from --record", path.display())));
             }
         }
@@ -156,11 +156,9 @@ fn cases_in(files: &[PathBuf], vectors: &[PathBuf]) -> Result<Catalogue, Failure
     cases_like(&Vec::from_iter(selected), vectors)
 }
 
-/// For a `case` line, returns a glob that matches the cases in the same file. Loading all cases would be slow.
-fn family(line: &str) -> Option<String> {
-    let id = line.strip_prefix("{\"type\":\"case\",\"case\":\"")?;
-    let parts: Vec<&str> = id.splitn(3, '/').collect();
-    Some(format!("{:.100}/{:.100}/**", parts.first()?, parts.get(1)?))
+/// The id in a line of the type `case`.
+fn case_in(line: &str) -> Option<&str> {
+    line.strip_prefix("{\"type\":\"case\",\"case\":\"")?.split('"').next()
 }
 
 /// Judges the records of a run. Also returns whether the run covered all cases.

@@ -3,8 +3,9 @@
 use super::{Exit, Failure};
 use crate::catalogue::{Catalogue, Sample, Selection};
 use base::case::history::{self, Release};
-use base::pattern::nearest;
-use base::rows::{CaseInfo, Results};
+use base::case::ledger;
+use base::pattern::{is_glob, nearest};
+use base::rows::{CaseInfo, CheckId, Results, Role};
 use base::{api, output};
 use cases::kebab;
 use show::text::counted;
@@ -20,16 +21,15 @@ pub fn bundled_cases() -> Result<Catalogue, Failure> {
 /// Loads at least the cases whose ids match `patterns`, or all cases if `patterns` is empty. Looks in the bundled cases
 /// and in the `outside` folders.
 pub fn cases_like(patterns: &[String], outside: &[PathBuf]) -> Result<Catalogue, Failure> {
-    // Each pattern costs a millisecond, and a crafted file may contain any number of them. This limit is higher than
-    // the number of messages.
-    const MOST: usize = 10_000;
-    let patterns: &[String] = if patterns.len() > MOST { &[] } else { patterns };
+    // Each glob costs a millisecond, and a file of known deviations may contain any number of them.
+    const MOST_GLOBS: usize = 1000;
+    let patterns = if patterns.iter().filter(|text| is_glob(text)).count() > MOST_GLOBS { &[] } else { patterns };
     loaded(Catalogue::select(&Selection { outside: outside.to_vec(), ..Selection::like(patterns) }), outside)
 }
 
 /// Loads the bundled cases that a run used. The result may include other cases too.
 pub fn cases_of(results: &Results) -> Result<Catalogue, Failure> {
-    let patterns: BTreeSet<String> = results.outcomes.iter().map(|outcome| folder_of(&outcome.case)).collect();
+    let patterns: BTreeSet<String> = results.outcomes.iter().map(|outcome| pattern_for(&outcome.case)).collect();
     if patterns.is_empty() { bundled_cases() } else { cases_like(&Vec::from_iter(patterns), &[]) }
 }
 
@@ -78,6 +78,16 @@ pub fn tell_changes(results: &Results) {
 /// Parses a case id or glob on the command line. A retired id stands for its successor.
 pub fn case_id(text: &str) -> Result<String, Infallible> {
     Ok(history::current(text))
+}
+
+/// The pattern that loads the case of a stored check. Only the generated cases of brokers are built one by one. Any other
+/// comes with its folder, so that a file cannot lead to more patterns than it has folders.
+pub fn pattern_for(id: &str) -> String {
+    match CheckId::parse(id) {
+        Some(check) if check.role == Role::Broker && ledger::has(check) => check.to_string(),
+        Some(check) => format!("{}/{:.100}/", check.role.name(), check.subject),
+        None => "none/".to_owned(),
+    }
 }
 
 /// Returns the glob of all cases that have the same role and the same message or API as `case`.

@@ -5,8 +5,8 @@ use std::sync::{LazyLock, Mutex};
 
 use show::text::counted;
 
-use crate::catalogue::{Catalogue, Selection};
 use base::api;
+use base::case::ledger;
 use base::parallel::locked;
 use base::pattern::Globs;
 use base::rows::Run;
@@ -62,7 +62,7 @@ pub(super) fn quoted(run: &Run, options: &[&str]) -> Vec<String> {
 
 /// Says how many bundled broker checks `--skip` names.
 pub(super) fn skipped(run: &Run) -> &'static Skipped {
-    // Each part of a report asks, and loading the cases takes a while.
+    // Each part of a report asks, and there are thousands of checks.
     static FOUND: LazyLock<Mutex<HashMap<Vec<String>, &Skipped>>> = LazyLock::new(Mutex::default);
     let find = |globs: &Vec<String>| &*Box::leak(Box::new(count_by_area(globs).unwrap_or_default()));
     locked(&FOUND).entry(values(run, "--skip")).or_insert_with_key(find)
@@ -71,9 +71,9 @@ pub(super) fn skipped(run: &Run) -> &'static Skipped {
 fn count_by_area(globs: &[String]) -> Option<Skipped> {
     let globs = Globs::new(globs).ok().filter(|_| !globs.is_empty())?;
     let mut counts: HashMap<&str, usize> = HashMap::new();
-    for case in Catalogue::select(&Selection::like(["broker/**"])).ok()?.brokers {
-        let ids = case.head.versions.iter().map(|version| case.head.id(version)).filter(|id| globs.matches(id));
-        for area in ids.filter_map(|id| api::area_of(&id, &case.head.api)) {
+    for facts in api::all() {
+        let folder = format!("broker/{}/", cases::kebab(&facts.name));
+        for area in ledger::ids(&folder).filter(|id| globs.matches(id)).filter_map(|id| api::area_of(&id, &facts.name)) {
             *counts.entry(&area.name).or_default() += 1;
         }
     }

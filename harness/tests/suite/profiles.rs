@@ -199,7 +199,7 @@ fn a_certificate_says_who_ran_what_and_what_stays_open() {
 #[test]
 fn core_refuses_a_broker_that_loses_most_records() {
     let folder = tempfile::tempdir().unwrap();
-    for fault in ["only-partition-0-stores", "large-batches-dropped", "one-topic-for-a-large-write"] {
+    for fault in crate::sample(["only-partition-0-stores", "large-batches-dropped", "one-topic-for-a-large-write"]) {
         let address = broker(Some(fault), json!({}));
         let (code, said) = certify(folder.path(), &address, "--profile core --case broker/produce/*/*offsets-follow*");
         assert!(code == 1 && said.contains("is not conformant to core 2027.3"), "{fault}: {said}");

@@ -7,6 +7,15 @@ use crate::rows::Run;
 use crate::{output, pattern};
 use std::sync::LazyLock;
 
+/// The key of each retired case that has a successor, with the name of that.
+static SUCCESSORS: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| {
+    let successor = |(key, entry): (_, ledger::Entry)| match entry.content {
+        Content::Retired(name) => Some((key, name?)),
+        _ => None,
+    };
+    ledger::retired().filter_map(successor).collect()
+});
+
 /// Keys as in `ids.txt`, or globs of such keys, each with the last release that had the case in an older form.
 static CORRECTED: LazyLock<Vec<(&str, Release)>> = LazyLock::new(|| {
     let lines = bundled::text("corrected.txt").lines().filter(|line| !line.starts_with('#'));
@@ -58,7 +67,7 @@ fn key_of(id: &str) -> String {
 }
 
 pub fn is_retired(id: &str) -> bool {
-    ledger::entry(&key_of(id)).is_some_and(|entry| matches!(entry.content, Content::Retired(_)))
+    ledger::entry(&key_of(id)).is_some_and(|entry| !entry.is_live())
 }
 
 /// Returns the id of the case that replaces a retired one. The version may be a glob.
@@ -77,8 +86,7 @@ pub fn current(id: &str) -> String {
     }
     let Some((_, slug)) = id.rsplit_once('/').filter(|_| pattern::is_glob(id)) else { return id.to_owned() };
     let version = id.rsplit('/').nth(1).filter(|part| part.starts_with('v')).unwrap_or("*");
-    let successors = ledger::retired().filter_map(|(key, entry)| {
-        let Content::Retired(Some(new)) = entry.content else { return None };
+    let successors = SUCCESSORS.iter().filter_map(|(key, new)| {
         let folder = key.strip_suffix(slug)?.strip_suffix('/')?;
         let is_meant = (0..=i8::MAX).any(|number| pattern::matches(id, &format!("{folder}/v{number}/{slug}")));
         is_meant.then(|| format!("{folder}/{version}/{new}"))

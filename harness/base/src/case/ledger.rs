@@ -92,6 +92,17 @@ pub fn retired() -> impl Iterator<Item = (&'static str, Entry)> {
     lines.filter_map(|(key, rest)| Some((*key, Entry::parse(rest).ok()?)))
 }
 
+/// The id of each bundled check with this start, apart from those of `stress` and the derived ones of codecs.
+pub fn ids(start: &str) -> impl Iterator<Item = String> {
+    let of_key = |key| Some(Vec::from_iter(entry(key).filter(Entry::is_live)?.ids(key)));
+    keys(start).filter_map(of_key).flatten()
+}
+
+/// Whether a bundled or retired case has this check.
+pub fn has(id: CheckId) -> bool {
+    entry(&id.key()).is_some_and(|entry| entry.sent.contains_key(&id.version.0))
+}
+
 /// The id of each check that a retired case had.
 pub fn retired_ids() -> impl Iterator<Item = String> {
     retired().flat_map(|(key, entry)| Vec::from_iter(entry.ids(key)))
@@ -101,7 +112,7 @@ pub fn retired_ids() -> impl Iterator<Item = String> {
 pub fn origin_in_file(key: &str, versions: VersionRange) -> Origin {
     let has_version = |entry: &Entry| entry.sent.keys().any(|version| versions.contains(ApiVersion(*version)));
     let is_bundled =
-        entry(key).is_some_and(|entry| !matches!(entry.content, Content::Retired(_)) && has_version(&entry));
+        entry(key).is_some_and(|entry| entry.is_live() && has_version(&entry));
     if is_bundled { Origin::Bundled } else { Origin::Own }
 }
 
@@ -141,6 +152,10 @@ impl Entry {
             }
         }
         Ok(())
+    }
+
+    pub fn is_live(&self) -> bool {
+        !matches!(self.content, Content::Retired(_))
     }
 
     /// The ids of its checks.

@@ -14,7 +14,7 @@ use anyhow::{Context as _, bail};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The file that makes a folder a peer.
 pub(super) const FILE: &str = "adapter.toml";
@@ -289,10 +289,7 @@ pub struct PeerVersion {
 /// Loads all manifests, sorted by name, from the checkout or else this binary, and from `outside`, the folders of
 /// `--adapters`. A parse error names the file and line.
 pub fn manifests(outside: &[PathBuf]) -> anyhow::Result<Vec<Arc<Manifest>>> {
-    let mut all = match checkout() {
-        Some(checkout) => read(&checkout.join("adapters"), &checkout.join("target/peers"), false)?,
-        None => at_home(embedded::manifests(FILE), &embedded::cache().unwrap_or_default().join("peers"), false, true)?,
-    };
+    let mut all = bundled()?;
     for folder in outside {
         let named = || format!("--adapters {}", folder.display());
         let path = std::fs::canonicalize(folder).with_context(named)?;
@@ -343,6 +340,19 @@ fn read(folder: &Path, builds: &Path, is_outside: bool) -> anyhow::Result<Vec<Ma
         texts.push((folder, files::read_text(&path).with_context(|| format!("reading {}", path.display()))?));
     }
     at_home(texts, builds, is_outside, false)
+}
+
+/// Those of the checkout, or else those that are compiled in. A command asks for them several times.
+fn bundled() -> anyhow::Result<Vec<Manifest>> {
+    static READ: OnceLock<Vec<Manifest>> = OnceLock::new();
+    if let Some(all) = READ.get() {
+        return Ok(all.clone());
+    }
+    let all = match checkout() {
+        Some(checkout) => read(&checkout.join("adapters"), &checkout.join("target/peers"), false)?,
+        None => at_home(embedded::manifests(FILE), &embedded::cache().unwrap_or_default().join("peers"), false, true)?,
+    };
+    Ok(READ.get_or_init(|| all).clone())
 }
 
 /// Parses manifests, each given with its folder, and tells them where they are built.

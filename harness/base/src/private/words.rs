@@ -73,6 +73,7 @@ pub(super) fn is_ordinary(word: &str) -> bool {
 /// The words of a text, each with the text before it. A path and the name of a host are one word.
 pub(super) fn split(text: &str) -> impl Iterator<Item = (&str, &str)> {
     let words = text.split(|letter: char| !letter.is_alphanumeric() && !matches!(letter, '.' | '_' | '-' | '/'));
+    let words = words.filter(|word| !word.is_empty());
     let words = words.map(|word| word.trim_start_matches("//").trim_end_matches('.')).filter(|word| !word.is_empty());
     words.map(|word| (&text[..word.as_ptr().addr() - text.as_ptr().addr()], word))
 }

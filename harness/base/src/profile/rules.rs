@@ -92,7 +92,7 @@ impl Rule {
         static SUBJECTS: LazyLock<Mutex<HashMap<(Role, String), Listing>>> = LazyLock::new(Mutex::default);
         let mut subjects = locked(&SUBJECTS);
         let listing = subjects.entry((id.role, id.subject.to_owned())).or_insert_with(|| Listing::of(id));
-        let find = |name: &String| listing.globs.iter().find(|(glob, _)| matches(glob, name)).map(|(_, rule)| *rule);
+        let find = |name: &String| listing.globs.iter().find(|glob| glob.matches(name)).map(|glob| glob.rule);
         *listing.found.entry(id.name.to_owned()).or_insert_with_key(find)
     }
 
@@ -155,27 +155,44 @@ impl Rule {
     }
 }
 
+/// A glob of a rule, without groups.
+struct Glob {
+    subject: String,
+    name: String,
+    /// The parts of `name` before its first star and after its last. They rule out nearly each case.
+    ends: [String; 2],
+    rule: &'static Rule,
+}
+
+impl Glob {
+    fn new(text: &str, rule: &'static Rule) -> Glob {
+        let (subject, name) = text.split_once('/').expect("a glob of a rule is SUBJECT/NAME");
+        let ends = [name.split(['*', '?']).next(), name.rsplit(['*', '?']).next()].map(|end| end.unwrap_or_default().to_owned());
+        Glob { subject: subject.to_owned(), name: name.to_owned(), ends, rule }
+    }
+
+    fn matches(&self, name: &str) -> bool {
+        name.starts_with(&self.ends[0]) && name.ends_with(&self.ends[1]) && matches(&self.name, name)
+    }
+}
+
 /// What the rules say about the cases of one subject.
 struct Listing {
-    /// The globs of names, in the order of the rules.
-    globs: Vec<(String, &'static Rule)>,
+    /// In the order of the rules.
+    globs: Vec<&'static Glob>,
     found: HashMap<String, Option<&'static Rule>>,
 }
 
 impl Listing {
     fn of(CheckId { role, subject, .. }: CheckId) -> Listing {
-        type Glob = (String, String, &'static Rule);
         static GLOBS: LazyLock<HashMap<Role, Vec<Glob>>> = LazyLock::new(|| {
             let of_rule = |rule: &'static Rule| {
-                rule.cases.iter().flat_map(|glob| without_groups(glob)).map(move |glob| {
-                    let (subject, name) = glob.split_once('/').expect("a glob of a rule is SUBJECT/NAME");
-                    (subject.to_owned(), name.to_owned(), rule)
-                })
+                rule.cases.iter().flat_map(|glob| without_groups(glob)).map(move |glob| Glob::new(&glob, rule))
             };
             Rule::ROLES.map(|(role, _)| (role, Rule::of_role(role).iter().flat_map(of_rule).collect())).into()
         });
-        let own = GLOBS.get(&role).into_iter().flatten().filter(|(glob, ..)| matches(glob, subject));
-        Listing { globs: own.map(|(_, name, rule)| (name.clone(), *rule)).collect(), found: HashMap::new() }
+        let own = GLOBS.get(&role).into_iter().flatten().filter(|glob| matches(&glob.subject, subject));
+        Listing { globs: own.collect(), found: HashMap::new() }
     }
 }
 

@@ -8,7 +8,7 @@ use base::capture::{self, Capture};
 use base::rows::Results;
 use codec::{MessageKind, hex};
 use kafka_conform::cmd::properties;
-use kafka_conform::report::matrix::Matrix;
+use kafka_conform::report::summary::Summary;
 use kafka_conform::report::{self, bundle};
 use serde_json::Value as Json;
 use sha2::{Digest as _, Sha256};
@@ -226,9 +226,9 @@ fn any_results(rows: &[u8]) {
     assert_eq!(again.lines().collect::<String>(), stored, "the rows changed in a round trip");
     is_summarized(&results);
     let (results, cases) = (results.sorted(), BTreeMap::new());
-    let matrix = Matrix::of(&results);
+    let matrix = Summary::of(&results);
     parsed(matrix.to_json().as_bytes());
-    parsed(report::success::of(&matrix).badge().as_bytes());
+    parsed(matrix.success.badge().as_bytes());
     report::markdown::render(&matrix, &cases);
     report::junit::render(&matrix, &cases);
     let page = report::html::render(&matrix, &cases);
@@ -240,7 +240,7 @@ fn any_results(rows: &[u8]) {
 fn is_summarized(results: &Results) {
     report::terminal::shown_cases(results);
     report::terminal::summary(results, &BTreeMap::new(), None);
-    report::success::of(&Matrix::of(results));
+    Summary::of(results);
 }
 
 /// Appends the hash to an archive whose comment is missing, and reads the bundle.

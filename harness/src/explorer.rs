@@ -14,9 +14,9 @@ use codec::{ApiKey, ApiVersion, FrameLayout, MessageKind, MessageSpec, Protocol,
 use show::{Message, Parts, error_name, message_html};
 
 use crate::catalogue::{Catalogue, Sample, Selection};
-use crate::report::findings::{self, Finding};
+use crate::report::findings::Finding;
 use crate::report::html::{self, link};
-use crate::report::matrix::{Matrix, Row};
+use crate::report::summary::{PeerSummary, Summary};
 use crate::report::words::word;
 use base::output;
 use base::peer::checkout;
@@ -273,9 +273,9 @@ struct MessagePart<'a> {
 pub fn write(out: &Path, results: Option<&Results>, decoder: Option<&[u8]>) -> anyhow::Result<usize> {
     let protocol = definitions::bundled();
     let has_decoder = decoder.is_some();
-    let matrix = results.map(Matrix::of);
-    let findings: Vec<(&Row, Vec<Finding>)> =
-        matrix.iter().flat_map(Matrix::rows).map(|row| (row, findings::of(row))).collect();
+    let matrix = results.map(Summary::of);
+    let findings: Vec<(&PeerSummary, &[Finding])> =
+        matrix.iter().flat_map(Summary::rows).map(|row| (row, &row.findings[..])).collect();
     for name in ["index.html", "spec.html", "decode.html", "explorer.css", "explorer.js", "decoder.js"] {
         writer::claim(&out.join(name), Kind::Explorer)?;
     }
@@ -407,7 +407,7 @@ fn message<'p>(form: &Form<'p>, spec: &'p Arc<MessageSpec>) -> anyhow::Result<Me
 }
 
 /// Returns the findings of a peer that affect one API at one version.
-fn deviations<'r>(row: &'r Row, findings: &[Finding], column: (&str, i16)) -> Vec<Deviation<'r>> {
+fn deviations<'r>(row: &'r PeerSummary, findings: &[Finding], column: (&str, i16)) -> Vec<Deviation<'r>> {
     let shows = |finding: &&Finding| finding.outcomes.iter().any(|outcome| (&*outcome.api, outcome.version) == column);
     let deviation = |finding: &Finding| Deviation {
         peer: &row.peer.peer,
@@ -470,9 +470,9 @@ mod tests {
         let wrong =
             Outcome { version: 5, verdict: Verdict::Fail, class: Some(Class::WrongValue), detail, ..outcome.clone() };
         let results = Results { run: base::rows::Run::default(), peers: Vec::new(), outcomes: vec![outcome, wrong] };
-        let matrix = Matrix::of(&results);
-        let found: Vec<(&Row, Vec<Finding>)> = matrix.rows().map(|row| (row, findings::of(row))).collect();
-        let at = |version| deviations(found[0].0, &found[0].1, ("Fetch", version)).len();
+        let matrix = Summary::of(&results);
+        let found: Vec<(&PeerSummary, &[Finding])> = matrix.rows().map(|row| (row, &row.findings[..])).collect();
+        let at = |version| deviations(found[0].0, found[0].1, ("Fetch", version)).len();
         assert_eq!([at(4), at(5)], [0, 1]);
     }
 }

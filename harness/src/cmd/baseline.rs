@@ -8,8 +8,8 @@ use show::text::{counted, visible_line};
 use super::{CommandResult, Exit, Failure, saved_run};
 use crate::catalogue::Catalogue;
 use crate::report;
-use crate::report::matrix::Matrix;
-use crate::report::success::{self, State, is_judged};
+use crate::report::success::{State, is_judged};
+use crate::report::summary::Summary;
 use crate::report::{diff, words};
 use base::output;
 use base::pattern::name_and_version;
@@ -106,7 +106,7 @@ pub(super) fn decide_alone(
         peer.why.get_or_insert(format!("{checks} that the baseline passes did not run; the first is {first}"));
     }
     report::replace_junit(folder, &results, &cases.infos())?;
-    let success = success::of(&Matrix::of(&results));
+    let success = Summary::of(&results).success;
     let news = match success.state {
         State::Passed => ", no failure is new",
         State::Failed | State::Incomplete => "",

@@ -26,8 +26,8 @@ use super::selection::cases_like;
 use super::{CommandResult, Exit, Failure};
 use crate::catalogue::Catalogue;
 use crate::codecs::Vector;
-use crate::report::matrix::{Matrix, Row};
-use crate::report::success::{self, NOTHING_JUDGED, is_judged};
+use crate::report::success::{NOTHING_JUDGED, is_judged};
+use crate::report::summary::{PeerSummary, Summary};
 use crate::report::{self, certificate, verdict};
 use crate::session::{Plan, Session};
 use base::pattern::name_and_version;
@@ -162,14 +162,14 @@ impl Job {
     /// Writes the report and the other files, prints the last screen, and decides the exit code.
     fn end(&self, results: Results, folder: &Path) -> CommandResult {
         let Job { select, terms, cases, .. } = self;
-        let exit = show(&results, cases, folder, &self.details)?;
+        let summary = Summary::of(&results);
+        let exit = show(&results, &summary, cases, folder, &self.details)?;
         self.write_files(&results, folder)?;
-        let idleness = self.why_nothing_was_judged(&results);
+        let idleness = self.why_nothing_was_judged(&results, &summary);
         if !terms.args.is_sample {
-            let matrix = Matrix::of(&results);
-            let mut own = matrix.rows().filter(|row| row.peer.certified && idleness.is_none());
+            let mut own = summary.rows().filter(|row| row.peer.certified && idleness.is_none());
             own.try_for_each(|row| self.print_next(row, exit, folder))?;
-            conclude(&results)?;
+            conclude(&summary)?;
         }
         if let Some(why) = idleness {
             return Err(Failure {
@@ -202,7 +202,7 @@ impl Job {
         Ok(())
     }
 
-    fn why_nothing_was_judged(&self, results: &Results) -> Option<String> {
+    fn why_nothing_was_judged(&self, results: &Results, summary: &Summary) -> Option<String> {
         if results.outcomes.iter().any(is_judged) {
             return None;
         }
@@ -217,13 +217,13 @@ impl Job {
         let is_stopped = results.run.partial || results.peers.iter().any(|peer| peer.why.is_some());
         let why = match !self.lacking.is_empty() && !is_stopped {
             true => format!("all cases for the broker's versions need consent: {}", self.lacking.join(", ")),
-            false => success::of(&Matrix::of(results)).incomplete.unwrap_or_default(),
+            false => summary.success.incomplete.clone().unwrap_or_default(),
         };
         Some(format!("{NOTHING_JUDGED}{}", why.strip_prefix(NOTHING_JUDGED).unwrap_or(&why)))
     }
 
     /// Tells the owner of a peer what to run next.
-    fn print_next(&self, row: &Row, exit: Exit, folder: &Path) -> std::io::Result<()> {
+    fn print_next(&self, row: &PeerSummary, exit: Exit, folder: &Path) -> std::io::Result<()> {
         // The link to the latest report stays the same from run to run.
         let report = self.select.out.clone().unwrap_or_else(|| folder.with_file_name(LATEST));
         let next = match self.terms.claim.is_some() && exit == Exit::Expected {

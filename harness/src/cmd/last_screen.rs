@@ -5,34 +5,40 @@ use std::path::Path;
 use super::options::Details;
 use super::{CommandResult, Exit};
 use crate::catalogue::Catalogue;
-use crate::report::matrix::Matrix;
-use crate::report::{self, success, terminal};
+use crate::report::summary::Summary;
+use crate::report::{self, terminal};
 use base::rows::Results;
 use base::{output, private};
 
 /// Writes the report to `folder`, prints the whole screen, and returns the exit status.
 pub(super) fn finish(results: &Results, cases: &Catalogue, folder: &Path, details: &Details) -> CommandResult {
-    let exit = show(results, cases, folder, details)?;
-    conclude(results)?;
+    let summary = Summary::of(results);
+    let exit = show(results, &summary, cases, folder, details)?;
+    conclude(&summary)?;
     Ok(exit)
 }
 
 /// Like [`finish`], for a command that has more lines to print before it calls [`conclude`].
-pub(super) fn show(results: &Results, cases: &Catalogue, folder: &Path, details: &Details) -> CommandResult {
+pub(super) fn show(
+    results: &Results,
+    summary: &Summary,
+    cases: &Catalogue,
+    folder: &Path,
+    details: &Details,
+) -> CommandResult {
     let infos = cases.infos();
     report::write(folder, results, &infos)?;
     // The results of a load come from its history, which has stand-ins.
-    let body = private::revealed(&terminal::body(results, &infos, details.depth()));
+    let body = private::revealed(&terminal::body(results, summary, &infos, details.depth()));
     output::print(&format!("{body}report: {}\n", folder.join("index.html").display()))?;
-    let matrix = Matrix::of(results);
     if output::is_json() {
-        let mut json: serde_json::Value = serde_json::from_str(&matrix.to_json())?;
+        let mut json: serde_json::Value = serde_json::from_str(&summary.to_json())?;
         json["report"] = folder.display().to_string().into();
         output::json(&json)?;
     }
-    Ok(Exit::from(&success::of(&matrix)))
+    Ok(Exit::from(&summary.success))
 }
 
-pub(super) fn conclude(results: &Results) -> std::io::Result<()> {
-    output::print(&private::revealed(&terminal::last_line(&Matrix::of(results))))
+pub(super) fn conclude(summary: &Summary) -> std::io::Result<()> {
+    output::print(&private::revealed(&terminal::last_line(summary)))
 }

@@ -8,8 +8,8 @@ use crate::report;
 use crate::report::Dates;
 use crate::report::history::{self, Past};
 use crate::report::interop;
-use crate::report::matrix::Matrix;
-use crate::report::success::{self, Success};
+use crate::report::success::Success;
+use crate::report::summary::Summary;
 use base::peer::{Manifest, is_severe, manifests};
 use base::rows::{Repeats, Results};
 use base::writer::{self, Kind};
@@ -109,7 +109,7 @@ fn dates_of(runs: &[Results]) -> Dates {
 }
 
 fn success_of(results: &Results, repeats: &Repeats) -> Success {
-    success::of(&Matrix::with(results, repeats.with(results).into_iter()))
+    Summary::with(results, repeats.with(results).into_iter()).success
 }
 
 /// Loads the runs in `folders`, or in the folders next to `page` if `folders` is empty.
@@ -135,7 +135,7 @@ fn past(page: &Path, folders: Vec<PathBuf>) -> Result<Vec<Past>, Failure> {
         } else {
             let mut repeats = Repeats::default();
             let results = load_verdicts(&folder, &mut repeats)?;
-            Matrix::with(&results, repeats.with(&results).into_iter()).to_json()
+            Summary::with(&results, repeats.with(&results).into_iter()).to_json()
         };
         let mut past: Past = base::format::from_json(&text).map_err(|error| cannot(&path, &error))?;
         let folder = folder.canonicalize().map_err(|error| cannot(&folder, &error))?;
@@ -224,7 +224,7 @@ pub fn run(args: Args) -> CommandResult {
             )?;
             let outcomes =
                 repeats.with(&results).into_iter().filter(|(name, _)| peer.is_empty() || globs.matches(name));
-            let matrix = Matrix::with(&results, outcomes);
+            let matrix = Summary::with(&results, outcomes);
             let mut text = String::new();
             if !output::is_json() {
                 let manifests = manifests(&[])?;
@@ -233,7 +233,7 @@ pub fn run(args: Args) -> CommandResult {
                 text = report::issues::render(&matrix, &cases, &manifests, private);
             }
             output::result(&text, || {
-                let finding = |row, finding: report::findings::Finding| {
+                let finding = |row, finding: &report::findings::Finding| {
                     let one = finding.one();
                     // The rest of an outcome, and the case of a severe fault, could be an exploit.
                     let is_withheld = finding.is_withheld() && !private;
@@ -247,10 +247,10 @@ pub fn run(args: Args) -> CommandResult {
                         "cause": (!is_withheld).then_some(&finding.cause),
                         "anchor": (!is_withheld).then(|| report::html::cell_id(row, one)) })
                 };
-                let of_peer = |row| report::findings::of(row).into_iter().map(move |one| finding(row, one));
-                json!({ "findings": Vec::from_iter(matrix.rows().flat_map(of_peer)) })
+                let all = matrix.rows().flat_map(|row| row.findings.iter().map(move |one| finding(row, one)));
+                json!({ "findings": Vec::from_iter(all) })
             })?;
-            Ok(Exit::of_reading(&success::of(&matrix)))
+            Ok(Exit::of_reading(&matrix.success))
         }
         What::Render { out, file } => {
             let mut repeats = Repeats::default();

@@ -6,8 +6,8 @@ use super::rejudge::{FEW, some_of};
 use super::selection::{cases_like, infos_of, tell_changes};
 use super::{Cli, Command, CommandResult, Exit, Failure, certify, saved_run};
 use crate::report::certificate::{self, SELF_CERTIFIED};
-use crate::report::matrix::Matrix;
 use crate::report::profiles::Claimed;
+use crate::report::summary::Summary;
 use crate::report::{self, Dates, success, terminal, words};
 use anyhow::anyhow;
 use base::output;
@@ -85,7 +85,7 @@ pub fn check(file: &Path, profiles: &[String]) -> Result<Verified, Failure> {
     let results = audit.shown();
     let exit = [&audit.stated, results]
         .into_iter()
-        .map(|results| Exit::of_reading(&success::of(&Matrix::of(results))))
+        .map(|results| Exit::of_reading(&Summary::of(results).success))
         .find(|exit| *exit != Exit::Expected)
         .unwrap_or(Exit::Expected);
     let (exit, demanded) = if profiles.is_empty() { demand_own(&audit, exit) } else { demand(&audit, profiles)? };
@@ -108,7 +108,7 @@ pub fn run(args: Args) -> CommandResult {
     }
     let json = || {
         let (results, unchecked) = (audit.shown(), audit.unchecked.values().flatten().chain(&audit.ignored));
-        serde_json::json!({ "type": "bundle", "peers": results.peers, "result": success::of(&Matrix::of(results)),
+        serde_json::json!({ "type": "bundle", "peers": results.peers, "result": Summary::of(results).success,
             "unconfirmed": audit.unconfirmed.len(), "unconfirmed_cases": BTreeSet::from_iter(&audit.unconfirmed),
             "unchecked": BTreeSet::from_iter(unchecked), "certificate": audit.certificate,
             "withdrawn": withdrawn_in(&results.run).is_some(), "report": args.out.as_deref().map(Path::to_string_lossy) })
@@ -193,11 +193,11 @@ fn demand_own(audit: &Audit, otherwise: Exit) -> (Exit, String) {
         let words = visible_line(&audit.stated.run.profiles.join(","));
         return (exit, format!("the bundle's own profiles, {words}: {what}; {why}\n"));
     }
-    let matrix = audit.judged.as_ref().map(Matrix::of);
-    let Some(Ok(claimed)) = matrix.iter().flat_map(Matrix::rows).next().and_then(Claimed::of) else {
+    let matrix = audit.judged.as_ref().map(Summary::of);
+    let Some(claimed) = matrix.iter().flat_map(Summary::rows).find_map(|row| row.claimed.as_ref()) else {
         return (otherwise, "It claims no profile, so a failed check does not decide the exit code.\n".to_owned());
     };
-    let (exit, what) = decide(&claimed);
+    let (exit, what) = decide(claimed);
     let line = format!("the bundle's own profiles, {}: {what}\n", claimed.claim.words.join(","));
     (if exit == Exit::Expected { otherwise } else { exit }, line)
 }
@@ -212,9 +212,9 @@ fn demand(audit: &Audit, words: &[String]) -> Result<(Exit, String), Failure> {
     if let Some(why) = withdrawal_of(audit) {
         return line(Exit::Failed, &format!("not met; {why}"));
     }
-    let matrix = audit.judged.as_ref().filter(|_| audit.certificate.is_some()).map(Matrix::of);
-    let row = matrix.iter().flat_map(Matrix::rows).next();
-    let (Some(claim), Some(row), Some(Ok(own))) = (claim, row, row.and_then(Claimed::of)) else {
+    let matrix = audit.judged.as_ref().filter(|_| audit.certificate.is_some()).map(Summary::of);
+    let row = matrix.iter().flat_map(Summary::rows).next();
+    let (Some(claim), Some(row), Some(own)) = (claim, row, row.and_then(|row| row.claimed.as_ref())) else {
         return line(Exit::Failed, "not met, because the bundle has no certificate");
     };
     if claim.edition.name != own.claim.edition.name {
@@ -249,9 +249,9 @@ fn of_certificate(audit: &Audit) -> String {
     if withdrawn_in(&judged.run).is_some() {
         return String::new();
     }
-    let matrix = Matrix::of(judged);
+    let matrix = Summary::of(judged);
     let sentence: String = matrix.rows().map(report::verdict::sentence).collect();
-    let mut limits: String = matrix.rows().map(report::profiles::limits).collect();
+    let mut limits: String = matrix.rows().map(|row| row.limits()).collect();
     let options = report::selection::deciding(&audit.stated.run).join(" ");
     limits.extend((!options.is_empty()).then(|| format!("options of the run: {}\n", visible_line(&options))));
     let values = |option: &str| report::selection::values(&audit.stated.run, option);
@@ -285,7 +285,7 @@ fn run_again(mut before: Results, peer: &Peer, wanted: usize, args: &Args) -> Re
     certify::run_sample(sample)?;
     let mut after = saved_run::load(&out)?;
     tolerate_later_invariants(&mut after, &before.run);
-    let exit = Exit::of_reading(&success::of(&Matrix::of(&after)));
+    let exit = Exit::of_reading(&Summary::of(&after).success);
     // The user may have given less consent than the bundle's author.
     let skipped = after.outcomes.iter().filter(|outcome| outcome.verdict == Verdict::NotRun);
     let skipped: BTreeSet<String> = skipped.filter_map(|outcome| chosen.get(&outcome.case)).cloned().collect();

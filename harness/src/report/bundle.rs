@@ -6,7 +6,7 @@ mod rows;
 pub(crate) use self::archive::Archive;
 use super::ROWS;
 use super::certificate::{self, Issued};
-use super::matrix::Matrix;
+use super::summary::Summary;
 use anyhow::{Context as _, bail, ensure};
 use base::files;
 use base::rows::{Results, Run};
@@ -66,7 +66,7 @@ pub fn write(to: &Path, folder: &Path, record: Option<&Path>) -> anyhow::Result<
         std::io::copy(&mut File::open(path)?, &mut archive)?;
     }
     // `verify` derives it from the stored rows too.
-    if let Some(issued) = Issued::of(&Matrix::of(&stored.sorted())) {
+    if let Some(issued) = Issued::of(&Summary::of(&stored.sorted())) {
         archive.start_file(certificate::JSON, SimpleFileOptions::default())?;
         archive.write_all(issued.json().as_bytes())?;
     }

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::{fs, path::Path};
 
 use super::findings;
-use super::matrix::{Matrix, Row};
+use super::summary::{PeerSummary, Summary};
 use super::{explain, failure, folder, words};
 use base::capture;
 use base::rows::{CaseInfo, Frame, Outcome, Role};
@@ -28,13 +28,13 @@ pub fn stem(outcome: &Outcome) -> Option<String> {
 }
 
 /// Writes the files of all deviations into the report folder `out`, and returns their names.
-pub fn write(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> io::Result<BTreeSet<String>> {
+pub fn write(out: &Path, summary: &Summary, cases: &BTreeMap<String, CaseInfo>) -> io::Result<BTreeSet<String>> {
     let (place, mut names) = (out.join(FOLDER), BTreeSet::new());
     // A link could lead to someone else's files.
     if place.is_symlink() {
         fs::remove_file(&place).map_err(|error| explain(&place, error))?;
     }
-    render(matrix, cases, &mut |name, bytes| {
+    render(summary, cases, &mut |name, bytes| {
         fs::create_dir_all(&place).map_err(|error| explain(&place, error))?;
         folder::write(out, &name, bytes).map(|_| _ = names.insert(name))
     })?;
@@ -43,12 +43,12 @@ pub fn write(out: &Path, matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) ->
 
 /// Gives the path and the bytes of each file to `keep`.
 fn render(
-    matrix: &Matrix,
+    summary: &Summary,
     cases: &BTreeMap<String, CaseInfo>,
     keep: &mut dyn FnMut(String, Vec<u8>) -> io::Result<()>,
 ) -> io::Result<()> {
-    let advised = findings::advised(&Vec::from_iter(matrix.rows().flat_map(findings::of)));
-    for (row, outcome) in matrix.rows().flat_map(|row| row.outcomes().map(move |outcome| (row, outcome))) {
+    let advised = findings::advised(summary.rows().flat_map(|row| &row.findings));
+    for (row, outcome) in summary.rows().flat_map(|row| row.outcomes().map(move |outcome| (row, outcome))) {
         let Some(stem) = stem(outcome) else { continue };
         let pcap = pcap(outcome)?;
         let advice = advised.get(&std::ptr::from_ref(outcome)).map_or("", String::as_str);
@@ -77,7 +77,13 @@ fn pcap(outcome: &Outcome) -> io::Result<Vec<u8>> {
 }
 
 /// Describes the deviation, then decodes each frame. Bytes that are not a known message appear as a hex dump.
-fn transcript(row: &Row, outcome: &Outcome, case: Option<&CaseInfo>, advice: &str, pcap: &[u8]) -> io::Result<String> {
+fn transcript(
+    row: &PeerSummary,
+    outcome: &Outcome,
+    case: Option<&CaseInfo>,
+    advice: &str,
+    pcap: &[u8],
+) -> io::Result<String> {
     let protocol = definitions::bundled();
     let capture = capture::read(pcap, &[], protocol).unwrap_or_default();
     let mut text = failure::text(outcome, case, &row.replay(outcome)).into_bytes();

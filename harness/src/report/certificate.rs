@@ -14,11 +14,11 @@ use show::text::{visible, visible_json};
 use self::context::Context;
 use super::NON_AFFILIATION;
 use super::cells::Offered;
-use super::findings::{self, Finding};
-use super::matrix::{Matrix, Row};
+use super::findings::Finding;
 use super::profiles::{self, Claimed};
 use super::score::{self, Score};
 use super::selection;
+use super::summary::{PeerSummary, Summary};
 use super::words::{ranges, sign, word};
 use base::format::Format;
 use base::profile::Standing;
@@ -117,19 +117,19 @@ impl Product {
 /// A certificate with the standings behind it.
 pub(crate) struct Issued<'a> {
     pub certificate: Certificate,
-    claimed: Claimed<'a>,
+    claimed: &'a Claimed<'a>,
 }
 
 impl<'a> Issued<'a> {
     /// `None` unless the run asked for profiles of a frozen edition, and has one peer with a name and a version.
-    pub fn of(matrix: &Matrix<'a>) -> Option<Issued<'a>> {
-        let [row] = Vec::from_iter(matrix.rows())[..] else { return None };
-        let (claimed, product) = (Claimed::of(row)?.ok()?, Product::of(row.peer.role, &row.peer.peer)?);
+    pub fn of(summary: &'a Summary<'a>) -> Option<Issued<'a>> {
+        let [row] = Vec::from_iter(summary.rows())[..] else { return None };
+        let (claimed, product) = (row.claimed.as_ref()?, Product::of(row.peer.role, &row.peer.peer)?);
         if claimed.claim.edition.is_draft() {
             return None;
         }
-        let (errata, findings) = (claimed.claim.errata().map(ToString::to_string), findings::of(row));
-        let in_profiles = score::in_the_way(&Vec::from_iter(&claimed.standings), &findings);
+        let (errata, findings) = (claimed.claim.errata().map(ToString::to_string), &row.findings);
+        let in_profiles = score::in_the_way(&Vec::from_iter(&claimed.standings), findings);
         let is_outside = |one: &&Finding| one.is_violation() && !in_profiles.iter().any(|own| std::ptr::eq(*own, *one));
         let outside = findings.iter().filter(is_outside).map(Fault::of);
         let outside = outside.map(|fault| format!("The run also found a fault that decides no profile here: {fault}."));
@@ -139,7 +139,7 @@ impl<'a> Issued<'a> {
             role: row.peer.role,
             product,
             edition: claimed.claim.edition.name.to_owned(),
-            profiles: claimed.standings.iter().map(|standing| entry(row, standing, &findings)).collect(),
+            profiles: claimed.standings.iter().map(|standing| entry(row, standing, findings)).collect(),
             self_certified: true,
             date: row.run.started.clone(),
             suite: row.run.suite.clone(),
@@ -201,7 +201,7 @@ fn versions_in(text: &str) -> impl Iterator<Item = i16> {
     text.split(',').filter_map(range).flatten()
 }
 
-fn entry<'o>(row: &Row, standing: &Standing<'o>, findings: &[Finding<'o>]) -> Entry {
+fn entry<'o>(row: &PeerSummary, standing: &Standing<'o>, findings: &[Finding<'o>]) -> Entry {
     Entry {
         name: standing.profile.name.clone(),
         result: if standing.conformance().is_absent() { Conformance::NotOffered } else { standing.conformance() },
@@ -218,7 +218,7 @@ fn entry<'o>(row: &Row, standing: &Standing<'o>, findings: &[Finding<'o>]) -> En
 }
 
 /// A case with trouble also runs on a client that speaks only a lower version, so the version that was sent counts.
-fn passed_versions(row: &Row, standing: &Standing) -> BTreeMap<String, String> {
+fn passed_versions(row: &PeerSummary, standing: &Standing) -> BTreeMap<String, String> {
     let mut by_api: BTreeMap<&str, BTreeSet<i16>> = BTreeMap::new();
     for outcome in standing.passed.iter().filter(|outcome| !outcome.is_of_load()) {
         let (api, version) = outcome.column();

@@ -18,6 +18,7 @@ const SENTENCE: usize = 400;
 pub(super) const SEVERE: &str = "A severe fault, whose details wait until its maintainers have them";
 
 /// One or more outcomes of a peer that appear to have the same cause.
+#[derive(Clone)]
 pub struct Finding<'a> {
     /// The [`Outcome::cause`] of the first outcome. No other finding of the peer has the same.
     pub cause: String,
@@ -27,11 +28,6 @@ pub struct Finding<'a> {
 
 /// A peer's findings, worst first: new faults, other faults, checks that could not be judged, then the rest. In each group a
 /// `must` comes before a `should`, and a confirmed fault before a timeout that the suite could not try again. What locks clients out leads, and lost data, crashes, stalls and wrong answers follow.
-pub fn of<'a>(row: &Row<'a>) -> Vec<Finding<'a>> {
-    among(row.outcomes())
-}
-
-/// Like [`of`], for a subset of a peer's outcomes.
 pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>> {
     let all = Vec::from_iter(outcomes);
     let mut causes: HashMap<_, usize> = HashMap::new();
@@ -58,9 +54,9 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
 }
 
 /// Counts findings by their standing: `1 fault and 2 known faults`.
-pub(crate) fn tally(findings: &[Finding]) -> String {
+pub(crate) fn tally<'f>(findings: impl IntoIterator<Item = &'f Finding<'f>>) -> String {
     let mut counts: Vec<(&str, usize)> = Vec::new();
-    for standing in findings.iter().map(Finding::standing) {
+    for standing in findings.into_iter().map(Finding::standing) {
         match counts.iter_mut().find(|(earlier, _)| *earlier == standing) {
             Some((_, count)) => *count += 1,
             None => counts.push((standing, 1)),
@@ -77,9 +73,9 @@ pub(crate) fn tally(findings: &[Finding]) -> String {
 /// The advice for each outcome that has some, by its address. The addresses are never dereferenced.
 pub(super) type Advised = HashMap<*const Outcome, String>;
 
-pub(super) fn advised(findings: &[Finding]) -> Advised {
+pub(super) fn advised<'f>(findings: impl IntoIterator<Item = &'f Finding<'f>>) -> Advised {
     let mut advised = Advised::new();
-    for (finding, advice) in findings.iter().filter_map(|finding| Some((finding, finding.advice()?))) {
+    for (finding, advice) in findings.into_iter().filter_map(|finding| Some((finding, finding.advice()?))) {
         advised.extend(finding.outcomes.iter().map(|&outcome| (std::ptr::from_ref(outcome), advice.clone())));
     }
     advised

@@ -25,8 +25,9 @@ use askama::Template;
 use super::cells::Cells;
 use super::evidence::{Evidence, evidence};
 use super::findings::{self, Advised};
-use super::matrix::{Column, Counts, Matrix, RoleMatrix, Row};
-use super::success::{self, Success};
+use super::matrix::{Column, Counts};
+use super::success::Success;
+use super::summary::{PeerSummary, RoleSummary, Summary};
 use super::words::{self, deviates, id_text, plural, sign, word};
 use super::{Dates, NON_AFFILIATION, areas, basis, shut_out};
 use base::case::expect::Path;
@@ -46,47 +47,47 @@ use show::text;
 const PEERS_IN_FULL: usize = 20;
 
 /// The text of `index.html`.
-pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
-    render_dated(matrix, cases, &Dates::new())
+pub fn render(summary: &Summary, cases: &BTreeMap<String, CaseInfo>) -> String {
+    render_dated(summary, cases, &Dates::new())
 }
 
 /// Like [`render`], for a merged run.
-pub(super) fn render_dated(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>, dates: &Dates) -> String {
-    let evident = Evident::of(matrix);
-    let (ran, not_run) = matrix.ran_and_not_run();
-    let outcomes = matrix.rows().flat_map(Row::outcomes);
-    let only = matrix.rows().next().filter(|row| row.ran() && ran + not_run == 1);
+pub(super) fn render_dated(summary: &Summary, cases: &BTreeMap<String, CaseInfo>, dates: &Dates) -> String {
+    let evident = Evident::of(summary);
+    let (ran, not_run) = summary.ran_and_not_run();
+    let outcomes = summary.rows().flat_map(|row| row.outcomes());
+    let only = summary.rows().next().filter(|row| row.ran() && ran + not_run == 1);
     let product = only.map(|row| Product::of(row, Cards::of(row, cases, &evident)));
     let (is_brief, is_of_one) = (ran > PEERS_IN_FULL, only.is_some());
     let shared = Shared { cases, evident: &evident, dates, is_brief, is_of_one };
-    let mut roles: Vec<RolePart> = matrix.roles.iter().map(|role| role_part(role, &shared)).collect();
-    let mut catalogue = rendered(&Catalogue { catalogue: catalogue(matrix, cases) });
+    let mut roles: Vec<RolePart> = summary.roles.iter().map(|role| role_part(role, &shared)).collect();
+    let mut catalogue = rendered(&Catalogue { catalogue: catalogue(summary, cases) });
     let bodies = roles.iter_mut().flat_map(|role| &mut role.peers).map(|peer| &mut peer.body);
     packed::pack(bodies.chain([&mut catalogue]).collect());
-    let date_of = |row: &Row| dates.get(&row.peer.in_role()).map(String::as_str);
-    let mut rows = Vec::from_iter(matrix.rows());
+    let date_of = |row: &PeerSummary| dates.get(&row.peer.in_role()).map(String::as_str);
+    let mut rows = Vec::from_iter(summary.rows());
     rows.sort_by_key(|row| overview::place_of(row.peer.role));
     let page = Page {
-        run: matrix.run,
-        started: matrix.run.started.as_deref().filter(|_| dates.is_empty()),
-        spec: specification(matrix, &evident),
+        run: summary.run,
+        started: summary.run.started.as_deref().filter(|_| dates.is_empty()),
+        spec: specification(summary, &evident),
         product,
-        configs: configs::of(matrix),
-        level: word(matrix.run.level),
+        configs: configs::of(summary),
+        level: word(summary.run.level),
         non_affiliation: NON_AFFILIATION,
         ran,
         not_run,
         case_count: outcomes.map(|outcome| &outcome.case).collect::<BTreeSet<_>>().len(),
-        success: success::of(matrix),
-        void: super::void::sentence(matrix),
-        unselected: success::unselected_messages(matrix),
-        legend: legend(&matrix.counts()),
-        profiles: profiles::of(matrix),
+        success: summary.success.clone(),
+        void: super::void::sentence(summary),
+        unselected: summary.unselected_messages(),
+        legend: legend(&summary.counts()),
+        profiles: profiles::of(summary),
         peers: rows.into_iter().map(|row| overview::Line::of(row, &evident, date_of(row))).collect(),
-        faults: faults(matrix),
-        timelines: matrix.rows().filter_map(timeline::Drawing::of).collect(),
-        kip569: super::kip569::lines(matrix),
-        partitioners: super::partitioners::lines(matrix),
+        faults: faults(summary),
+        timelines: summary.rows().filter_map(timeline::Drawing::of).collect(),
+        kip569: super::kip569::lines(summary),
+        partitioners: super::partitioners::lines(summary),
         roles,
         catalogue,
     };
@@ -94,9 +95,9 @@ pub(super) fn render_dated(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>, 
 }
 
 /// `None` if no peer has a role with numbered rules.
-fn specification(matrix: &Matrix, evident: &Evident) -> Option<String> {
-    let rows = Vec::from_iter(matrix.rows().filter(|row| !Rule::of_role(row.peer.role).is_empty()));
-    let address = |row: &Row, example: Option<&Outcome>| {
+fn specification(summary: &Summary, evident: &Evident) -> Option<String> {
+    let rows = Vec::from_iter(summary.rows().filter(|row| !Rule::of_role(row.peer.role).is_empty()));
+    let address = |row: &PeerSummary, example: Option<&Outcome>| {
         Some(format!("#{}", example.map_or_else(|| peer_id(row), |example| evident.link(row, example))))
     };
     (!rows.is_empty()).then(|| packed::packed(&spec::render(&rows, &address)))
@@ -233,7 +234,7 @@ struct Shared<'s, 'a> {
 /// What the parts of one peer are made from.
 struct Source<'s, 'a> {
     shared: &'s Shared<'s, 'a>,
-    row: &'a Row<'a>,
+    row: &'a PeerSummary<'a>,
     success: &'s Success,
     advised: Advised,
 }
@@ -388,9 +389,9 @@ fn legend(counts: &Counts) -> Vec<LegendLine> {
     shown.into_iter().chain(rest).map(line).collect()
 }
 
-fn faults<'a>(matrix: &'a Matrix) -> Vec<FaultLine<'a>> {
+fn faults<'a>(summary: &'a Summary) -> Vec<FaultLine<'a>> {
     let mut classes: BTreeMap<Class, (Vec<&Outcome>, BTreeMap<String, &'a str>)> = BTreeMap::new();
-    for row in matrix.rows() {
+    for row in summary.rows() {
         for outcome in row.outcomes().filter(|outcome| deviates(outcome.verdict)) {
             let Some(class) = public_class(outcome) else { continue };
             let (outcomes, peers) = classes.entry(class).or_default();
@@ -408,24 +409,24 @@ fn faults<'a>(matrix: &'a Matrix) -> Vec<FaultLine<'a>> {
     classes.into_iter().map(line).collect()
 }
 
-fn role_part<'a>(role: &'a RoleMatrix<'a>, shared: &Shared<'_, 'a>) -> RolePart<'a> {
+fn role_part<'a>(role: &'a RoleSummary<'a>, shared: &Shared<'_, 'a>) -> RolePart<'a> {
     let evident = shared.evident;
     let mut lists = Lists::new();
-    let peer = |row: &'a Row<'a>| {
+    let peer = |row: &'a PeerSummary<'a>| {
         let counts = Counts::of(row.outcomes());
-        let findings = findings::of(row);
-        let success = success::of_peer(row);
-        let worst = counts.worst().map(|worst| shown(&success, worst));
-        let source = Source { shared, row, success: &success, advised: findings::advised(&findings) };
+        let findings = &row.findings;
+        let success = &row.success;
+        let worst = counts.worst().map(|worst| shown(success, worst));
+        let source = Source { shared, row, success, advised: findings::advised(findings) };
         let details = PeerDetails {
             peer: &row.peer.peer,
             internal: row.peer.internal,
             is_complete: success.incomplete.is_none(),
             date: shared.dates.get(&row.peer.in_role()),
-            profiles: profiles::details(row, &findings, evident),
+            profiles: profiles::details(row, findings, evident),
             changes: releases::of(row, role, evident),
             findings: (!shared.is_of_one).then(|| Cards::of(row, shared.cases, evident)),
-            areas: areas::shown(row, &success),
+            areas: areas::shown(row, success),
             shut_out: shut_out::sentences(row),
             groups: groups(&source, role, &mut lists),
         };
@@ -462,7 +463,7 @@ fn shown(success: &Success, worst: Verdict) -> Verdict {
     if worst == Verdict::Known { Verdict::Fail } else { success.shown(worst) }
 }
 
-fn groups<'a>(source: &Source<'_, 'a>, role: &RoleMatrix, lists: &mut Lists<'a>) -> Vec<Group<'a>> {
+fn groups<'a>(source: &Source<'_, 'a>, role: &RoleSummary, lists: &mut Lists<'a>) -> Vec<Group<'a>> {
     let Cells { by_api, by_input } = Cells::of(source.row, source.success);
     let mut groups = Vec::new();
     for (api, mut cell) in by_api {
@@ -614,11 +615,11 @@ fn names(outcomes: &[&Outcome]) -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
-fn catalogue<'a>(matrix: &'a Matrix, cases: &'a BTreeMap<String, CaseInfo>) -> Vec<CatalogueGroup<'a>> {
+fn catalogue<'a>(summary: &'a Summary, cases: &'a BTreeMap<String, CaseInfo>) -> Vec<CatalogueGroup<'a>> {
     // Cases that differ only in their version and have the same text share a line.
     type Texts<'a> = BTreeMap<(String, &'a str, &'a [String]), Vec<&'a Outcome>>;
     let mut groups: BTreeMap<(Role, &str), Texts> = BTreeMap::new();
-    for outcome in matrix.rows().flat_map(Row::outcomes).filter(|outcome| !is_withheld(outcome)) {
+    for outcome in summary.rows().flat_map(|row| row.outcomes()).filter(|outcome| !is_withheld(outcome)) {
         let (requires, cite) =
             cases.get(&outcome.case).map_or(("", &[][..]), |info| (info.requires.as_str(), info.cite.as_slice()));
         let group = groups.entry((outcome.role, &outcome.message)).or_default();

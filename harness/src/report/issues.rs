@@ -6,8 +6,7 @@ use std::fmt::Write as _;
 
 use super::findings::{self, Finding};
 use super::markdown::{code, text as escaped};
-use super::matrix::{Matrix, Row};
-use super::success;
+use super::summary::{PeerSummary, Summary};
 use super::words::ranges;
 use super::words::{class_meaning, word};
 use super::{basis, captures, evidence};
@@ -17,17 +16,17 @@ use show::text::{counted, visible, visible_line};
 
 /// Renders each fault of a run as a Markdown section, worst first. If an unreported fault is severe, the
 /// steps to reproduce it are for the maintainers only, and appear only if `told` is true.
-pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>, manifests: &[&Manifest], told: bool) -> String {
-    let mut faults: Vec<(&Row, Finding)> =
-        matrix.rows().flat_map(|row| findings::of(row).into_iter().map(move |finding| (row, finding))).collect();
+pub fn render(summary: &Summary, cases: &BTreeMap<String, CaseInfo>, manifests: &[&Manifest], told: bool) -> String {
+    let mut faults: Vec<(&PeerSummary, &Finding)> =
+        summary.rows().flat_map(|row| row.findings.iter().map(move |finding| (row, finding))).collect();
     faults.retain(|(_, finding)| finding.is_fault());
     faults.sort_by_key(|(_, finding)| (severity(finding), Reverse(finding.outcomes.len())));
     let mut text = String::new();
     for (row, finding) in &faults {
         text += &section(row, finding, cases.get(&finding.one().case), manifests, told);
     }
-    match success::of(matrix).incomplete {
-        Some(why) => visible(&format!("{text}The run is incomplete, so faults may be missing: {}\n", escaped(&why))),
+    match &summary.success.incomplete {
+        Some(why) => visible(&format!("{text}The run is incomplete, so faults may be missing: {}\n", escaped(why))),
         None if faults.is_empty() => "No peer breaks a rule that others rely on.\n".to_owned(),
         None => visible(&text),
     }
@@ -37,7 +36,13 @@ fn severity(finding: &Finding) -> u8 {
     finding.one().class.map_or(u8::MAX, Class::severity)
 }
 
-fn section(row: &Row, finding: &Finding, case: Option<&CaseInfo>, manifests: &[&Manifest], told: bool) -> String {
+fn section(
+    row: &PeerSummary,
+    finding: &Finding,
+    case: Option<&CaseInfo>,
+    manifests: &[&Manifest],
+    told: bool,
+) -> String {
     let one = finding.one();
     let (name, version) = base::pattern::name_and_version(&row.peer.peer);
     let listed: Vec<&Known> = manifests
@@ -128,7 +133,7 @@ mod tests {
         let outcomes = vec![outcome("too-strict", "refuses a tag"), outcome("crash", "it died")];
         let results = Results { run: Run::default(), peers: Vec::new(), outcomes };
         assert!(results.outcomes.iter().all(|outcome| outcome.verdict == Verdict::Fail));
-        let [public, private] = [false, true].map(|told| render(&Matrix::of(&results), &BTreeMap::new(), &[], told));
+        let [public, private] = [false, true].map(|told| render(&Summary::of(&results), &BTreeMap::new(), &[], told));
         assert!(public.find("it died") < public.find("refuses a tag"), "{public}");
         assert_eq!((public.matches("kafka-conform certify").count(), public.matches("SECURITY.md").count()), (1, 1));
         assert_eq!(private.matches("kafka-conform certify").count(), 2);

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::findings::Finding;
-use super::matrix::{Counts, Matrix, Row};
+use super::matrix::Counts;
 use super::score::{self, Score};
-use super::success::{self, Success};
-use super::{findings, names, profiles, shut_out, words};
+use super::success::Success;
+use super::summary::{PeerSummary, Summary};
+use super::{names, profiles, shut_out, words};
 use base::case::bundled;
 use base::profile::{Edition, Standing};
 use base::rows::{Conformance, Peer, Role, Verdict};
@@ -16,7 +17,7 @@ use show::text;
 
 /// A peer in the words of the first page.
 #[derive(Serialize)]
-struct Summary<'a> {
+struct Overview<'a> {
     title: &'a str,
     about: String,
     faults: usize,
@@ -55,8 +56,9 @@ impl Found {
     }
 }
 
-impl<'a> Summary<'a> {
-    fn of<'o>(row: &'a Row<'o>, findings: &[Finding<'o>]) -> Summary<'a> {
+impl<'a> Overview<'a> {
+    fn of<'o>(row: &'a PeerSummary<'o>) -> Overview<'a> {
+        let findings = &row.findings;
         let (title, about) = names::heading(&row.peer);
         let in_profile = |standing: &Standing<'o>| {
             let nearness = score::nearness(standing, findings);
@@ -72,11 +74,11 @@ impl<'a> Summary<'a> {
             }
         };
         let faults = findings.iter().filter(|finding| finding.is_violation()).count();
-        Summary { title, about, faults, profiles: profiles::of(row).iter().map(in_profile).collect() }
+        Overview { title, about, faults, profiles: row.standings().iter().map(in_profile).collect() }
     }
 }
 
-impl Matrix<'_> {
+impl Summary<'_> {
     /// The text of `matrix.json`: every peer with its verdict counts for each API and version.
     pub fn to_json(&self) -> String {
         #[derive(Serialize)]
@@ -87,7 +89,7 @@ impl Matrix<'_> {
             cases_sha256: &'a str,
             level: base::rows::Level,
             partial: bool,
-            result: Success,
+            result: &'a Success,
             peers: Vec<Entry<'a>>,
             #[serde(skip_serializing_if = "Option::is_none")]
             coverage: Option<serde_json::Value>,
@@ -96,7 +98,7 @@ impl Matrix<'_> {
         struct Entry<'a> {
             #[serde(flatten)]
             peer: &'a Peer,
-            result: Success,
+            result: &'a Success,
             verdict: String,
             findings: Vec<Found>,
             #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -106,10 +108,10 @@ impl Matrix<'_> {
             #[serde(skip_serializing_if = "std::ops::Not::not")]
             submitted: bool,
             #[serde(skip_serializing_if = "Option::is_none")]
-            summary: Option<Summary<'a>>,
+            summary: Option<Overview<'a>>,
             apis: BTreeMap<&'a str, BTreeMap<i16, BTreeMap<Verdict, usize>>>,
         }
-        fn entry<'r>(row: &'r Row) -> Entry<'r> {
+        fn entry<'r>(row: &'r PeerSummary) -> Entry<'r> {
             let mut apis: BTreeMap<&str, BTreeMap<_, _>> = BTreeMap::new();
             for (&(api, version), outcomes) in &row.cells {
                 let counts = Counts::of(outcomes.iter().copied());
@@ -119,16 +121,22 @@ impl Matrix<'_> {
             }
             // Programs may read the keys of an earlier edition.
             let frozen = Edition::all().iter().filter(|edition| !edition.is_draft());
-            let tried = profiles::in_editions(row, frozen).into_iter().filter(Standing::was_tried);
-            let named = |one: Standing| (format!("{}@{}", one.profile.name, one.profile.edition), one.conformance());
-            let findings = findings::of(row);
+            let unclaimed = if row.run.profiles.is_empty() { profiles::unclaimed(row, frozen) } else { Vec::new() };
+            let tried = row
+                .claimed
+                .iter()
+                .flat_map(|claimed| &claimed.standings)
+                .chain(&unclaimed)
+                .filter(|one| one.was_tried());
+            let named = |one: &Standing| (format!("{}@{}", one.profile.name, one.profile.edition), one.conformance());
+            let findings = &row.findings;
             Entry {
                 findings: findings.iter().map(Found::of).collect(),
                 profiles: tried.map(named).collect(),
                 submitted: row.is_submitted(),
-                summary: (!row.peer.certified || row.is_submitted()).then(|| Summary::of(row, &findings)),
+                summary: (!row.peer.certified || row.is_submitted()).then(|| Overview::of(row)),
                 peer: &row.peer,
-                result: success::of_peer(row),
+                result: &row.success,
                 verdict: super::verdict::sentence(row),
                 clients_shut_out: shut_out::of(row),
                 apis,
@@ -142,7 +150,7 @@ impl Matrix<'_> {
             cases_sha256: &self.run.cases_sha256,
             level: self.run.level,
             partial: self.run.partial,
-            result: success::of(self),
+            result: &self.success,
             peers: self.rows().map(entry).collect(),
             coverage: serde_json::from_str(bundled::text(bundled::COVERAGE)).ok().filter(|_| has_codecs),
         };

@@ -8,10 +8,9 @@ use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, Te
 
 use super::basis;
 use super::bug_report::BugReport;
-use super::findings::{self, Finding};
-use super::matrix::{Counts, Matrix, Row};
-use super::profiles::Claimed;
-use super::success;
+use super::findings::Finding;
+use super::matrix::Counts;
+use super::summary::{PeerSummary, Summary};
 use super::words::{place, word};
 use base::rows::{CaseInfo, Outcome, Verdict, kept};
 use show::text::visible;
@@ -24,12 +23,12 @@ const EVIDENCE: usize = 4 << 10;
 /// Renders `junit.xml`. `fail`, `unexpected-pass` and `harness-error` are failures. `known`, `adapter-gap`, `flaky` and
 /// peers that did not run are skipped, with the reason. `differs` succeeds, with the evidence in its output. Checks
 /// that were not judged are omitted. A failure that the baseline has too is skipped, and an incomplete run is an error.
-pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
+pub fn render(summary: &Summary, cases: &BTreeMap<String, CaseInfo>) -> String {
     let mut report = Report::new("kafka-conform");
-    report.add_test_suites(matrix.rows().map(|row| suite(row, cases)));
-    if let Some(why) = success::of(matrix).incomplete {
+    report.add_test_suites(summary.rows().map(|row| suite(row, cases)));
+    if let Some(why) = &summary.success.incomplete {
         let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-        status.set_type("incomplete").set_message(clean(&why));
+        status.set_type("incomplete").set_message(clean(why));
         let mut suite = TestSuite::new("run");
         let mut case = TestCase::new("the run is complete", status);
         case.set_classname("run");
@@ -39,13 +38,13 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
     report.to_string().expect("quick-junit writes any report into memory")
 }
 
-fn suite(row: &Row, cases: &BTreeMap<String, CaseInfo>) -> TestSuite {
+fn suite(row: &PeerSummary, cases: &BTreeMap<String, CaseInfo>) -> TestSuite {
     let role = word(row.peer.role);
     let mut suite = TestSuite::new(format!("{role} {}", clean(&row.peer.peer)));
     suite.add_property(Property::new("role", &role));
     suite.add_property(Property::new("language", clean(&row.peer.language)));
     suite.add_property(Property::new("internal", row.peer.internal.to_string()));
-    suite.add_property(Property::new("headline", success::of_peer(row).headline));
+    suite.add_property(Property::new("headline", &row.success.headline));
     let mut add = |name: String, status, said: Option<String>, took| {
         let mut case = TestCase::new(clean(&name), status);
         case.set_classname(clean(&row.peer.peer)).set_time(took);
@@ -58,7 +57,7 @@ fn suite(row: &Row, cases: &BTreeMap<String, CaseInfo>) -> TestSuite {
         status.set_message(format!("not run: {}", clean(why)));
         add("peer runs".to_owned(), status, None, Duration::ZERO);
     }
-    if let Some(Ok(claimed)) = Claimed::of(row) {
+    if let Some(claimed) = &row.claimed {
         let status = match claimed.is_refuted() {
             true => TestCaseStatus::non_success(NonSuccessKind::Failure),
             false if claimed.why_incomplete().is_some() => TestCaseStatus::skipped(),
@@ -78,13 +77,13 @@ fn suite(row: &Row, cases: &BTreeMap<String, CaseInfo>) -> TestSuite {
             add(format!("{api} v{version}"), TestCaseStatus::success(), said, elapsed(outcomes));
         }
     }
-    for finding in findings::of(row) {
+    for finding in &row.findings {
         let one = finding.one();
         let class = one.class.map_or_else(|| word(one.verdict), word);
         // The cause has no numbers, so the name is stable and CI can track the test across runs.
         let name = format!("{class}: {}", finding.cause);
-        let evidence = evidence(&finding, row, cases);
-        let status = status(&finding, &evidence);
+        let evidence = evidence(finding, row, cases);
+        let status = status(finding, &evidence);
         add(name, status, (one.verdict == Verdict::Differs).then_some(evidence), elapsed(&finding.outcomes));
     }
     suite.set_time(elapsed(&row.outcomes().collect::<Vec<_>>()));
@@ -108,7 +107,7 @@ fn status(finding: &Finding, evidence: &str) -> TestCaseStatus {
 }
 
 /// Describes a finding as the screen does. Then come the evidence of one outcome and the list of cases.
-fn evidence(finding: &Finding, row: &Row, cases: &BTreeMap<String, CaseInfo>) -> String {
+fn evidence(finding: &Finding, row: &PeerSummary, cases: &BTreeMap<String, CaseInfo>) -> String {
     let (outcome, report) = (finding.one(), BugReport::of(row, finding, cases));
     let mut lines = [vec![report.heading()], report.lines(), vec![String::new()]].concat();
     lines.push(format!("level: {}", word(outcome.level)));

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
-use super::matrix::{Matrix, Row};
+use super::summary::{PeerSummary, Summary};
 use super::words::{deviates, markdown_text as text, ranges, sign, word};
 use base::rows::{Outcome, Role, Verdict};
 
@@ -30,9 +30,9 @@ pub const HEADINGS: [&str; 6] = [
 ];
 
 /// Returns a line for each client that ran a case of the table, with a cell for each of [`HEADINGS`].
-pub fn lines(matrix: &Matrix) -> Vec<[String; 6]> {
-    let clients = matrix.rows().filter(|row| row.peer.role == Role::Client);
-    let line = |row: &Row| {
+pub fn lines(summary: &Summary) -> Vec<[String; 6]> {
+    let clients = summary.rows().filter(|row| row.peer.role == Role::Client);
+    let line = |row: &PeerSummary| {
         let [v3, v4] = VERSIONS.map(|version| fields(row, version));
         [
             row.peer.peer.clone(),
@@ -47,8 +47,8 @@ pub fn lines(matrix: &Matrix) -> Vec<[String; 6]> {
 }
 
 /// Returns the section of `matrix.md`, or nothing if the run has no case of the table.
-pub fn markdown(matrix: &Matrix) -> String {
-    let lines = lines(matrix);
+pub fn markdown(summary: &Summary) -> String {
+    let lines = lines(summary);
     if lines.is_empty() {
         return String::new();
     }
@@ -67,7 +67,7 @@ fn name(outcome: &Outcome) -> Option<&str> {
 }
 
 /// Says which of the two fields a client shows at a version.
-fn fields(row: &Row, version: i16) -> String {
+fn fields(row: &PeerSummary, version: i16) -> String {
     let (mut shown, mut troubles) = (Vec::new(), Vec::new());
     for field in ["type", "documentation"] {
         match row.outcomes().find(|outcome| outcome.version == version && name(outcome) == Some(field)) {
@@ -84,7 +84,7 @@ fn fields(row: &Row, version: i16) -> String {
 
 /// Describes the outcomes of one case. `passed` describes what a passing client did. If the client's behaviour
 /// depends on the version, each part names its versions.
-fn cell(row: &Row, case: &str, unsupported: &str, passed: fn(&Json) -> String) -> String {
+fn cell(row: &PeerSummary, case: &str, unsupported: &str, passed: fn(&Json) -> String) -> String {
     let outcomes: Vec<&Outcome> = row.outcomes().filter(|outcome| name(outcome) == Some(case)).collect();
     let mut parts: Vec<(String, Vec<i16>)> = Vec::new();
     for outcome in outcomes.iter().filter(|outcome| outcome.verdict != Verdict::Unsupported) {

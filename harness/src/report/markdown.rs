@@ -5,47 +5,48 @@ use std::fmt::Write;
 
 use super::bug_report::BugReport;
 use super::cells::Cells;
-use super::matrix::{Counts, Matrix, RoleMatrix, Row};
-use super::success::{self, Success};
+use super::matrix::Counts;
+use super::success::Success;
+use super::summary::{PeerSummary, RoleSummary, Summary};
 pub(crate) use super::words::markdown_text as text;
 use super::words::ranges;
 use super::words::{deviates, plural, sign, word};
-use super::{NON_AFFILIATION, basis, exchanges, findings, shut_out, verdict};
+use super::{NON_AFFILIATION, basis, exchanges, shut_out, verdict};
 use base::case::input::Input;
 use base::peer::is_withheld;
 use base::rows::{CaseInfo, Outcome, Role, Verdict};
 use show::text::visible_line;
 
 /// The text of `matrix.md`.
-pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
+pub fn render(summary: &Summary, cases: &BTreeMap<String, CaseInfo>) -> String {
     let mut page = String::new();
-    let (ran, not_run) = matrix.ran_and_not_run();
-    let run = matrix.run;
+    let (ran, not_run) = summary.ran_and_not_run();
+    let run = summary.run;
     let _ = write!(
         page,
         "# Kafka protocol conformance\n\n{}\n\n\
          Suite {}, cases {}, level {}. Peers: {ran} ran, {not_run} not run. Outcomes: {}.\n\n",
-        text(&verdict::of_run(matrix)),
+        text(&verdict::of_run(summary)),
         text(&run.suite),
         code(&run.cases_sha256),
         word(run.level),
-        matrix.counts().sentence()
+        summary.counts().sentence()
     );
-    let _ = write!(page, "**Result: {}**\n\n", text(&success::of(matrix).to_string()));
-    page += &super::profiles::markdown(matrix);
-    for row in matrix.rows().filter(|row| row.ran()) {
-        let headline = success::of_peer(row).headline;
+    let _ = write!(page, "**Result: {}**\n\n", text(&summary.success.to_string()));
+    page += &super::ranking::markdown(summary);
+    for row in summary.rows().filter(|row| row.ran()) {
+        let headline = &row.success.headline;
         let _ = writeln!(page, "- {} ({}): {headline}", text(&row.peer.peer), word(row.peer.role));
         page.extend(shut_out::sentences(row).iter().map(|sentence| format!("  - {}\n", text(sentence))));
     }
     page.push('\n');
-    page.extend(super::void::sentence(matrix).map(|void| void + "\n\n"));
-    page.extend(success::unselected_messages(matrix).map(|note| text(&note) + "\n\n"));
+    page.extend(super::void::sentence(summary).map(|void| void + "\n\n"));
+    page.extend(summary.unselected_messages().map(|note| text(&note) + "\n\n"));
     if run.partial {
         page += "**The run was interrupted: the remaining cases were not judged.**\n\n";
     }
     // One product's findings come before its tables.
-    let findings = of_findings(matrix, cases);
+    let findings = of_findings(summary, cases);
     let (early, late) = if ran == 1 { (&*findings, "") } else { ("", &*findings) };
     page += early;
     page += "\n## Results by API\n\n";
@@ -58,43 +59,43 @@ pub fn render(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
         signs.join(", ")
     );
     page += "\n<!-- summary -->\n";
-    for role in &matrix.roles {
-        summary(&mut page, role);
+    for role in &summary.roles {
+        overview(&mut page, role);
     }
     page += "\n<!-- /summary -->\n";
-    for role in &matrix.roles {
+    for role in &summary.roles {
         robustness(&mut page, role);
     }
     page += "\n<details><summary>By version</summary>\n\nThese tables count the checks of both aspects.\n";
-    for role in &matrix.roles {
+    for role in &summary.roles {
         table(&mut page, role);
     }
     page += "\n</details>\n";
-    page += &super::kip569::markdown(matrix);
-    page += &super::partitioners::markdown(matrix);
-    if matrix.rows().any(|row| !row.ran()) {
+    page += &super::kip569::markdown(summary);
+    page += &super::partitioners::markdown(summary);
+    if summary.rows().any(|row| !row.ran()) {
         page += "\n## Not run\n\n";
-        for row in matrix.rows().filter(|row| !row.ran()) {
+        for row in summary.rows().filter(|row| !row.ran()) {
             let _ = writeln!(page, "- {} ({}): {}", text(&row.peer.peer), word(row.peer.role), text(row.why()));
         }
     }
-    if matrix.rows().any(|row| row.given_up().is_some()) {
+    if summary.rows().any(|row| row.given_up().is_some()) {
         page += "\n## Incomplete\n\n";
-        for (row, why) in matrix.rows().filter_map(|row| Some((row, row.given_up()?))) {
+        for (row, why) in summary.rows().filter_map(|row| Some((row, row.given_up()?))) {
             let _ = writeln!(page, "- {} ({}): {}", text(&row.peer.peer), word(row.peer.role), text(why));
         }
     }
     page + late
 }
 
-fn of_findings(matrix: &Matrix, cases: &BTreeMap<String, CaseInfo>) -> String {
-    let deviating = matrix.rows().filter(|row| row.outcomes().any(|outcome| deviates(outcome.verdict)));
+fn of_findings(summary: &Summary, cases: &BTreeMap<String, CaseInfo>) -> String {
+    let deviating = summary.rows().filter(|row| row.outcomes().any(|outcome| deviates(outcome.verdict)));
     let text = String::from_iter(deviating.map(|row| of_peer(row, cases)));
     format!("\n## Findings\n{}", if text.is_empty() { "\nNone.\n" } else { &text })
 }
 
 /// Writes a table with one column per API, narrow enough for a README.
-fn summary(page: &mut String, role: &RoleMatrix) {
+fn overview(page: &mut String, role: &RoleSummary) {
     let _ = write!(page, "\n| {} | language |", plural(role.role));
     let apis: Vec<&str> = role.apis().into_keys().collect();
     for api in &apis {
@@ -111,8 +112,8 @@ fn summary(page: &mut String, role: &RoleMatrix) {
 }
 
 /// Writes a table with one column per kind of invalid input.
-fn robustness(page: &mut String, role: &RoleMatrix) {
-    let rows = Vec::from_iter(role.rows.iter().map(|row| (row, Cells::of(row, &success::of_peer(row)).by_input)));
+fn robustness(page: &mut String, role: &RoleSummary) {
+    let rows = Vec::from_iter(role.rows.iter().map(|row| (row, Cells::of(row, &row.success).by_input)));
     let occurs = |input: &&Input| rows.iter().any(|(_, cells)| cells.contains_key(&*input.id));
     let inputs = Vec::from_iter(Input::all().iter().filter(occurs));
     if inputs.is_empty() {
@@ -131,19 +132,19 @@ fn robustness(page: &mut String, role: &RoleMatrix) {
     }
 }
 
-fn table(page: &mut String, role: &RoleMatrix) {
+fn table(page: &mut String, role: &RoleSummary) {
     let _ = write!(page, "\n### {} by version\n\n| peer | language |", plural(role.role));
     for (api, version) in &role.columns {
         let _ = write!(page, " {} v{version} |", text(api));
     }
     let _ = write!(page, "\n| --- | --- |{}\n", " --- |".repeat(role.columns.len()));
     for row in &role.rows {
-        let success = success::of_peer(row);
+        let success = &row.success;
         let internal = if row.peer.internal { " (internals)" } else { "" };
         let _ = write!(page, "| {}{internal} | {} |", text(&row.peer.peer), text(&row.peer.language));
         for column in &role.columns {
             let cell = match row.cells.get(column) {
-                Some(outcomes) => cell(&Counts::of(outcomes.iter().copied()), &success),
+                Some(outcomes) => cell(&Counts::of(outcomes.iter().copied()), success),
                 None if row.ran() => String::new(),
                 None => format!("{} not-run", sign(Verdict::NotRun)),
             };
@@ -166,12 +167,12 @@ fn cell(counts: &Counts, success: &Success) -> String {
     }
 }
 
-fn of_peer(row: &Row, cases: &BTreeMap<String, CaseInfo>) -> String {
+fn of_peer(row: &PeerSummary, cases: &BTreeMap<String, CaseInfo>) -> String {
     /// How many checks of a finding are named.
     const NAMED: usize = 10;
     let mut page = format!("\n### {} ({})\n", text(&row.peer.peer), word(row.peer.role));
-    for (number, finding) in (1..).zip(findings::of(row)) {
-        let (one, report) = (finding.one(), BugReport::of(row, &finding, cases));
+    for (number, finding) in (1..).zip(&row.findings) {
+        let (one, report) = (finding.one(), BugReport::of(row, finding, cases));
         let _ = writeln!(page, "\n**{number}. {}** ({})\n", text(&report.heading()), text(&finding.label()));
         let expected = report.expected.as_ref().map(|expected| format!("Expected: {expected}"));
         let basis = basis::of_outcome(one, cases.get(&one.case)).filter(|_| !is_withheld(one));
@@ -208,7 +209,7 @@ pub fn code(raw: &str) -> String {
 }
 
 /// Formats a cell as `34/34 v0-4`. A second line has the count and versions of the worst verdict: `✗ 5 fail v3-4`.
-fn versions_cell(row: &Row, api: &str) -> String {
+fn versions_cell(row: &PeerSummary, api: &str) -> String {
     if !row.ran() {
         return format!("{} not run", sign(Verdict::NotRun));
     }

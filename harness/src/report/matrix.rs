@@ -1,7 +1,7 @@
-//! Arranges outcomes for display: one table per role, one row per peer, one column per API version.
+//! Arranges outcomes in one row for each peer, and one column for each API version.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
@@ -10,24 +10,6 @@ use base::rows::{Named, Outcome, Peer, Results, Role, Run, Status, Verdict};
 
 /// An API at a version: `("DescribeConfigs", 4)`.
 pub type Column<'a> = (&'a str, i16);
-
-/// The tables of a whole run. Borrows the rows.
-pub struct Matrix<'a> {
-    /// The run's metadata.
-    pub run: &'a Run,
-    /// The roles that have at least one peer.
-    pub roles: Vec<RoleMatrix<'a>>,
-}
-
-/// The peers of one role.
-pub struct RoleMatrix<'a> {
-    /// The role.
-    pub role: Role,
-    /// The columns that have an outcome, except those that no peer supports.
-    pub columns: BTreeSet<Column<'a>>,
-    /// The peers, by name.
-    pub rows: Vec<Row<'a>>,
-}
 
 /// One peer in one role.
 pub struct Row<'a> {
@@ -43,14 +25,12 @@ pub struct Row<'a> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub struct Counts(BTreeMap<Verdict, usize>);
 
-impl<'a> Matrix<'a> {
-    /// Arranges `results`, whatever the order of its rows.
-    pub fn of(results: &'a Results) -> Matrix<'a> {
-        Matrix::with(results, results.named())
-    }
-
+impl<'a> Row<'a> {
     /// Arranges the peers of `results` with these outcomes. Only the row says whose an outcome is, because a pass may be shared.
-    pub(crate) fn with(results: &'a Results, outcomes: impl Iterator<Item = Named<'a>>) -> Matrix<'a> {
+    pub(super) fn by_role(
+        results: &'a Results,
+        outcomes: impl Iterator<Item = Named<'a>>,
+    ) -> impl Iterator<Item = (Role, Vec<Row<'a>>)> {
         let mut roles: BTreeMap<Role, BTreeMap<&str, Row>> = BTreeMap::new();
         for peer in &results.peers {
             let row = Row { peer: Cow::Borrowed(peer), run: &results.run, cells: BTreeMap::new() };
@@ -61,55 +41,9 @@ impl<'a> Matrix<'a> {
             let row = rows.entry(peer).or_insert_with(|| Row::without_peer(&results.run, peer, outcome.role));
             row.cells.entry((&outcome.api, outcome.version)).or_default().push(outcome);
         }
-        let roles = roles.into_iter().map(|(role, rows)| {
-            let cells = || rows.values().flat_map(|row| &row.cells);
-            let is_there = |(_, outcomes): &(_, &Vec<&Outcome>)| {
-                outcomes.iter().any(|outcome| outcome.verdict != Verdict::Unsupported)
-            };
-            let mut columns: BTreeSet<Column> = cells().filter(is_there).map(|(column, _)| *column).collect();
-            if columns.is_empty() {
-                columns = cells().map(|(column, _)| *column).collect();
-            }
-            RoleMatrix { role, columns, rows: rows.into_values().collect() }
-        });
-        Matrix { run: &results.run, roles: roles.collect() }
+        roles.into_iter().map(|(role, rows)| (role, rows.into_values().collect()))
     }
 
-    /// All rows of all roles.
-    pub fn rows(&self) -> impl Iterator<Item = &Row<'a>> {
-        self.roles.iter().flat_map(|role| &role.rows)
-    }
-
-    /// The peer of an outcome.
-    pub fn peer_of(&self, outcome: &Outcome) -> Cow<'a, Peer> {
-        let row = self.rows().find(|row| row.peer.role == outcome.role && row.peer.peer == outcome.peer);
-        row.map_or_else(|| Cow::Owned(Peer::that_ran(outcome.peer.clone(), outcome.role)), |row| row.peer.clone())
-    }
-
-    /// The verdicts of the whole run.
-    pub fn counts(&self) -> Counts {
-        Counts::of(self.rows().flat_map(Row::outcomes))
-    }
-
-    /// How many peers ran, and how many did not.
-    pub fn ran_and_not_run(&self) -> (usize, usize) {
-        let ran = self.rows().filter(|row| row.ran()).count();
-        (ran, self.rows().count() - ran)
-    }
-}
-
-impl RoleMatrix<'_> {
-    /// The columns grouped by API: `[("DescribeConfigs", [0, 1, 2, 3, 4])]`.
-    pub fn apis(&self) -> BTreeMap<&str, Vec<i16>> {
-        let mut apis: BTreeMap<&str, Vec<i16>> = BTreeMap::new();
-        for &(api, version) in &self.columns {
-            apis.entry(api).or_default().push(version);
-        }
-        apis
-    }
-}
-
-impl<'a> Row<'a> {
     fn without_peer(run: &'a Run, peer: &str, role: Role) -> Row<'a> {
         Row { peer: Cow::Owned(Peer::that_ran(peer.to_owned(), role)), run, cells: BTreeMap::new() }
     }

@@ -34,11 +34,13 @@ pub mod merge;
 mod names;
 mod partitioners;
 pub(crate) mod profiles;
+mod ranking;
 mod score;
 pub(crate) mod selection;
 mod shut_out;
 mod state;
 pub mod success;
+pub mod summary;
 mod table;
 pub mod terminal;
 mod title;
@@ -60,7 +62,7 @@ pub use merge::merge;
 use base::rows::{CaseInfo, Repeats, Results};
 use base::stored::editions::withdrawn_in;
 use base::{files, writer};
-use matrix::Matrix;
+use summary::Summary;
 
 /// The line on trademarks that every published page carries.
 pub const NON_AFFILIATION: &str = "Apache Kafka is a trademark of the Apache Software Foundation; this is an \
@@ -104,10 +106,10 @@ pub(crate) fn write_with(
 ) -> io::Result<success::Success> {
     let results = results.sorted();
     let outcomes = repeats.with(&results);
-    let matrix = Matrix::with(&results, outcomes.iter().copied());
+    let summary = Summary::with(&results, outcomes.iter().copied());
     files::check_report(out).and_then(|()| fs::create_dir_all(out)).map_err(|error| explain(out, error))?;
-    let (issued, success) = (certificate::Issued::of(&matrix), success::of(&matrix));
-    let pages = pages(&matrix, cases, dates, issued.as_ref(), &success);
+    let (issued, success) = (certificate::Issued::of(&summary), summary.success.clone());
+    let pages = pages(&summary, cases, dates, issued.as_ref(), &success);
     let pages = std::thread::scope(|scope| {
         pages
             .map(|page| scope.spawn(page))
@@ -122,7 +124,7 @@ pub(crate) fn write_with(
         folder::draft(out, name, |file| lines.try_for_each(|line| file.write_all(line.as_bytes())))
     };
     let drafts = names().zip(std::iter::once(rows).chain(pages)).map(draft).collect::<io::Result<Vec<_>>>()?;
-    let mut written = captures::write(out, &matrix, cases)?;
+    let mut written = captures::write(out, &summary, cases)?;
     for (name, draft) in names().zip(drafts) {
         draft.publish().map_err(|error| explain(&out.join(name), error))?;
         written.insert(name.to_owned());
@@ -140,22 +142,22 @@ pub(crate) fn write_with(
 
 /// Replaces `junit.xml` in a report. CI systems decide by it, so it has to agree with the exit code.
 pub(crate) fn replace_junit(out: &Path, results: &Results, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
-    folder::write(out, JUNIT, junit::render(&Matrix::of(&results.shared()), cases)).map(drop)
+    folder::write(out, JUNIT, junit::render(&Summary::of(&results.shared()), cases)).map(drop)
 }
 
 /// What renders each of [`PAGES`].
 fn pages<'p>(
-    matrix: &'p Matrix,
+    summary: &'p Summary,
     cases: &'p BTreeMap<String, CaseInfo>,
     dates: &'p Dates,
     issued: Option<&'p certificate::Issued>,
     success: &'p success::Success,
 ) -> [Page<'p>; 5] {
     [
-        Box::new(|| matrix.to_json()),
-        Box::new(|| markdown::render(matrix, cases)),
-        Box::new(|| junit::render(matrix, cases)),
-        Box::new(|| html::render_dated(matrix, cases, dates)),
+        Box::new(|| summary.to_json()),
+        Box::new(|| markdown::render(summary, cases)),
+        Box::new(|| junit::render(summary, cases)),
+        Box::new(|| html::render_dated(summary, cases, dates)),
         Box::new(move || issued.map_or_else(|| success.badge(), certificate::Issued::badge)),
     ]
 }

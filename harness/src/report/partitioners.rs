@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::matrix::{Matrix, Row};
+use super::summary::{PeerSummary, Summary};
 use super::words::markdown_text as text;
 use base::rows::Verdict;
 
@@ -14,20 +14,20 @@ pub const INTRODUCTION: &str = "Producers that disagree put one key into differe
 pub const HEADINGS: [&str; 3] = ["Client", "Default partitioner", "Agrees with the Java client"];
 
 /// Returns a line for each client whose partitioner was seen.
-pub fn lines(matrix: &Matrix) -> Vec<[String; 3]> {
-    let line = |row: &Row| {
+pub fn lines(summary: &Summary) -> Vec<[String; 3]> {
+    let line = |row: &PeerSummary| {
         let outcome =
             row.outcomes().find(|one| one.is_of_case("session-partitioner") && one.verdict == Verdict::Pass)?;
         let got = outcome.got.as_ref()?;
         let agrees = if got["agrees_with_java"].as_bool()? { "yes" } else { "no" };
         Some([&row.peer.peer, got["partitioner"].as_str()?, agrees].map(str::to_owned))
     };
-    matrix.rows().filter_map(line).collect()
+    summary.rows().filter_map(line).collect()
 }
 
 /// Returns the section of `matrix.md`, or nothing if there is no line.
-pub fn markdown(matrix: &Matrix) -> String {
-    let lines = lines(matrix);
+pub fn markdown(summary: &Summary) -> String {
+    let lines = lines(summary);
     if lines.is_empty() {
         return String::new();
     }

@@ -1,14 +1,12 @@
 //! How each peer stands in the profiles, and what lies between it and each of them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use show::text::{counted, visible_line};
 
-use super::matrix::{Matrix, Row};
-use super::words::{markdown_text, word};
-use super::{score, selection};
-use base::profile::{CORE, Claim, Edition, Standing, detail_of};
+use super::matrix::Row;
+use super::selection;
+use base::profile::{Claim, Edition, Standing, detail_of};
 use base::rows::{Conformance, Role, Run, Verdict, kept};
 use base::stored::editions::withdrawn_in;
 
@@ -31,7 +29,7 @@ pub(super) const UNTESTED: [(Role, &str); 3] = [
 const SHOWN: usize = 300;
 
 /// The standings of a peer whose run asked for profiles.
-pub(crate) struct Claimed<'a> {
+pub struct Claimed<'a> {
     pub claim: Claim,
     pub standings: Vec<Standing<'a>>,
 }
@@ -97,28 +95,14 @@ pub(super) fn withdrawn_claim(run: &Run) -> Option<String> {
     Some(format!("had this result in the withdrawn edition {edition}: {}", kept(visible_line(&results), SHOWN)))
 }
 
-/// The standings that reports show. A run of `certify` has only those that it asked for, unless it came as a checked bundle.
-pub(super) fn of<'a>(row: &Row<'a>) -> Vec<Standing<'a>> {
-    in_editions(row, [Edition::latest()])
-}
-
-/// Like [`of`]. A run that asked for no profile stands in each of these editions.
-pub(super) fn in_editions<'a>(
-    row: &Row<'a>,
-    editions: impl IntoIterator<Item = &'static Edition>,
-) -> Vec<Standing<'a>> {
-    let profiles = editions.into_iter().flat_map(|edition| edition.of_role(row.peer.role));
-    match Claimed::of(row) {
-        Some(claimed) => claimed.map(|claimed| claimed.standings).unwrap_or_default(),
-        None if !row.ran() || row.peer.certified && !row.is_submitted() => Vec::new(),
-        None => Standing::in_each(profiles, (row.run, &row.peer), row.outcomes()),
+/// The standings in these editions of a peer whose run asked for no profile. A run of `certify` has none, unless it came as
+/// a checked bundle.
+pub(super) fn unclaimed<'a>(row: &Row<'a>, editions: impl IntoIterator<Item = &'static Edition>) -> Vec<Standing<'a>> {
+    if !row.ran() || row.peer.certified && !row.is_submitted() {
+        return Vec::new();
     }
-}
-
-/// A line for each of the [`notes`] of a run.
-pub(crate) fn limits(row: &Row) -> String {
-    let Some(Ok(Claimed { standings, .. })) = Claimed::of(row) else { return String::new() };
-    notes(row, &standings).into_iter().map(|limit| format!("note: {limit}\n")).collect()
+    let profiles = editions.into_iter().flat_map(|edition| edition.of_role(row.peer.role));
+    Standing::in_each(profiles, (row.run, &row.peer), row.outcomes())
 }
 
 /// What the profiles miss in this run: a later invariant that the peer breaks, checks that a fault in another profile has
@@ -209,57 +193,4 @@ pub(super) fn options(row: &Row) -> Option<String> {
     let claim = Claim::of_run(row.run, row.peer.role)?.ok()?;
     let profiles = claim.words.iter().map(|word| format!("--profile {word}"));
     Some(Vec::from_iter(profiles.chain(selection::quoted(row.run, &selection::STATEMENT))).join(" "))
-}
-
-/// The peers of one role beside its profiles.
-pub(super) struct Table<'m, 'a> {
-    pub rows: Vec<(&'m Row<'a>, Vec<Standing<'a>>)>,
-}
-
-/// One table for each role in which the run has a check of some profile. It has the profiles that the run was about, and the
-/// peers with the fewest faults come first.
-pub(super) fn tables<'m, 'a>(matrix: &'m Matrix<'a>) -> Vec<Table<'m, 'a>> {
-    let table = |rows: &'m [Row<'a>]| {
-        let mut rows = Vec::from_iter(rows.iter().map(|row| (row, of(row))));
-        rows.retain(|(_, standings)| standings.iter().any(Standing::was_tried));
-        let names = |is_run: &dyn Fn(&Standing) -> bool| {
-            let all = rows.iter().flat_map(|(_, standings)| standings);
-            BTreeSet::from_iter(all.filter(|one| is_run(one)).map(|one| &one.profile.name))
-        };
-        // Profiles share checks, so a run of one has a part of others.
-        let whole =
-            names(&|one| one.is_whole() || one.was_tried() && (one.profile.name == CORE || !one.violations.is_empty()));
-        let columns = if whole.is_empty() { names(&|one| one.was_tried()) } else { whole };
-        rows.iter_mut().for_each(|(_, standings)| standings.retain(|one| columns.contains(&one.profile.name)));
-        rows.sort_by_cached_key(|(row, standings)| standings.first().map(|first| distance(row, first)));
-        (!rows.is_empty()).then_some(Table { rows })
-    };
-    matrix.roles.iter().filter_map(|role| table(&role.rows)).collect()
-}
-
-/// Ranks the peers of a role. One that is not judged in full may have more faults than the run shows.
-pub(super) fn distance<'a>(row: &Row<'a>, standing: &Standing<'a>) -> impl Ord + use<> {
-    let score = score::Score::of(&[standing], &super::findings::of(row));
-    let is_open = standing.conformance() == Conformance::Incomplete && !standing.fails_only_at_times();
-    let faults = score.map(|score| score.faults);
-    // A product that lacks what the profile needs has no fault only because little of it ran.
-    let is_lacking = standing.conformance() == Conformance::NotConformant && faults == Some(0);
-    (score.is_none(), is_open, is_lacking, standing.conformance() != Conformance::Conformant, faults)
-}
-
-pub(super) fn markdown(matrix: &Matrix) -> String {
-    let mut page = String::new();
-    for Table { rows } in tables(matrix) {
-        let (first, columns) = &rows[0];
-        let names = Vec::from_iter(columns.iter().map(|one| &*one.profile.name)).join(" | ");
-        let (role, edition) = (word(first.peer.role), columns[0].profile.edition);
-        let _ = writeln!(page, "| {role}, edition {edition} | {names} |\n|---|{}", "---|".repeat(columns.len()));
-        for (row, standings) in &rows {
-            let results = Vec::from_iter(standings.iter().map(|one| result(one).1)).join(" | ");
-            let mark = if row.is_submitted() { " (submitted)" } else { "" };
-            let _ = writeln!(page, "| {}{mark} | {results} |", markdown_text(&row.peer.peer));
-        }
-        page.push('\n');
-    }
-    page
 }

@@ -73,7 +73,8 @@ fn count_by_area(globs: &[String]) -> Option<Skipped> {
     let mut counts: HashMap<&str, usize> = HashMap::new();
     for facts in api::all() {
         let folder = format!("broker/{}/", cases::kebab(&facts.name));
-        for area in ledger::ids(&folder).filter(|id| globs.matches(id)).filter_map(|id| api::area_of(&id, &facts.name)) {
+        for area in ledger::ids(&folder).filter(|id| globs.matches(id)).filter_map(|id| api::area_of(&id, &facts.name))
+        {
             *counts.entry(&area.name).or_default() += 1;
         }
     }

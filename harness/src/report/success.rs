@@ -1,19 +1,19 @@
 //! Decides whether a run succeeded: the suite judged what the user asked for, to the end, and found no new failure.
 //!
-//! Every report and the exit code take their answer from [`of`], and from [`of_peer`] for a single peer. Commands that write no
+//! Every report and the exit code take their answer from the summary, which asks here. Commands that write no
 //! results end by the same rule, `decide`.
 
 use std::collections::BTreeSet;
 
 use super::areas;
 use super::findings::{self, Finding};
-use super::matrix::{Matrix, Row};
+use super::matrix::Row;
 use super::profiles::Claimed;
 pub(crate) use super::state::is_judged;
 pub use super::state::{State, Success};
 use super::words::listed;
 use base::api;
-use base::rows::{Conformance, Outcome, Reason, Role, Verdict, kept};
+use base::rows::{Conformance, Outcome, Reason, Role, Run, Verdict, kept};
 use show::text::{counted, visible_line};
 
 /// The start of the reason why a run without any verdict is incomplete.
@@ -21,25 +21,25 @@ pub const NOTHING_JUDGED: &str = "nothing was judged: ";
 /// How much of a reason is shown, in bytes.
 const REASON: usize = 2000;
 
-/// Decides the success of a whole run.
-pub fn of(matrix: &Matrix) -> Success {
-    let peers: Vec<(&Row, Success)> = matrix.rows().map(|row| (row, of_peer(row))).collect();
+/// Decides the success of a whole run, from the findings and the success of each peer.
+pub(super) fn of_run(run: &Run, peers: &[(&Row, &[Finding], &Success)], misses_a_profile: bool) -> Success {
+    let rows = || peers.iter().map(|(row, ..)| *row);
     // The default selection has peers that need tools, so a peer may be missing unless the user asked for it.
-    let counted_peers = || peers.iter().filter(|(row, _)| row.ran() || row.peer.named);
+    let counted_peers = || peers.iter().filter(|(row, ..)| row.ran() || row.peer.named);
     let of_any = || {
-        let open = counted_peers().filter_map(|(row, peer)| Some((row, peer.incomplete.as_ref()?)));
+        let open = counted_peers().filter_map(|(row, _, peer)| Some((row, peer.incomplete.as_ref()?)));
         let (row, why) = open.min_by_key(|(row, _)| !is_unrestored(row))?;
         Some(if peers.len() == 1 { why.clone() } else { format!("{}: {why}", visible_line(&row.peer.peer)) })
     };
-    let outcomes = || matrix.rows().flat_map(Row::outcomes);
-    let incomplete = of_any().or_else(|| matrix.run.partial.then(interrupted)).or_else(|| nothing_judged(outcomes()));
-    let has_failure = outcomes().any(Outcome::is_new_failure) || matrix.rows().any(misses_a_profile);
-    let state = decide(has_failure, incomplete.is_some(), matrix.rows().any(is_unrestored));
-    let headline = match &peers[..] {
-        [(_, only)] if only.incomplete.is_some() == incomplete.is_some() => only.headline.clone(),
+    let outcomes = || rows().flat_map(Row::outcomes);
+    let incomplete = of_any().or_else(|| run.partial.then(interrupted)).or_else(|| nothing_judged(outcomes()));
+    let has_failure = outcomes().any(Outcome::is_new_failure) || misses_a_profile;
+    let state = decide(has_failure, incomplete.is_some(), rows().any(is_unrestored));
+    let headline = match peers {
+        [(.., only)] if only.incomplete.is_some() == incomplete.is_some() => only.headline.clone(),
         _ => {
-            let judged = matrix.rows().filter(|row| row.outcomes().any(is_judged)).count();
-            let findings: Vec<Finding> = matrix.rows().flat_map(findings::of).collect();
+            let judged = rows().filter(|row| row.outcomes().any(is_judged)).count();
+            let findings = Vec::from_iter(peers.iter().flat_map(|(_, findings, _)| *findings));
             let scope = format!("{judged} of {} judged", counted(peers.len(), "peer"));
             headline(&findings, outcomes().filter(|outcome| is_judged(outcome)).count(), &scope, incomplete.is_some())
         }
@@ -48,38 +48,28 @@ pub fn of(matrix: &Matrix) -> Success {
 }
 
 /// Decides the success of one peer.
-pub fn of_peer(row: &Row) -> Success {
-    let incomplete = why_incomplete(row).map(|why| kept(visible_line(&why), REASON));
+pub(super) fn of_peer(row: &Row, findings: &[Finding], claimed: Option<&anyhow::Result<Claimed>>) -> Success {
+    let incomplete = why_incomplete(row).or_else(|| why_undecided(row.run, claimed?));
+    let incomplete = incomplete.map(|why| kept(visible_line(&why), REASON));
     let judged = row.outcomes().filter(|outcome| is_judged(outcome)).count();
-    let has_failure = row.outcomes().any(Outcome::is_new_failure) || misses_a_profile(row);
+    let has_failure = row.outcomes().any(Outcome::is_new_failure)
+        || misses_a_profile(row, claimed.and_then(|claimed| claimed.as_ref().ok()));
     Success {
         state: decide(has_failure, incomplete.is_some() || judged == 0, is_unrestored(row)),
-        headline: headline(&findings::of(row), judged, &scope(row), incomplete.is_some()),
+        headline: headline(&Vec::from_iter(findings), judged, &scope(row), incomplete.is_some()),
         incomplete,
     }
 }
 
-/// Says that the run lacks the cases of some messages, as the default selection of `matrix` does.
-pub fn unselected_messages(matrix: &Matrix) -> Option<String> {
-    // `certify` selects every message that the codec declares.
-    let rows = matrix.rows().filter(|row| row.peer.role == Role::Codec && !row.peer.certified);
-    let selected = messages(rows.flat_map(Row::outcomes));
-    let all = definitions::bundled().messages().count();
-    (1..all).contains(&selected).then(|| {
-        format!("This run has the codec cases of {selected} of {all} messages. --case 'codec/**' selects them all.")
-    })
-}
-
 /// The number of messages that these outcomes are about. Payloads do not count.
-fn messages<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> usize {
+pub(super) fn messages<'o>(outcomes: impl Iterator<Item = &'o Outcome>) -> usize {
     let names: BTreeSet<&str> = outcomes.map(|outcome| &*outcome.message).collect();
     names.into_iter().filter(|name| definitions::payloads().message(name).is_none()).count()
 }
 
 /// No known deviation and no baseline excuses a profile that the run asked for.
-fn misses_a_profile(row: &Row) -> bool {
-    Claimed::of(row).is_some_and(|claimed| claimed.is_ok_and(|claimed| claimed.is_refuted()))
-        || row.run.claimed.iter().any(|(_, result)| result.refutes())
+pub(super) fn misses_a_profile(row: &Row, claimed: Option<&Claimed>) -> bool {
+    claimed.is_some_and(Claimed::is_refuted) || row.run.claimed.iter().any(|(_, result)| result.refutes())
 }
 
 /// A failure outranks an incomplete run, unless the owner of a broker has to repair it.
@@ -119,14 +109,13 @@ fn why_incomplete(row: &Row) -> Option<String> {
         .or_else(|| some("ended with a harness-error", &|outcome| outcome.verdict == Verdict::HarnessError))
         .or_else(|| some("did not run", &is_abandoned))
         .or_else(|| some("ended with an adapter-gap, because the adapter omits features of the library", &is_gap))
-        .or_else(|| why_undecided(row))
 }
 
 /// Says why a profile of the run has no result. A run of a withdrawn edition keeps the results of its certificate.
-fn why_undecided(row: &Row) -> Option<String> {
-    let claimed = &row.run.claimed;
+fn why_undecided(run: &Run, today: &anyhow::Result<Claimed>) -> Option<String> {
+    let claimed = &run.claimed;
     let was_decided = !claimed.is_empty() && claimed.iter().all(|(_, result)| *result != Conformance::Incomplete);
-    match Claimed::of(row)? {
+    match today {
         Ok(claimed) => claimed.why_incomplete(),
         Err(error) => (!was_decided).then(|| error.to_string()),
     }
@@ -196,14 +185,14 @@ pub(super) fn scope(row: &Row) -> String {
 }
 
 /// Leads with the findings. A pass rate would mislead, because one cause can fail hundreds of derived cases.
-fn headline(findings: &[Finding], judged: usize, scope: &str, is_incomplete: bool) -> String {
+fn headline(findings: &[&Finding], judged: usize, scope: &str, is_incomplete: bool) -> String {
     let checks = counted(judged, "check");
     let told = match (findings.len(), judged) {
         (_, 0) => return "nothing was judged".to_owned(),
         (0, _) if is_incomplete => format!("{scope}, no finding in {checks}"),
         (0, 1) => format!("{scope}, the only check passes"),
         (0, _) => format!("{scope}, all {checks} pass"),
-        _ => format!("{} in {checks}, {scope}", findings::tally(findings)),
+        _ => format!("{} in {checks}, {scope}", findings::tally(findings.iter().copied())),
     };
     if is_incomplete { format!("incomplete, {told}") } else { told }
 }

@@ -3,21 +3,20 @@
 use comfy_table::{Table, presets};
 use show::text::visible_line;
 
-use super::findings::{self, Finding};
-use super::matrix::{Matrix, Row};
 use super::score::{self, Unit};
+use super::summary::{PeerSummary, Summary};
 use super::words::{sign, word};
 use super::{names, profiles};
 use base::profile::Standing;
 
-pub(super) fn of(matrix: &Matrix) -> String {
-    let mut rows = Vec::from_iter(matrix.rows().map(|row| (row, profiles::of(row).into_iter().next())));
+pub(super) fn of(summary: &Summary) -> String {
+    let mut rows = Vec::from_iter(summary.rows().map(|row| (row, row.standings().first())));
     rows.sort_by_cached_key(|(row, core)| {
-        (row.peer.role, core.is_none(), core.as_ref().map(|core| profiles::distance(row, core)))
+        (row.peer.role, core.is_none(), core.map(|core| super::ranking::distance(row, core)))
     });
     let mut table = Table::new();
     let header = ["implementation", "role", "profile core", "broken", "kept", "not shown", "all faults"];
-    let lines = Vec::from_iter(rows.iter().map(|(row, core)| line(row, core.as_ref())));
+    let lines = Vec::from_iter(rows.iter().map(|(row, core)| line(row, *core)));
     // A run of a few cases has no score.
     let filled = Vec::from_iter((0..header.len()).filter(|column| lines.iter().any(|line| !line[*column].is_empty())));
     table.load_style(presets::NOTHING).set_header(filled.iter().map(|column| header[*column]));
@@ -25,12 +24,12 @@ pub(super) fn of(matrix: &Matrix) -> String {
     table.trim_fmt() + "\n"
 }
 
-fn line<'a>(row: &Row<'a>, core: Option<&Standing<'a>>) -> Vec<String> {
+fn line<'a>(row: &PeerSummary<'a>, core: Option<&Standing<'a>>) -> Vec<String> {
     let (name, about) = names::heading(&row.peer);
-    let findings = findings::of(row);
+    let findings = &row.findings;
     let core = core.filter(|core| core.was_tried());
     let result = core.map(profiles::result).map(|(look, result)| format!("{} {result}", sign(look)));
-    let (result, counts) = match (result, core.map(|core| score::nearness(core, &findings))) {
+    let (result, counts) = match (result, core.map(|core| score::nearness(core, findings))) {
         (Some(result), Some(Ok(score))) => {
             let unit = if score.counts == Unit::Rules { "rules" } else { "checks" };
             (result, [score.broken.to_string(), format!("{} {unit}", score.kept), score.not_shown.to_string()])
@@ -39,7 +38,7 @@ fn line<'a>(row: &Row<'a>, core: Option<&Standing<'a>>) -> Vec<String> {
         (result, _) if row.ran() => (result.unwrap_or_default(), Default::default()),
         _ => ("did not run".to_owned(), Default::default()),
     };
-    let faults = Vec::from_iter(findings.into_iter().filter(Finding::is_violation));
+    let faults = Vec::from_iter(findings.iter().filter(|one| one.is_violation()));
     let faults = match (faults.len(), faults.iter().filter(|fault| fault.is_new()).count()) {
         _ if !row.ran() => String::new(),
         (all, 0) => all.to_string(),

@@ -6,10 +6,10 @@ use super::bug_report::BugReport;
 use super::cells::Cells;
 use super::diff::Diff;
 use super::findings::{self, Finding};
-use super::matrix::{Matrix, Row};
 use super::profiles::Claimed;
 use super::score::{self, Keeping};
-use super::success::{self, State};
+use super::success::State;
+use super::summary::{PeerSummary, Summary};
 use super::verdict::{self, name};
 use super::{areas, failure, profiles, selection, shut_out, table};
 use base::profile::Standing;
@@ -36,37 +36,36 @@ pub(crate) enum Depth {
 ///
 /// Colours are ANSI escapes. Print through `anstream`, which strips them when the output does not support them.
 pub fn summary(results: &Results, cases: &BTreeMap<String, CaseInfo>, since: Option<&Diff>) -> String {
-    let matrix = Matrix::of(results);
-    let screen = Screen { matrix: &matrix, cases, since, depth: Depth::Brief };
-    format!("{}{}result: {}\n", screen.text(results), last_line(&matrix), success::of(&matrix))
+    let summary = Summary::of(results);
+    let screen = Screen { summary: &summary, cases, since, depth: Depth::Brief };
+    format!("{}{}result: {}\n", screen.text(results), last_line(&summary), summary.success)
 }
 
 /// All of the screen that comes before the paths of the report and [`last_line`].
-pub(crate) fn body(results: &Results, cases: &BTreeMap<String, CaseInfo>, depth: Depth) -> String {
-    let matrix = Matrix::of(results);
-    let why = success::of(&matrix).incomplete.map(|why| format!("incomplete: {why}\n")).unwrap_or_default();
-    Screen { matrix: &matrix, cases, since: None, depth }.text(results) + &why
+pub(crate) fn body(results: &Results, summary: &Summary, cases: &BTreeMap<String, CaseInfo>, depth: Depth) -> String {
+    let why = summary.success.incomplete.as_ref().map(|why| format!("incomplete: {why}\n")).unwrap_or_default();
+    Screen { summary, cases, since: None, depth }.text(results) + &why
 }
 
 /// The verdict, with which each command that judges ends.
-pub(crate) fn last_line(matrix: &Matrix) -> String {
-    let colour = match success::of(matrix).state {
+pub(crate) fn last_line(summary: &Summary) -> String {
+    let colour = match summary.success.state {
         State::Passed => 1,
         State::Failed => 31,
         State::Incomplete => 33,
     };
-    format!("\x1b[1;{colour}mverdict:\x1b[0m {}\n", verdict::of_run(matrix))
+    format!("\x1b[1;{colour}mverdict:\x1b[0m {}\n", verdict::of_run(summary))
 }
 
 /// The ids of the cases whose text [`summary`] shows.
 pub fn shown_cases(results: &Results) -> Vec<&str> {
-    let matrix = Matrix::of(results);
-    let first = matrix.rows().flat_map(|row| findings::of(row).into_iter().take(IN_FULL + 1));
+    let summary = Summary::of(results);
+    let first = summary.rows().flat_map(|row| row.findings.iter().take(IN_FULL + 1));
     first.map(|finding| &*finding.one().case).collect()
 }
 
 struct Screen<'s, 'a> {
-    matrix: &'s Matrix<'a>,
+    summary: &'s Summary<'a>,
     cases: &'s BTreeMap<String, CaseInfo>,
     since: Option<&'s Diff>,
     depth: Depth,
@@ -75,10 +74,10 @@ struct Screen<'s, 'a> {
 impl Screen<'_, '_> {
     /// Paragraphs, each with an empty line after it.
     fn text(&self, results: &Results) -> String {
-        let rows = Vec::from_iter(self.matrix.rows().filter(|row| row.ran()));
+        let rows = Vec::from_iter(self.summary.rows().filter(|row| row.ran()));
         let has_table = rows.len() > 1
-            || rows.iter().any(|row| !row.peer.certified && profiles::of(row).iter().any(Standing::is_whole));
-        let mut paragraphs = Vec::from_iter(has_table.then(|| table::of(self.matrix)));
+            || rows.iter().any(|row| !row.peer.certified && row.standings().iter().any(Standing::is_whole));
+        let mut paragraphs = Vec::from_iter(has_table.then(|| table::of(self.summary)));
         let mut room = if self.depth == Depth::Details { usize::MAX } else { IN_FULL };
         let mut in_short = String::new();
         for row in &rows {
@@ -101,11 +100,11 @@ impl Screen<'_, '_> {
     }
 
     /// Divides the findings of a peer into those that are told in full, and the others.
-    fn choose<'a>(&self, row: &Row<'a>, room: &mut usize) -> (Vec<Finding<'a>>, Vec<Finding<'a>>) {
+    fn choose<'a>(&self, row: &PeerSummary<'a>, room: &mut usize) -> (Vec<Finding<'a>>, Vec<Finding<'a>>) {
         let is_new =
             |outcome: &&Outcome| outcome.is_new_failure() && self.since.is_none_or(|diff| diff.is_new(outcome));
         let mut has_error = false;
-        findings::of(row).into_iter().partition(|finding| {
+        row.findings.iter().cloned().partition(|finding| {
             // One error of the suite is enough to see that the run is broken.
             let is_error = finding.one().verdict == Verdict::HarnessError && !std::mem::replace(&mut has_error, true);
             let is_wanted = self.depth == Depth::Details || is_error || finding.outcomes.iter().any(is_new);
@@ -115,7 +114,7 @@ impl Screen<'_, '_> {
         })
     }
 
-    fn in_full(&self, row: &Row, finding: &Finding, start: &str) -> String {
+    fn in_full(&self, row: &PeerSummary, finding: &Finding, start: &str) -> String {
         let one = finding.one();
         let bytes = || failure::text(one, self.cases.get(&one.case), &row.replay(one));
         let (heading, mut lines) = match one.class {
@@ -140,11 +139,11 @@ impl Screen<'_, '_> {
     }
 
     /// What keeps a peer from its profiles, or else the checks that did not run, and the clients that cannot use it.
-    fn left_open(&self, row: &Row, is_one_of_many: bool) -> String {
+    fn left_open(&self, row: &PeerSummary, is_one_of_many: bool) -> String {
         let most = if self.depth == Depth::Details { usize::MAX } else { REASONS };
-        let incomplete = success::of(self.matrix).incomplete.unwrap_or_default();
+        let incomplete = self.summary.success.incomplete.as_deref().unwrap_or_default();
         let mut text = String::new();
-        if let Some(Ok(claimed)) = Claimed::of(row) {
+        if let Some(claimed) = &row.claimed {
             let gaps = claimed.standings.iter().flat_map(|standing| {
                 profiles::gaps(standing, &BTreeSet::new())
                     .into_iter()
@@ -154,7 +153,7 @@ impl Screen<'_, '_> {
             text.extend(
                 gaps.filter(|(_, gap)| !incomplete.contains(gap)).map(|(profile, gap)| format!("{profile}: {gap}\n")),
             );
-            text.extend(untried_rules(row, &claimed));
+            text.extend(untried_rules(row, claimed));
         } else if row.peer.certified {
             text += &verdict::skipped_for(row, most);
         }
@@ -164,18 +163,18 @@ impl Screen<'_, '_> {
             text.extend(shut_out::sentences(row).iter().take(most).map(|sentence| format!("{sentence}\n")));
         }
         // The last lines give only one reason.
-        let why = success::of_peer(row).incomplete.filter(|why| is_one_of_many && !incomplete.contains(why));
+        let why = row.success.incomplete.as_ref().filter(|why| is_one_of_many && !incomplete.contains(*why));
         text.extend(why.map(|why| format!("{} is incomplete: {why}\n", name(row))));
-        text + &profiles::limits(row)
+        text + &row.limits()
     }
 
     /// The peers that did not run, and what the run as a whole leaves out.
     fn notes(&self, results: &Results) -> String {
-        let absent = self.matrix.rows().filter(|row| !row.ran());
+        let absent = self.summary.rows().filter(|row| !row.ran());
         let absent = absent.map(|row| format!("{} did not run: {}", name(row), visible_line(row.why())));
         let interrupted =
             results.run.partial.then(|| "The run was interrupted: the remaining cases were not judged.".to_owned());
-        let notes = absent.chain(super::void::excused(results)).chain(success::unselected_messages(self.matrix));
+        let notes = absent.chain(super::void::excused(results)).chain(self.summary.unselected_messages());
         notes.chain(interrupted).map(|note| note + "\n").collect()
     }
 }
@@ -204,8 +203,8 @@ fn worst_of(findings: &[Finding], whose: &str) -> String {
 }
 
 /// Names the rules that the score of a peer without faults counts as not shown.
-fn untried_rules(row: &Row, claimed: &Claimed) -> Option<String> {
-    let keepings = score::keepings(&Vec::from_iter(claimed.demanded()), &findings::of(row));
+fn untried_rules(row: &PeerSummary, claimed: &Claimed) -> Option<String> {
+    let keepings = score::keepings(&Vec::from_iter(claimed.demanded()), &row.findings);
     let mut untried = Vec::from_iter(keepings.iter().filter(|(_, (keeping, _))| *keeping != Keeping::Kept));
     let is_all = untried.iter().all(|(_, (keeping, _))| *keeping == Keeping::Untried);
     untried.sort_by_key(|(id, _)| (id.len(), **id));
@@ -215,14 +214,14 @@ fn untried_rules(row: &Row, claimed: &Claimed) -> Option<String> {
 }
 
 /// A line such as `✗ librdkafka 2.16.0 (client): 2 faults in 206 checks, 9 APIs judged`, and then the result of each use.
-fn what_works(row: &Row) -> String {
-    let success = success::of_peer(row);
-    let worst = success.shown(findings::worst(row, &findings::of(row)));
+fn what_works(row: &PeerSummary) -> String {
+    let success = &row.success;
+    let worst = success.shown(findings::worst(row, &row.findings));
     let mut text = format!("{} {}: {}\n", paint(worst), name(row), success.headline);
-    let cells = Cells::of(row, &success);
+    let cells = Cells::of(row, success);
     text.extend(cells.compatibility().map(|told| format!("    With correct peers: {}\n", visible_line(&told))));
     text.extend(cells.robustness().map(|told| format!("    With invalid input: {told}\n")));
-    for judged in areas::shown(row, &success) {
+    for judged in areas::shown(row, success) {
         text += &format!("    {} {}: {}\n", paint(judged.worst), judged.area.name, judged.sentence());
     }
     text

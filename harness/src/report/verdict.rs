@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use super::certificate::Product;
 use super::findings::{self, Finding};
-use super::matrix::{Matrix, Row};
 use super::profiles::{self, Claimed};
-use super::score::Score;
 use super::state::State;
+use super::summary::{PeerSummary, Summary};
 use super::words::{self, word};
 use super::{names, success};
 use base::profile::{Claim, Edition, Standing};
@@ -20,7 +19,7 @@ const REASONS: usize = 8;
 const SHOWN: usize = 300;
 
 /// `librdkafka 2.16.0 (client)`, `franz-go (client, kadm 1.20.0)` or `the broker at 127.0.0.1:9092`.
-pub fn name(row: &Row) -> String {
+pub fn name(row: &PeerSummary) -> String {
     let peer = visible_line(&row.peer.peer);
     if names::of_bundled(&row.peer).is_some() {
         let (title, about) = names::heading(&row.peer);
@@ -42,12 +41,12 @@ pub fn name(row: &Row) -> String {
 }
 
 /// Lists the checks that did not run, by reason. Each check counts once.
-pub fn skipped(row: &Row) -> String {
+pub fn skipped(row: &PeerSummary) -> String {
     skipped_for(row, REASONS)
 }
 
 /// Like [`skipped`], with so many reasons.
-pub(super) fn skipped_for(row: &Row, most: usize) -> String {
+pub(super) fn skipped_for(row: &PeerSummary, most: usize) -> String {
     let mut reasons: BTreeMap<&str, usize> = BTreeMap::new();
     for outcome in row.outcomes().filter(|outcome| outcome.verdict == Verdict::NotRun) {
         *reasons.entry(outcome.detail.as_deref().unwrap_or("no reason is given")).or_default() += 1;
@@ -63,21 +62,17 @@ pub(super) fn skipped_for(row: &Row, most: usize) -> String {
 }
 
 /// Says who was judged, and whether it is conformant. Without a profile, it counts the faults.
-pub fn sentence(row: &Row) -> String {
-    let (name, findings) = (name(row), findings::of(row));
-    if let Some(Ok(claimed)) = Claimed::of(row) {
-        let score = Score::of(&Vec::from_iter(claimed.demanded()), &findings);
-        return format!(
-            "{name} {}.{}",
-            in_profiles(&claimed),
-            score.map(|score| format!(" {score}.")).unwrap_or_default()
-        );
+pub fn sentence(row: &PeerSummary) -> String {
+    let (name, findings) = (name(row), &row.findings);
+    if let Some(claimed) = &row.claimed {
+        let score = row.score.map(|score| format!(" {score}.")).unwrap_or_default();
+        return format!("{name} {}.{score}", in_profiles(claimed));
     }
     if let Some(claim) = profiles::withdrawn_claim(row.run) {
         return format!("{name} {claim}.");
     }
-    let (faults, others): (Vec<Finding>, _) = findings.into_iter().partition(Finding::is_violation);
-    let is_incomplete = success::of_peer(row).incomplete.is_some();
+    let (faults, others): (Vec<&Finding>, _) = findings.iter().partition(|one| one.is_violation());
+    let is_incomplete = row.success.incomplete.is_some();
     let judged = row.outcomes().filter(|outcome| success::is_judged(outcome)).count();
     let checks = counted(judged, "check");
     // A library may declare only a part of the protocol.
@@ -88,9 +83,11 @@ pub fn sentence(row: &Row) -> String {
         ([], _) if is_incomplete => return format!("{name} has no verdict, because the run is incomplete."),
         ([], []) if judged == 0 => return format!("{name} has no verdict, because nothing was judged."),
         ([], []) => format!("has no fault in {checks}"),
-        ([], _) => format!("has no proven fault in {checks}, but {}", findings::tally(&others)),
-        _ if is_robustness => format!("has {} in {checks}, only on invalid input", findings::tally(&faults)),
-        _ => format!("has {} in {checks}", findings::tally(&faults)),
+        ([], _) => format!("has no proven fault in {checks}, but {}", findings::tally(others.iter().copied())),
+        _ if is_robustness => {
+            format!("has {} in {checks}, only on invalid input", findings::tally(faults.iter().copied()))
+        }
+        _ => format!("has {} in {checks}", findings::tally(faults.iter().copied())),
     };
     format!("{name} {state}{}.", if is_incomplete { ", and the run is incomplete" } else { "" })
 }
@@ -118,11 +115,11 @@ fn in_profiles(claimed: &Claimed) -> String {
 }
 
 /// The verdict of a whole run. It says why a run with faults passes.
-pub(super) fn of_run(matrix: &Matrix) -> String {
-    let rows = Vec::from_iter(matrix.rows().filter(|row| row.ran()));
+pub(super) fn of_run(summary: &Summary) -> String {
+    let rows = Vec::from_iter(summary.rows().filter(|row| row.ran()));
     let is_faulty =
-        |row: &&&Row| row.outcomes().any(|outcome| matches!(outcome.verdict, Verdict::Fail | Verdict::Known));
-    let (faulty, state) = (rows.iter().filter(is_faulty).count(), success::of(matrix).state);
+        |row: &&&PeerSummary| row.outcomes().any(|outcome| matches!(outcome.verdict, Verdict::Fail | Verdict::Known));
+    let (faulty, state) = (rows.iter().filter(is_faulty).count(), summary.success.state);
     let mut text = match rows[..] {
         [] => return "No implementation was judged.".to_owned(),
         [only] => sentence(only),
@@ -132,7 +129,7 @@ pub(super) fn of_run(matrix: &Matrix) -> String {
     let outcomes = || rows.iter().flat_map(|row| row.outcomes());
     let is_outdated = outcomes().any(|outcome| outcome.is_new_failure() && outcome.verdict == Verdict::UnexpectedPass);
     text += match state {
-        State::Passed if faulty > 0 && matrix.run.profiles.is_empty() => " No fault is new, so the run passes.",
+        State::Passed if faulty > 0 && summary.run.profiles.is_empty() => " No fault is new, so the run passes.",
         State::Failed if is_outdated => " A known deviation is out of date, so the run fails.",
         State::Failed if rows.len() > 1 => " Some are new, so the run fails.",
         State::Incomplete if !text.contains("incomplete") && !text.contains("no verdict") => " The run is incomplete.",
@@ -142,7 +139,7 @@ pub(super) fn of_run(matrix: &Matrix) -> String {
 }
 
 /// The command that runs the failed checks of a report again, if `certify` can.
-pub(crate) fn after_a_fix(row: &Row, report: &std::path::Path) -> Option<String> {
+pub(crate) fn after_a_fix(row: &PeerSummary, report: &std::path::Path) -> Option<String> {
     let can_run =
         row.outcomes().any(|outcome| outcome.verdict == Verdict::Fail && !outcome.is_of_load() && !outcome.in_baseline);
     let option = format!("--only-failed {}", base::shell::quote(&report.to_string_lossy()));
@@ -151,7 +148,7 @@ pub(crate) fn after_a_fix(row: &Row, report: &std::path::Path) -> Option<String>
 }
 
 /// Like [`next`], for a peer that is conformant to the profiles of its run.
-pub(crate) fn next_when_conformant(row: &Row, bundle: Option<&std::path::Path>) -> String {
+pub(crate) fn next_when_conformant(row: &PeerSummary, bundle: Option<&std::path::Path>) -> String {
     let program = row.run.program();
     let again = |more: &str| {
         words::certify(&program, &row.peer, &format!("{} {more}", profiles::options(row).unwrap_or_default()))
@@ -172,7 +169,7 @@ pub(crate) fn next_when_conformant(row: &Row, bundle: Option<&std::path::Path>) 
 }
 
 /// Whether `fuzz` has something to start from. For a client, that is a response of the cases `answer-*`, or a session.
-fn can_be_fuzzed(row: &Row) -> bool {
+fn can_be_fuzzed(row: &PeerSummary) -> bool {
     match row.peer.role {
         Role::Codec => true,
         Role::Client => {
@@ -184,8 +181,8 @@ fn can_be_fuzzed(row: &Row) -> bool {
 }
 
 /// The one command to run next, and its purpose. `more` is the consent that would let the suite judge more.
-pub fn next(row: &Row, more: Option<&str>) -> String {
-    let (program, findings) = (row.run.program(), findings::of(row));
+pub fn next(row: &PeerSummary, more: Option<&str>) -> String {
+    let (program, findings) = (row.run.program(), &row.findings);
     let is_new = |finding: &&Finding| finding.one().is_new_failure() || finding.one().verdict == Verdict::HarnessError;
     let again = profiles::options(row).map(|profiles| words::certify(&program, &row.peer, &profiles));
     let lacks_pid =
@@ -199,7 +196,7 @@ pub fn next(row: &Row, more: Option<&str>) -> String {
             (format!("{again} --pid PID"), "also measures the broker's memory")
         }
         (None, None) if let Some(again) = again => (again, "tries again"),
-        _ if success::of_peer(row).incomplete.is_some() => (words::certify(&program, &row.peer, ""), "tries again"),
+        _ if row.success.incomplete.is_some() => (words::certify(&program, &row.peer, ""), "tries again"),
         (None, Some(option)) => {
             (format!("{} {option}", words::certify(&program, &row.peer, "")), "judges more; only on a test broker")
         }

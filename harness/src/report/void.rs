@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::matrix::{Matrix, Row};
+use super::summary::Summary;
 use base::rows::{Outcome, Peer, Results, Verdict};
 use brokers::stress::broker_ids;
 use show::text::counted;
@@ -49,8 +49,8 @@ pub fn mark(results: &mut Results) {
 }
 
 /// A sentence with the number of void checks, if there are any.
-pub fn sentence(matrix: &Matrix) -> Option<String> {
-    let count = checks(matrix.rows().filter(|row| row.peer.apache).flat_map(Row::outcomes)).len();
+pub fn sentence(summary: &Summary) -> Option<String> {
+    let count = checks(summary.rows().filter(|row| row.peer.apache).flat_map(|row| row.outcomes())).len();
     (count > 0).then(|| {
         format!("The run has {}, which none of its Apache Kafka releases passes.", counted(count, "void check"))
     })

@@ -216,7 +216,7 @@ fn title_and_advice_come_from_the_field_that_failed() {
     let page = |path: &str| {
         let outcomes = vec![wrong_field("log-append-time", path, json!(-1), json!({ "at_least": 0 }))];
         let results = Results { run: Default::default(), peers: Vec::new(), outcomes };
-        kafka_conform::report::html::render(&kafka_conform::report::matrix::Matrix::of(&results), &Default::default())
+        kafka_conform::report::html::render(&kafka_conform::report::summary::Summary::of(&results), &Default::default())
     };
     let of_offset = page("Responses[0].PartitionResponses[0].BaseOffset");
     assert!(of_offset.contains("The broker returns a wrong BaseOffset in Produce"));

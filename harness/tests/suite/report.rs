@@ -237,7 +237,7 @@ fn written(results: &Results, file: &str) -> String {
 }
 
 fn areas(results: &Results) -> String {
-    let matrix = report::matrix::Matrix::of(results);
+    let matrix = report::summary::Summary::of(results);
     let areas = report::areas::of(matrix.rows().next().unwrap());
     areas.iter().map(|one| format!("{}: {}\n", one.area.name, one.sentence())).collect()
 }
@@ -265,7 +265,7 @@ fn every_report_shows_the_basis_of_a_must() {
         let mut texts = pages.map(|name| std::fs::read_to_string(out.path().join(name)).unwrap()).to_vec();
         assert!(texts.iter().all(|text| !text.contains("<b>records")));
         texts.push(report::failure::text(&results.outcomes[0], cases.values().next(), ""));
-        texts.push(report::issues::render(&report::matrix::Matrix::of(&results), &cases, &[], false));
+        texts.push(report::issues::render(&report::summary::Summary::of(&results), &cases, &[], false));
         texts
     };
     let says = ["source states this rule.", "A consumer skips", "does not say whether", "a must in every case"];
@@ -543,7 +543,7 @@ fn thirty_peers_with_three_thousand_outcomes_each_stay_below_a_few_megabytes() {
             results.outcomes.push(outcome);
         }
     }
-    let page = report::html::render(&report::matrix::Matrix::of(&results), &cases(&results));
+    let page = report::html::render(&report::summary::Summary::of(&results), &cases(&results));
     assert!(page.len() < 3_000_000, "{} bytes", page.len());
     let unpack = |rest: &str| {
         use base64::Engine as _;
@@ -625,7 +625,7 @@ fn certified_broker(outcomes: Vec<Outcome>) -> Results {
 }
 
 fn broker_page(results: &Results) -> String {
-    report::html::render(&report::matrix::Matrix::of(results), &BTreeMap::new())
+    report::html::render(&report::summary::Summary::of(results), &BTreeMap::new())
 }
 
 #[test]
@@ -668,7 +668,7 @@ fn the_verdict_names_the_broker_and_its_fault() {
     let told = |more: Outcome| {
         let mut results = certified_broker([&outcomes[..], &[more]].concat());
         results.peers[0].options = vec!["--vectors mine".into(), "host:9092".into()];
-        let matrix = report::matrix::Matrix::of(&results);
+        let matrix = report::summary::Summary::of(&results);
         let row = matrix.rows().next().unwrap();
         (report::verdict::sentence(row), report::verdict::next(row, Some("--allow-hostile")), summary(&results))
     };
@@ -688,7 +688,7 @@ fn the_verdict_names_the_broker_and_its_fault() {
 }
 
 fn verdict_of(results: &Results) -> String {
-    report::verdict::sentence(report::matrix::Matrix::of(results).rows().next().unwrap())
+    report::verdict::sentence(report::summary::Summary::of(results).rows().next().unwrap())
 }
 
 #[test]
@@ -1156,7 +1156,7 @@ fn a_stored_reason_counts_whatever_the_words_are() {
         let second = Outcome { case: "b".into(), reason, ..judged(first.clone(), verdict, None, "other words") };
         let results = Results { run: run(), peers: vec![broker], outcomes: vec![first, second] };
         let stored = Results::from_jsonl(results.lines().collect::<String>().as_bytes()).unwrap();
-        report::success::of(&report::matrix::Matrix::of(&stored)).state
+        report::summary::Summary::of(&stored).success.state
     };
     use report::success::State::{Failed, Incomplete, Passed};
     let broker = || peer("b@1", Role::Broker, "go");

@@ -315,7 +315,7 @@ fn findings_quote_a_peer_as_text() {
     let hostile = json!({ "verdict": "fail", "class": "wrong-value", "peer": MARKUP, "api": MARKUP, "detail": MARKUP });
     let results = Results::from_jsonl(lines([run_row(), outcome_row(MARKUP, hostile)]).as_bytes()).unwrap();
     assert_eq!(results.outcomes[0].verdict, Verdict::Fail);
-    let text = report::issues::render(&report::matrix::Matrix::of(&results), &Default::default(), &[], false);
+    let text = report::issues::render(&report::summary::Summary::of(&results), &Default::default(), &[], false);
     // The fence of a code span is longer than each run of backticks in it.
     assert!(text.matches("````").count() == 2 && !text.contains("`````"), "{text}");
     let outside_code: String = text.split("````").step_by(2).collect();

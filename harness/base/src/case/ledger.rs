@@ -111,8 +111,7 @@ pub fn retired_ids() -> impl Iterator<Item = String> {
 /// The origin of a case that a file has. It is bundled only if the ledger has it at one of these versions.
 pub fn origin_in_file(key: &str, versions: VersionRange) -> Origin {
     let has_version = |entry: &Entry| entry.sent.keys().any(|version| versions.contains(ApiVersion(*version)));
-    let is_bundled =
-        entry(key).is_some_and(|entry| entry.is_live() && has_version(&entry));
+    let is_bundled = entry(key).is_some_and(|entry| entry.is_live() && has_version(&entry));
     if is_bundled { Origin::Bundled } else { Origin::Own }
 }
 

@@ -167,7 +167,8 @@ struct Glob {
 impl Glob {
     fn new(text: &str, rule: &'static Rule) -> Glob {
         let (subject, name) = text.split_once('/').expect("a glob of a rule is SUBJECT/NAME");
-        let ends = [name.split(['*', '?']).next(), name.rsplit(['*', '?']).next()].map(|end| end.unwrap_or_default().to_owned());
+        let ends = [name.split(['*', '?']).next(), name.rsplit(['*', '?']).next()]
+            .map(|end| end.unwrap_or_default().to_owned());
         Glob { subject: subject.to_owned(), name: name.to_owned(), ends, rule }
     }
 

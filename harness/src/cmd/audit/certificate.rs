@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 
 use super::Audit;
 use crate::report::certificate::{self, Certificate, Issued, JSON};
-use crate::report::matrix::Matrix;
+use crate::report::summary::Summary;
 use base::rows::{Conformance, Results};
 use base::stored::editions::withdrawn_in;
 
@@ -15,7 +15,8 @@ impl Audit {
         if withdrawn_in(&rows.run).is_some() && self.archive.has(JSON) {
             return self.tie_to_rows(rows);
         }
-        let Some(issued) = Issued::of(&Matrix::of(rows)) else { return self.ensure_no_certificate() };
+        let summary = Summary::of(rows);
+        let Some(issued) = Issued::of(&summary) else { return self.ensure_no_certificate() };
         let text = String::from_utf8(self.archive.read(JSON, certificate::LIMIT)?)?;
         let held = issued.check(rows, &text)?;
         self.compare_with_transcripts(&held)?;
@@ -44,8 +45,8 @@ impl Audit {
     }
 
     fn compare_with_transcripts(&self, held: &Certificate) -> anyhow::Result<()> {
-        let again =
-            self.judged.as_ref().and_then(|judged| Issued::of(&Matrix::of(judged))).context("no transcripts")?;
+        let judged = self.judged.as_ref().map(Summary::of);
+        let again = judged.as_ref().and_then(Issued::of).context("no transcripts")?;
         for entry in held.profiles.iter().filter(|entry| entry.result == Conformance::Conformant) {
             let found = again.certificate.profiles.iter().find(|other| other.name == entry.name);
             let result = found.map_or(Conformance::NotOffered, |other| other.result);

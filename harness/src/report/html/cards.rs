@@ -6,11 +6,11 @@ use askama::Template;
 
 use super::evident::Evident;
 use crate::report::bug_report::BugReport;
-use crate::report::findings::{self, Finding};
-use crate::report::matrix::Row;
-use crate::report::profiles::{self, Claimed};
+use crate::report::findings::Finding;
+use crate::report::profiles::{self};
 use crate::report::score::Score;
-use crate::report::success::{self, State};
+use crate::report::success::State;
+use crate::report::summary::PeerSummary;
 use crate::report::{names, verdict};
 use base::rows::CaseInfo;
 
@@ -31,15 +31,15 @@ struct Card {
 }
 
 impl Cards {
-    pub fn of(row: &Row, cases: &BTreeMap<String, CaseInfo>, evident: &Evident) -> Cards {
+    pub fn of(row: &PeerSummary, cases: &BTreeMap<String, CaseInfo>, evident: &Evident) -> Cards {
         let card = |finding: &Finding| Card {
             report: BugReport::of(row, finding, cases),
             kind: finding.label(),
             evidence: evident.link(row, finding.one()),
             advice: finding.advice().filter(|_| !base::peer::is_withheld(finding.one())),
         };
-        let (faults, others): (Vec<_>, Vec<_>) = findings::of(row).into_iter().partition(Finding::is_fault);
-        Cards { faults: faults.iter().map(card).collect(), others: others.iter().map(card).collect() }
+        let (faults, others): (Vec<_>, Vec<_>) = row.findings.iter().partition(|one| one.is_fault());
+        Cards { faults: faults.into_iter().map(card).collect(), others: others.into_iter().map(card).collect() }
     }
 }
 
@@ -54,15 +54,14 @@ pub(super) struct Product {
 }
 
 impl Product {
-    pub fn of(row: &Row, cards: Cards) -> Product {
+    pub fn of(row: &PeerSummary, cards: Cards) -> Product {
         let (name, about) = names::heading(&row.peer);
-        let claimed = Claimed::of(row).and_then(Result::ok);
-        let score = claimed.and_then(|claimed| Score::of(&Vec::from_iter(claimed.demanded()), &findings::of(row)));
+        let score = row.score;
         // The bar below the verdict has the score.
         let verdict = verdict::sentence(row);
         let verdict =
             score.and_then(|score| verdict.strip_suffix(&format!(" {score}."))).unwrap_or(&verdict).to_owned();
-        let look = match success::of_peer(row).state {
+        let look = match row.success.state {
             _ if !cards.faults.is_empty() => "fail",
             State::Failed => "fail",
             State::Incomplete => "flaky",

@@ -5,9 +5,10 @@ use messages::owned::{AlterConfigsRequest, DescribeConfigsRequest, Request as _}
 use super::overview::place_of;
 use super::places::{cell_id, peer_id};
 use crate::report::cells::{self, Mark};
-use crate::report::matrix::{Counts, Matrix, Row};
+use crate::report::matrix::Counts;
+use crate::report::names;
+use crate::report::summary::{PeerSummary, Summary};
 use crate::report::words::plural;
-use crate::report::{names, success};
 use codec::MessageKind;
 
 const APIS: [&str; 2] = [DescribeConfigsRequest::API, AlterConfigsRequest::API];
@@ -46,17 +47,17 @@ impl Table<'_> {
 }
 
 /// `None` if the run has judged neither API.
-pub(super) fn of<'a>(matrix: &'a Matrix<'a>) -> Option<Table<'a>> {
+pub(super) fn of<'a>(summary: &'a Summary<'a>) -> Option<Table<'a>> {
     let versions = |api| definitions::bundled().api(api, MessageKind::Request).map(|spec| spec.valid_versions);
     let apis = APIS.map(|api| (api, Vec::from_iter(versions(api).iter().flat_map(|all| all.iter()).map(|one| one.0))));
-    let line = |row: &'a Row<'a>| {
+    let line = |row: &'a PeerSummary<'a>| {
         let columns = apis.iter().flat_map(|(api, versions)| versions.iter().map(move |version| (*api, *version)));
-        let is_complete = success::of_peer(row).incomplete.is_none();
+        let is_complete = row.success.incomplete.is_none();
         let cells = Vec::from_iter(columns.map(|column| cell(row, column, is_complete)));
         let (name, about) = names::heading(&row.peer);
         cells.iter().any(Option::is_some).then(|| Line { id: peer_id(row), name, about, cells })
     };
-    let mut roles = Vec::from_iter(&matrix.roles);
+    let mut roles = Vec::from_iter(&summary.roles);
     roles.sort_by_key(|role| place_of(role.role));
     let mut roles =
         Vec::from_iter(roles.iter().map(|role| (plural(role.role), Vec::from_iter(role.rows.iter().filter_map(line)))));
@@ -64,7 +65,7 @@ pub(super) fn of<'a>(matrix: &'a Matrix<'a>) -> Option<Table<'a>> {
     (!roles.is_empty()).then(|| Table { apis: apis.to_vec(), roles })
 }
 
-fn cell(row: &Row, column: (&str, i16), is_complete: bool) -> Option<Cell> {
+fn cell(row: &PeerSummary, column: (&str, i16), is_complete: bool) -> Option<Cell> {
     let outcomes = Vec::from_iter(row.outcomes().filter(|one| one.column() == column && one.invalid_input().is_none()));
     let mark = cells::of_version(row, column, &outcomes)?;
     let mark = if mark == Mark::Passes && !is_complete { Mark::NotTested } else { mark };

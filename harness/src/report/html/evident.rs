@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::places::{cell_id, evidence_id};
 use crate::report::evidence::cost;
-use crate::report::findings;
-use crate::report::matrix::{Matrix, Row};
+use crate::report::summary::{PeerSummary, Summary};
 use crate::report::words::{self, deviates};
 use base::peer::is_withheld;
 use base::rows::{Class, Outcome};
@@ -23,18 +22,18 @@ pub(super) struct Evident<'a> {
 }
 
 impl<'a> Evident<'a> {
-    pub fn of(matrix: &Matrix<'a>) -> Evident<'a> {
+    pub fn of(summary: &Summary<'a>) -> Evident<'a> {
         let (mut examples, mut of_findings) = (BTreeMap::new(), Vec::new());
-        for row in matrix.rows() {
+        for row in summary.rows() {
             let mut of_peer = Vec::new();
-            for finding in findings::of(row) {
+            for finding in &row.findings {
                 let example = finding.one();
                 examples.extend(finding.outcomes.iter().map(|&outcome| (std::ptr::from_ref(outcome), example)));
                 of_peer.push(example);
             }
             of_findings.push(of_peer);
         }
-        let others = in_turns(matrix.rows().map(most_varied_first).collect(), BUDGET);
+        let others = in_turns(summary.rows().map(most_varied_first).collect(), BUDGET);
         Evident { shown: in_turns(of_findings, BUDGET_OF_EXAMPLES).chain(others).collect(), examples }
     }
 
@@ -43,7 +42,7 @@ impl<'a> Evident<'a> {
     }
 
     /// The id of an outcome's evidence, or of that of its finding, or else of its cell.
-    pub fn link(&self, row: &Row, outcome: &Outcome) -> String {
+    pub fn link(&self, row: &PeerSummary, outcome: &Outcome) -> String {
         let example = self.examples.get(&std::ptr::from_ref(outcome)).copied();
         let shown = [Some(outcome), example].into_iter().flatten().find(|one| self.has(one));
         shown.map_or_else(|| cell_id(row, outcome), |one| evidence_id(row, one))
@@ -61,7 +60,7 @@ fn in_turns(by_peer: Vec<Vec<&Outcome>>, mut budget: usize) -> impl Iterator<Ite
 }
 
 /// A peer's deviations. Every case name and class has one before any has a second.
-fn most_varied_first<'a>(row: &Row<'a>) -> Vec<&'a Outcome> {
+fn most_varied_first<'a>(row: &PeerSummary<'a>) -> Vec<&'a Outcome> {
     let (mut seen, mut turns) = (BTreeMap::<_, usize>::new(), Vec::new());
     for outcome in row.outcomes().filter(|outcome| deviates(outcome.verdict)) {
         let nth = seen.entry((slug(outcome), outcome.class)).or_default();

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::places::{api_id, input_id, peer_id};
 use crate::report::cells::{self, Cells, Mark};
-use crate::report::matrix::{Counts, RoleMatrix, Row};
+use crate::report::matrix::Counts;
+use crate::report::names;
+use crate::report::summary::{PeerSummary, RoleSummary};
 use crate::report::words::{sign, word};
-use crate::report::{names, success};
 use base::api::areas;
 use base::case::input::Input;
 use base::rows::Verdict;
@@ -56,9 +57,9 @@ impl Mark {
 
 impl<'a> Grid<'a> {
     /// Returns the tables that have a line.
-    pub fn of(role: &'a RoleMatrix<'a>) -> Vec<Grid<'a>> {
+    pub fn of(role: &'a RoleSummary<'a>) -> Vec<Grid<'a>> {
         let ran = role.rows.iter().filter(|row| row.ran());
-        let rows: Vec<(&Row, Cells)> = ran.map(|row| (row, Cells::of(row, &success::of_peer(row)))).collect();
+        let rows: Vec<(&PeerSummary, Cells)> = ran.map(|row| (row, Cells::of(row, &row.success))).collect();
         let mut grids = vec![compatibility(&rows), robustness(&rows)];
         for grid in &mut grids {
             grid.areas.retain(|(_, lines)| !lines.is_empty());
@@ -87,7 +88,7 @@ impl Line<'_> {
     }
 }
 
-fn compatibility<'a>(rows: &[(&'a Row, Cells<'a>)]) -> Grid<'a> {
+fn compatibility<'a>(rows: &[(&'a PeerSummary, Cells<'a>)]) -> Grid<'a> {
     let mut apis = present(rows.iter().map(|(_, cells)| &cells.by_api));
     let line = |name: &'a str| {
         let cells = rows.iter().map(|(row, cells)| Some(cell(row, name, api_id(row, name), cells.by_api.get(name)?)));
@@ -109,7 +110,7 @@ fn compatibility<'a>(rows: &[(&'a Row, Cells<'a>)]) -> Grid<'a> {
     }
 }
 
-fn robustness<'a>(rows: &[(&'a Row, Cells<'a>)]) -> Grid<'a> {
+fn robustness<'a>(rows: &[(&'a PeerSummary, Cells<'a>)]) -> Grid<'a> {
     let inputs = present(rows.iter().map(|(_, cells)| &cells.by_input));
     let line = |Input { id, title, .. }: &'static Input| {
         let cells =
@@ -132,12 +133,12 @@ fn present<'c, 'a: 'c>(peers: impl Iterator<Item = &'c BTreeMap<&'a str, cells::
     if supported.is_empty() { others } else { supported }.into_iter().map(|(name, _)| *name).collect()
 }
 
-fn head<'a>(row: &'a Row) -> Head<'a> {
+fn head<'a>(row: &'a PeerSummary) -> Head<'a> {
     let (name, about) = names::heading(&row.peer);
     Head { id: peer_id(row), name, about }
 }
 
-fn cell(row: &Row, name: &str, id: String, cell: &cells::Cell) -> Cell {
+fn cell(row: &PeerSummary, name: &str, id: String, cell: &cells::Cell) -> Cell {
     let counts = Counts::of(cell.outcomes.iter().copied()).sentence();
     Cell { id, mark: cell.mark, extent: cell.extent.clone(), title: format!("{}, {name}: {counts}", row.peer.peer) }
 }

@@ -3,10 +3,10 @@
 use super::evident::Evident;
 use super::places::peer_id;
 use crate::report::cells::{Cell, Cells, Mark};
-use crate::report::findings::{self, Finding};
-use crate::report::matrix::Row;
+use crate::report::findings::Finding;
+use crate::report::names;
+use crate::report::summary::PeerSummary;
 use crate::report::words::word;
-use crate::report::{names, success};
 use base::rows::Role;
 
 /// Most visitors look for a broker or a client, so the first page has the codecs last.
@@ -40,10 +40,10 @@ pub(super) struct Answer {
 }
 
 impl<'a> Line<'a> {
-    pub fn of(row: &'a Row<'a>, evident: &Evident, date: Option<&'a str>) -> Line<'a> {
-        let success = success::of_peer(row);
-        let cells = Cells::of(row, &success);
-        let findings = findings::of(row);
+    pub fn of(row: &'a PeerSummary<'a>, evident: &Evident, date: Option<&'a str>) -> Line<'a> {
+        let success = &row.success;
+        let cells = Cells::of(row, success);
+        let findings = &row.findings;
         // Every user can meet a fault in valid traffic.
         let is_common = |finding: &&Finding| finding.is_violation() && finding.invalid_input().is_none();
         let worst = findings.iter().find(is_common).or(findings.first());
@@ -60,7 +60,7 @@ impl<'a> Line<'a> {
                 answer("With correct peers", cells.compatibility(), cells.by_api.values()),
                 answer("With invalid input", cells.robustness(), cells.by_input.values()),
             ],
-            incomplete: success.incomplete,
+            incomplete: success.incomplete.clone(),
             finding: worst.map(|finding| (evident.link(row, finding.one()), finding.kind(), finding.public_title())),
             more: findings.len().saturating_sub(1),
         }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use super::evident::Evident;
 use super::overview::place_of;
 use super::places::{peer_id, profile_id};
-use crate::report::findings::{self, Finding};
-use crate::report::matrix::{Matrix, Row};
+use crate::report::findings::Finding;
 use crate::report::score::{self, Score};
+use crate::report::summary::{PeerSummary, Summary};
 use crate::report::words::{plural, sign, word};
 use crate::report::{names, profiles};
 use base::peer::is_withheld;
@@ -75,8 +75,8 @@ impl Cell {
     }
 }
 
-pub(super) fn of<'a>(matrix: &'a Matrix<'a>) -> Vec<Table<'a>> {
-    let table = |table: profiles::Table<'a, 'a>| {
+pub(super) fn of<'a>(summary: &'a Summary<'a>) -> Vec<Table<'a>> {
+    let table = |table: crate::report::ranking::Table<'a, 'a>| {
         let (first, standings) = &table.rows[0];
         Table {
             role: plural(first.peer.role),
@@ -85,30 +85,30 @@ pub(super) fn of<'a>(matrix: &'a Matrix<'a>) -> Vec<Table<'a>> {
             lines: table.rows.iter().map(|(row, standings)| line(row, standings)).collect(),
         }
     };
-    let mut tables = profiles::tables(matrix);
+    let mut tables = crate::report::ranking::tables(summary);
     tables.sort_by_key(|table| place_of(table.rows[0].0.peer.role));
     tables.into_iter().map(table).collect()
 }
 
-fn line<'a>(row: &'a Row<'a>, standings: &[Standing<'a>]) -> Line<'a> {
-    let ((name, about), findings) = (names::heading(&row.peer), findings::of(row));
+fn line<'a>(row: &'a PeerSummary<'a>, standings: &[&Standing<'a>]) -> Line<'a> {
+    let ((name, about), findings) = (names::heading(&row.peer), &row.findings);
     Line {
         id: peer_id(row),
         name,
         about,
         is_submitted: row.is_submitted(),
-        cells: standings.iter().map(|standing| cell(row, standing, &findings)).collect(),
+        cells: standings.iter().map(|standing| cell(row, standing, findings)).collect(),
     }
 }
 
-fn cell<'a>(row: &Row, standing: &Standing<'a>, findings: &[Finding<'a>]) -> Cell {
+fn cell<'a>(row: &PeerSummary, standing: &Standing<'a>, findings: &[Finding<'a>]) -> Cell {
     let ((look, result), profile) = (profiles::result(standing), standing.profile);
     let nearness = score::nearness(standing, findings);
     Cell { id: profile_id(row, profile), profile, class: word(look), sign: sign(look), result, nearness }
 }
 
 /// The part about each profile on the page of a peer. There is none if the peer is in no table.
-pub(super) fn details<'a>(row: &Row<'a>, findings: &[Finding<'a>], evident: &Evident) -> Vec<Details> {
+pub(super) fn details<'a>(row: &PeerSummary<'a>, findings: &[Finding<'a>], evident: &Evident) -> Vec<Details> {
     let withheld = BTreeSet::from_iter(row.outcomes().filter(|one| is_withheld(one)).map(|one| &*one.case));
     let details = |standing: &Standing<'a>| {
         let faults = score::in_the_way(&[standing], findings).into_iter();
@@ -117,6 +117,6 @@ pub(super) fn details<'a>(row: &Row<'a>, findings: &[Finding<'a>], evident: &Evi
             profiles::gaps(standing, &withheld).into_iter().filter(|_| standing.was_tried()).map(|gap| (gap, None));
         (cell(row, standing, findings), faults.chain(gaps).collect())
     };
-    let standings = profiles::of(row);
+    let standings = row.standings();
     if standings.iter().any(Standing::was_tried) { standings.iter().map(details).collect() } else { Vec::new() }
 }

@@ -6,9 +6,9 @@ use askama::Template;
 use pulldown_cmark::{Event, HeadingLevel, Tag, TagEnd, html};
 
 use crate::report::findings::Finding;
-use crate::report::matrix::Row;
+use crate::report::names;
 use crate::report::score::{self, Keeping, Keepings};
-use crate::report::{findings, names, profiles};
+use crate::report::summary::PeerSummary;
 use base::case::severe;
 use base::profile::{Edition, Rule};
 use base::rows::Outcome;
@@ -26,7 +26,7 @@ const RESULTS: [(Keeping, &str, &str); 3] = [
 ];
 
 /// Gives the address of a peer, or of an outcome that shows how it breaks a rule.
-pub(crate) type Address<'a> = &'a dyn Fn(&Row, Option<&Outcome>) -> Option<String>;
+pub(crate) type Address<'a> = &'a dyn Fn(&PeerSummary, Option<&Outcome>) -> Option<String>;
 
 /// What the page adds below a rule.
 #[derive(Template)]
@@ -44,7 +44,7 @@ struct Peer {
     address: Option<String>,
 }
 
-pub(crate) fn render(rows: &[&Row], address: Address) -> String {
+pub(crate) fn render(rows: &[&PeerSummary], address: Address) -> String {
     let peers = Vec::from_iter(rows.iter().map(|row| (*row, public_keepings(row))));
     let (checks, none) = (checks_of_rules(), BTreeMap::new());
     let facts = |rule: &'static Rule| {
@@ -60,9 +60,9 @@ pub(crate) fn render(rows: &[&Row], address: Address) -> String {
 }
 
 /// Beside a withheld fault, the one rule about logins or rights that a peer does not keep would tell that fault.
-fn public_keepings<'o>(row: &Row<'o>) -> Keepings<'o> {
-    let (standings, findings) = (profiles::of(row), findings::of(row));
-    let mut keepings = score::keepings(&Vec::from_iter(&standings), &findings);
+fn public_keepings<'o>(row: &PeerSummary<'o>) -> Keepings<'o> {
+    let (standings, findings) = (row.standings(), &row.findings);
+    let mut keepings = score::keepings(&Vec::from_iter(standings), findings);
     if findings.iter().any(Finding::is_withheld) {
         let checks = standings.iter().flat_map(|standing| standing.profile.checks_with_rules());
         for rule in checks.filter(|(check, _)| severe::lists(&check.id)).filter_map(|(_, rule)| rule) {
@@ -82,9 +82,13 @@ fn checks_of_rules() -> BTreeMap<&'static str, BTreeMap<&'static str, usize>> {
     checks
 }
 
-fn results(rule: &Rule, peers: &[(&Row, Keepings)], address: Address) -> Vec<(&'static str, &'static str, Vec<Peer>)> {
+fn results(
+    rule: &Rule,
+    peers: &[(&PeerSummary, Keepings)],
+    address: Address,
+) -> Vec<(&'static str, &'static str, Vec<Peer>)> {
     let result = |(keeping, look, words)| {
-        let peer = |(row, keepings): &(&Row, Keepings)| {
+        let peer = |(row, keepings): &(&PeerSummary, Keepings)| {
             let (_, example) = keepings.get(&*rule.id).filter(|(own, _)| *own == keeping)?;
             let (name, about) = names::heading(&row.peer);
             // A version that names a package, such as "kafka-clients 4.4.0", goes in brackets.

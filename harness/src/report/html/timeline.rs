@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::report::matrix::Row;
+use crate::report::summary::PeerSummary;
 use base::rows::{Period, Timeline};
 
 /// The plot area, in the units of the drawing. Labels stand to its left.
@@ -51,7 +51,7 @@ fn round_up(size: f64) -> f64 {
 }
 
 impl<'a> Drawing<'a> {
-    pub fn of(row: &'a Row) -> Option<Drawing<'a>> {
+    pub fn of(row: &'a PeerSummary) -> Option<Drawing<'a>> {
         let Timeline { step_seconds, written, read, faults, anomalies } = row.peer.timeline.as_ref()?;
         let step = (*step_seconds).max(1) as f64;
         let seconds = step * written.len().clamp(1, MOST) as f64;

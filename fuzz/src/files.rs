@@ -8,8 +8,8 @@ use base::capture::{self, Capture};
 use base::rows::Results;
 use codec::{MessageKind, hex};
 use kafka_conform::cmd::properties;
-use kafka_conform::report::summary::Summary;
-use kafka_conform::report::{self, bundle};
+use report::bundle;
+use report::summary::Summary;
 use serde_json::Value as Json;
 use sha2::{Digest as _, Sha256};
 use show::{Alone, Message, Parts, pasted};
@@ -229,17 +229,17 @@ fn any_results(rows: &[u8]) {
     let matrix = Summary::of(&results);
     parsed(matrix.to_json().as_bytes());
     parsed(matrix.success.badge().as_bytes());
-    report::markdown::render(&matrix, &cases);
-    report::junit::render(&matrix, &cases);
-    let page = report::html::render(&matrix, &cases);
+    report::render::markdown::render(&matrix, &cases);
+    report::render::junit::render(&matrix, &cases);
+    let page = report::render::html::render(&matrix, &cases);
     assert!(!page.contains("<hostile"), "text of the rows became markup");
     assert!(report::diff(&results, &results).is_empty(), "a run differs from itself");
 }
 
 /// What `verify` does with a bundle's rows.
 fn is_summarized(results: &Results) {
-    report::terminal::shown_cases(results);
-    report::terminal::summary(results, &BTreeMap::new(), None);
+    report::render::terminal::shown_cases(results);
+    report::render::terminal::summary(results, &BTreeMap::new(), None);
     Summary::of(results);
 }
 

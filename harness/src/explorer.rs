@@ -14,15 +14,15 @@ use codec::{ApiKey, ApiVersion, FrameLayout, MessageKind, MessageSpec, Protocol,
 use show::{Message, Parts, error_name, message_html};
 
 use crate::catalogue::{Catalogue, Sample, Selection};
-use crate::report::findings::Finding;
-use crate::report::html::{self, link};
-use crate::report::summary::{PeerSummary, Summary};
-use crate::report::words::word;
 use base::output;
 use base::peer::checkout;
 use base::profile::Rule;
 use base::rows::Results;
 use base::writer::{self, Kind};
+use report::findings::Finding;
+use report::render::html::{self, link};
+use report::summary::{PeerSummary, Summary};
+use report::words::word;
 
 /// The messages of one API, or one header, at a version.
 pub struct Form<'p> {
@@ -180,7 +180,7 @@ pub fn decoder() -> anyhow::Result<Vec<u8>> {
     Ok(fs::read(built.join(TARGET).join("decoder/decoder.wasm"))?)
 }
 
-const STYLE: &str = concat!(include_str!("../templates/explorer.css"), include_str!("../templates/spec.css"));
+const STYLE: &str = include_str!("../templates/explorer.css");
 const SCRIPT: &str = include_str!("../templates/explorer.js");
 
 #[derive(Template)]
@@ -286,7 +286,7 @@ pub fn write(out: &Path, results: Option<&Results>, decoder: Option<&[u8]>) -> a
             .map(drop)
             .with_context(|| format!("cannot write {}", path.display()))
     };
-    put("explorer.css", STYLE.as_bytes())?;
+    put("explorer.css", [STYLE, report::render::html::SPEC_STYLE].concat().as_bytes())?;
     put("explorer.js", SCRIPT.as_bytes())?;
 
     let mut apis: Vec<&Arc<MessageSpec>> =

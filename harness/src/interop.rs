@@ -29,6 +29,7 @@
 pub(crate) mod application;
 mod cluster;
 mod host;
+pub mod page;
 pub(crate) mod pair;
 pub(crate) mod schedule;
 mod traffic;

@@ -7,7 +7,6 @@ pub mod explorer;
 pub mod interop;
 pub mod proxy;
 pub mod record;
-pub mod report;
 pub mod session;
 #[expect(missing_docs, reason = "it is public only for xtask")]
 pub mod stress;

@@ -12,7 +12,6 @@ use cases::count_values;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use crate::report::{explain, words::id_text};
 use base::parallel::locked;
 use base::rows::attempts::races::Races;
 use base::rows::{Done, EVIDENCE_KEPT, Outcome, Peer, Role, Row, Run, SENTENCE_KEPT};
@@ -21,6 +20,8 @@ use base::writer::{self, Draft, Kind};
 use base::{files, private};
 use brokers::traffic::Record;
 use brokers::transcript::{Facts, Transcript};
+use report::explain;
+use report::words::id_text;
 use show::text::visible_json;
 
 /// The approximate memory budget for one peer's evidence. Beyond it, only the start of each piece is kept. No real peer

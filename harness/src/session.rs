@@ -9,9 +9,7 @@ mod crew;
 use self::brokers::Schedule;
 pub(crate) use self::brokers::{Leeway, OVERLAP};
 use crate::catalogue::Catalogue;
-use crate::codecs::reference;
 use crate::record::Recorder;
-use crate::report::{ROWS, findings, folder, words};
 use ::brokers::{Consent, run};
 use base::interrupt::interrupted;
 use base::output;
@@ -23,6 +21,7 @@ use base::rows::{Level, Outcome, Peer, Results, Role, Row, Run, Status};
 use base::secrets::Secrets;
 use codec::Protocol;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget};
+use report::{ROWS, findings, folder, words};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -103,7 +102,7 @@ impl Candidate {
     /// `name@version`, or `reference`.
     pub fn name(&self) -> String {
         match self {
-            Candidate::Reference => reference::NAME.to_owned(),
+            Candidate::Reference => base::rows::REFERENCE_CODEC.to_owned(),
             Candidate::Manifest(peer, _) => peer.name(),
         }
     }
@@ -519,7 +518,7 @@ fn mark_with(results: &mut Results, candidates: &[Candidate], is_whole: &dyn Fn(
         }
     }
     // This comes last, so that the counts of known deviations do not depend on the other peers in the run.
-    crate::report::void::mark(results);
+    report::summary::void::mark(results);
 }
 
 /// The ids of the loaded cases that are not selected, although others of their role are.

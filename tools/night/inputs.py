@@ -20,7 +20,7 @@ from .suite import ROOT
 JUDGE = ("harness/src/", "harness/base/", "harness/brokers/", "harness/clients/", "codec/", "schemas/", "vectors/", "Cargo.lock")
 # The site is made anew each night, so what only shows or groups results is no input. Proofs run weekly.
 NOT_JUDGE = (
-    "harness/src/report/", "harness/src/tester/", "harness/src/explorer.rs", "harness/src/cmd/decode", "codec/tests/",
+    "harness/src/interop/page.rs", "harness/src/tester/", "harness/src/explorer.rs", "harness/src/cmd/decode", "codec/tests/",
     "vectors/profiles/", "vectors/advice.toml", "vectors/ids.txt", "vectors/corrected.txt", "vectors/earlier/", "adapters/proof/",
 )
 OF_ROLE = {

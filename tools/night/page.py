@@ -57,7 +57,7 @@ def changes(night: dict[str, Any]) -> str:
 def render(nights: list[dict[str, Any]], endings: list[Ending], links: dict[str, str]) -> str:
     """`links` has the title of each other part of the site, by its path."""
     tonight, earlier = nights[-1], nights[-2::-1]
-    style = "".join((ROOT / "harness/templates" / name).read_text() for name in ("colours.css", "report.css")) + STYLE
+    style = "".join((ROOT / "harness/report/templates" / name).read_text() for name in ("colours.css", "report.css")) + STYLE
     since = f"What changed since {earlier[0]['date']}" if earlier else "What the first night found"
     releases = [one for facts in tonight["state"]["releases"].values() for one in facts]
     flaky = [[str(len(dates)), escape(peer), escape(case)] for peer, case, dates in often_flaky(nights)]

@@ -68,7 +68,7 @@ class Turns(unittest.TestCase):
 
         for path in "adapters/kadm/go.mod", "adapters/go-client/a.go", "vectors/client/a.json", "harness/base/src/judge.rs":
             self.assertTrue(changes(path), path)
-        for path in "adapters/sarama/go.mod", "vectors/broker/a.json", "harness/src/report/html.rs", "docs/ci.md":
+        for path in "adapters/sarama/go.mod", "vectors/broker/a.json", "harness/report/src/render/html.rs", "docs/ci.md":
             self.assertFalse(changes(path), path)
         self.assertFalse(changes("adapters/proof/replay.py"))
 

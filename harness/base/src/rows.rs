@@ -47,6 +47,9 @@ use show::text::visible_json;
 use std::path::Path;
 use std::time::Duration;
 
+/// The peer name of our own codec.
+pub const REFERENCE_CODEC: &str = "reference";
+
 /// The default name of this program in the commands that reports show.
 pub const PROGRAM: &str = "kafka-conform";
 

@@ -29,11 +29,11 @@ use show::text::visible_line;
 use super::{Exit, Failure, rejudge, saved_run};
 use crate::catalogue::Catalogue;
 use crate::codecs::judge::{is_asked, operations};
-use crate::report::ROWS;
-use crate::report::bundle::{self, Archive};
 use base::profile::{Claim, tolerate_later_invariants};
 use base::rows::{Op, Outcome, Results, Run, Verdict, word};
 use base::stored::{editions::withdrawn_in, releases};
+use report::ROWS;
+use report::bundle::{self, Archive};
 
 /// A bundle that has passed the check.
 pub(super) struct Audit {

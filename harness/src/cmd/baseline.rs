@@ -7,13 +7,13 @@ use show::text::{counted, visible_line};
 
 use super::{CommandResult, Exit, Failure, saved_run};
 use crate::catalogue::Catalogue;
-use crate::report;
-use crate::report::success::{State, is_judged};
-use crate::report::summary::Summary;
-use crate::report::{diff, words};
+use ::report;
 use base::output;
 use base::pattern::name_and_version;
 use base::rows::{Outcome, Reason, Results, Role, Verdict};
+use report::summary::Summary;
+use report::summary::success::{State, is_judged};
+use report::{diff, words};
 
 /// Whether the baseline is about one peer, in this role. `certify` then compares with it under any name.
 pub(super) fn has_one_peer(baseline: &Results, role: Role) -> bool {

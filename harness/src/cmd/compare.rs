@@ -7,7 +7,6 @@ use super::{Adapters, CommandResult, Exit, Failure, message};
 use crate::codecs::case_of::{case_of, rules};
 use crate::codecs::judge::{Observation, declared, request, without_tags};
 use crate::codecs::{Expected, Vector, reference};
-use crate::report::evidence::{brief, value_differences};
 use crate::session::Candidate;
 use anyhow::{anyhow, bail};
 use base::interrupt::{self, interrupted};
@@ -19,6 +18,7 @@ use base::secrets::Secrets;
 use base::timeouts::REPLY;
 use cases::batches::records_only;
 use codec::{AbsentFields, ApiVersion};
+use report::render::evidence::{brief, value_differences};
 use serde_json::{Value as Json, json};
 use show::text::visible;
 use std::cmp::Reverse;
@@ -103,7 +103,8 @@ pub fn run(args: Args) -> CommandResult {
         }
     }
     // The reference codec does not count toward the majority.
-    readings.sort_by_key(|(_, peers, _)| Reverse(peers.iter().filter(|peer| *peer != reference::NAME).count()));
+    readings
+        .sort_by_key(|(_, peers, _)| Reverse(peers.iter().filter(|peer| *peer != base::rows::REFERENCE_CODEC).count()));
     let text = text(&case, &readings, &lacking, &not_built);
     output::result(&visible(&Secrets::of_environment().blanked_text(&text)), || {
         let group = |(reading, peers, why): &(Reading, Vec<String>, String)| match reading {

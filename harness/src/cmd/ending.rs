@@ -7,12 +7,12 @@ use serde_json::json;
 use show::text::visible;
 
 use super::{CommandResult, Exit};
-use crate::report::success::{self, State};
 use base::interrupt::interrupted;
 use base::output;
 use base::rows::kept;
 use base::wire::watch::Witnessed;
 use brokers::run::lease::{Lease, Left};
+use report::summary::success::{self, State};
 
 /// The maximum length of a printed request, in hex digits.
 const SHOWN: usize = 4000;

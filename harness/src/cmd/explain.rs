@@ -6,11 +6,12 @@ use super::selection::{cases_like, unknown_case};
 use super::{CommandResult, Exit, Failure};
 use crate::catalogue::Listed;
 use crate::codecs::Vector;
-use crate::report::{basis, words::word};
 use base::output;
 use base::profile::{Edition, Profile, Rule};
 use base::rows::Level;
 use cases::{Part, PartLayout};
+use report::findings::basis;
+use report::words::word;
 use show::{Message, Parts};
 
 /// Show a case in full: its requirement, citations, annotated bytes and value, and who confirmed it. Or show a

@@ -12,7 +12,6 @@ use show::text::{counted, visible};
 use super::ending::Ending;
 use super::fuzz_peer::{self, Fuzzed};
 use super::{CommandResult, Failure};
-use crate::report::failure;
 use base::interrupt::{self, interrupted};
 use base::output;
 use base::parallel::{cores, in_parts, locked};
@@ -21,6 +20,7 @@ use base::rows::{Role, Verdict};
 use base::secrets::Secrets;
 use clients::sessions::search::{Finding, Search, Totals};
 use clients::sessions::{Abilities, warm_up};
+use report::render::failure;
 
 /// Options of `fuzz client`.
 #[derive(clap::Args)]

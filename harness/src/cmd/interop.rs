@@ -4,9 +4,9 @@ use super::access::AccessArgs;
 use super::ending::{Ending, tell};
 use super::side::{Side, side};
 use super::{Adapters, CommandResult, Failure};
+use crate::interop::page::{self, Pair, SUITE};
 use crate::interop::schedule::{column, with_applications};
 use crate::interop::{Scenario, bundled, settings};
-use crate::report::interop::{self, Pair, SUITE};
 use crate::session::Candidate;
 use base::interrupt::{self, interrupted};
 use base::output;
@@ -102,7 +102,7 @@ pub fn run(mut args: Args) -> CommandResult {
     }
     let options = args.access.options()?;
     interrupt::catch_interrupts()?;
-    crate::report::folder::begin(&args.out, &[])?;
+    report::folder::begin(&args.out, &[])?;
     output::keep_asides(&args.out, false);
     let mut pairs: Vec<Pair> = Vec::new();
     let bar = &base::progress::counting(indicatif::ProgressBar::hidden(), "scenarios tried with a client");
@@ -141,11 +141,11 @@ pub fn run(mut args: Args) -> CommandResult {
         }
     }
     // Print first, so that the user sees the results even if the page cannot be written.
-    output::print(&interop::terminal(&pairs, &args.out))?;
+    output::print(&page::terminal(&pairs, &args.out))?;
     pairs.iter().filter(|_| output::is_json()).try_for_each(|pair| output::json(&serde_json::json!(pair)))?;
-    interop::write(&args.out, &pairs)?;
+    page::write(&args.out, &pairs)?;
     ending.has_findings |= pairs.iter().any(|pair| pair.failures().any(|(tried, _)| tried.known.is_none()));
-    ending.require(interop::has_verdict(&pairs), "nothing was judged: no scenario ran with a client");
+    ending.require(page::has_verdict(&pairs), "nothing was judged: no scenario ran with a client");
     ending.require(!pairs.iter().any(Pair::is_incomplete), "a client, a broker or a scenario did not run");
     ending.exit()
 }

@@ -26,9 +26,6 @@ use super::selection::cases_like;
 use super::{CommandResult, Exit, Failure};
 use crate::catalogue::Catalogue;
 use crate::codecs::Vector;
-use crate::report::success::{NOTHING_JUDGED, is_judged};
-use crate::report::summary::{PeerSummary, Summary};
-use crate::report::{self, certificate, verdict};
 use crate::session::{Plan, Session};
 use base::pattern::name_and_version;
 use base::peer::mark_entries;
@@ -36,6 +33,10 @@ use base::profile::tolerate_later_invariants;
 use base::rows::{Peer, Results, Role, Status};
 use base::{api, output};
 use cases::HowMany;
+use report::bundle::certificate;
+use report::summary::success::{NOTHING_JUDGED, is_judged};
+use report::summary::verdict;
+use report::summary::{PeerSummary, Summary};
 
 #[derive(clap::Args)]
 pub(super) struct JobArgs {

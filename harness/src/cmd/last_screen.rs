@@ -5,10 +5,10 @@ use std::path::Path;
 use super::options::Details;
 use super::{CommandResult, Exit};
 use crate::catalogue::Catalogue;
-use crate::report::summary::Summary;
-use crate::report::{self, terminal};
 use base::rows::Results;
 use base::{output, private};
+use report::render::terminal;
+use report::summary::Summary;
 
 /// Writes the report to `folder`, prints the whole screen, and returns the exit status.
 pub(super) fn finish(results: &Results, cases: &Catalogue, folder: &Path, details: &Details) -> CommandResult {

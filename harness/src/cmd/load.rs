@@ -8,8 +8,6 @@ use indicatif::{MultiProgress, ProgressBar};
 use show::text::visible_line;
 
 use crate::interop;
-use crate::report::explain;
-use crate::report::merge::add_load;
 use crate::session::{Candidate, mark};
 use crate::stress::{Entry, Plan};
 use base::interrupt::interrupted;
@@ -22,6 +20,8 @@ use brokers::run::{Target, new_run_id};
 use brokers::stress;
 use brokers::stress::event::Part;
 use brokers::stress::workload::Settings;
+use report::explain;
+use report::merge::add_load;
 
 /// Records in a second: a load that a small hosted cluster takes without a quota.
 const RATE: u64 = 2000;

@@ -1,7 +1,7 @@
 //! The subcommands of `kafka-conform`, one file each.
 
-use crate::report::success::{State, Success};
 use crate::session::{Candidate, candidates};
+use ::report::summary::success::{State, Success};
 use base::pattern::{Globs, nearest};
 use clap::{Parser, Subcommand};
 use codec::{MessageSpec, Protocol};
@@ -279,7 +279,7 @@ impl Cli {
             Command::Completions(args) => help::completions(&args),
         };
         let is_refused = |failure: &Failure| matches!(failure.exit, Exit::Usage | Exit::NothingSelected);
-        crate::report::folder::give_up(result.as_ref().is_err_and(is_refused));
+        ::report::folder::give_up(result.as_ref().is_err_and(is_refused));
         result
     }
 }

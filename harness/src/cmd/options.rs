@@ -1,8 +1,8 @@
 //! Options that several commands share.
 
-use crate::report::terminal::Depth;
 use anyhow::anyhow;
 use base::output;
+use report::render::terminal::Depth;
 use std::net::{Ipv4Addr, SocketAddr};
 
 /// The form of a command's results.

@@ -9,8 +9,6 @@ use super::{Adapters, CommandResult, Failure};
 use crate::catalogue::{Catalogue, earlier};
 use crate::codecs::{self, Vector, judge::Observation};
 use crate::record::{self, Line, Recorder};
-use crate::report::bundle::{Archive, EVIDENCE_LIMIT};
-use crate::report::merge::add_load;
 use crate::session::mark;
 use anyhow::Context as _;
 use base::case::history::is_retired;
@@ -26,6 +24,8 @@ use brokers::stress;
 use brokers::transcript::Facts;
 use clients::sessions;
 use codec::ApiVersion;
+use report::bundle::{Archive, EVIDENCE_LIMIT};
+use report::merge::add_load;
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeSet, HashMap};
@@ -80,7 +80,7 @@ pub(super) enum Keep {
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
-    let begin = || crate::report::folder::begin(&args.out, std::slice::from_ref(&args.record));
+    let begin = || report::folder::begin(&args.out, std::slice::from_ref(&args.record));
     if super::saved_run::is_bundle(&args.record) {
         let judged =
             Archive::open(&args.record).and_then(|archive| of_bundle(&archive, &args.vectors, Keep::OfUnknownCases));
@@ -92,9 +92,7 @@ pub fn run(args: Args) -> CommandResult {
         return finish(&results, &cases, &args.out, &args.details);
     }
     let history = if args.record.is_dir() { args.record.join(stress::FILE) } else { args.record.clone() };
-    if args.record.ends_with(crate::report::ROWS)
-        || !history.is_file() && args.record.join(crate::report::ROWS).is_file()
-    {
+    if args.record.ends_with(report::ROWS) || !history.is_file() && args.record.join(report::ROWS).is_file() {
         let remedy = "give the folder of --record or a bundle, or use `report render`";
         return Err(Failure::usage(format!("{}: a report has no transcripts: {remedy}", args.record.display())));
     }

@@ -4,16 +4,16 @@ use super::options::warn_unmatched;
 use super::saved_run::{is_bundle, load_counting, load_for_pages, load_verdicts};
 use super::selection::{cases_of, infos_of, tell_changes};
 use super::{CommandResult, Exit, Failure, globs, submitted};
-use crate::report;
-use crate::report::Dates;
-use crate::report::history::{self, Past};
-use crate::report::interop;
-use crate::report::success::Success;
-use crate::report::summary::Summary;
+use crate::interop::page;
+use ::report;
 use base::peer::{Manifest, is_severe, manifests};
 use base::rows::{Repeats, Results};
 use base::writer::{self, Kind};
 use base::{files, output};
+use report::Dates;
+use report::render::history::{self, Past};
+use report::summary::Summary;
+use report::summary::success::Success;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -171,9 +171,9 @@ pub fn run(args: Args) -> CommandResult {
             }
         }
         What::Merge { out, any_cases, files } => {
-            if let Some(files) = files.iter().map(|file| interop::rows_of(file)).collect::<Option<Vec<_>>>() {
+            if let Some(files) = files.iter().map(|file| page::rows_of(file)).collect::<Option<Vec<_>>>() {
                 report::folder::begin(&out, &files)?;
-                interop::merge(&out, &files)?;
+                page::merge(&out, &files)?;
                 output::result(
                     &format!("report: {}\n", out.join("index.html").display()),
                     || json!({ "report": out.display().to_string() }),
@@ -230,7 +230,7 @@ pub fn run(args: Args) -> CommandResult {
                 let manifests = manifests(&[])?;
                 let manifests: Vec<&Manifest> = manifests.iter().map(|manifest| &**manifest).collect();
                 let cases = infos_of(&results, &cases_of(&results)?);
-                text = report::issues::render(&matrix, &cases, &manifests, private);
+                text = report::render::issues::render(&matrix, &cases, &manifests, private);
             }
             output::result(&text, || {
                 let finding = |row, finding: &report::findings::Finding| {
@@ -245,7 +245,7 @@ pub fn run(args: Args) -> CommandResult {
                         "api": one.api, "checks": finding.outcomes.len(), "outcome": private.then_some(one),
                         "title": (!is_withheld).then(|| finding.title()), "cases": BTreeSet::from_iter(cases),
                         "cause": (!is_withheld).then_some(&finding.cause),
-                        "anchor": (!is_withheld).then(|| report::html::cell_id(row, one)) })
+                        "anchor": (!is_withheld).then(|| report::render::html::cell_id(row, one)) })
                 };
                 let all = matrix.rows().flat_map(|row| row.findings.iter().map(move |one| finding(row, one)));
                 json!({ "findings": Vec::from_iter(all) })

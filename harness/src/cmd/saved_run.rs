@@ -2,13 +2,14 @@
 
 use super::Failure;
 use super::selection::{cases_of, infos_of};
-use crate::report::bundle::{self, Archive};
-use crate::report::success::Success;
-use crate::report::{self, Dates, ROWS, certificate};
 use base::files;
 use base::peer::withhold_breaches;
 use base::rows::{Outcome, Repeats, Results, Row};
 use base::stored::{editions, releases};
+use report::bundle::certificate;
+use report::bundle::{self, Archive};
+use report::summary::success::Success;
+use report::{Dates, ROWS};
 use std::fs::File;
 use std::io::{BufReader, Read as _};
 use std::path::{Path, PathBuf};

@@ -5,10 +5,6 @@ use super::options::warn_unused;
 use super::rejudge::{FEW, some_of};
 use super::selection::{cases_like, infos_of, tell_changes};
 use super::{Cli, Command, CommandResult, Exit, Failure, certify, saved_run};
-use crate::report::certificate::{self, SELF_CERTIFIED};
-use crate::report::profiles::Claimed;
-use crate::report::summary::Summary;
-use crate::report::{self, Dates, success, terminal, words};
 use anyhow::anyhow;
 use base::output;
 use base::pattern::{is_glob, name_and_version};
@@ -17,6 +13,12 @@ use base::rows::{PROGRAM, Peer, Repeats, Results, Role, Run, Verdict};
 use base::stored::editions::{withdrawal, withdrawn_in};
 use base::stored::releases::lacked_overlap;
 use clap::Parser as _;
+use report::bundle::certificate::{self, SELF_CERTIFIED};
+use report::render::terminal;
+use report::summary::Summary;
+use report::summary::profiles::Claimed;
+use report::summary::success;
+use report::{Dates, words};
 use show::text::{counted, visible_line};
 use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
@@ -250,11 +252,11 @@ fn of_certificate(audit: &Audit) -> String {
         return String::new();
     }
     let matrix = Summary::of(judged);
-    let sentence: String = matrix.rows().map(report::verdict::sentence).collect();
+    let sentence: String = matrix.rows().map(report::summary::verdict::sentence).collect();
     let mut limits: String = matrix.rows().map(|row| row.limits()).collect();
-    let options = report::selection::deciding(&audit.stated.run).join(" ");
+    let options = report::summary::selection::deciding(&audit.stated.run).join(" ");
     limits.extend((!options.is_empty()).then(|| format!("options of the run: {}\n", visible_line(&options))));
-    let values = |option: &str| report::selection::values(&audit.stated.run, option);
+    let values = |option: &str| report::summary::selection::values(&audit.stated.run, option);
     if certificate["role"] == Role::Broker.name() && lacked_overlap(&audit.stated.run, values) {
         limits +=
             "note: With these options, that release let too few cases overlap to show a race. Ask for a new run.\n";

@@ -4,9 +4,6 @@ use cases::{Part, PartLayout, batches};
 use codec::{AbsentFields, ApiVersion, Protocol};
 use serde_json::{Map, Value as Json, json};
 
-/// The peer name of the reference codec.
-pub const NAME: &str = "reference";
-
 /// The handshake.
 pub fn handshake(protocol: &Protocol) -> Json {
     let supports: Map<String, Json> = definitions::with_payloads(protocol)
@@ -16,7 +13,7 @@ pub fn handshake(protocol: &Protocol) -> Json {
         })
         .collect();
     json!({
-        "protocol": 1, "peer": NAME, "version": env!("CARGO_PKG_VERSION"), "language": "rust",
+        "protocol": 1, "peer": base::rows::REFERENCE_CODEC, "version": env!("CARGO_PKG_VERSION"), "language": "rust",
         "supports": supports, "operations": {},
     })
 }

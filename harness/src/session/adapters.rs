@@ -25,7 +25,7 @@ impl Session<'_> {
         in_parts(cores, |part| {
             let mut ask = |request: Json| Answer::Line(reference::answer(self.protocol, &request));
             let cases = self.vectors().skip(part).step_by(cores);
-            self.judge_vectors(reference::NAME, &handshake, cases, &mut ask, bar);
+            self.judge_vectors(base::rows::REFERENCE_CODEC, &handshake, cases, &mut ask, bar);
         });
     }
 

@@ -16,7 +16,6 @@ use indicatif::ProgressBar;
 
 use self::network::Network;
 use self::nodes::Nodes;
-use crate::report::explain;
 use base::driver::{Driver, Node, cluster};
 use base::interrupt::{interrupted, pause};
 use base::output;
@@ -30,6 +29,7 @@ use brokers::stress::event::{Head, Loss, Op};
 use brokers::stress::workload::{SUITE, Settings, Stage, Unanswered, Workload, follow_end};
 use brokers::stress::{FILE, Log};
 use clients::server::Server;
+use report::explain;
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]

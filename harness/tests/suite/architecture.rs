@@ -33,7 +33,7 @@ fn without_tests(text: &str) -> &str {
 }
 
 /// The sources of each crate of the harness, with its layers in their order. Cargo keeps the order of the crates.
-const LAYERS: [(&str, &str); 5] = [
+const LAYERS: [(&str, &str); 6] = [
     (
         "harness/base/src",
         "system compiled_in files writer format parallel pattern shell socket spec starvation timeouts secrets private capture output progress \
@@ -41,7 +41,8 @@ const LAYERS: [(&str, &str); 5] = [
     ),
     ("harness/brokers/src", "stress *"),
     ("harness/clients/src", "server *"),
-    ("harness/src", "codecs catalogue proxy interop report record session stress explorer tester cmd lib main"),
+    ("harness/report/src", "*"),
+    ("harness/src", "codecs catalogue proxy interop record session stress explorer tester cmd lib main"),
     ("xtask/src", "coverage faults known vectors lib main"),
 ];
 

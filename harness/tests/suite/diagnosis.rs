@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::Command;
 
 use base::rows::Outcome;
-use kafka_conform::report::findings::{self, Finding};
 use kafka_conform::tester::fake_broker;
+use report::findings::{self, Finding};
 use serde_json::{Value as Json, json};
 
 use crate::binary;
@@ -137,7 +137,7 @@ fn a_finding_in_a_setting_has_the_offsets_that_were_on_the_wire() {
     let frames = [frame(true, encoded("--request", &json!({}))), frame(false, encoded("--response", &start_is_0))];
     outcome.frames = serde_json::from_value(json!(frames)).unwrap();
     let results = base::rows::Results { run: Default::default(), peers: Vec::new(), outcomes: vec![outcome] };
-    let said = kafka_conform::report::terminal::summary(&results, &Default::default(), None);
+    let said = report::render::terminal::summary(&results, &Default::default(), None);
     assert!(said.contains("Offset 0, expected 1000"), "{said}");
 }
 

@@ -223,7 +223,7 @@ fn a_later_invariant_is_reported_beside_the_profile() {
     assert_eq!(Vec::from_iter(results.outcomes.iter().map(|one| one.verdict)), [Verdict::Differs]);
 
     let folder = tempfile::tempdir().unwrap();
-    kafka_conform::report::write(folder.path(), &results, &BTreeMap::new()).unwrap();
+    report::write(folder.path(), &results, &BTreeMap::new()).unwrap();
     let certificate: Json = read(folder.path().join("certificate.json")).parse().unwrap();
     let entry = &certificate["profiles"][0];
     assert_eq!(json!([entry["result"], entry["failed"], entry["tolerated"]]), json!(["incomplete", 0, 1]));

@@ -180,7 +180,7 @@ fn a_failure_in_a_request_shows_that_request_and_no_reply() {
         correct.drive(&message)
     };
     let outcome = run(protocol, case, ApiVersion(3), &client, Level::Must, &mut names_another_topic);
-    let text = kafka_conform::report::failure::text(&outcome, None, "");
+    let text = report::render::failure::text(&outcome, None, "");
     assert!(text.contains("the client's request:") && text.contains("ResourceName"), "{text}");
     assert!(!text.contains("reply "), "{text}");
 }

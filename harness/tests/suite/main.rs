@@ -1,6 +1,7 @@
 //! The tests of the harness as one binary, which links once.
 
 mod adapter;
+mod advice;
 mod apache_kafka;
 mod applications;
 mod architecture;

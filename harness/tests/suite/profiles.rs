@@ -5,12 +5,12 @@ use std::io::{Cursor, Read as _, Write as _};
 use std::path::Path;
 use std::sync::LazyLock;
 
+use ::report;
 use base::profile::Edition;
 use base::rows::{Results, Role};
 use brokers::Consent;
 use kafka_conform::catalogue::Catalogue;
 use kafka_conform::cmd::{Exit, verify};
-use kafka_conform::report;
 use kafka_conform::tester::fake_broker;
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};

@@ -4,8 +4,8 @@ use std::fs;
 use std::process::Command;
 
 use base::rows::{Aspect, Outcome, Results, Role};
-use kafka_conform::report::findings;
 use kafka_conform::tester::fake_broker;
+use report::findings;
 use serde_json::{Value as Json, json};
 
 use crate::binary;
@@ -119,7 +119,7 @@ fn a_client_is_shown_the_fields_of_the_response_that_it_got() {
         sent,
         ..failure("Produce", "lossy", "")
     };
-    let text = kafka_conform::report::failure::text(&outcome, None, "");
+    let text = report::render::failure::text(&outcome, None, "");
     assert!(text.contains("CorrelationId Responses") && !text.contains("RequestApiKey"), "{text}");
 }
 
@@ -216,7 +216,7 @@ fn title_and_advice_come_from_the_field_that_failed() {
     let page = |path: &str| {
         let outcomes = vec![wrong_field("log-append-time", path, json!(-1), json!({ "at_least": 0 }))];
         let results = Results { run: Default::default(), peers: Vec::new(), outcomes };
-        kafka_conform::report::html::render(&kafka_conform::report::summary::Summary::of(&results), &Default::default())
+        report::render::html::render(&report::summary::Summary::of(&results), &Default::default())
     };
     let of_offset = page("Responses[0].PartitionResponses[0].BaseOffset");
     assert!(of_offset.contains("The broker returns a wrong BaseOffset in Produce"));
@@ -238,6 +238,6 @@ fn new_findings_come_first_and_then_the_rest_by_harm() {
     let apis = Vec::from_iter(findings::among(outcomes.iter()).iter().map(|finding| finding.one().api.clone()));
     assert_eq!(apis, ["ListGroups", "Produce", "JoinGroup", "Fetch", "Metadata"]);
     let results = Results { run: Default::default(), peers: Vec::new(), outcomes };
-    let screen = kafka_conform::report::terminal::summary(&results, &Default::default(), None);
+    let screen = report::render::terminal::summary(&results, &Default::default(), None);
     assert!(screen.contains("1. ListGroups: ") && screen.contains("has 1 fault and 4 baseline faults"), "{screen}");
 }

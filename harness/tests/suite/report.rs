@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use base::rows::{At, Basis, CaseInfo, Class, Level, Op, Outcome, Peer, Reason, Results, Role, Run, Status, Verdict};
-use kafka_conform::report::{self, terminal};
+use report::render::terminal;
 use serde_json::{Value as Json, json};
 
 const HOSTILE: &str = "<script>alert('x')</script> & \"quoted\" | `tick` \u{1b}[31mred\u{0} ]]>\u{ffff}";
@@ -238,7 +238,7 @@ fn written(results: &Results, file: &str) -> String {
 
 fn areas(results: &Results) -> String {
     let matrix = report::summary::Summary::of(results);
-    let areas = report::areas::of(matrix.rows().next().unwrap());
+    let areas = report::summary::areas::of(matrix.rows().next().unwrap());
     areas.iter().map(|one| format!("{}: {}\n", one.area.name, one.sentence())).collect()
 }
 
@@ -264,8 +264,8 @@ fn every_report_shows_the_basis_of_a_must() {
         let pages = ["index.html", "matrix.md", "junit.xml"];
         let mut texts = pages.map(|name| std::fs::read_to_string(out.path().join(name)).unwrap()).to_vec();
         assert!(texts.iter().all(|text| !text.contains("<b>records")));
-        texts.push(report::failure::text(&results.outcomes[0], cases.values().next(), ""));
-        texts.push(report::issues::render(&report::summary::Summary::of(&results), &cases, &[], false));
+        texts.push(report::render::failure::text(&results.outcomes[0], cases.values().next(), ""));
+        texts.push(report::render::issues::render(&report::summary::Summary::of(&results), &cases, &[], false));
         texts
     };
     let says = ["source states this rule.", "A consumer skips", "does not say whether", "a must in every case"];
@@ -543,7 +543,7 @@ fn thirty_peers_with_three_thousand_outcomes_each_stay_below_a_few_megabytes() {
             results.outcomes.push(outcome);
         }
     }
-    let page = report::html::render(&report::summary::Summary::of(&results), &cases(&results));
+    let page = report::render::html::render(&report::summary::Summary::of(&results), &cases(&results));
     assert!(page.len() < 3_000_000, "{} bytes", page.len());
     let unpack = |rest: &str| {
         use base64::Engine as _;
@@ -625,7 +625,7 @@ fn certified_broker(outcomes: Vec<Outcome>) -> Results {
 }
 
 fn broker_page(results: &Results) -> String {
-    report::html::render(&report::summary::Summary::of(results), &BTreeMap::new())
+    report::render::html::render(&report::summary::Summary::of(results), &BTreeMap::new())
 }
 
 #[test]
@@ -670,7 +670,11 @@ fn the_verdict_names_the_broker_and_its_fault() {
         results.peers[0].options = vec!["--vectors mine".into(), "host:9092".into()];
         let matrix = report::summary::Summary::of(&results);
         let row = matrix.rows().next().unwrap();
-        (report::verdict::sentence(row), report::verdict::next(row, Some("--allow-hostile")), summary(&results))
+        (
+            report::summary::verdict::sentence(row),
+            report::summary::verdict::next(row, Some("--allow-hostile")),
+            summary(&results),
+        )
     };
     let (sentence, next, text) = told(of_broker("Produce", "headers-are-kept", Verdict::Fail, "Headers is []"));
     assert_eq!(sentence, "mine 1 at host:9092 has 1 fault in 4 checks.");
@@ -688,7 +692,7 @@ fn the_verdict_names_the_broker_and_its_fault() {
 }
 
 fn verdict_of(results: &Results) -> String {
-    report::verdict::sentence(report::summary::Summary::of(results).rows().next().unwrap())
+    report::summary::verdict::sentence(report::summary::Summary::of(results).rows().next().unwrap())
 }
 
 #[test]
@@ -1119,7 +1123,7 @@ fn history_shows_each_run_in_a_column_the_earliest_first() {
 
 #[test]
 fn a_definition_links_to_a_release_that_has_it() {
-    use kafka_conform::report::html::link;
+    use report::render::html::link;
     let newest = definitions::releases().last().unwrap().0;
     // Apache Kafka 4.0 removed LeaderAndIsr and version 0 of DescribeConfigs, the only one with IsDefault.
     for (message, field, tag) in [
@@ -1142,7 +1146,7 @@ fn a_dump_names_the_fields_of_a_request_that_decodes() {
     for (sent, is_named) in [(frame, true), (&frame[..34], false)] {
         let failed = of_broker("Fetch", "some", Verdict::Fail, "got 00 01 ...");
         let results = certified_broker(vec![Outcome { sent: Some(sent.into()), ..failed }]);
-        for text in [report::failure::text(&results.outcomes[0], None, ""), broker_page(&results)] {
+        for text in [report::render::failure::text(&results.outcomes[0], None, ""), broker_page(&results)] {
             assert_eq!(text.contains("CorrelationId ClientId Key"), is_named, "{text}");
             assert!(text.contains("got 00 01 ..."), "{text}");
         }
@@ -1158,7 +1162,7 @@ fn a_stored_reason_counts_whatever_the_words_are() {
         let stored = Results::from_jsonl(results.lines().collect::<String>().as_bytes()).unwrap();
         report::summary::Summary::of(&stored).success.state
     };
-    use report::success::State::{Failed, Incomplete, Passed};
+    use report::summary::success::State::{Failed, Incomplete, Passed};
     let broker = || peer("b@1", Role::Broker, "go");
     assert_eq!(success(broker(), Verdict::NotRun, None), Passed);
     assert_eq!(success(broker(), Verdict::NotRun, Some(Reason::BrokerGone)), Incomplete);

@@ -1019,7 +1019,7 @@ fn no_bundle_is_written_that_could_not_be_read() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::File::create(folder.path().join("results.jsonl")).unwrap().set_len(65 << 20).unwrap();
     let bundle = folder.path().join("b.zip");
-    let error = kafka_conform::report::bundle::write(&bundle, folder.path(), None).unwrap_err();
+    let error = report::bundle::write(&bundle, folder.path(), None).unwrap_err();
     assert!(error.to_string().contains("select fewer cases") && !bundle.exists(), "{error}");
 }
 
@@ -1035,7 +1035,7 @@ fn what_a_bundle_calls_a_case_is_no_option() {
     // A bundle of this release would be refused earlier, because it lacks its transcripts.
     results.run.suite = "0.1.0".to_owned();
     std::fs::write(out.join("results.jsonl"), results.lines().collect::<String>()).unwrap();
-    kafka_conform::report::bundle::write(&bundle, &out, None).unwrap();
+    report::bundle::write(&bundle, &out, None).unwrap();
     let output = Command::new(binary())
         .arg("verify")
         .arg(bundle)

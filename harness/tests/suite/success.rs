@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use base::rows::{Results, Verdict};
 use kafka_conform::catalogue::{Catalogue, Selection};
-use kafka_conform::report::{self, bundle};
+use report::bundle;
 use serde_json::{Value as Json, json};
 
 use crate::binary;
@@ -85,7 +85,7 @@ fn all_outputs_agree(rows: Vec<Json>, exit: i32) -> String {
     }
     let out = &folder.join("out");
     let results = Results::from_jsonl(rows.as_bytes()).unwrap();
-    let terminal = report::terminal::summary(&results, &Default::default(), None);
+    let terminal = report::render::terminal::summary(&results, &Default::default(), None);
     let terminal = anstream::adapter::strip_str(&terminal).to_string();
     assert!(terminal.contains(&format!("result: {state}")), "{terminal}");
     let (page, markdown, junit) = (read(out, "index.html"), read(out, "matrix.md"), read(out, "junit.xml"));
@@ -315,7 +315,7 @@ fn findings_quote_a_peer_as_text() {
     let hostile = json!({ "verdict": "fail", "class": "wrong-value", "peer": MARKUP, "api": MARKUP, "detail": MARKUP });
     let results = Results::from_jsonl(lines([run_row(), outcome_row(MARKUP, hostile)]).as_bytes()).unwrap();
     assert_eq!(results.outcomes[0].verdict, Verdict::Fail);
-    let text = report::issues::render(&report::summary::Summary::of(&results), &Default::default(), &[], false);
+    let text = report::render::issues::render(&report::summary::Summary::of(&results), &Default::default(), &[], false);
     // The fence of a code span is longer than each run of backticks in it.
     assert!(text.matches("````").count() == 2 && !text.contains("`````"), "{text}");
     let outside_code: String = text.split("````").step_by(2).collect();

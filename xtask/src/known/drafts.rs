@@ -8,9 +8,9 @@ use base::pattern::Globs;
 use base::peer::{Known, Manifest};
 use base::rows::Class;
 use kafka_conform::catalogue::Listed;
-use kafka_conform::report::issues::proof_line;
-use kafka_conform::report::markdown::code;
-use kafka_conform::report::words::{class_meaning, markdown_text as escaped};
+use report::render::issues::proof_line;
+use report::render::markdown::code;
+use report::words::{class_meaning, markdown_text as escaped};
 use serde::Serialize;
 use show::text::{counted, visible};
 

@@ -4,10 +4,10 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value as Json;
 
 use super::Audit;
-use crate::report::certificate::{self, Certificate, Issued, JSON};
-use crate::report::summary::Summary;
 use base::rows::{Conformance, Results};
 use base::stored::editions::withdrawn_in;
+use report::bundle::certificate::{self, Certificate, Issued, JSON};
+use report::summary::Summary;
 
 impl Audit {
     /// `rows` has all evidence.

@@ -6,10 +6,10 @@ use anyhow::{bail, ensure};
 use show::text::counted;
 
 use super::Audit;
-use crate::report::ROWS;
 use base::case::history::Release;
 use base::rows::{Op, Outcome, Results, Verdict, word};
 use brokers::transcript::WITHHELD;
+use report::ROWS;
 
 fn by_check(results: &Results) -> BTreeMap<(&str, Op), &Outcome> {
     results.outcomes.iter().map(|outcome| ((&*outcome.case, outcome.op), outcome)).collect()

@@ -9,10 +9,10 @@ use show::text::counted;
 use crate::catalogue::Listed;
 use crate::cmd::selection::cases_like;
 use crate::cmd::{CommandResult, Exit, Failure};
-use crate::report::html::link;
 use base::output;
 use base::profile::{Edition, Profile, Rule};
 use base::rows::{Basis, Origin, Role};
+use report::render::html::link;
 
 /// Goes on under the value of a line.
 const NEXT_LINE: &str = "\n          ";

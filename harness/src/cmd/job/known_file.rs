@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::cmd::Failure;
 use crate::cmd::selection::cases_like;
-use crate::report::findings;
 use base::case::ledger;
 use base::format::{self, Format};
 use base::pattern::name_and_version;
 use base::peer::{Known, mark_known};
 use base::rows::{Results, Verdict};
 use base::{files, writer};
+use report::findings;
 
 #[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]

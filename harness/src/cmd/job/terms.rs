@@ -6,13 +6,13 @@ use super::known_file;
 use crate::cmd::Failure;
 use crate::cmd::baseline::{check_peers, has_one_peer};
 use crate::cmd::select::Select;
-use crate::report::certificate::Product;
 use base::output;
 use base::pattern::name_and_version;
 use base::peer::Known;
 use base::profile::Claim;
 use base::rows::{Results, Role};
 use base::writer::{self, Kind};
+use report::bundle::certificate::Product;
 
 #[derive(clap::Args, Default)]
 pub(in crate::cmd) struct TermArgs {

@@ -6,12 +6,12 @@ use codec::ApiKey;
 
 use super::{FAULTS, Fault, at_once, meet};
 use crate::catalogue::Catalogue;
-use crate::report::findings::{self, Finding};
 use base::parallel::in_parts;
 use base::profile::{Edition, Rule, is_violation};
 use base::rows::Role;
 use clients::server::Hook;
 use clients::server::model::{AnyRequest, AnyResponse, Call, Model};
+use report::findings::{self, Finding};
 
 /// The faults of each pair are in different APIs.
 const PAIRS: [[&str; 2]; 10] = [

@@ -1,0 +1,210 @@
+//! The fields of a request or a response that matter to a reader, with the values that were on the wire.
+
+use codec::{ApiVersion, MessageKind, Value};
+use records::{Budget, Codec, OwnedBatch};
+use serde_json::Value as Json;
+use show::text::counted;
+
+use super::values::{cut, error_names, scratch_name, short, value};
+use base::wire::header::start_of_header;
+
+/// Fields that each request has, and that rarely explain a fault.
+const PLUMBING: [&str; 15] = [
+    "HighWatermark",
+    "TimeoutMs",
+    "timeoutMs",
+    "TransactionTimeoutMs",
+    "SessionTimeoutMs",
+    "RebalanceTimeoutMs",
+    "ReplicaId",
+    "MaxBytes",
+    "PartitionMaxBytes",
+    "MinBytes",
+    "MaxNumOffsets",
+    "ClientSoftwareName",
+    "ClientSoftwareVersion",
+    "ProtocolType",
+    "ReplicationFactor",
+];
+/// Fields in which 0, -1 or false says something. Elsewhere it stands for no value.
+const TELLING: [&str; 9] = [
+    "FetchOffset",
+    "Offset",
+    "BaseOffset",
+    "CommittedOffset",
+    "Timestamp",
+    "GenerationId",
+    "GenerationIdOrMemberEpoch",
+    "MemberEpoch",
+    "Committed",
+];
+/// What a later step may depend on, in a response that is right.
+const RESULTS: [&str; 8] = [
+    "BaseOffset",
+    "ProducerId",
+    "ProducerEpoch",
+    "GenerationId",
+    "MemberEpoch",
+    "LowWatermark",
+    "Offset",
+    "CommittedOffset",
+];
+/// How many fields of one message are told.
+const TOLD: usize = 5;
+/// How many characters of a string.
+const TEXT: usize = 28;
+
+/// A decoded message: the name and the value of each field without parts, in their order.
+pub(crate) struct Gist {
+    pub api: String,
+    pub version: ApiVersion,
+    leaves: Vec<(String, Value)>,
+}
+
+impl Gist {
+    pub fn of_request(frame: &[u8]) -> Option<Gist> {
+        let (key, version, _) = start_of_header(frame)?;
+        let api = definitions::bundled().api_by_key(key, MessageKind::Request)?.api_name().to_owned();
+        // A request may be malformed on purpose, or have a version without a definition.
+        Gist::of(&api, MessageKind::Request, version, frame).or(Some(Gist { api, version, leaves: Vec::new() }))
+    }
+
+    /// A request that was too large to keep, from a note such as `step 1: Produce version 8: 990123 bytes are omitted`.
+    pub fn of_omitted(note: &str) -> Option<Gist> {
+        let [_, named, omitted] = Vec::from_iter(note.split(": "))[..] else { return None };
+        let (api, version) = named.split_once(" version ")?;
+        let size = Value::Integer(omitted.split(' ').next()?.parse().ok()?);
+        let leaves = vec![("Bytes".to_owned(), size)];
+        Some(Gist { api: api.to_owned(), version: ApiVersion(version.parse().ok()?), leaves })
+    }
+
+    pub fn of(api: &str, kind: MessageKind, version: ApiVersion, frame: &[u8]) -> Option<Gist> {
+        let protocol = definitions::bundled();
+        let layout = protocol.frame_layout(protocol.api(api, kind)?, version).ok()?;
+        let mut leaves = Vec::new();
+        add_leaves("", codec::decode_frame(&layout, frame).ok()?.body().value(), &mut leaves);
+        Some(Gist { api: api.to_owned(), version, leaves })
+    }
+
+    /// Tells a request. Of one that follows another of its API, only what is new matters.
+    pub fn as_request(&self, earlier: Option<&Gist>) -> String {
+        let before = earlier.map(|earlier| earlier.told(Gist::matters_in_request)).unwrap_or_default();
+        let own = self.told(Gist::matters_in_request);
+        let new = Vec::from_iter(own.iter().filter(|part| !before.contains(part)).take(TOLD).map(String::as_str));
+        match earlier {
+            Some(earlier) if earlier.leaves == self.leaves => "the same again".to_owned(),
+            _ if new.is_empty() => own[..own.len().min(TOLD)].join(", "),
+            _ => new.join(", "),
+        }
+    }
+
+    /// Tells a response that is right: its errors, or else what it gives.
+    pub fn as_response(&self) -> String {
+        let mut errors = self.numbers_in(|name| name.ends_with("ErrorCode"));
+        errors.retain(|code| *code != 0);
+        errors.dedup();
+        let results =
+            self.told(|name, value| RESULTS.contains(&name) && (TELLING.contains(&name) || !is_nothing(value)));
+        match (&errors[..], &results[..]) {
+            ([], []) => "ok".to_owned(),
+            ([], results) => results.join(", "),
+            (errors, _) => Vec::from_iter(errors.iter().take(TOLD).map(|code| error_names(&[*code]))).join(", "),
+        }
+    }
+
+    /// The integers in the fields with such a name, also inside batches.
+    pub fn numbers_in(&self, is_meant: impl Fn(&str) -> bool) -> Vec<i64> {
+        let of_leaf = |(name, value): &(String, Value)| match value {
+            Value::Integer(number) if is_meant(name) => vec![*number],
+            Value::Bytes(bytes) if name == "Records" && is_meant("Offset") => {
+                batches(bytes).iter().flat_map(|batch| &batch.records).map(|record| record.offset).collect()
+            }
+            Value::Bytes(bytes) if name == "Records" && is_meant("BaseOffset") => {
+                batches(bytes).iter().map(|batch| batch.base_offset).collect()
+            }
+            _ => Vec::new(),
+        };
+        self.leaves.iter().flat_map(of_leaf).collect()
+    }
+
+    fn matters_in_request(name: &str, value: &Value) -> bool {
+        // Nearly each case has one topic and one group of its own.
+        let is_usual_name =
+            matches!(value, Value::String(text) if ["…topic", "…group-0"].contains(&&*scratch_name(text)));
+        match value {
+            Value::Integer(0) if name == "Acks" => true,
+            Value::Integer(bytes) if name.ends_with("MaxBytes") => *bytes < 1 << 16,
+            Value::Integer(wait) if name == "MaxWaitMs" => *wait > 1000,
+            Value::Null | Value::Array(_) => ["Topics", "ConfigurationKeys"].contains(&name),
+            Value::Uuid(_) => false,
+            Value::Bytes(_) => name == "Records",
+            _ => TELLING.contains(&name) || !PLUMBING.contains(&name) && !is_nothing(value) && !is_usual_name,
+        }
+    }
+
+    /// Each field that matters, once, with all its values.
+    fn told(&self, matters: impl Fn(&str, &Value) -> bool) -> Vec<String> {
+        let mut fields: Vec<(&str, Vec<String>)> = Vec::new();
+        for (name, leaf) in self.leaves.iter().filter(|(name, leaf)| matters(name, leaf)) {
+            let text = match leaf {
+                Value::Bytes(bytes) => of_batches(&batches(bytes)),
+                Value::Integer(number) => number.to_string(),
+                Value::String(text) => value(&cut(&scratch_name(text), TEXT).into(), false),
+                other => value(&other.to_json(), false),
+            };
+            match fields.iter_mut().find(|(earlier, _)| earlier == name) {
+                Some((_, values)) => values.push(text),
+                None => fields.push((name, vec![text])),
+            }
+        }
+        let field = |(name, values): (&str, Vec<String>)| match (name, &values[..]) {
+            ("Records", [only]) => only.clone(),
+            ("Records", [first, more @ ..]) => format!("{first}, and {}", counted(more.len(), "more partition")),
+            (_, [only]) => format!("{name} {only}"),
+            (_, [first, _, _, ..]) if values.iter().all(|one| one == first) => {
+                format!("{name} {first} for all {}", values.len())
+            }
+            _ => format!("{name} {}", short(&values.join(" and "))),
+        };
+        fields.into_iter().map(field).collect()
+    }
+}
+
+fn add_leaves(name: &str, value: Value, leaves: &mut Vec<(String, Value)>) {
+    match value {
+        Value::Struct(all) => {
+            // "Name" alone would not say of what.
+            let parent = name;
+            for (name, value) in all.fields {
+                add_leaves(if &*name == "Name" && !parent.is_empty() { parent } else { &name }, value, leaves);
+            }
+        }
+        Value::Array(all) if !all.is_empty() => all.into_iter().for_each(|value| add_leaves(name, value, leaves)),
+        leaf => leaves.push((name.to_owned(), leaf)),
+    }
+}
+
+fn is_nothing(value: &Value) -> bool {
+    [Json::Null, false.into(), 0.into(), (-1).into(), "".into()].contains(&value.to_json())
+}
+
+fn batches(bytes: &[u8]) -> Vec<OwnedBatch> {
+    OwnedBatch::read_all(bytes, &mut Budget::default()).unwrap_or_default()
+}
+
+/// `producer 90, sequence 0, 2 records`.
+fn of_batches(batches: &[OwnedBatch]) -> String {
+    let Some(first) = batches.first() else { return "no readable batch".to_owned() };
+    let records = Vec::from_iter(batches.iter().flat_map(|batch| &batch.records));
+    let mut parts = Vec::new();
+    if first.producer_id >= 0 {
+        parts.push(format!("producer {}", first.producer_id));
+        parts.extend((first.producer_epoch != 0).then(|| format!("epoch {}", first.producer_epoch)));
+        parts.push(format!("sequence {}", first.base_sequence));
+    }
+    parts.push(counted(records.len(), "record"));
+    let headers: usize = records.iter().map(|record| record.headers.len()).sum();
+    parts.extend((headers > 0).then(|| counted(headers, "header")));
+    parts.extend((first.codec != Codec::None).then(|| format!("{:?}", first.codec).to_lowercase()));
+    parts.join(", ")
+}

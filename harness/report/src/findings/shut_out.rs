@@ -1,0 +1,161 @@
+//! Names the clients that cannot use a broker: they share no version of an API with it, or need a request that it fails.
+//!
+//! `tools/client-versions` writes `vectors/client-versions.toml` from runs of the bundled clients.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
+
+use serde::{Deserialize, Serialize};
+
+use super::diagnosis;
+use super::way::{Way, expected_errors};
+use crate::names;
+use crate::summary::cells::{Offered, is_lack};
+use crate::summary::matrix::Row;
+use crate::words::{listed, ranges};
+use base::case::bundled;
+use base::profile::Edition;
+use base::rows::{Level, Outcome, Reason, Role};
+use messages::owned::{ApiVersionsRequest, Request as _};
+use show::text::counted;
+
+/// The tasks without which a client is of no use.
+const BASIC: [&str; 4] = ["write", "write idempotently", "read", "read in a group"];
+/// Most readers look for these first.
+const COMMON: [&str; 3] = ["Java client", "librdkafka", "franz-go"];
+/// How many clients a sentence names.
+const NAMED: usize = 4;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Client {
+    /// The versions that it sent, by API.
+    speaks: BTreeMap<String, Vec<i16>>,
+    /// The APIs without which a task failed, by task.
+    needs: BTreeMap<String, Vec<String>>,
+    /// The version of ApiVersions with which it opens a connection, before it knows the broker's.
+    #[serde(default)]
+    opens_with: BTreeMap<String, i16>,
+}
+
+static CLIENTS: LazyLock<BTreeMap<String, Client>> = LazyLock::new(|| {
+    toml::from_str(bundled::text("client-versions.toml")).unwrap_or_else(|error| unreachable!("it is tested: {error}"))
+});
+
+/// A client that cannot use one API of a broker.
+#[derive(Serialize)]
+pub(crate) struct ShutOut {
+    client: &'static str,
+    api: &'static str,
+    speaks: &'static [i16],
+    cannot: Vec<&'static str>,
+    /// Whether the broker has no version of the API at all.
+    #[serde(skip)]
+    lacks_api: bool,
+}
+
+/// Uses only the versions that the run showed the broker to lack, so a run of some cases may name fewer clients.
+pub fn of(row: &Row) -> Vec<ShutOut> {
+    if row.peer.role != Role::Broker {
+        return Vec::new();
+    }
+    let lacks = || row.outcomes().filter(|outcome| is_lack(outcome));
+    let versions: BTreeSet<(&str, i16)> = lacks().map(|outcome| (&*outcome.api, outcome.version)).collect();
+    let apis: BTreeSet<&str> =
+        lacks().filter(|one| one.reason() == Some(Reason::LacksApi)).map(|one| &*one.api).collect();
+    let mut found = Vec::new();
+    for (name, client) in CLIENTS.iter() {
+        for (api, speaks) in &client.speaks {
+            let lacks_api = apis.contains(&**api);
+            if lacks_api || speaks.iter().all(|version| versions.contains(&(api, *version))) {
+                let cannot =
+                    client.needs.iter().filter(|(_, apis)| apis.contains(api)).map(|(task, _)| &**task).collect();
+                found.push(ShutOut { client: name, api, speaks, cannot, lacks_api });
+            }
+        }
+    }
+    found
+}
+
+/// One sentence for each API and set of tasks.
+pub fn sentences(row: &Row) -> Vec<String> {
+    let mut groups: BTreeMap<(bool, &str, Vec<&str>), Vec<String>> = BTreeMap::new();
+    for one in of(row) {
+        let name = match names::product(one.client) {
+            Some(product) => format!("{product} ({})", one.client),
+            None => one.client.replace('@', " "),
+        };
+        let name = if one.lacks_api { name } else { format!("{name} with v{}", ranges(one.speaks)) };
+        groups.entry((one.lacks_api, one.api, one.cannot)).or_default().push(name);
+    }
+    let sentence = |((lacks_api, api, tasks), clients): ((bool, &str, Vec<&str>), Vec<String>)| {
+        let why = if lacks_api { "The broker lacks" } else { "No common version of" };
+        format!("{why} {api}, so these cannot {}: {}", listed(&tasks, "or"), clients.join(", "))
+    };
+    groups.into_iter().map(sentence).collect()
+}
+
+/// Names the clients that a bug keeps from connecting, writing or reading with their defaults. `all` has the broker's outcomes.
+pub(crate) fn locked_out(bug: &[&Outcome], all: &[&Outcome]) -> Option<String> {
+    let one = bug[0];
+    let way = Way::of(one).filter(|_| one.level == Level::Must && one.class.is_some() && one.race().is_none())?;
+    let api = one.failed_api();
+    let is_unusable = way.is_blank() || way.is_of_framing() || matches!(way, Way::Error(_));
+    if !is_unusable {
+        return None;
+    }
+    let offered = Offered::of(api, all.iter().copied().filter(|outcome| outcome.api == api));
+    let is_ordinary = |outcome: &Outcome| {
+        let is_basic = outcome.blames_helper() || Edition::latest().is_essential(&outcome.case);
+        is_basic && expected_errors(outcome).is_empty() && diagnosis::settings(outcome).is_empty()
+    };
+    let is_refuted = |version: &i16| {
+        let passes = |other: &&Outcome| other.class.is_none() && crate::summary::state::is_judged(other);
+        all.iter().any(|other| other.column() == (api, *version) && passes(other) && is_ordinary(other))
+    };
+    let failing = diagnosis::mostly_failing(bug, all).into_iter().filter(|(own, _)| *own == api);
+    let mut versions = Vec::from_iter(failing.map(|(_, version)| version).filter(|version| !is_refuted(version)));
+    versions.retain(|version| bug.iter().any(|other| other.column() == (api, *version) && is_ordinary(other)));
+    if api == ApiVersionsRequest::API {
+        let is_newer = |outcome: &&&Outcome| outcome.is_of_case("newer-version") && !offered.contains(outcome.version);
+        // A client that gets an error can still try an older version.
+        let newer =
+            bug.iter().filter(is_newer).map(|outcome| outcome.version).min().filter(|_| !matches!(way, Way::Error(_)));
+        let fails = |version: &i16| versions.contains(version) || newer.is_some_and(|first| *version >= first);
+        let clients = products(|client| client.opens_with.get(api).is_some_and(fails))?;
+        return Some(format!("Each connection of {clients} starts with this request."));
+    }
+    let sends_it = |client: &Client| {
+        let chosen = client.speaks.get(api).and_then(|own| own.iter().rfind(|version| offered.contains(**version)));
+        chosen.is_some_and(|version| versions.contains(version))
+    };
+    BASIC.into_iter().find_map(|task| {
+        let needs_it = |client: &Client| client.needs.get(task).is_some_and(|apis| apis.iter().any(|one| one == api));
+        Some(format!("{} cannot {task}.", products(|client| sends_it(client) && needs_it(client))?))
+    })
+}
+
+/// Lists some clients by the names of their products. One has its version if another of its releases is not among them.
+fn products(is_meant: impl Fn(&Client) -> bool) -> Option<String> {
+    let mut releases: BTreeMap<&str, Vec<(&str, bool)>> = BTreeMap::new();
+    for (peer, client) in CLIENTS.iter() {
+        let (name, version) = base::pattern::name_and_version(peer);
+        releases.entry(names::product(name).unwrap_or(name)).or_default().push((version, is_meant(client)));
+    }
+    let mut named = Vec::new();
+    for (product, releases) in releases {
+        let meant = Vec::from_iter(releases.iter().filter(|(_, is_meant)| *is_meant).map(|(version, _)| *version));
+        let name =
+            if meant.len() == releases.len() { product.to_owned() } else { format!("{product} {}", meant.join(", ")) };
+        named.extend(
+            (!meant.is_empty()).then(|| (COMMON.iter().position(|common| *common == product).unwrap_or(NAMED), name)),
+        );
+    }
+    named.sort();
+    let mut names = Vec::from_iter(named.into_iter().map(|(_, name)| name));
+    if names.len() > NAMED {
+        let more = names.split_off(NAMED - 1).len();
+        names.push(counted(more, "other client"));
+    }
+    (!names.is_empty()).then(|| listed(&Vec::from_iter(names.iter().map(String::as_str)), "and"))
+}

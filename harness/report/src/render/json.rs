@@ -1,0 +1,161 @@
+//! `matrix.json`: the verdicts of a run, for scripts.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::findings::Finding;
+use crate::findings::shut_out;
+use crate::summary::matrix::Counts;
+use crate::summary::profiles;
+use crate::summary::score::{self, Score};
+use crate::summary::success::Success;
+use crate::summary::{PeerSummary, Summary};
+use crate::{names, words};
+use base::case::bundled;
+use base::profile::{Edition, Standing};
+use base::rows::{Conformance, Peer, Role, Verdict};
+use show::text;
+
+/// A peer in the words of the first page.
+#[derive(Serialize)]
+struct Overview<'a> {
+    title: &'a str,
+    about: String,
+    faults: usize,
+    profiles: Vec<InProfile>,
+}
+
+#[derive(Serialize)]
+struct InProfile {
+    name: &'static str,
+    edition: &'static str,
+    result: &'static str,
+    nearness: String,
+    /// What is kept, and of how many.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    count: Option<[usize; 2]>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    score: Option<Score>,
+}
+
+#[derive(Serialize)]
+struct Found {
+    title: String,
+    rule: Option<&'static str>,
+    is_fault: bool,
+    checks: usize,
+}
+
+impl Found {
+    fn of(finding: &Finding) -> Found {
+        Found {
+            title: finding.public_title(),
+            rule: finding.rule().map(|rule| &*rule.id),
+            is_fault: finding.is_violation(),
+            checks: finding.outcomes.len(),
+        }
+    }
+}
+
+impl<'a> Overview<'a> {
+    fn of<'o>(row: &'a PeerSummary<'o>) -> Overview<'a> {
+        let findings = &row.findings;
+        let (title, about) = names::heading(&row.peer);
+        let in_profile = |standing: &Standing<'o>| {
+            let nearness = score::nearness(standing, findings);
+            InProfile {
+                name: &standing.profile.name,
+                edition: standing.profile.edition,
+                result: profiles::result(standing).1,
+                nearness: nearness.map_or_else(str::to_owned, |score| {
+                    format!("{} of {} {}", score.kept, score.all(), words::word(score.counts))
+                }),
+                count: nearness.ok().map(|score| [score.kept, score.all()]),
+                score: nearness.ok(),
+            }
+        };
+        let faults = findings.iter().filter(|finding| finding.is_violation()).count();
+        Overview { title, about, faults, profiles: row.standings().iter().map(in_profile).collect() }
+    }
+}
+
+impl Summary<'_> {
+    /// The text of `matrix.json`: every peer with its verdict counts for each API and version.
+    pub fn to_json(&self) -> String {
+        #[derive(Serialize)]
+        struct Document<'a> {
+            format: base::format::Format,
+            suite: &'a str,
+            started: Option<&'a str>,
+            cases_sha256: &'a str,
+            level: base::rows::Level,
+            partial: bool,
+            result: &'a Success,
+            peers: Vec<Entry<'a>>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            coverage: Option<serde_json::Value>,
+        }
+        #[derive(Serialize)]
+        struct Entry<'a> {
+            #[serde(flatten)]
+            peer: &'a Peer,
+            result: &'a Success,
+            verdict: String,
+            findings: Vec<Found>,
+            #[serde(skip_serializing_if = "Vec::is_empty")]
+            clients_shut_out: Vec<shut_out::ShutOut>,
+            #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+            profiles: BTreeMap<String, Conformance>,
+            #[serde(skip_serializing_if = "std::ops::Not::not")]
+            submitted: bool,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            summary: Option<Overview<'a>>,
+            apis: BTreeMap<&'a str, BTreeMap<i16, BTreeMap<Verdict, usize>>>,
+        }
+        fn entry<'r>(row: &'r PeerSummary) -> Entry<'r> {
+            let mut apis: BTreeMap<&str, BTreeMap<_, _>> = BTreeMap::new();
+            for (&(api, version), outcomes) in &row.cells {
+                let counts = Counts::of(outcomes.iter().copied());
+                // Include zero counts, so that readers need not handle missing keys.
+                let all = words::WORST_FIRST.iter().map(|&verdict| (verdict, counts.get(verdict))).collect();
+                apis.entry(api).or_default().insert(version, all);
+            }
+            // Programs may read the keys of an earlier edition.
+            let frozen = Edition::all().iter().filter(|edition| !edition.is_draft());
+            let unclaimed = if row.run.profiles.is_empty() { profiles::unclaimed(row, frozen) } else { Vec::new() };
+            let tried = row
+                .claimed
+                .iter()
+                .flat_map(|claimed| &claimed.standings)
+                .chain(&unclaimed)
+                .filter(|one| one.was_tried());
+            let named = |one: &Standing| (format!("{}@{}", one.profile.name, one.profile.edition), one.conformance());
+            let findings = &row.findings;
+            Entry {
+                findings: findings.iter().map(Found::of).collect(),
+                profiles: tried.map(named).collect(),
+                submitted: row.is_submitted(),
+                summary: (!row.peer.certified || row.is_submitted()).then(|| Overview::of(row)),
+                peer: &row.peer,
+                result: &row.success,
+                verdict: crate::summary::verdict::sentence(row),
+                clients_shut_out: shut_out::of(row),
+                apis,
+            }
+        }
+        let has_codecs = self.roles.iter().any(|table| table.role == Role::Codec);
+        let document = Document {
+            format: self.run.format,
+            suite: &self.run.suite,
+            started: self.run.started.as_deref(),
+            cases_sha256: &self.run.cases_sha256,
+            level: self.run.level,
+            partial: self.run.partial,
+            result: &self.success,
+            peers: self.rows().map(entry).collect(),
+            coverage: serde_json::from_str(bundled::text(bundled::COVERAGE)).ok().filter(|_| has_codecs),
+        };
+        text::visible_json(&serde_json::to_string_pretty(&document).expect("counts are plain data")) + "\n"
+    }
+}

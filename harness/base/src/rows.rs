@@ -7,6 +7,7 @@ mod blocked_by;
 mod cause;
 mod check_id;
 mod circumstances;
+mod clue;
 mod conformance;
 mod kind;
 mod loss;

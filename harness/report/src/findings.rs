@@ -46,7 +46,7 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
     let mut causes: HashMap<_, usize> = HashMap::new();
     let mut findings = Vec::new();
     for outcomes in diagnosis::bugs(&all) {
-        let (one, mut cause) = (outcomes[0], outcomes[0].cause());
+        let (one, mut cause) = (outcomes[0], outcomes[0].clue());
         let count = causes.entry((one.class, cause.clone())).or_default();
         *count += 1;
         if *count > 1 {

@@ -82,7 +82,7 @@ impl mutation::Fuzzer for Fuzzer<'_> {
                 // Redact first: `cause` replaces digits, after which a secret would no longer match.
                 let outcome = outcome.without(Secrets::of_environment());
                 let kind = outcome.at.as_ref().and_then(|at| type_at(&case, &at.path)).unwrap_or_default();
-                let cause = Cause(outcome.class, case.rule.id.clone(), outcome.cause(), kind);
+                let cause = Cause(outcome.class, case.rule.id.clone(), outcome.clue(), kind);
                 return Some(Fault { input: input.clone(), info: case.info, outcome, cause });
             }
             decoded = decoded.or(Some(seen));

@@ -972,8 +972,8 @@ fn wrong_bytes_name_the_field_and_a_reversed_length_is_one_cause() {
     ] {
         assert_eq!(of(1, hex).detail.unwrap(), detail);
     }
-    assert_eq!(of(1, "010061").cause(), of(16384, &format!("0040{}", "61".repeat(16384))).cause());
-    assert_ne!(of(1, "010061").cause(), of(1, "000261").cause());
+    assert_eq!(of(1, "010061").clue(), of(16384, &format!("0040{}", "61".repeat(16384))).clue());
+    assert_ne!(of(1, "010061").clue(), of(1, "000261").clue());
 }
 
 #[test]

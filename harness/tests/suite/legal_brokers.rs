@@ -168,7 +168,7 @@ fn other_cases_go_on_below_a_version_with_malformed_responses() {
     assert_eq!(outcome(malformed.clone(), "metadata/v12/harmless-request-v4").verdict, Verdict::Fail);
     let first = outcome(malformed.clone(), "metadata/v12/brokers-are-listed");
     let later = first.detail.as_ref().map(|detail| format!("step 2 (Metadata version 12): {detail}"));
-    assert_eq!(Outcome { detail: later, ..first.clone() }.cause(), first.cause(), "both belong to one finding");
+    assert_eq!(Outcome { detail: later, ..first.clone() }.clue(), first.clue(), "both belong to one finding");
     for id in ["create-topics/v5/default-counts", "describe-configs/v4/broker-all-keys"] {
         assert_eq!(outcome(malformed.clone(), id).verdict, Verdict::Pass, "{id}");
     }

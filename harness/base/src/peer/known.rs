@@ -7,8 +7,7 @@ pub(super) mod listed;
 pub(super) mod shared;
 pub(super) mod versions;
 
-pub use cause::cause_of;
-pub use cause::symptom_pattern;
+pub use cause::{cause_of, symptom_pattern, typed_cause_of};
 
 use super::{Manifest, PeerVersion};
 use crate::case::severe;

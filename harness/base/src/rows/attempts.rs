@@ -369,7 +369,8 @@ impl Outcome {
     /// Whether both have the same fault. The words for a crash or a stall vary with its moment.
     fn has_fault_of(&self, other: &Outcome) -> bool {
         let words_vary = self.stalls() || self.class.is_some_and(|class| class.severity() == 1);
-        self.blames() && self.class == other.class && (words_vary || self.cause() == other.cause())
+        let cause = |outcome| super::Cause::of(outcome).without_further_fields();
+        self.blames() && self.class == other.class && (words_vary || cause(self) == cause(other))
     }
 
     fn as_first(&self) -> Box<First> {

@@ -7,62 +7,111 @@ use serde_json::Value as Json;
 
 use super::{Class, Kind, Outcome, Reason, Role, Stall, Symptom, UNREADABLE, word};
 
-/// Two outcomes show the same fault if their causes are equal. See docs/maintainers/judging.md.
+/// The identity of a fault. Two outcomes show the same one if their causes are equal. See docs/maintainers/judging.md.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Cause {
     class: Option<Class>,
-    what: String,
+    what: What,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum What {
+    /// The class says all that is known.
+    Class,
+    Place(Place),
+    /// A client gives up at an error of this API.
+    GivesUp(String),
+    /// The peer's own words, without amounts.
+    Message(String),
+    /// The judge's sentence about a row without a symptom, and for a broker the API that failed.
+    Words {
+        api: String,
+        words: String,
+    },
+}
+
+/// What went wrong and where, in the terms that all versions of an API share.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    kind: Kind,
+    api: Option<String>,
+    call: Option<String>,
+    /// The name of the first wrong field, and its value if that is the same in each run.
+    field: Option<(String, Option<String>)>,
+    further_fields: BTreeSet<String>,
 }
 
 impl Cause {
     pub fn of(outcome: &Outcome) -> Cause {
-        match outcome.symptom() {
-            None => Cause::of_words(outcome),
+        let what = match outcome.symptom() {
+            None => return Cause::of_words(outcome),
             // A client's words only name the broker's error, and timing decides which error of a fault comes last.
-            Some(Symptom { kind: Kind::GivesUp, value: Some(_), .. }) => {
-                Cause::new(outcome, format!("gives up at an error of {}", outcome.api))
-            }
+            Some(Symptom { kind: Kind::GivesUp, value: Some(_), .. }) => What::GivesUp(outcome.api.to_string()),
             // Timing decides in which call a client reports an error, and whether it has sent its request by then.
-            Some(Symptom { message: Some(message), .. }) => Cause::new(outcome, without_amounts(message)),
-            // Which requests a stalled client repeats is a count within a time.
-            Some(symptom) => Cause::new(outcome, Symptom { stall: None, ..symptom.clone() }.to_string()),
-        }
+            Some(Symptom { message: Some(message), .. }) => What::Message(without_amounts(message)),
+            // Which requests a stalled client repeats is a count within a time, so a place lacks them.
+            Some(symptom) => What::Place(Place::of(symptom)),
+        };
+        Cause::new(outcome, what)
     }
 
     /// The cause by which any outcome can be compared with one that has no symptom.
     pub fn of_words(outcome: &Outcome) -> Cause {
         let api = if outcome.role == Role::Broker { outcome.failed_api() } else { "" };
-        Cause::new(outcome, format!("{api} {}", without_amounts(outcome.shared_words())))
+        Cause::new(outcome, What::Words { api: api.to_owned(), words: without_amounts(outcome.shared_words()) })
     }
 
     /// The cause as far as a row shows it without its words.
     pub fn of_class(outcome: &Outcome) -> Cause {
-        Cause::new(outcome, String::new())
+        Cause::new(outcome, What::Class)
     }
 
-    fn new(outcome: &Outcome, what: String) -> Cause {
+    /// A race may spoil more of a response in one attempt than in the next.
+    pub(super) fn without_further_fields(mut self) -> Cause {
+        if let What::Place(place) = &mut self.what {
+            place.further_fields.clear();
+        }
+        self
+    }
+
+    fn new(outcome: &Outcome, what: What) -> Cause {
         match outcome.class.or_else(|| outcome.first.as_ref()?.class) {
             // The machine decides whether an exhausted peer crashes, hangs or runs out of memory, and with which words.
-            Some(class) if class.severity() == 1 => Cause { class: Some(Class::Crash), what: String::new() },
+            Some(class) if class.severity() == 1 => Cause { class: Some(Class::Crash), what: What::Class },
             class => Cause { class, what },
         }
     }
 }
 
-/// The symptom without what varies between runs and cases. Known deviations match this text.
-impl fmt::Display for Symptom {
+impl Place {
+    fn of(symptom: &Symptom) -> Place {
+        let mut names = symptom.fields.iter().map(|path| field_name(path).to_owned());
+        Place {
+            kind: symptom.kind,
+            api: symptom.api.clone(),
+            call: symptom.call.clone(),
+            field: names.next().map(|name| (name, symptom.value.clone())),
+            further_fields: names.collect(),
+        }
+    }
+}
+
+impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(&word(self.kind))?;
-        for place in self.api.iter().chain(&self.call) {
-            write!(f, " in {place}")?;
+        self.api.iter().chain(&self.call).try_for_each(|place| write!(f, " in {place}"))?;
+        if let Some((name, value)) = &self.field {
+            write!(f, " at {name}")?;
+            value.iter().try_for_each(|value| write!(f, " = {value}"))?;
         }
-        if let [first, others @ ..] = &self.fields[..] {
-            write!(f, " at {}", field_name(first))?;
-            self.value.iter().try_for_each(|value| write!(f, " = {value}"))?;
-            for name in BTreeSet::from_iter(others.iter().map(|path| field_name(path))) {
-                write!(f, ", {name}")?;
-            }
-        }
+        self.further_fields.iter().try_for_each(|name| write!(f, ", {name}"))
+    }
+}
+
+/// The place of the cause, and then a stall and the peer's words. Known deviations match this text.
+impl fmt::Display for Symptom {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        Place::of(self).fmt(f)?;
         if let Some(Stall { repeats, after, .. }) = &self.stall {
             after.iter().try_for_each(|api| write!(f, " after {api}"))?;
             if !repeats.is_empty() {
@@ -84,7 +133,7 @@ fn segments(path: &str) -> Vec<&str> {
 }
 
 /// The name of a field, which is the same in versions that nest it differently.
-fn field_name(path: &str) -> &str {
+pub(super) fn field_name(path: &str) -> &str {
     segments(path).pop().and_then(|last| last.split('[').next()).unwrap_or_default()
 }
 
@@ -126,45 +175,6 @@ impl<'o> WrongField<'o> {
 }
 
 impl Outcome {
-    /// The apparent cause: the known deviation, or what went wrong without steps, versions, names and numbers.
-    pub fn cause(&self) -> String {
-        if let Some(why) = &self.known {
-            return why.clone();
-        }
-        if self.reason == Some(Reason::BrokerGone) {
-            return self.gist();
-        }
-        let expects_close = self.want.as_ref().is_some_and(|want| want == "closed");
-        match self.invalid_input() {
-            // One parser serves all APIs, and a missing rejection always looks the same. So the input tells the cause.
-            Some(input) if self.class == Some(Class::TooLenient) || expects_close => {
-                format!("{} ({input})", self.gist())
-            }
-            Some(_) if self.class.is_some_and(|class| class.severity() == 1) => self.gist(),
-            _ if self.role == Role::Broker => format!("{}: {}", self.failed_api(), self.gist()),
-            _ => self.gist(),
-        }
-    }
-
-    /// The cause without the API.
-    pub fn gist(&self) -> String {
-        if let Some(field) = self.wrong_field() {
-            return match field.error() {
-                Some(code) => format!("{} {code}", field.name()),
-                None if field.is_error_code() && !field.wants_success() => {
-                    format!("{}, expected {}", field.name(), field.want.to_string().trim_matches(['[', ']']))
-                }
-                None => field.name().to_owned(),
-            };
-        }
-        let gist = match self.symptom() {
-            Some(symptom) => gist_of(symptom, self.role),
-            None => general(self.shared_words()),
-        };
-        // A client's code for connections and versions serves all APIs.
-        if self.role == Role::Client { gist.replace(&format!(" {} ", self.api), " # ") } else { gist }
-    }
-
     /// The API of the request at which a check failed. In a broker's case, it may be that of another step.
     pub fn failed_api(&self) -> &str {
         let api = self.symptom_or_quote().and_then(|symptom| symptom.api.as_deref());
@@ -177,7 +187,7 @@ impl Outcome {
     }
 
     /// The part of that which all checks with the same fault share.
-    fn shared_words(&self) -> &str {
+    pub(super) fn shared_words(&self) -> &str {
         let text = self.what_happened();
         match self.role {
             // The rest of each of these is our decoder's error.
@@ -213,24 +223,6 @@ impl Outcome {
     }
 }
 
-/// What the checks of one finding share. That is less than their [`Cause`], because one fault shows in many fields.
-fn gist_of(symptom: &Symptom, role: Role) -> String {
-    let mut gist = word(symptom.kind).replace('-', " ");
-    gist.extend(symptom.call.as_ref().map(|call| format!(" in {call}")));
-    if [Kind::WrongRequestField, Kind::WrongRecordField, Kind::UndefinedCode].contains(&symptom.kind) {
-        gist.extend(symptom.fields.first().map(|path| format!(" {}", field_name(path))));
-    }
-    if symptom.stall.as_ref().is_some_and(|stall| stall.stuck) {
-        gist += " for good";
-    }
-    if let Some(message) = &symptom.message {
-        // A codec's error often ends with the place in the message.
-        let message = if role == Role::Codec { message.split(" at ").next().unwrap_or(message) } else { message };
-        gist += &format!(": {}", general(message));
-    }
-    gist
-}
-
 /// The words of a message that no count and no time can change. It drops numbers, units of time, plurals and repeated words.
 pub fn without_amounts(text: &str) -> String {
     /// Messages are cut at a length, so the digits of a number decide where a long one ends.
@@ -249,7 +241,7 @@ pub fn without_amounts(text: &str) -> String {
 
 /// Replaces what is quoted or in brackets, and each word that has a digit or is a checksum, with `#`. A stand-in has a
 /// digit, so a text gives the same here as its copy in a file.
-fn general(text: &str) -> String {
+pub(super) fn general(text: &str) -> String {
     let text = crate::private::names().in_line(text.to_owned());
     let mut bare = String::new();
     let mut closer = None;

@@ -161,7 +161,7 @@ impl mutation::Fuzzer for Fuzzer {
             return None;
         }
         let outcome = self.judged(&case, version, ask).without(Secrets::of_environment());
-        let cause = Cause(outcome.class, String::new(), outcome.cause(), String::new());
+        let cause = Cause(outcome.class, String::new(), outcome.clue(), String::new());
         (is_fault(&outcome) && outcome.class == first.class).then(|| Fault {
             input: input.clone(),
             info: case.head.info(),

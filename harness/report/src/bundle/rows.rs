@@ -57,7 +57,7 @@ pub fn read(rows: impl BufRead) -> anyhow::Result<Results> {
                 if text > TEXT {
                     bail!("the text of this outcome exceeds {} KiB", TEXT >> 10);
                 }
-                causes.extend(deviates(outcome.verdict).then(|| outcome.cause()));
+                causes.extend(deviates(outcome.verdict).then(|| outcome.clue()));
                 if causes.len() > FINDINGS {
                     bail!("there are more than {FINDINGS} findings");
                 }

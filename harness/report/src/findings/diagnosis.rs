@@ -141,10 +141,10 @@ impl<'a> Overview<'a> {
         if outcome.class.is_some_and(|class| class.severity() == 1) {
             // Each check that was open shows the same end of the peer.
             let is_bystander = outcome.rate().is_some_and(|rate| rate.unconfirmed);
-            return words(if is_bystander { outcome.gist() } else { outcome.cause() });
+            return words(if is_bystander { outcome.clue_without_api() } else { outcome.clue() });
         }
         if verdict != Verdict::Fail {
-            return words(outcome.cause());
+            return words(outcome.clue());
         }
         let stall = outcome.symptom().and_then(|symptom| symptom.stall.as_ref());
         if let Some(way) = Way::of(outcome).filter(|_| !is_lenient_with_invalid_input(outcome)) {
@@ -157,9 +157,9 @@ impl<'a> Overview<'a> {
         } else if let Some(broken) = Broken::of(outcome) {
             vec![Clue::Broken(broken)]
         } else if self.has_wrong_layout(outcome) {
-            [vec![Clue::Layout(&outcome.message, outcome.version)], words(outcome.cause())].concat()
+            [vec![Clue::Layout(&outcome.message, outcome.version)], words(outcome.clue())].concat()
         } else {
-            words(outcome.cause())
+            words(outcome.clue())
         }
     }
 

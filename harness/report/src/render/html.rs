@@ -525,7 +525,7 @@ fn cell_part<'a>(source: &Source<'_, 'a>, outcomes: &[&'a Outcome], lists: &mut 
             }
             verdict => {
                 let example =
-                    if is_brief { *examples.entry((verdict, outcome.cause())).or_insert(outcome) } else { outcome };
+                    if is_brief { *examples.entry((verdict, outcome.clue())).or_insert(outcome) } else { outcome };
                 let detail = example.detail.as_deref().unwrap_or("no detail");
                 notes.entry((words::rank(verdict), outcome.class, detail)).or_default().push(outcome);
             }

@@ -4,7 +4,7 @@
 //! Everything else is literal, because field paths are full of the other characters that globs treat specially.
 
 use crate::case::expect::Path;
-use crate::rows::{Class, Kind, Outcome, Role, word};
+use crate::rows::{Class, Kind, Outcome, Role, Symptom, word};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 
@@ -155,6 +155,26 @@ pub fn cause_of<'o>(outcomes: impl IntoIterator<Item = &'o Outcome>) -> Vec<Stri
     patterns.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
+/// The same as typed causes, which hold when the suite rewords a sentence. A fault that can end the peer keeps its words,
+/// because only those are free of its bytes.
+pub fn typed_cause_of<'o>(outcomes: impl IntoIterator<Item = &'o Outcome>) -> Vec<String> {
+    let patterns = |outcome: &Outcome| match outcome.symptom().filter(|_| !outcome.class.is_some_and(can_end_peer)) {
+        Some(symptom) => vec![typed_pattern(symptom)],
+        None => cause_of([outcome]),
+    };
+    outcomes.into_iter().flat_map(patterns).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// It leaves open what varies between runs: the requests of a stalled client, and the end of a long message.
+fn typed_pattern(symptom: &Symptom) -> String {
+    let is_stall = symptom.stall.is_some();
+    let message = symptom.message.clone().filter(|_| !is_stall);
+    let text = Symptom { stall: None, message, ..symptom.clone() }.to_string();
+    let end = text.floor_char_boundary(text.find(['\n', '{', '}']).unwrap_or(usize::MAX).min(QUOTED));
+    let rest = if is_stall || end < text.len() { "*" } else { "" };
+    format!("{SYMPTOM}{}{rest}", &text[..end])
+}
+
 /// Whether bytes that cause a fault of this class are an exploit.
 pub(super) fn can_end_peer(class: Class) -> bool {
     class.severity() == 1 || class == Class::Panic
@@ -239,11 +259,37 @@ mod tests {
     }
 
     #[test]
+    fn a_typed_cause_matches_its_fault_in_other_words_and_no_other_fault() {
+        let with = |detail: &str, symptom: Json| {
+            outcome(
+                "client",
+                "wrong-value",
+                detail,
+                json!({ "about": { "api": "M", "version": 0, "symptom": symptom } }),
+            )
+        };
+        let wrong = |path: &str| json!({ "kind": "wrong-value", "api": "M", "fields": [path] });
+        let cause = typed_cause_of([&with("one sentence", wrong("A[0].B"))]);
+        assert_eq!(cause, ["symptom: wrong-value in M at B"]);
+        assert!(matches_symptom(&cause[0], &with("another sentence", wrong("C[3].B"))));
+        assert!(!matches_symptom(&cause[0], &with("one sentence", wrong("A[0].C"))));
+
+        let stall =
+            |repeats: &[&str]| json!({ "kind": "records-stall", "stall": { "stuck": true, "repeats": repeats } });
+        let cause = typed_cause_of([&with("", stall(&["Fetch"]))]);
+        assert!(matches_symptom(&cause[0], &with("", stall(&["Fetch", "Metadata"]))), "{cause:?}");
+
+        let quoting = with("", json!({ "kind": "wrong-value", "message": "no {a/b\n" }));
+        let cause = typed_cause_of([&quoting]);
+        assert!(matches_symptom(&cause[0], &quoting) && lint(&cause[0], false).is_none(), "{cause:?}");
+    }
+
+    #[test]
     fn the_cause_of_a_crash_does_not_say_how_to_trigger_it() {
         let detail = "the broker died at ff ff 7f of 0x7fffffff; the request had this fault: a count of -2";
         let crash = outcome("broker", "crash", detail, Json::Null);
         assert_eq!(cause_of([&crash]), ["the broker died at * of *"]);
-        assert!(matches(&crash, &cause_of([&crash])));
+        assert!(matches(&crash, &typed_cause_of([&crash])));
         for pattern in ["* ff ff 7f *", "*0x7fffffff*", "*; the request had this fault: a count*"] {
             assert!(lint(pattern, true).is_some() && lint(pattern, false).is_none(), "{pattern}");
         }

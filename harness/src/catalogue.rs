@@ -285,7 +285,7 @@ impl Catalogue {
     pub(crate) fn add_aspects<'o>(&self, outcomes: impl IntoIterator<Item = &'o mut Outcome>) {
         let inputs = self.inputs();
         for outcome in outcomes.into_iter().filter(|outcome| outcome.aspect.is_none()) {
-            let of_successor = || inputs.get(&base::case::history::successor(&outcome.case)?.to_string());
+            let of_successor = || inputs.get(&base::stored::ids::successor(&outcome.case)?.to_string());
             outcome.input = inputs.get(&outcome.case).or_else(of_successor).map(|input| (*input).to_owned());
             outcome.aspect = Some(Aspect::of(outcome.input.as_deref()));
         }

@@ -5,6 +5,7 @@
 
 pub mod bundles;
 pub mod editions;
+pub mod ids;
 pub mod manifests;
 pub mod recordings;
 pub mod releases;

@@ -5,8 +5,8 @@ use std::fmt;
 
 use crate::findings::comparison::{Age, Comparison, KeyRef, Upgraded, checks, passes, upgraded};
 use crate::words::{deviates, rank, word};
-use base::case::history::{self, Release};
 use base::rows::{Class, Kind, Op, Outcome, Repeats, Results, Role, Status, Verdict};
+use base::stored::ids::{self, Release};
 use show::text::visible_line;
 
 /// Identifies an outcome across runs.
@@ -146,7 +146,7 @@ fn changed_cases(a: &Results, b: &Results) -> BTreeSet<String> {
     let ids: BTreeSet<&String> = a.outcomes.iter().chain(&b.outcomes).map(|outcome| &outcome.case).collect();
     let changed = |id: &String| {
         let has_other_level = before.get(id).zip(after.get(id)).is_some_and(|(before, after)| before != after);
-        history::changed(&then, &now, id).or_else(|| has_other_level.then(|| id.clone()))
+        ids::changed(&then, &now, id).or_else(|| has_other_level.then(|| id.clone()))
     };
     ids.into_iter().filter_map(changed).collect()
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::words::word;
-use base::case::history::Release;
 use base::rows::{Peer, Results, Role, Status};
+use base::stored::ids::Release;
 
 /// Returns the sorted union of several runs. The result has the seed of the first run, and is partial if any run is.
 ///

@@ -36,7 +36,7 @@ impl OnlyFailed {
         if !of_load.is_empty() {
             output::tell("--only-failed leaves out the checks under load: `stress` or a whole profile repeats them");
         }
-        let ids = BTreeSet::from_iter(others.iter().map(|outcome| base::case::history::current(&outcome.case)));
+        let ids = BTreeSet::from_iter(others.iter().map(|outcome| base::stored::ids::current(&outcome.case)));
         // A report may come from anybody, and a glob in it would select more.
         *cases = ids.into_iter().filter(|id| !is_glob(id)).collect();
         match cases.is_empty() {

@@ -2,10 +2,10 @@
 
 use super::{Exit, Failure};
 use crate::catalogue::{Catalogue, Sample, Selection};
-use base::case::history::{self, Release};
 use base::case::ledger;
 use base::pattern::{is_glob, nearest};
 use base::rows::{CaseInfo, CheckId, Results, Role};
+use base::stored::ids::{self, Release};
 use base::{api, output};
 use cases::kebab;
 use show::text::counted;
@@ -49,7 +49,7 @@ pub fn infos_of(results: &Results, cases: &Catalogue) -> BTreeMap<String, CaseIn
     let rules: BTreeMap<&str, &str> = cases.vectors.cases.iter().map(|case| (&*case.id, &*case.rule.id)).collect();
     for id in results.outcomes.iter().map(|outcome| &outcome.case).collect::<BTreeSet<_>>() {
         let of_rule = rules.get(&**id).is_some_and(|rule| then.differs_in(&now, &format!("rule/{rule}")));
-        let requires = match (infos.get(id), history::successor(id)) {
+        let requires = match (infos.get(id), ids::successor(id)) {
             (None, Some(successor)) => {
                 format!("This case has been retired since the run. Its successor is {successor}.")
             }
@@ -68,7 +68,7 @@ pub fn infos_of(results: &Results, cases: &Catalogue) -> BTreeMap<String, CaseIn
 pub fn tell_changes(results: &Results) {
     let (then, now) = (Release::of(&results.run), Release::current());
     let ids: BTreeSet<&str> = results.outcomes.iter().map(|outcome| &*outcome.case).collect();
-    let mut changed = ids.into_iter().filter(|id| history::changed(&then, &now, id).is_some());
+    let mut changed = ids.into_iter().filter(|id| ids::changed(&then, &now, id).is_some());
     if let Some(first) = changed.next() {
         let count = counted(1 + changed.count(), "case");
         output::tell(format_args!("note: {count} changed since this run, such as {}", show::text::visible_line(first)));
@@ -77,7 +77,7 @@ pub fn tell_changes(results: &Results) {
 
 /// Parses a case id or glob on the command line. A retired id stands for its successor.
 pub fn case_id(text: &str) -> Result<String, Infallible> {
-    Ok(history::current(text))
+    Ok(ids::current(text))
 }
 
 /// The pattern that loads the case of a stored check. Only the generated cases of brokers are built one by one. Any other

@@ -4,7 +4,6 @@ pub mod bundled;
 pub mod cite;
 pub mod expect;
 pub mod file;
-pub mod history;
 pub mod ids;
 pub mod input;
 pub mod ledger;

@@ -6,10 +6,10 @@ use super::known::listed;
 use super::known::{Known, shared};
 use super::tools::Requirement;
 use super::{Handshake, Login};
-use crate::case::history;
 use crate::files;
 use crate::format::{self, Format};
 use crate::rows::Role;
+use crate::stored::ids;
 use anyhow::{Context as _, bail};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -400,7 +400,7 @@ fn parse(path: &Path, text: &str, beside: &[(PathBuf, String)]) -> anyhow::Resul
             anyhow::anyhow!("{}: {}", at(offset), format::newer_toml(text).as_deref().unwrap_or(error.message()))
         })?;
     manifest.listed_as = keys.as_ref().map(listed::ids).unwrap_or_default();
-    manifest.known.iter_mut().flat_map(|entry| &mut entry.cases).for_each(|id| *id = history::current(id));
+    manifest.known.iter_mut().flat_map(|entry| &mut entry.cases).for_each(|id| *id = ids::current(id));
     let wrong = |key: &str, what: &str| {
         let offset = text.match_indices(key).find(|(at, _)| *at == 0 || text[..*at].ends_with('\n'));
         anyhow::anyhow!("{}: {what}", at(offset.map_or(0, |(at, _)| at)))

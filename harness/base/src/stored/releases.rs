@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::case::history::Release;
 use crate::files::LOCAL;
 use crate::rows::Run;
+use crate::stored::ids::Release;
 
 fn is_before(run: &Run, release: &str) -> bool {
     Release::of(run) < Release::named(release)

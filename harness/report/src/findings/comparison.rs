@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::summary::state::is_judged;
 use crate::words::rank;
-use base::case::history;
 use base::peer::{is_severe, is_withheld};
 use base::rows::{Cause, Kind, Level, Named, Op, Outcome, Reason, Repeats, Results, Role, Verdict, without_amounts};
+use base::stored::ids;
 use base::stored::releases::have_other_words;
 
 /// Identifies a check across runs. It borrows its texts, because a run may have a million.
@@ -29,7 +29,7 @@ impl<'r> KeyRef<'r> {
     /// The key of `outcome`, with `peer` as the peer's name. A retired case goes by the id of its successor.
     pub fn of(outcome: &'r Outcome, peer: &'r str) -> KeyRef<'r> {
         let Outcome { role, case, version, op, .. } = outcome;
-        let case = history::successor(case).map_or(Cow::Borrowed(&**case), Cow::Owned);
+        let case = ids::successor(case).map_or(Cow::Borrowed(&**case), Cow::Owned);
         KeyRef { role: *role, peer, case, version: *version, op: *op }
     }
 }

@@ -6,8 +6,8 @@ use anyhow::{bail, ensure};
 use show::text::counted;
 
 use super::Audit;
-use base::case::history::Release;
 use base::rows::{Op, Outcome, Results, Verdict, word};
+use base::stored::ids::Release;
 use brokers::transcript::WITHHELD;
 use report::ROWS;
 

@@ -29,7 +29,7 @@ struct KnownFile {
 pub(super) fn read(path: &Path, vectors: &[PathBuf]) -> Result<Vec<Known>, Failure> {
     let wrong = |what: anyhow::Error| Failure::usage(format!("--known {}: {what}", path.display()));
     let mut known = parse_known(path).map_err(wrong)?;
-    known.iter_mut().flat_map(|entry| &mut entry.cases).for_each(|id| *id = base::case::history::current(id));
+    known.iter_mut().flat_map(|entry| &mut entry.cases).for_each(|id| *id = base::stored::ids::current(id));
     let named: Vec<String> = known.iter().flat_map(|entry| entry.cases.clone()).collect();
     if !named.is_empty() {
         let ids = cases_like(&named, vectors)?.list_with_load().into_iter().map(|case| case.id);

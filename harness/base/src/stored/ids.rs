@@ -1,8 +1,8 @@
 //! What became of the cases of earlier releases: `vectors/ids.txt` names successors, and `vectors/corrected.txt` lists
 //! corrections.
 
-use super::bundled;
-use super::ledger::{self, Content};
+use crate::case::bundled;
+use crate::case::ledger::{self, Content};
 use crate::rows::Run;
 use crate::{output, pattern};
 use std::sync::LazyLock;

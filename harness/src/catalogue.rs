@@ -12,7 +12,7 @@ use base::api;
 use base::case::{Lint, cite, file};
 use base::parallel::{beside, cores, in_parts};
 use base::pattern::Patterns;
-use base::rows::{Aspect, CaseInfo, CheckId, Level, Origin, Outcome, Role};
+use base::rows::{CaseInfo, CheckId, Level, Origin, Role};
 use brokers::case::Source;
 use brokers::generate::tables::harmless;
 use brokers::generate::{self, Extent, Wanted};
@@ -279,16 +279,6 @@ impl Catalogue {
             inputs.extend(head.versions.iter().map(|version| (head.id(version), input)));
         }
         inputs
-    }
-
-    /// Gives the rows of earlier releases the aspect that their cases have today.
-    pub(crate) fn add_aspects<'o>(&self, outcomes: impl IntoIterator<Item = &'o mut Outcome>) {
-        let inputs = self.inputs();
-        for outcome in outcomes.into_iter().filter(|outcome| outcome.aspect.is_none()) {
-            let of_successor = || inputs.get(&base::stored::ids::successor(&outcome.case)?.to_string());
-            outcome.input = inputs.get(&outcome.case).or_else(of_successor).map(|input| (*input).to_owned());
-            outcome.aspect = Some(Aspect::of(outcome.input.as_deref()));
-        }
     }
 
     /// The description of each case, by id.

@@ -5,6 +5,8 @@
 
 pub mod bundles;
 pub mod editions;
+pub mod forms;
+pub mod histories;
 pub mod ids;
 pub mod manifests;
 pub mod recordings;

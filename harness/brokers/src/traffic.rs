@@ -123,7 +123,7 @@ impl Traffic {
     }
 }
 
-/// What a recording has of one attempt. Those before format 8 have no traffic.
+/// What a recording has of one attempt. It may have no traffic.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Record {
     #[serde(flatten)]

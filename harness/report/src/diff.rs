@@ -6,7 +6,7 @@ use std::fmt;
 use crate::findings::comparison::{Age, Comparison, KeyRef, Upgraded, checks, passes, upgraded};
 use crate::words::{deviates, rank, word};
 use base::rows::{Class, Kind, Op, Outcome, Repeats, Results, Role, Status, Verdict};
-use base::stored::ids::{self, Release};
+use base::stored::{ids, releases::Release};
 use show::text::visible_line;
 
 /// Identifies an outcome across runs.

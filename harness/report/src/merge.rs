@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::words::word;
 use base::rows::{Peer, Results, Role, Status};
-use base::stored::ids::Release;
+use base::stored::releases::Release;
 
 /// Returns the sorted union of several runs. The result has the seed of the first run, and is partial if any run is.
 ///

@@ -177,7 +177,7 @@ fn judge(cases: &Catalogue, files: &[PathBuf], keep: Keep) -> anyhow::Result<Opt
     let run = Run { suite, cases_sha256, partial: is_partial, ..run };
     let mut results = Results { run, peers: gathered.peers, outcomes: gathered.outcomes };
     results.sort();
-    cases.add_aspects(&mut results.outcomes);
+    stored::ids::add_aspects(&mut results.outcomes, &cases.inputs());
     Ok(Some((results, whole && !is_partial, notes)))
 }
 

@@ -5,7 +5,7 @@ use super::selection::{cases_of, infos_of};
 use base::files;
 use base::peer::withhold_breaches;
 use base::rows::{Outcome, Repeats, Results, Row};
-use base::stored::{editions, releases};
+use base::stored::{editions, ids, releases};
 use report::bundle::certificate;
 use report::bundle::{self, Archive};
 use report::summary::success::Success;
@@ -81,7 +81,7 @@ pub(super) fn render(
     dates: &Dates,
 ) -> Result<Success, Failure> {
     let cases = cases_of(results)?;
-    cases.add_aspects(results.outcomes.iter_mut().chain(&mut repeats.shared));
+    ids::add_aspects(results.outcomes.iter_mut().chain(&mut repeats.shared), &cases.inputs());
     // The writer would otherwise sort a copy.
     results.sort();
     report::folder::begin(out, inputs)?;

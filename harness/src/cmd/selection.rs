@@ -5,7 +5,7 @@ use crate::catalogue::{Catalogue, Sample, Selection};
 use base::case::ledger;
 use base::pattern::{is_glob, nearest};
 use base::rows::{CaseInfo, CheckId, Results, Role};
-use base::stored::ids::{self, Release};
+use base::stored::{ids, releases::Release};
 use base::{api, output};
 use cases::kebab;
 use show::text::counted;
@@ -105,7 +105,7 @@ pub fn loaded(cases: Result<Catalogue, Vec<String>>, outside: &[PathBuf]) -> Res
 
 /// Returns the error for an unknown case id, and suggests the most similar ids.
 pub fn unknown_case(id: &str) -> Failure {
-    if history::is_retired(id) {
+    if ids::is_retired(id) {
         return Failure::usage(format!("the case {id:?} is retired, and has no successor"));
     }
     let of_messages =

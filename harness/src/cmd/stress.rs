@@ -215,7 +215,7 @@ impl Args {
         let usual =
             Settings::new(&named.scratch_prefix([0; 6]), self.seed, self.rate, Duration::from_secs(self.patience));
         let is_of_broker = self.client.is_none() && self.command.is_empty();
-        let all = Part::all().filter(|part| is_of_broker || !Part::SINCE_FORMAT_4.contains(part));
+        let all = Part::all().filter(|part| is_of_broker || !Part::OF_OWN_CLIENTS.contains(part));
         Settings {
             parts: if self.work.is_empty() { all.collect() } else { self.work.iter().copied().collect() },
             trusts_leader: self.acks == "1",

@@ -76,6 +76,14 @@ fn a_module_uses_only_the_modules_before_it() {
     }
 }
 
+#[test]
+fn only_the_door_knows_the_number_of_an_earlier_format() {
+    let number = regex_lite::Regex::new(r"[Ff]ormats? (before|from) \d|\bformat [<>]=? \d").unwrap();
+    for (path, text) in harness_files().filter(|(path, _)| !path.to_string_lossy().contains("base/src/stored")) {
+        assert!(!number.is_match(&text), "{}: move that to base/src/stored", path.display());
+    }
+}
+
 /// The module of a source, such as `["brokers", "judge"]`.
 fn module_of(path: &str) -> Vec<String> {
     path.trim_end_matches(".rs").trim_end_matches("/mod").split('/').map(str::to_owned).collect()

@@ -1,9 +1,10 @@
-//! What became of the cases of earlier releases: `vectors/ids.txt` names successors, and `vectors/corrected.txt` lists
-//! corrections.
+//! What became of the cases of earlier releases. `vectors/ids.txt` names the successors of retired ones.
 
-use crate::case::bundled;
+use std::collections::HashMap;
+
+use super::releases::{Release, key_of};
 use crate::case::ledger::{self, Content};
-use crate::rows::Run;
+use crate::rows::{Aspect, Outcome};
 use crate::{output, pattern};
 use std::sync::LazyLock;
 
@@ -16,54 +17,9 @@ static SUCCESSORS: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| {
     ledger::retired().filter_map(successor).collect()
 });
 
-/// Keys as in `ids.txt`, or globs of such keys, each with the last release that had the case in an older form.
-static CORRECTED: LazyLock<Vec<(&str, Release)>> = LazyLock::new(|| {
-    let lines = bundled::text("corrected.txt").lines().filter(|line| !line.starts_with('#'));
-    lines.filter_map(|line| line.split_once(' ')).map(|(key, release)| (key, Release::named(release))).collect()
-});
-
-/// A release of the suite. Earlier ones are smaller.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Release(Vec<u64>);
-
-impl Release {
-    /// The first two releases both called themselves 0.1.0, so they go by their commits.
-    pub fn named(name: &str) -> Release {
-        Release(match name {
-            "b277411" => vec![0, 0],
-            "b55bd21" => vec![0, 1, 0],
-            version => version.split(['.', '-']).map_while(|number| number.parse().ok()).collect(),
-        })
-    }
-
-    /// This release.
-    pub fn current() -> Release {
-        Release::named(env!("CARGO_PKG_VERSION"))
-    }
-
-    /// The release that made a run. The first one wrote no start time.
-    pub fn of(run: &Run) -> Release {
-        Release::named(if run.suite == "0.1.0" && run.started.is_none() { "b277411" } else { &run.suite })
-    }
-
-    /// Whether a case or a rule was corrected between this release and `other`. `id` is a full case id or `rule/NAME`.
-    pub fn differs_in(&self, other: &Release, id: &str) -> bool {
-        let (between, key) = (self.min(other)..self.max(other), key_of(id));
-        CORRECTED.iter().any(|(glob, last)| between.contains(&last) && pattern::matches(glob, &key))
-    }
-}
-
 /// Returns the id that a case has today, if it was retired, or corrected between these releases.
 pub fn changed(then: &Release, now: &Release, id: &str) -> Option<String> {
     successor(id).or_else(|| then.differs_in(now, id).then(|| id.to_owned()))
-}
-
-/// Drops the version from a case id.
-fn key_of(id: &str) -> String {
-    match id.split('/').collect::<Vec<_>>()[..] {
-        [role, api, _, slug] => format!("{role}/{api}/{slug}"),
-        _ => id.to_owned(),
-    }
 }
 
 pub fn is_retired(id: &str) -> bool {
@@ -99,14 +55,11 @@ pub fn current(id: &str) -> String {
     format!("{{{id},{successors}}}")
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_correction_names_an_earlier_release() {
-        for (key, last) in CORRECTED.iter() {
-            assert!((Release::named("b277411")..Release::current()).contains(last), "{key}");
-        }
+/// Gives each row without an aspect the one that its case has today. `inputs` has the kind of each invalid input, by id.
+pub fn add_aspects<'o>(outcomes: impl IntoIterator<Item = &'o mut Outcome>, inputs: &HashMap<String, &str>) {
+    for outcome in outcomes.into_iter().filter(|outcome| outcome.aspect.is_none()) {
+        let input = inputs.get(&outcome.case).or_else(|| inputs.get(&successor(&outcome.case)?));
+        outcome.input = input.map(|input| (*input).to_owned());
+        outcome.aspect = Some(Aspect::of(outcome.input.as_deref()));
     }
 }

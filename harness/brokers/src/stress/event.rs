@@ -41,8 +41,8 @@ pub enum Part {
 }
 
 impl Part {
-    /// The parts that a history of format 3 lacks.
-    pub const SINCE_FORMAT_4: [Part; 4] = [Part::Pipeline, Part::ConsumerGroups, Part::MixedGroups, Part::ShareGroups];
+    /// The parts that no adapter of a real client can do.
+    pub const OF_OWN_CLIENTS: [Part; 4] = [Part::Pipeline, Part::ConsumerGroups, Part::MixedGroups, Part::ShareGroups];
 
     pub fn all() -> impl Iterator<Item = Part> {
         <Part as clap::ValueEnum>::value_variants().iter().copied()

@@ -20,6 +20,7 @@ use super::view::{Fate, View};
 use super::{story, timeline};
 use base::judge::{Judgement, Subject, outcome_of};
 use base::rows::{Kind, Level, Op, Outcome, Peer, Reason, Results, Role, Run, Story, Verdict, word};
+use base::stored::histories::has_invariants;
 
 /// The most events that a finding shows.
 const EVENTS: usize = 20;
@@ -171,7 +172,7 @@ fn judgement(head: &Head, view: &View, anomaly: &Anomaly, tally: &Tally) -> Judg
         _ if anomaly.slug == TWO_OWNERS && view.owns.is_empty() => {
             Judgement::of(Verdict::Unsupported, "the history does not say who owned a partition")
         }
-        _ if [WRONG_ANSWER, ODD_ANSWER].contains(&anomaly.slug) && head.format < 8 => {
+        _ if [WRONG_ANSWER, ODD_ANSWER].contains(&anomaly.slug) && !has_invariants(head.format) => {
             Judgement::of(Verdict::Unsupported, "the history is from before the invariants")
         }
         _ if anomaly.slug == FORGOTTEN_PRODUCER && !view.faults.iter().any(|fault| fault.what == "kill") => {

@@ -5,6 +5,7 @@ use std::io::{BufRead, Read as _};
 use std::ops::Range;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
+use base::stored::histories;
 use records::Codec;
 
 use super::event::{Defect, Event, Head, Loss, Op, Part, Phase, Place, Process, Span, Time, TroubleKind, Value};
@@ -283,12 +284,8 @@ impl History {
                     if let Some(why) = base::format::newer_json(line) {
                         bail!(why);
                     }
-                    let mut head: Head =
-                        serde_json::from_slice(line).map_err(|error| anyhow!("not the start of a history: {error}"))?;
-                    if head.format < 4 {
-                        let why = "the release that wrote the history had no such work";
-                        head.left_out.extend(Part::SINCE_FORMAT_4.map(|part| (part, why.to_owned())));
-                    }
+                    let head: Head =
+                        histories::head(line).map_err(|error| anyhow!("not the start of a history: {error}"))?;
                     ensure!(head.partitions.len() <= Place::MAX.into(), "there are too many partitions");
                     loaded = Some((head.clone(), History::new(&head)));
                 }

@@ -34,7 +34,7 @@ pub struct Ran {
     /// What the client did not get done on a healthy cluster, even in the longer try.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stuck: Option<String>,
-    /// When each event happened, in milliseconds since the first. Formats before 5 lack it.
+    /// When each event happened, in milliseconds since the first. A recording may lack it.
     #[serde(default)]
     pub times: Vec<u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -116,7 +116,7 @@ pub enum Event {
     /// The fault struck a request. `body` is the response in hex, if the fault made one.
     Struck {
         node: i32,
-        /// The index of the fault in its case. Formats before 7 lack it.
+        /// The index of the fault in its case. A recording may lack it.
         #[serde(default)]
         fault: usize,
         what: String,

@@ -7,7 +7,7 @@ use show::text::counted;
 
 use super::Audit;
 use base::rows::{Op, Outcome, Results, Verdict, word};
-use base::stored::ids::Release;
+use base::stored::releases::Release;
 use brokers::transcript::WITHHELD;
 use report::ROWS;
 

@@ -189,5 +189,5 @@ pub fn left_out(client: &Client) -> impl Iterator<Item = (Part, String)> {
     [Some(copy), lacks(Part::Transactions, Feature::ReadCommitted), lacks(Part::Groups, Feature::Group)]
         .into_iter()
         .flatten()
-        .chain(Part::SINCE_FORMAT_4.map(|part| (part, "only the suite's own clients do this work".to_owned())))
+        .chain(Part::OF_OWN_CLIENTS.map(|part| (part, "only the suite's own clients do this work".to_owned())))
 }

@@ -690,7 +690,7 @@ mod tests {
 
     #[test]
     fn a_transcript_is_all_that_a_judge_needs() {
-        let frame = |frame: &str| json!({ "frame": frame });
+        let frame = |frame: &str| json!({ "frame": frame.replace(' ', "") });
         let fail = |class| (Verdict::Fail, Some(class));
         assert_eq!(judged(json!(0), frame(ANSWER)), (Verdict::Pass, None));
         assert_eq!(judged(json!(42), frame(ANSWER)), fail(Class::ErrorHidden));

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use base::rows::{Aspect, Outcome, Results, Role};
+use base::rows::{Aspect, Kind, Outcome, Results, Role, Symptom};
 use kafka_conform::tester::fake_broker;
 use report::findings;
 use serde_json::{Value as Json, json};
@@ -52,17 +52,21 @@ fn failure(api: &str, class: &str, detail: &str) -> Outcome {
     serde_json::from_value(row).unwrap()
 }
 
+fn in_step(outcome: Outcome, symptom: Symptom) -> Outcome {
+    let symptom = Symptom { step: Some(1), ..symptom.in_request(&outcome.api) };
+    let about = json!({ "api": outcome.api, "version": outcome.version, "symptom": symptom });
+    Outcome { about: serde_json::from_value(about).unwrap(), ..outcome }
+}
+
 fn wrong_field(case: &str, path: &str, got: Json, want: Json) -> Outcome {
-    Outcome {
+    let text = format!("{path} does not have the expected value");
+    let outcome = Outcome {
         case: format!("broker/produce/v9/{case}"),
         got: Some(json!({ "values": { path: got } })),
         want: Some(json!({ path: want })),
-        ..failure(
-            "Produce",
-            "wrong-value",
-            &format!("step 1 (Produce version 9): {path} does not have the expected value"),
-        )
-    }
+        ..failure("Produce", "wrong-value", &format!("step 1 (Produce version 9): {text}"))
+    };
+    in_step(outcome, Kind::WrongValue.saying(text).at(path, Some(&got)))
 }
 
 #[test]
@@ -201,7 +205,10 @@ fn names_checksums_steps_and_versions_do_not_split_a_finding() {
         "step 3 (Fetch version 12): the batch of conform-19b6a2c3d4e-ffe0aa77bc01-other has the checksum deadbeef",
         "the batch of \"orders\" has the checksum 7",
     ];
-    let outcomes = details.map(|detail| failure("Fetch", "wrong-value", detail));
+    let outcomes = details.map(|detail| {
+        let text = detail.split_once("): ").map_or(detail, |(_, text)| text);
+        in_step(failure("Fetch", "wrong-value", detail), Kind::WrongValue.saying(text))
+    });
     assert_eq!(findings::among(outcomes.iter()).len(), 1);
     let refused = [3, 56].map(|code| wrong_field("x", "Responses[].ErrorCode", json!([code]), json!(0)));
     assert_eq!(findings::among(refused.iter()).len(), 2);

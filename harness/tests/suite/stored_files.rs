@@ -313,8 +313,8 @@ fn manifests_cases_and_scripts_load() {
     const SAMPLES: &str = "{codec/sasl-handshake-request,broker/api-versions,client/alter-configs}/*/sample";
     let folder = tempfile::tempdir().unwrap();
     for adapter in samples("adapter") {
-        let (code, printed, said) = suite(folder.path(), &["peers", "list", "--adapters", &adapter]);
-        assert!(code == Some(0) && printed.contains("sample@"), "{adapter}: {said}");
+        let manifests = base::peer::manifests(&[adapter.clone().into()]).unwrap();
+        assert!(manifests.iter().any(|manifest| manifest.name == "sample"), "{adapter}");
     }
     for vectors in sample(samples("vectors")) {
         let (_, printed, said) = suite(folder.path(), &["list", SAMPLES, "--vectors", &vectors]);

@@ -275,7 +275,8 @@ fn a_second_look_at_a_session_keeps_only_a_loss() {
         ("..l", 20_000, 2, Verdict::Pass, 1),
     ] {
         let case = "client/produce/v9/session-commit".to_owned();
-        let pass = Outcome { case, elapsed_ms, ..of_letter('.', Ran::Alone).outcome };
+        let origin = crate::rows::Origin::Session { work: "commit".into(), trouble: "closed".into() };
+        let pass = Outcome { case, origin, elapsed_ms, ..of_letter('.', Ran::Alone).outcome };
         let fail = |class: Class| Outcome {
             verdict: Verdict::Fail,
             class: Some(class),

@@ -361,6 +361,14 @@ mod tests {
         // A list of checks may have those that no default run has.
         let list = [list, Vec::from_iter(Catalogue::all().list().into_iter().filter(|case| case.role == Role::Broker))]
             .concat();
+        let mut sorted = Vec::from_iter(list.iter().map(|case| case.id.as_str()));
+        sorted.sort_unstable();
+        // Matching each glob against all ids takes a minute.
+        let candidates = |glob: &String| {
+            let start = glob.split(['*', '?', '[', '{', '!']).next().unwrap();
+            let from = sorted.partition_point(|id| *id < start);
+            sorted[from..from + sorted[from..].partition_point(|id| id.starts_with(start))].to_vec()
+        };
         let all = base::peer::manifests(&[]).unwrap();
         let peers =
             all.iter().flat_map(|peer| peer.versions.iter().map(move |version| format!("{}@{version}", peer.name)));
@@ -375,7 +383,7 @@ mod tests {
                     let globs = base::pattern::Globs::new(std::slice::from_ref(pattern)).unwrap();
                     assert!(met.iter().any(|id| globs.matches(id)), "{}: {pattern}", manifest.name);
                 }
-                let wrong = entry.lint(list.iter().map(|case| case.id.as_str()));
+                let wrong = entry.lint(Vec::from_iter(entry.cases.iter().flat_map(candidates)).into_iter());
                 assert!(wrong.is_empty(), "{}: {}: {wrong:?}", manifest.name, entry.why);
                 assert!(
                     manifest.versions.iter().any(|version| entry.is_for(version)),

@@ -13,3 +13,7 @@ pub mod stress;
 pub mod tester;
 
 use data as _;
+
+#[cfg(test)]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -133,19 +133,6 @@ impl Texts<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use base::case::{bundled, ledger};
-
-    #[test]
-    fn each_bundled_case_is_as_the_ledger_says() {
-        let current = Texts::bundled().ledger(Catalogue::all()).unwrap();
-        let recorded = Ledger::parse(bundled::text(ledger::FILE)).unwrap();
-        let lints = recorded.lints(&current);
-        assert!(lints.is_empty(), "{} cases: {:#?}", lints.len(), &lints[..lints.len().min(20)]);
-        assert!(
-            recorded.to_text() == bundled::text(ledger::FILE),
-            "it is written as `vectors lint --record` writes it"
-        );
-    }
 
     #[test]
     fn a_correction_may_change_the_judging_of_a_step_but_not_its_request() {

@@ -72,10 +72,7 @@ mod variations;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Every third item of a slow sweep. The weekly job sets the variable, and gets all.
-fn sample<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-    all.into_iter().step_by(if std::env::var_os("KAFKA_CONFORM_WHOLE_SWEEPS").is_some() { 1 } else { 3 })
-}
+use kafka_conform::tester::sample;
 
 /// The binary that tests start.
 fn binary() -> String {

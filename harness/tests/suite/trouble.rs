@@ -34,7 +34,7 @@ type Row = (&'static str, &'static str);
 
 /// No setup sends CreatePartitions. The other cases are enough for a parallel phase.
 const CERTIFY: Row = (
-    "certify broker BROKER --allow-writes --case broker/{create-partitions/*/more-*,list-offsets/v[5-8]/*}",
+    "certify broker BROKER --allow-writes --case broker/{create-partitions/*/more-*,list-offsets/v[5-8]/{by,empty,end,harmless,leader,start,unknown}-*}",
     "CreatePartitions",
 );
 const DIFF: Row =
@@ -48,7 +48,7 @@ const INTEROP: Row = (
 );
 const PROXY: Row = ("proxy --upstream BROKER --listen 0", "Metadata");
 const MATRIX: Row = (
-    "matrix --adapters ours --peer ours --case broker/{create-partitions/*/more-*,list-offsets/v[5-8]/*}",
+    "matrix --adapters ours --peer ours --case broker/{create-partitions/*/more-*,list-offsets/v[5-8]/{by,empty,end,harmless,leader,start,unknown}-*}",
     "CreatePartitions",
 );
 const REPEAT: Row =

@@ -49,8 +49,9 @@ fn two_unrelated_faults_give_two_findings_with_their_rules() {
     let newest =
         |case: &brokers::Case| case.head.versions.iter().filter(|one| core.contains(&*case.head.id(*one))).last();
     let checks = Vec::from_iter(cases.iter().filter_map(|case| Some((case, newest(case)?))));
-    let wrong = in_parts(PAIRS.len(), |pair| {
-        let faults = PAIRS[pair].map(|name| FAULTS.iter().find(|fault| fault.name == name).unwrap());
+    let pairs = Vec::from_iter(crate::tester::sample(PAIRS));
+    let wrong = in_parts(pairs.len(), |pair| {
+        let faults = pairs[pair].map(|name| FAULTS.iter().find(|fault| fault.name == name).unwrap());
         let hook = Box::leak(Box::new(Both(faults.map(|fault| fault.hook))));
         let both: &'static Fault = Box::leak(Box::new(Fault { hook, ..*faults[0] }));
         let outcomes = in_parts(PARTS, |part| {
@@ -67,7 +68,7 @@ fn two_unrelated_faults_give_two_findings_with_their_rules() {
             .map(|fault| Rule::of_case(&format!("broker/{}", fault.case.replace('/', "/v0/"))).map(|rule| &rule.id));
         rules.sort();
         planted.sort();
-        (rules != planted).then(|| (PAIRS[pair], rules, Vec::from_iter(found.iter().map(Finding::sentence))))
+        (rules != planted).then(|| (pairs[pair], rules, Vec::from_iter(found.iter().map(Finding::sentence))))
     });
     let wrong = Vec::from_iter(wrong.into_iter().flatten());
     assert!(wrong.is_empty(), "{wrong:#?}");

@@ -78,7 +78,11 @@ fn a_fatal_error_in_any_step_of_core_is_never_a_plain_pass() {
         steps.extend((0..answered.count()).map(|step| (words[0], words[1].parse::<VersionRange>().unwrap(), step)));
     }
     assert!(steps.len() > 200, "{}", steps.len());
-    let steps = Mutex::new(steps);
+    let is_exception = |(name, _, step): &(&str, _, usize)| {
+        EXCEPTIONS.iter().any(|(glob, _)| fast_glob::glob_match(glob, format!("{name} {}", step + 1)))
+    };
+    let (exceptions, others): (Vec<_>, Vec<_>) = steps.into_iter().partition(is_exception);
+    let steps = Mutex::new(Vec::from_iter(crate::sample(others).chain(exceptions)));
     let unnoticed = in_parts(4, |_| {
         let aim = Arc::new(Mutex::new(Aim::default()));
         let shared = aim.clone();

@@ -11,9 +11,12 @@ fn with(mut row: Json, more: Json) -> Json {
 fn run(rows: &[&Json]) -> Results {
     let outcome = |(number, row): (usize, &&Json)| {
         let plain = json!({ "peer": "p@1", "role": "client", "message": "M", "api": "Fetch", "version": 4, "op": "drive",
-            "case": format!("client/fetch/v4/session-{number}"), "level": "must", "verdict": "pass", "elapsed_ms": 0,
-            "origin": { "session": { "work": "consumer", "trouble": "closed" } } });
-        serde_json::from_value(with(plain, (*row).clone())).unwrap()
+            "case": format!("client/fetch/v4/session-{number}"), "level": "must", "verdict": "pass", "elapsed_ms": 0 });
+        let mut row = with(plain, (*row).clone());
+        if row["role"] == "client" {
+            row["origin"] = json!({ "session": { "work": "consumer", "trouble": "closed" } });
+        }
+        serde_json::from_value(row).unwrap()
     };
     Results { run: Run::default(), peers: Vec::new(), outcomes: rows.iter().enumerate().map(outcome).collect() }
 }

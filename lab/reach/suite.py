@@ -13,7 +13,6 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from pathlib import Path
 
-import signals
 from kit.suite import Binary, outcomes
 
 from . import client

@@ -2,11 +2,11 @@
 
 use super::{Adapters, CommandResult, Exit, Failure};
 use base::output;
-use base::peer::{cause_of, manifests, symptom_pattern};
+use base::peer::{cause_of, manifests};
 use base::rows::{Outcome, Results, Verdict, word};
 use serde_json::json;
 use show::text::{counted, visible};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Group the failures of a run by known deviation and by what went wrong
@@ -71,12 +71,7 @@ fn causes(results: &Results) -> CommandResult {
         for ((class, cause), outcomes) in groups {
             let class = class.map(word).unwrap_or_default();
             let line = format!("{:>6} {class} {cause:?}, such as {}", outcomes.len(), outcomes[0].case);
-            let symptoms = BTreeSet::from_iter(outcomes.iter().copied().filter_map(symptom_pattern));
-            let line = symptoms.iter().fold(line, |text, symptom| format!("{text}\n         {symptom:?}"));
-            let json = || {
-                json!({ "peer": peer, "why": why, "class": class, "cause": cause, "symptoms": symptoms,
-                "count": outcomes.len(), "case": outcomes[0].case })
-            };
+            let json = || json!({ "peer": peer, "why": why, "class": class, "cause": cause, "count": outcomes.len(), "case": outcomes[0].case });
             output::result(&format!("{}\n", visible(&line)), json)?;
         }
     }

@@ -7,7 +7,7 @@ pub(super) mod listed;
 pub(super) mod shared;
 pub(super) mod versions;
 
-pub use cause::{cause_of, symptom_pattern, typed_cause_of};
+pub use cause::cause_of;
 
 use super::{Manifest, PeerVersion};
 use crate::case::severe;
@@ -60,6 +60,9 @@ pub struct Known {
     /// A reproduction without this suite. A manifest may omit it only for a severe fault that was not reported yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof: Option<Proof>,
+    /// Whether its `cases` come from [`listed`]. It then needs no `count`.
+    #[serde(skip)]
+    pub is_listed: bool,
 }
 
 /// Reads a string, or a date without quotes, which is a type of its own in TOML.
@@ -80,9 +83,6 @@ fn is_zero(count: &usize) -> bool {
 }
 
 impl Known {
-    /// The `count` of an entry whose `cases` come from [`listed`]. Callers can build an entry as a literal, so it gains no field.
-    const LISTED: usize = u32::MAX as usize;
-
     /// Whether it is about this version of its peer.
     pub fn is_for(&self, version: &str) -> bool {
         versions::contains(&self.version, version)
@@ -182,12 +182,12 @@ impl Known {
     pub fn lint<'c>(&self, ids: impl Iterator<Item = &'c str> + Clone) -> Vec<String> {
         let mut wrong = Vec::new();
         let is_of_cases = self.interop.is_empty();
-        if self.count == Known::LISTED {
+        if self.is_listed {
             wrong.extend(self.lint_listed(ids.clone()));
         } else if self.cases.is_empty() && is_of_cases {
             wrong.push("cases is empty".to_owned());
         }
-        for pattern in self.cases.iter().filter(|_| self.count != Known::LISTED) {
+        for pattern in self.cases.iter().filter(|_| !self.is_listed) {
             match Globs::new(std::slice::from_ref(pattern)) {
                 Err(error) => wrong.push(format!("cases: {error:#}")),
                 // An entry with only `count_all` refers to cases that are not loaded.
@@ -199,7 +199,7 @@ impl Known {
         }
         let is_private = self.reported == "never" && self.is_severe();
         wrong.extend(self.cause.iter().filter_map(|pattern| cause::lint(pattern, is_private)));
-        if self.default_count().max(self.count_all.unwrap_or_default()) == 0 && is_of_cases {
+        if self.default_count().max(self.count_all.unwrap_or_default()) == 0 && is_of_cases && !self.is_listed {
             wrong.push("count is 0: an entry stands for at least one outcome".to_owned());
         }
         if self.proof.as_ref().is_some_and(|proof| proof.run.is_empty() || proof.shows.is_empty()) {
@@ -297,7 +297,7 @@ fn mark_listed_cases(results: &mut Results, name: &str, known: &[Known], is_whol
         let peer = format!("{name}@{version}");
         let Ok(globs) = Globs::new(&entry.cases) else { continue };
         let whole = is_whole(entry);
-        if entry.count == Known::LISTED {
+        if entry.is_listed {
             let listed =
                 results.outcomes.iter_mut().filter(|outcome| outcome.peer == peer && globs.matches(&outcome.case));
             entry.mark_listed(listed.collect(), whole);
@@ -723,7 +723,8 @@ mod tests {
     #[test]
     fn each_listed_check_must_show_the_fault_in_a_whole_run() {
         use Verdict::{Fail, Known, Pass, UnexpectedPass};
-        let entry = known(&["codec/a", "codec/b", "codec/c"], super::Known::LISTED, "wrong-value", "never");
+        let entry = known(&["codec/a", "codec/b", "codec/c"], 0, "wrong-value", "never");
+        let entry = super::Known { is_listed: true, ..entry };
         let entry = [caused(entry, "old")];
         for (whole, of_pass) in [(true, UnexpectedPass), (false, Pass)] {
             let mut run = results(vec![

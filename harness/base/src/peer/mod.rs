@@ -26,7 +26,7 @@ pub use known::{Known, Proof, cause_of, known_failure, known_of, mark_known, wit
 pub use known::{
     entries,
     gaps::{Gap, fail_unlisted_gaps},
-    is_breach, is_severe, is_withheld, public_class, symptom_pattern, typed_cause_of, withhold_all, withhold_breaches,
+    is_breach, is_severe, is_withheld, public_class, withhold_all, withhold_breaches,
 };
 pub use line::{LINE_LIMIT, Said, VALUES_LIMIT, longest_line};
 pub use manifest::Application;

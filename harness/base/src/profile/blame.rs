@@ -7,7 +7,7 @@
 //! A failure moves only to a check of the run that needs no broken rule itself, so no fault is lost.
 
 use super::{Profile, Rule};
-use crate::rows::{Kind, Outcome};
+use crate::rows::{Cause, Outcome};
 
 /// The profile that answers for each fault of a run.
 #[derive(Default)]
@@ -22,10 +22,6 @@ struct Fault<'o> {
     profile: &'static Profile,
     outcome: &'o Outcome,
     rule: Option<&'static Rule>,
-}
-
-fn way_to_fail(outcome: &Outcome) -> Option<(Kind, &[String], Option<&str>)> {
-    outcome.symptom().map(|symptom| (symptom.kind, &symptom.fields[..], symptom.value.as_deref()))
 }
 
 /// A race strikes any request of its API, in a step or in the setup.
@@ -46,7 +42,7 @@ impl Fault<'_> {
         }
         // The rule of a case says nothing about its helping steps, so those have to fail in the same way.
         let is_alike = || match violation.blames_helper() {
-            true => way_to_fail(self.outcome) == way_to_fail(violation),
+            true => Cause::of(self.outcome) == Cause::of(violation),
             false => rule.zip(self.rule).is_some_and(|(one, other)| one.id == other.id),
         };
         self.outcome.api == violation.column().0 && is_alike()

@@ -48,7 +48,7 @@ pub(super) fn write(path: &Path, results: &Results) -> Result<(), Failure> {
         let (_, version) = name_and_version(&outcome.peer);
         Some(Known {
             cases: cases.into_iter().collect(),
-            cause: base::peer::typed_cause_of(finding.outcomes.iter().copied()),
+            cause: base::peer::cause_of(finding.outcomes.iter().copied()),
             count: finding.outcomes.len(),
             count_all: None,
             interop: Vec::new(),
@@ -60,6 +60,7 @@ pub(super) fn write(path: &Path, results: &Results) -> Result<(), Failure> {
             varies: false,
             severe: false,
             proof: None,
+            is_listed: false,
         })
     };
     let (earlier_text, earlier) = earlier_known(path)?;

@@ -4,7 +4,7 @@
 //! Everything else is literal, because field paths are full of the other characters that globs treat specially.
 
 use crate::case::expect::Path;
-use crate::rows::{Class, Kind, Outcome, Role, Symptom, word};
+use crate::rows::{Class, Kind, Outcome, Role, Stall, Symptom, word};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 
@@ -100,11 +100,6 @@ pub(super) fn matches_symptom(pattern: &str, outcome: &Outcome) -> bool {
     names_symptom(pattern) && outcome.symptom().is_some_and(|symptom| is_like(pattern, &format!("{SYMPTOM}{symptom}")))
 }
 
-/// The pattern that matches the symptom of an outcome.
-pub fn symptom_pattern(outcome: &Outcome) -> Option<String> {
-    outcome.symptom().map(|symptom| format!("{SYMPTOM}{symptom}").replace(['{', '}'], "*"))
-}
-
 fn as_glob(pattern: &str) -> String {
     let mut glob = String::new();
     for letter in pattern.chars() {
@@ -145,31 +140,28 @@ pub(super) fn sentences(outcome: &Outcome) -> Vec<Sentence> {
     with_values().unwrap_or_else(|| vec![Sentence::of_text(detail)])
 }
 
-/// Derives the `cause` of a known deviation that matches these outcomes. It quotes no numbers, bytes or values of a
-/// fault that can end the peer.
+/// Derives the `cause` of a known deviation that matches these outcomes.
 pub fn cause_of<'o>(outcomes: impl IntoIterator<Item = &'o Outcome>) -> Vec<String> {
-    let patterns = outcomes.into_iter().flat_map(|outcome| {
-        let may_end_peer = outcome.class.is_some_and(can_end_peer);
-        sentences(outcome).into_iter().map(move |sentence| sentence.pattern(may_end_peer))
-    });
-    patterns.collect::<BTreeSet<_>>().into_iter().collect()
+    outcomes.into_iter().flat_map(patterns_of).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// The same as typed causes, which hold when the suite rewords a sentence. A fault that can end the peer keeps its words,
-/// because only those are free of its bytes.
-pub fn typed_cause_of<'o>(outcomes: impl IntoIterator<Item = &'o Outcome>) -> Vec<String> {
-    let patterns = |outcome: &Outcome| match outcome.symptom().filter(|_| !outcome.class.is_some_and(can_end_peer)) {
+/// A typed cause holds when the suite rewords a sentence. A fault that can end the peer keeps its words, without numbers,
+/// bytes and values, because a symptom would say how to trigger it.
+fn patterns_of(outcome: &Outcome) -> Vec<String> {
+    let may_end_peer = outcome.class.is_some_and(can_end_peer);
+    match outcome.symptom().filter(|_| !may_end_peer) {
         Some(symptom) => vec![typed_pattern(symptom)],
-        None => cause_of([outcome]),
-    };
-    outcomes.into_iter().flat_map(patterns).collect::<BTreeSet<_>>().into_iter().collect()
+        None => sentences(outcome).iter().map(|sentence| sentence.pattern(may_end_peer)).collect(),
+    }
 }
 
-/// It leaves open what varies between runs: the requests of a stalled client, and the end of a long message.
+/// It leaves open what varies between runs: what a stalled client repeats and reports, the last request of one that was
+/// only slow, and the end of a long message.
 fn typed_pattern(symptom: &Symptom) -> String {
     let is_stall = symptom.stall.is_some();
+    let stall = symptom.stall.clone().filter(|stall| stall.stuck).map(|stall| Stall { repeats: Vec::new(), ..stall });
     let message = symptom.message.clone().filter(|_| !is_stall);
-    let text = Symptom { stall: None, message, ..symptom.clone() }.to_string();
+    let text = Symptom { stall, message, ..symptom.clone() }.to_string();
     let end = text.floor_char_boundary(text.find(['\n', '{', '}']).unwrap_or(usize::MAX).min(QUOTED));
     let rest = if is_stall || end < text.len() { "*" } else { "" };
     format!("{SYMPTOM}{}{rest}", &text[..end])
@@ -269,18 +261,23 @@ mod tests {
             )
         };
         let wrong = |path: &str| json!({ "kind": "wrong-value", "api": "M", "fields": [path] });
-        let cause = typed_cause_of([&with("one sentence", wrong("A[0].B"))]);
+        let cause = cause_of([&with("one sentence", wrong("A[0].B"))]);
         assert_eq!(cause, ["symptom: wrong-value in M at B"]);
         assert!(matches_symptom(&cause[0], &with("another sentence", wrong("C[3].B"))));
         assert!(!matches_symptom(&cause[0], &with("one sentence", wrong("A[0].C"))));
 
         let stall =
             |repeats: &[&str]| json!({ "kind": "records-stall", "stall": { "stuck": true, "repeats": repeats } });
-        let cause = typed_cause_of([&with("", stall(&["Fetch"]))]);
+        let cause = cause_of([&with("", stall(&["Fetch"]))]);
         assert!(matches_symptom(&cause[0], &with("", stall(&["Fetch", "Metadata"]))), "{cause:?}");
+        let silent = |after: &str| {
+            with("", json!({ "kind": "records-stall", "stall": { "stuck": true, "repeats": [], "after": after } }))
+        };
+        let cause = cause_of([&silent("SyncGroup")]);
+        assert!(matches_symptom(&cause[0], &silent("SyncGroup")) && !matches_symptom(&cause[0], &silent("Fetch")));
 
         let quoting = with("", json!({ "kind": "wrong-value", "message": "no {a/b\n" }));
-        let cause = typed_cause_of([&quoting]);
+        let cause = cause_of([&quoting]);
         assert!(matches_symptom(&cause[0], &quoting) && lint(&cause[0], false).is_none(), "{cause:?}");
     }
 
@@ -289,7 +286,7 @@ mod tests {
         let detail = "the broker died at ff ff 7f of 0x7fffffff; the request had this fault: a count of -2";
         let crash = outcome("broker", "crash", detail, Json::Null);
         assert_eq!(cause_of([&crash]), ["the broker died at * of *"]);
-        assert!(matches(&crash, &typed_cause_of([&crash])));
+        assert!(matches(&crash, &cause_of([&crash])));
         for pattern in ["* ff ff 7f *", "*0x7fffffff*", "*; the request had this fault: a count*"] {
             assert!(lint(pattern, true).is_some() && lint(pattern, false).is_none(), "{pattern}");
         }

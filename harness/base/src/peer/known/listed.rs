@@ -63,7 +63,7 @@ impl List {
         for (entry, id) in known.iter_mut().zip(ids) {
             if let Some(id) = id {
                 entry.cases = self.0.get(id).into_iter().flatten().cloned().collect();
-                entry.count = Known::LISTED;
+                entry.is_listed = true;
             }
         }
     }
@@ -177,9 +177,9 @@ mod tests {
     use crate::rows::Class;
 
     fn entry(cause: &str, checks: &[&str]) -> Known {
-        let keys = json!({ "cases": checks, "cause": [cause], "count": Known::LISTED, "version": "1", "class": "wrong-answer",
+        let keys = json!({ "cases": checks, "cause": [cause], "version": "1", "class": "wrong-answer",
             "why": "It is wrong.", "reported": "never" });
-        serde_json::from_value(keys).unwrap()
+        Known { is_listed: true, ..serde_json::from_value(keys).unwrap() }
     }
 
     fn outcome(case: &str, verdict: Verdict, detail: &str) -> Outcome {

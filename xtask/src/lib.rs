@@ -1,5 +1,6 @@
 //! The commands for maintainers, one file each. They test the suite itself, and keep its cases in order.
 
+pub mod contract;
 pub mod coverage;
 pub mod faults;
 pub mod known;
@@ -16,6 +17,7 @@ pub enum Task {
     Known(known::Args),
     Faults(faults::Args),
     Coverage(coverage::Args),
+    Contract(contract::Args),
 }
 
 impl Task {
@@ -25,6 +27,7 @@ impl Task {
             Task::Vectors(args) => vectors::run(args),
             Task::Known(args) => known::run(args),
             Task::Faults(args) => faults::run(args),
+            Task::Contract(args) => contract::run(args),
             Task::Coverage(args) => coverage::run(args),
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::rows::{
     About, Aspect, At, CaseKind, Class, Frame, Kind, Level, Op, Origin, Outcome, Reason, Role, Symptom, Underlying,
-    Verdict,
+    Unlike, Verdict,
 };
 use codec::ApiVersion;
 use serde_json::Value as Json;
@@ -55,6 +55,8 @@ pub struct Judgement {
     pub blocked_by: Option<i16>,
     /// The redacted conversation behind a deviation of a broker or a client's session.
     pub frames: Vec<Frame>,
+    /// See [`Outcome::unlike_kafka`].
+    pub unlike_kafka: Vec<Unlike>,
     /// See [`Outcome::input`].
     pub input: Option<&'static str>,
     /// See [`Outcome::about`].
@@ -77,6 +79,7 @@ impl Judgement {
             reason: None,
             blocked_by: None,
             frames: Vec::new(),
+            unlike_kafka: Vec::new(),
             input: None,
             about: None,
         }
@@ -218,6 +221,7 @@ pub fn outcome_of(subject: Subject, peer: &str, judgement: Judgement, fails: Lev
         always_must: role == Role::Broker && judgement.class.is_some() && judgement.level == Some(Level::Must),
         in_baseline: false,
         frames: judgement.frames,
+        unlike_kafka: judgement.unlike_kafka,
         story: None,
         first: None,
         elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),

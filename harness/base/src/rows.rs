@@ -21,6 +21,7 @@ mod shared;
 mod story;
 mod symptom;
 mod underlying;
+mod unlike;
 
 pub use self::aspect::CaseKind;
 pub use self::aspect::{About, Aspect};
@@ -40,6 +41,7 @@ pub use self::results::Results;
 pub use self::story::{Operation, Period, Story, Timeline};
 pub use self::symptom::{Contradiction, Race, Stall, Symptom, When};
 pub(crate) use self::underlying::Underlying;
+pub use self::unlike::Unlike;
 use crate::format::Format;
 use crate::secrets::Secrets;
 use serde::{Deserialize, Serialize};
@@ -448,6 +450,9 @@ pub struct Outcome {
     /// The redacted conversation behind a broker's deviation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub frames: Vec<Frame>,
+    /// Where a broker's responses to the steps are unlike Apache Kafka's, whatever the verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unlike_kafka: Vec<Unlike>,
     /// The operations that prove an anomaly of `stress`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub story: Option<Box<Story>>,

@@ -275,6 +275,11 @@ impl<'f> Answer<'f> {
         self.frame
     }
 
+    /// The layout of the body.
+    pub fn layout(&self) -> &codec::Layout {
+        &self.layout.body
+    }
+
     /// The root node of the body.
     pub fn root(&self) -> NodeRef<'_> {
         View::new(&self.layout.body, self.frame, &self.tree).root()

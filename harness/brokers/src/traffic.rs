@@ -75,6 +75,15 @@ impl Purpose {
     }
 }
 
+/// What the invariants say about the traffic of an attempt.
+#[derive(Default)]
+pub(crate) struct Review {
+    /// Each violation in the order of time, with the place of its exchange.
+    pub violations: Vec<(usize, Violation)>,
+    /// Where the responses to the steps are unlike Apache Kafka's. The cases of an API judge what the setup gets from it.
+    pub unlike_kafka: BTreeSet<contract::Found<'static>>,
+}
+
 impl Traffic {
     /// What a transcript alone tells: the steps, without the setup, the retries and the times.
     pub fn of_steps(case: &Case, transcript: &Transcript) -> Traffic {
@@ -93,8 +102,7 @@ impl Traffic {
         Traffic { exchanges: exchanges.collect(), is_partial: true, lacks_times: true, ..Traffic::default() }
     }
 
-    /// Each violation of an invariant in the order of time, with the place of its exchange.
-    pub(crate) fn violations(&self, protocol: &Protocol, case: &Case, early: &[Early]) -> Vec<(usize, Violation)> {
+    pub(crate) fn review(&self, protocol: &Protocol, case: &Case, early: &[Early]) -> Review {
         // Another node may be behind the one that has acknowledged a write.
         let scope = if self.is_partial || case.cluster.is_some() { Scope::Part } else { Scope::Whole };
         let mut events = Vec::new();
@@ -103,7 +111,7 @@ impl Traffic {
             events.extend(exchange.received_us.map(|time| (time, true, number)));
         }
         events.sort_unstable();
-        let (mut checker, mut violations) = (Checker::new(protocol, scope, early), Vec::new());
+        let (mut checker, mut review) = (Checker::new(protocol, scope, early), Review::default());
         let mut last_responses = BTreeMap::new();
         for (time, is_response, number) in events {
             let Exchange { request, sent_us, response, connection, purpose, .. } = &self.exchanges[number];
@@ -114,12 +122,16 @@ impl Traffic {
             let connection = connection.filter(|_| !self.lacks_times);
             let previous_response = connection.and_then(|connection| last_responses.insert(connection, time));
             let way = Way { connection, previous_response: previous_response.unwrap_or(0), ..Way::default() };
-            for violation in checker.receive((request, *sent_us), (response, time), way).violations {
+            let found = checker.receive((request, *sent_us), (response, time), way);
+            if matches!(purpose, Purpose::Step(_) | Purpose::After(_)) {
+                review.unlike_kafka.extend(found.unlike_kafka);
+            }
+            for violation in found.violations {
                 let is_blamed = |exchange: &Exchange| Some(exchange.sent_us) == violation.of_earlier_request;
-                violations.push((self.exchanges.iter().position(is_blamed).unwrap_or(number), violation));
+                review.violations.push((self.exchanges.iter().position(is_blamed).unwrap_or(number), violation));
             }
         }
-        violations
+        review
     }
 }
 
@@ -148,7 +160,12 @@ impl Record {
 
     /// The traffic with all its frames.
     pub fn traffic(&self, case: &Case) -> Traffic {
-        let Some(mut traffic) = self.traffic.clone() else { return Traffic::of_steps(case, &self.transcript) };
+        self.own_traffic().unwrap_or_else(|| Traffic::of_steps(case, &self.transcript))
+    }
+
+    /// The same, if it has more than a transcript.
+    pub fn own_traffic(&self) -> Option<Traffic> {
+        let mut traffic = self.traffic.clone()?;
         for exchange in &mut traffic.exchanges {
             let Some((request, response)) = frames_of_step(&self.transcript, exchange.purpose) else { continue };
             if exchange.request.is_empty() {
@@ -158,7 +175,7 @@ impl Record {
                 exchange.response = response.to_vec();
             }
         }
-        traffic
+        Some(traffic)
     }
 
     /// Whether any response contains one of these secrets.

@@ -11,6 +11,7 @@ pub(crate) mod score;
 pub mod selection;
 pub(crate) mod state;
 pub mod success;
+pub(crate) mod unlike;
 pub mod verdict;
 pub mod void;
 
@@ -51,6 +52,8 @@ pub struct PeerSummary<'a> {
     row: Row<'a>,
     /// One for each bug, the worst first.
     pub findings: Vec<Finding<'a>>,
+    /// Where a broker answers otherwise than Apache Kafka.
+    pub(crate) unlike_kafka: Vec<unlike::Line<'a>>,
     /// The profiles that the run asked for.
     pub claimed: Option<Claimed<'a>>,
     /// Its standings in the newest edition, if the run asked for no profile.
@@ -76,7 +79,7 @@ impl<'a> PeerSummary<'a> {
         let unclaimed = if claimed.is_none() { profiles::unclaimed(&row, [Edition::latest()]) } else { Vec::new() };
         let claimed = claimed.and_then(Result::ok);
         let score = claimed.as_ref().and_then(|claimed| Score::of(&Vec::from_iter(claimed.demanded()), &findings));
-        PeerSummary { row, findings, claimed, unclaimed, score, success }
+        PeerSummary { unlike_kafka: unlike::lines(&row), row, findings, claimed, unclaimed, score, success }
     }
 
     /// The standings that reports show. A run of `certify` has only those that it asked for, unless it came as a checked bundle.

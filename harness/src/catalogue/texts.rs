@@ -128,6 +128,8 @@ impl<'t> Texts<'t> {
         let rest = rest
             .into_iter()
             .chain([sessions::FILE, "ids.txt", "invariants.toml", "choices.toml"].map(|file| (file, text(file))));
+        let contract = ["contract/answers.txt", "contract/trials.txt", "contract/notes.toml"];
+        let rest = rest.chain(contract.map(|file| (file, text(file))));
         // An erratum changes certificates, and `verify` demands an equal one only if this hash is equal.
         let rest = rest.chain(base::case::bundled::texts_of_type("profiles", "toml"));
         let definitions: Vec<(&str, &str)> = definitions::bundled_texts().chain(definitions::payload_texts()).collect();

@@ -33,17 +33,18 @@ fn without_tests(text: &str) -> &str {
 }
 
 /// The sources of each crate of the harness, with its layers in their order. Cargo keeps the order of the crates.
-const LAYERS: [(&str, &str); 6] = [
+const LAYERS: [(&str, &str); 7] = [
     (
         "harness/base/src",
         "system compiled_in files writer format parallel pattern shell socket spec starvation timeouts secrets private capture output progress \
          interrupt wire rows judge case api stored profile peer mutation driver lib",
     ),
+    ("harness/contract/src", "*"),
     ("harness/brokers/src", "stress *"),
     ("harness/clients/src", "server *"),
     ("harness/report/src", "*"),
     ("harness/src", "codecs catalogue proxy interop record session stress explorer tester cmd lib main"),
-    ("xtask/src", "coverage faults known vectors lib main"),
+    ("xtask/src", "contract coverage faults known vectors lib main"),
 ];
 
 /// Each source of the harness, by its path below `src`, without tests and comment lines.

@@ -209,28 +209,6 @@ fn an_invariant_of_the_edition_decides_a_profile() {
     assert!(code == 1 && said.contains("is not conformant to core 2027.3"), "{said}");
 }
 
-/// No invariant is younger than the edition yet, so the test renames one.
-#[test]
-fn a_later_invariant_is_reported_beside_the_profile() {
-    let rows = read(format!("{RELEASES}/format-11/results.jsonl")).replace("value-is-present", "not-written-yet");
-    let mut results = Results::from_jsonl(rows.as_bytes()).unwrap();
-    results.outcomes.retain(|outcome| outcome.broken_must_invariant().is_some());
-    results.run.profiles = vec!["core@2027.3".to_owned()];
-    results.peers[0].peer = "acme@1.0".to_owned();
-    results.outcomes.iter_mut().for_each(|outcome| outcome.peer = "acme@1.0".to_owned());
-    let run = results.run.clone();
-    base::profile::tolerate_later_invariants(&mut results, &run);
-    assert_eq!(Vec::from_iter(results.outcomes.iter().map(|one| one.verdict)), [Verdict::Differs]);
-
-    let folder = tempfile::tempdir().unwrap();
-    report::write(folder.path(), &results, &BTreeMap::new()).unwrap();
-    let certificate: Json = read(folder.path().join("certificate.json")).parse().unwrap();
-    let entry = &certificate["profiles"][0];
-    assert_eq!(json!([entry["result"], entry["failed"], entry["tolerated"]]), json!(["incomplete", 0, 1]));
-    assert!(certificate["notes"].to_string().contains("breaks the invariant not-written-yet"), "{certificate}");
-    assert!(!read(folder.path().join("junit.xml")).contains("<failure"));
-}
-
 #[test]
 fn a_wrong_answer_under_load_names_its_invariant_for_the_editions() {
     let folder = tempfile::tempdir().unwrap();

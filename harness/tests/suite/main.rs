@@ -15,6 +15,7 @@ mod capture;
 mod claims;
 mod client_versions;
 mod commands;
+mod contract;
 mod corpus;
 mod definitions;
 mod diagnosis;

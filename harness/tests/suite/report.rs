@@ -63,6 +63,7 @@ fn pass(name: &str, version: i16, slug: &str) -> Outcome {
         declared: None,
         always_must: false,
         in_baseline: false,
+        unlike_kafka: Vec::new(),
         frames: Vec::new(),
         story: None,
         first: None,

@@ -178,6 +178,17 @@ fn a_bundle_of_format_14_has_only_data() {
 }
 
 #[test]
+fn results_of_format_15_have_the_values_that_are_unlike_apache_kafkas() {
+    let results = Results::from_jsonl(read(format!("{RELEASES}/format-15/results.jsonl")).as_bytes()).unwrap();
+    let unlike = Vec::from_iter(results.outcomes.iter().flat_map(|outcome| &outcome.unlike_kafka));
+    assert!(
+        unlike
+            .iter()
+            .any(|one| (&*one.field, one.error, &*one.got) == ("Fetch.Responses.Partitions.Records", 1, "null"))
+    );
+}
+
+#[test]
 fn the_histories_and_the_client_recordings_of_releases_pass_again() {
     let folder = tempfile::tempdir().unwrap();
     for name in sample([

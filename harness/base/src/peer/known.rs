@@ -439,6 +439,7 @@ fn withhold_one(outcome: &mut Outcome, known: &[Known]) {
         (outcome.given, outcome.want, outcome.got) = (None, None, None);
         outcome.first.iter_mut().for_each(|first| (first.got, first.detail) = (None, None));
         outcome.detail = Some(format!("{WITHHELD} `certify` with its case shows them."));
+        outcome.unlike_kafka.clear();
         outcome.forget_symptom();
     }
 }

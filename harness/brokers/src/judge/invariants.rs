@@ -32,6 +32,7 @@ mod ends;
 mod fields;
 mod generations;
 mod known_code;
+mod like_kafka;
 mod log;
 mod one_value;
 mod pace;
@@ -57,6 +58,7 @@ pub(crate) use self::early::Early;
 use self::ends::Ends;
 use self::generations::Generations;
 pub(crate) use self::known_code::unlisted;
+pub use self::like_kafka::HARMS_CLIENTS;
 use self::pace::Pace;
 pub(crate) use self::rules::Rule;
 use self::shares::Shares;
@@ -143,6 +145,8 @@ pub struct Found {
     pub violations: Vec<Violation>,
     /// The limit of the checker that kept it from applying all rules.
     pub limit: Option<&'static str>,
+    /// Each way in which it is unlike Apache Kafka's, harmful or not.
+    pub unlike_kafka: Vec<contract::Found<'static>>,
     doubts: Vec<Violation>,
 }
 
@@ -269,6 +273,7 @@ impl<'p> Checker<'p> {
             memory.pace.receive(answered, &mut found);
         }
         fields::check(answered, &mut found);
+        like_kafka::check(&body, &answer, &mut found);
         if self.scope != Scope::Watched {
             beside_errors::check(answered, &mut found);
         }

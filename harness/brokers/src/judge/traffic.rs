@@ -7,10 +7,10 @@ use serde_json::json;
 use super::Judge;
 use crate::judge::environment::names;
 use crate::judge::evidence::{evidence, masked};
-use crate::judge::invariants::{Early, Violation};
+use crate::judge::invariants::{Early, HARMS_CLIENTS, Violation};
 use crate::message::{Answer, Request};
 use crate::stage::FurtherTopic;
-use crate::traffic::{Exchange, Purpose, Record, Traffic};
+use crate::traffic::{Exchange, Purpose, Record, Review, Traffic};
 use crate::transcript::Transcript;
 use crate::{Send, Step};
 use base::case::expect::Expect;
@@ -35,7 +35,11 @@ impl Judge<'_> {
         let holds = matches!(judgement.verdict, Verdict::Pass | Verdict::Variant);
         let fails =
             judgement.verdict == Verdict::Fail && judgement.level.unwrap_or(self.case.head.level) == Level::Must;
-        let worst = (!fails).then(|| self.worst_violation(traffic)).flatten();
+        // The steps have had the early rules, but without the results of their neighbours.
+        let has_neighbours = !FurtherTopic::all(&traffic.settings).is_empty();
+        let early: &[Early] = if has_neighbours && !fails { &[Early::ResultsMatch] } else { &[] };
+        let Review { violations, unlike_kafka } = traffic.review(self.protocol, self.case, early);
+        let worst = (!fails).then(|| self.worst_violation(traffic, &violations)).flatten();
         let (mut judgement, shown) = match worst.filter(|(_, violation)| holds || violation.rule.level == Level::Must) {
             Some((number, violation)) => {
                 let (rule, found) = (violation.rule, self.violated(&traffic.exchanges[number], violation));
@@ -48,7 +52,7 @@ impl Judge<'_> {
             None => self.with_real_bytes(judgement, traffic),
         };
         let failed = failed_exchange(&judgement, traffic).filter(|_| fails);
-        let contradictions = failed.map(|last| self.contradictions(traffic, last)).unwrap_or_default();
+        let contradictions = failed.map(|last| self.contradictions(traffic, violations, last)).unwrap_or_default();
         // The frames of the steps lack the setup.
         let has_wrong_setup = contradictions.iter().any(|one| one.step.is_none());
         if let Some(last) = shown.or(failed.filter(|_| has_wrong_setup)) {
@@ -60,14 +64,23 @@ impl Judge<'_> {
             symptom.when = symptom.step.map(|step| self.circumstances(step - 1)).unwrap_or_default();
             symptom.contradictions = contradictions;
         }
+        if self.case.input().is_none() {
+            judgement.unlike_kafka = unlike_kafka.iter().map(contract::Found::for_row).collect();
+        }
         judgement
     }
 
     /// What the invariants say about the traffic up to the exchange at which a step has failed. That may be the cause.
-    fn contradictions(&self, traffic: &Traffic, failed: usize) -> Vec<Contradiction> {
-        let mut violations = traffic.violations(self.protocol, self.case, &[]);
+    fn contradictions(
+        &self,
+        traffic: &Traffic,
+        mut violations: Vec<(usize, Violation)>,
+        failed: usize,
+    ) -> Vec<Contradiction> {
         violations.retain(|(number, Violation { rule, may_be_lag, .. })| {
-            let is_harmful = rule.level == Level::Must || rule.class() == Class::WrongValue;
+            // What harms real clients does not mislead the steps of a case.
+            let is_harmful =
+                rule.level == Level::Must && rule.name != HARMS_CLIENTS || rule.class() == Class::WrongValue;
             // The step has waited as long as a broker may lag.
             is_harmful && (*number == failed || *number < failed && !may_be_lag)
         });
@@ -104,7 +117,7 @@ impl Judge<'_> {
         Judgement { level: Some(Level::Observed), ..differs.about_request(write) }
     }
 
-    fn worst_violation(&self, traffic: &Traffic) -> Option<(usize, Violation)> {
+    fn worst_violation(&self, traffic: &Traffic, violations: &[(usize, Violation)]) -> Option<(usize, Violation)> {
         let counts = |(number, violation): &(usize, Violation)| {
             match traffic.exchanges[*number].purpose {
                 // The cases of an API judge the form of its responses.
@@ -117,17 +130,13 @@ impl Judge<'_> {
                 Purpose::Beside(_) => false,
             }
         };
-        // The steps have had the early rules, but without the results of their neighbours.
-        let early: &[Early] =
-            if FurtherTopic::all(&traffic.settings).is_empty() { &[] } else { &[Early::ResultsMatch] };
-        let violations = traffic.violations(self.protocol, self.case, early).into_iter();
         let id = self.case.head.id(self.version);
         let rank =
             |(_, Violation { rule, .. }): &(usize, Violation)| (rule.level, Edition::count_without(&rule.name, &id));
         let is_own = |(number, violation): &(usize, Violation)| {
             self.is_of_variation(traffic.exchanges[*number].purpose, violation)
         };
-        violations.filter(counts).filter(is_own).min_by_key(rank)
+        violations.iter().filter(|one| counts(one) && is_own(one)).min_by_key(|one| rank(one)).cloned()
     }
 
     fn violated(&self, exchange: &Exchange, Violation { rule, field, what, .. }: Violation) -> Judgement {

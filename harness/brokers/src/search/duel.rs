@@ -293,7 +293,7 @@ impl Player<'_, '_> {
     fn violation(&self, index: usize, frame: &[u8]) -> Option<Violation> {
         let (sent, mut tape) = (*self.sent.get(&index)?, self.run.broker.staging.tape.borrow_mut());
         tape.receive(sent, frame);
-        let all = tape.traffic.violations(self.run.broker.protocol, self.run.case, Early::ALL).into_iter();
+        let all = tape.traffic.review(self.run.broker.protocol, self.run.case, Early::ALL).violations.into_iter();
         let own = all.filter(|(number, _)| tape.traffic.exchanges[*number].sent_us == sent);
         own.map(|(_, violation)| violation)
             .find(|violation| violation.rule.level == Level::Must && !violation.may_be_lag)

@@ -287,7 +287,7 @@ impl<'s> Connection<'s> {
             (Some(body), None) => {
                 let mut answer =
                     answering.with_header(&body, &Map::new(), answering.correlation_id).ok_or(Close::Response)?;
-                shared.hooks().for_each(|hook| hook.frame(key, &mut answer));
+                shared.hooks().for_each(|hook| hook.frame(key, request, &mut answer));
                 return if answer.is_empty() { Err(Close::Hook) } else { Ok(Some(Frames { stray: None, answer })) };
             }
             (Some(body), _) => Some(as_json(answering, &body).ok_or(Close::Response)?),

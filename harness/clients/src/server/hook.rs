@@ -52,7 +52,7 @@ pub trait Hook: Debug + Sync + RefUnwindSafe {
     }
 
     /// Changes the frame of a response that no reply describes. An empty frame closes the connection.
-    fn frame(&self, key: ApiKey, frame: &mut Vec<u8>) {}
+    fn frame(&self, key: ApiKey, request: &[u8], frame: &mut Vec<u8>) {}
 
     /// Sees the frames of a request and of the response that is about to be sent.
     fn exchanged(&self, call: &Call, connection: usize, request: &[u8], response: Option<&[u8]>) {}

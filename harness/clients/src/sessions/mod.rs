@@ -92,6 +92,7 @@ mod troubles;
 mod versions;
 mod warm_up;
 mod watch;
+pub mod witness;
 mod workloads;
 mod works;
 pub mod written;

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use codec::{ApiVersion, MessageKind, VersionRange};
+use contract::Showing;
 use messages::owned::{EndTxnRequest, FetchRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest, Request as _};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value as Json, json};
@@ -131,27 +132,40 @@ struct Player<'p> {
     returned: usize,
     /// Whether this is the second try after a stall.
     is_patient: bool,
+    /// How long a call may take in the first try.
+    usual_patience: Duration,
     has_stalled: bool,
     stuck: Option<String>,
 }
 
+/// How a case is played.
+pub(super) struct Manner {
+    pub is_patient: bool,
+    pub usual_patience: Duration,
+    /// The deviations from Apache Kafka that the cluster shows.
+    pub showing: Option<Arc<Showing>>,
+}
+
+const USUAL: Manner = Manner { is_patient: false, usual_patience: PATIENCE, showing: None };
+
 pub fn run(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask) -> Record {
-    play(case, version, abilities, ask, false)
+    play(case, version, abilities, ask, USUAL)
 }
 
 /// Runs the second try after a stall. It is longer if the case can fail.
 pub fn run_patiently(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask) -> Record {
-    play(case, version, abilities, ask, case.head.level == Level::Must && !case.plan.has_old_format())
+    let is_patient = case.head.level == Level::Must && !case.plan.has_old_format();
+    play(case, version, abilities, ask, Manner { is_patient, ..USUAL })
 }
 
-fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask, is_patient: bool) -> Record {
+pub(super) fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask, manner: Manner) -> Record {
     static NUMBER: AtomicU64 = AtomicU64::new(0);
     if let Some(why) = abilities.lacks(case) {
         return Record::Unasked(Verdict::Unsupported, why);
     }
     let (plan, name) =
         (&case.plan, format!("session-{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed)));
-    let watch = Arc::new(Watch::new(&name, plan));
+    let watch = Arc::new(Watch::new(&name, plan, manner.showing));
     let server = match Server::hooked(script(case, version, &name), watch.clone()) {
         Ok(server) => server,
         Err(error) => return Record::Unasked(Verdict::HarnessError, format!("the cluster did not start: {error}")),
@@ -198,7 +212,8 @@ fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask
         broken: None,
         has_given_up: false,
         returned: 0,
-        is_patient,
+        is_patient: manner.is_patient,
+        usual_patience: manner.usual_patience,
         has_stalled: false,
         stuck: None,
     };
@@ -330,7 +345,7 @@ impl Player<'_> {
         // A change of the model wakes the requests that wait.
         self.server.with_model(|_| self.watch.seen().is_closing = self.open.is_empty());
         // A client may try to reach its cluster until a timeout of its own.
-        let patience = if self.server.is_down() { LONG_PATIENCE } else { PATIENCE };
+        let patience = if self.server.is_down() { LONG_PATIENCE } else { self.usual_patience };
         let answer = (self.ask)(json!({ "op": CLOSE, "client": who.name() }), patience);
         self.watch.seen().is_closing = false;
         if let Answer::Crashed(_) | Answer::Hung(_) | Answer::Memory(_) = answer {
@@ -406,7 +421,7 @@ impl Player<'_> {
             let failure = match value_of(answer) {
                 Ok(value) => return Ok(Some(value)),
                 Err(NoValue::Failed(reported))
-                    if reported.retriable && op != "poll" && started.elapsed() < PATIENCE =>
+                    if reported.retriable && op != "poll" && started.elapsed() < self.usual_patience =>
                 {
                     // An application that is told to repeat a call has heard of the error.
                     if self.plan.due.may_end() {

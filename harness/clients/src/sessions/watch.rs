@@ -2,10 +2,11 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use codec::ErrorCode;
+use codec::{ApiKey, ErrorCode};
+use contract::Showing;
 use messages::owned::{
     FetchRequest, JoinGroupRequest, OffsetFetchRequest, ProduceRequest, Request as _, SaslAuthenticateRequest,
 };
@@ -36,6 +37,7 @@ const LONGEST_FRAME: usize = 16 << 10;
 pub struct Watch {
     name: String,
     has_traffic: bool,
+    showing: Option<Arc<Showing>>,
     seen: Mutex<Seen>,
 }
 
@@ -93,9 +95,9 @@ fn has_corrupt_batch(request: &dyn AnyRequest) -> bool {
 }
 
 impl Watch {
-    pub fn new(name: &str, plan: &Plan) -> Watch {
+    pub fn new(name: &str, plan: &Plan, showing: Option<Arc<Showing>>) -> Watch {
         let seen = Seen { schedule: Schedule::new(&plan.faults), most_noted: plan.most_noted(), ..Seen::default() };
-        Watch { name: name.to_owned(), has_traffic: plan.traffic.is_some(), seen: Mutex::new(seen) }
+        Watch { name: name.to_owned(), has_traffic: plan.traffic.is_some(), showing, seen: Mutex::new(seen) }
     }
 
     pub fn seen(&self) -> MutexGuard<'_, Seen> {
@@ -211,6 +213,10 @@ impl Hook for Watch {
             _ => 0,
         };
         Some(Reply { delay_ms, close: fault.effect == Effect::Close, ..Reply::default() })
+    }
+
+    fn frame(&self, _: ApiKey, request: &[u8], frame: &mut Vec<u8>) {
+        self.showing.iter().for_each(|showing| showing.change(request, frame));
     }
 
     fn delivered(&self, model: &mut Model, call: &Call) -> bool {

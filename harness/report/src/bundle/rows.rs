@@ -101,5 +101,7 @@ fn text_length(outcome: &Outcome) -> usize {
     let optional = [at.as_ref().map(|at| &at.path), detail.as_ref(), known.as_ref(), declared.as_ref()];
     let optional = optional.into_iter().flatten().chain(input).chain(about.as_ref().map(|about| &about.api));
     let origin = serde_json::to_string(&outcome.origin).map_or(0, |text| text.len());
+    let unlike = outcome.unlike_kafka.iter().flat_map(|one| [&one.field, &one.got].into_iter().chain(&one.kafka));
+    let optional = optional.chain(unlike);
     origin + [peer, message, api, case].into_iter().chain(optional).map(String::len).sum::<usize>()
 }

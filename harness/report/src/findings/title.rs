@@ -9,6 +9,7 @@ use super::way::{Way, expected_errors};
 use super::{advice, diagnosis, wording};
 use crate::render::evidence::timeline;
 use base::rows::{Kind, Op, Outcome, Race, Role, Stall, Symptom, When, word};
+use brokers::judge::invariants::HARMS_CLIENTS;
 use brokers::stage::Setting;
 use messages::owned::{ProduceRequest, Request as _};
 use show::text::counted;
@@ -25,6 +26,8 @@ pub(crate) fn of(bug: &[&Outcome]) -> String {
     let sentence = match one.role {
         _ if one.class.is_none() => None,
         _ if one.is_of_load() => of_invariant(bug).map(|title| format!("Under load, {}", lowered(&title))),
+        // The judge has said who suffers.
+        Role::Broker if one.broken_must_invariant() == Some(HARMS_CLIENTS) => Some(in_words_of_judge(one).to_owned()),
         Role::Broker => of_broker(bug).map(|title| title + &conditions(bug)),
         Role::Client => one.symptom().map(|symptom| of_client(one, symptom)),
         Role::Codec => of_codec(bug),

@@ -95,6 +95,7 @@ pub(crate) fn render_dated(summary: &Summary, cases: &BTreeMap<String, CaseInfo>
         timelines: summary.rows().filter_map(timeline::Drawing::of).collect(),
         kip569: crate::summary::kip569::lines(summary),
         partitioners: crate::summary::partitioners::lines(summary),
+        unlike_kafka: summary.rows().filter(|row| !row.unlike_kafka.is_empty()).collect(),
         roles,
         catalogue,
     };
@@ -141,6 +142,7 @@ struct Page<'a> {
     timelines: Vec<timeline::Drawing<'a>>,
     kip569: Vec<[String; 6]>,
     partitioners: Vec<[String; 3]>,
+    unlike_kafka: Vec<&'a PeerSummary<'a>>,
     roles: Vec<RolePart<'a>>,
     /// See [`packed::pack`].
     catalogue: String,

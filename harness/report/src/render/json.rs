@@ -103,6 +103,8 @@ impl Summary<'_> {
             result: &'a Success,
             verdict: String,
             findings: Vec<Found>,
+            #[serde(skip_serializing_if = "<[_]>::is_empty")]
+            unlike_kafka: &'a [crate::summary::unlike::Line<'a>],
             #[serde(skip_serializing_if = "Vec::is_empty")]
             clients_shut_out: Vec<shut_out::ShutOut>,
             #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -134,6 +136,7 @@ impl Summary<'_> {
             let findings = &row.findings;
             Entry {
                 findings: findings.iter().map(Found::of).collect(),
+                unlike_kafka: &row.unlike_kafka,
                 profiles: tried.map(named).collect(),
                 submitted: row.is_submitted(),
                 summary: (!row.peer.certified || row.is_submitted()).then(|| Overview::of(row)),

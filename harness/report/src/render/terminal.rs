@@ -13,7 +13,7 @@ use crate::summary::score::{self, Keeping};
 use crate::summary::success::State;
 use crate::summary::verdict::{self, name};
 use crate::summary::{PeerSummary, Summary};
-use crate::summary::{areas, profiles, selection};
+use crate::summary::{areas, profiles, selection, unlike};
 use base::profile::Standing;
 use base::rows::{CaseInfo, Outcome, Results, Role, Verdict};
 use show::text::{counted, visible_line};
@@ -164,6 +164,8 @@ impl Screen<'_, '_> {
         if row.peer.certified && (self.depth == Depth::Details || row.run.profiles.is_empty()) {
             text.extend(shut_out::sentences(row).iter().take(most).map(|sentence| format!("{sentence}\n")));
         }
+        let unlike_kafka = unlike::sentence(&row.unlike_kafka).filter(|_| !is_one_of_many);
+        text.extend(unlike_kafka.map(|sentence| visible_line(&sentence) + "\n"));
         // The last lines give only one reason.
         let why = row.success.incomplete.as_ref().filter(|why| is_one_of_many && !incomplete.contains(*why));
         text.extend(why.map(|why| format!("{} is incomplete: {why}\n", name(row))));

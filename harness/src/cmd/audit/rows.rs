@@ -95,7 +95,17 @@ impl Audit {
 fn has_same_details(stated: &Outcome, judged: &Outcome) -> bool {
     let judged = &if stated.symptom().is_some() { judged.clone() } else { without_symptom(judged.clone(), stated) };
     let Outcome { verdict, elapsed_ms, .. } = *judged;
-    let unmarked = Outcome { verdict, elapsed_ms, known: None, declared: None, in_baseline: false, ..stated.clone() };
+    // The rows of earlier releases do not compare their responses with Apache Kafka's.
+    let unlike_kafka = if stated.unlike_kafka.is_empty() { judged } else { stated }.unlike_kafka.clone();
+    let unmarked = Outcome {
+        verdict,
+        elapsed_ms,
+        unlike_kafka,
+        known: None,
+        declared: None,
+        in_baseline: false,
+        ..stated.clone()
+    };
     // A file cannot tell a null from an absent value.
     let stored = || serde_json::to_value(judged).and_then(serde_json::from_value::<Outcome>);
     unmarked == *judged || stored().is_ok_and(|stored| stored == unmarked)

@@ -104,7 +104,7 @@ impl<R: Api> Hook for Wrong<R> {
         Some(Box::new(answer))
     }
 
-    fn frame(&self, key: ApiKey, frame: &mut Vec<u8>) {
+    fn frame(&self, key: ApiKey, _: &[u8], frame: &mut Vec<u8>) {
         if let (Wrong::Bytes(change), true) = (self, key == R::KEY) {
             change(frame);
         }

@@ -37,8 +37,8 @@ impl Hook for Both {
         self.0.iter().find_map(|hook| hook.answer(model, call, request))
     }
 
-    fn frame(&self, key: ApiKey, frame: &mut Vec<u8>) {
-        self.0.iter().for_each(|hook| hook.frame(key, frame));
+    fn frame(&self, key: ApiKey, request: &[u8], frame: &mut Vec<u8>) {
+        self.0.iter().for_each(|hook| hook.frame(key, request, frame));
     }
 }
 

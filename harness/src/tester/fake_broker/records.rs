@@ -80,6 +80,8 @@ pub(super) const LOGS: &[Fault] = faults! {
             });
         "fetch-names-another-topic": "the response names a topic that the request did not", []
             => "fetch/records-in-order", Answer(|answer| each!(answer.responses, |one| one.topic = "other".into()));
+        "null-records-beside-error": "a partition with an error has null records", ["KafScale/platform#611"]
+            => "fetch/past-the-end", Answer(|answer| each!(answer.responses.partitions, |one| if one.error_code.0 != 0 { one.records = None }));
         "session-loses-partitions": "an incremental fetch returns no records unless it names a topic", []
             => "fetch/session-tells-only-what-changed", Instead(|model, call, asked| {
                 let mut answer = asked.answer(model, call);

@@ -22,9 +22,6 @@ pub struct Rule {
     data: bool,
     #[serde(default)]
     expect: BTreeMap<String, BTreeMap<String, Json>>,
-    #[serde(default)]
-    #[cfg_attr(not(test), expect(dead_code, reason = "a test checks that each field has a rule"))]
-    pub(super) fields: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -32,7 +29,7 @@ struct File {
     rule: Vec<Rule>,
 }
 
-pub(super) const FILE: &str = "invariants.toml";
+const FILE: &str = "invariants.toml";
 
 pub(super) static RULES: LazyLock<Vec<Rule>> =
     LazyLock::new(|| toml::from_str::<File>(bundled::text(FILE)).expect("a test reads the file").rule);

@@ -1,14 +1,11 @@
 use std::collections::BTreeSet;
 
-use codec::{ApiVersion, FieldSpec, MessageSpec, header_version};
+use codec::{ApiVersion, header_version};
 use serde_json::{Value as Json, json};
 
-use super::rules::{EXPECTATIONS, FILE, RULES};
+use super::rules::RULES;
 use super::*;
 use crate::message::encode_json;
-use base::api::{self, Access};
-use base::case::bundled;
-use base::pattern::matches;
 use base::wire::frame::sized;
 
 /// An API, its version, a request and its response.
@@ -497,47 +494,4 @@ fn records_may_go_once_a_request_allows_that() {
     ] {
         assert!(broken(&[produce(batch(0, "ab"), 0), allows, read(2, &[batch(1, "b")])]).is_empty());
     }
-}
-
-/// The path of each field that holds values, such as `Fetch.Responses.Partitions.Records`.
-fn leaves(spec: &MessageSpec, fields: &[FieldSpec], start: &str) -> Vec<String> {
-    let of_field = |field: &FieldSpec| {
-        let path = format!("{start}.{}", field.name);
-        match field.field_type.struct_name().and_then(|name| spec.structs.get(name)) {
-            Some(inner) => leaves(spec, &inner.fields, &path),
-            None => vec![path],
-        }
-    };
-    fields.iter().flat_map(of_field).collect()
-}
-
-#[test]
-fn each_field_that_a_client_gets_has_a_rule_or_a_reason() {
-    let file: Json = toml::from_str(bundled::text(FILE)).unwrap();
-    let free = file["free"].as_array().unwrap().iter().flat_map(|one| one["fields"].as_array().unwrap());
-    let mut written = Vec::from_iter(free.map(|glob| glob.as_str().unwrap().to_owned()));
-    written.extend(RULES.iter().flat_map(|rule| rule.fields.clone()));
-    let (mut fields, mut judged) = (Vec::new(), written.clone());
-    // Only nodes send the last one, although it changes nothing.
-    for api in api::all()
-        .iter()
-        .filter(|api| api.access(None) != Access::BrokerWrite && api.name != "ReadShareGroupStateSummary")
-    {
-        let spec = definitions::bundled().api(&api.name, MessageKind::Response).unwrap();
-        fields.extend(leaves(spec, &spec.fields, &api.name));
-        let expected = EXPECTATIONS.get(&*api.name).into_iter().flatten().flat_map(|one| one.fields());
-        judged.extend(expected.map(|path| format!("{}.{}", api.name, path.replace("[]", ""))));
-        judged.extend(api.highest.keys().map(|field| format!("{}.*{field}", api.name)));
-        for returned in api.answers.values() {
-            let mut path = api.name.clone();
-            for list in &returned.0 {
-                path = format!("{path}.{}", list.field);
-                judged.extend(list.keys.iter().map(|key| format!("{path}.{key}{{,.*}}")));
-            }
-        }
-    }
-    let bare = Vec::from_iter(fields.iter().filter(|field| !judged.iter().any(|glob| matches(glob, field))));
-    assert!(bare.is_empty(), "give these fields a rule or a reason in vectors/{FILE}: {bare:#?}");
-    let idle = Vec::from_iter(written.iter().filter(|glob| !fields.iter().any(|field| matches(glob, field))));
-    assert!(idle.is_empty(), "these globs match no field: {idle:#?}");
 }

@@ -154,7 +154,10 @@ impl Model {
             require(is_same, ErrorCode::INCONSISTENT_TOPIC_ID)?;
             self.read(call, &name, asked, reading)
         });
-        let refusal = |error_code| Data { error_code, high_watermark: -1, records: Some(Vec::new()), ..default() };
+        // Apache Kafka has an empty list of transactions only if it refuses a partition before it looks for its log.
+        let aborted_transactions = name.is_err().then(Vec::new);
+        let records = Some(Vec::new());
+        let refusal = |error_code| Data { error_code, high_watermark: -1, aborted_transactions, records, ..default() };
         let mut data = read.unwrap_or_else(refusal);
         if name.is_ok() {
             let size = data.records.as_ref().map_or(0, Vec::len);

@@ -83,7 +83,9 @@ impl Model {
                 let error =
                     |batch_index| BatchIndexAndErrorMessage { batch_index, batch_index_error_message: message(code) };
                 let record_errors = records.into_iter().map(error).collect();
-                PartitionProduceResponse { error_code: code, error_message: message(code), record_errors, ..none }
+                let log_start_offset = if code == ErrorCode::MESSAGE_TOO_LARGE { -1 } else { log_start_offset };
+                let error_message = message(code);
+                PartitionProduceResponse { error_code: code, error_message, record_errors, log_start_offset, ..none }
             }
         }
     }

@@ -23,7 +23,7 @@ impl Player<'_> {
         let seen = self.watch.seen();
         let is_lower =
             |(api, version): (&str, ApiVersion)| seen.versions.get(api).is_some_and(|sent| *sent < version.0);
-        if self.about.is_some_and(is_lower) { SHORT_PATIENCE } else { PATIENCE }
+        if self.about.is_some_and(is_lower) { SHORT_PATIENCE } else { self.usual_patience }
     }
 
     /// Whether a consumer that has waited since then has had its time.

@@ -1,0 +1,28 @@
+//! The contract between brokers and clients: what Apache Kafka answers in each place of a response, and a ruling for each
+//! way to answer otherwise. docs/maintainers/contract.md explains it, and `vectors/contract/` has its data.
+//!
+//! [`Exchange`] yields each [`Place`] of a response with its value. [`Answers`] has the classes of values that Apache Kafka
+//! gives there. Any other [`Class`] is a [`Deviation`], which [`Trials`] may forbid. [`Showing`] puts deviations into responses.
+
+mod answers;
+mod batches;
+mod class;
+mod deviation;
+mod learn;
+mod notes;
+mod place;
+mod showing;
+#[cfg(test)]
+mod tests;
+mod trials;
+
+#[cfg(test)]
+use data as _;
+
+pub use answers::Answers;
+pub use class::Class;
+pub use deviation::{Deviation, Found};
+pub use learn::Learner;
+pub use place::{Exchange, Place, with_exchange};
+pub use showing::Showing;
+pub use trials::{Fate, Harm, Ruling, Trials};

@@ -1,0 +1,74 @@
+//! What recordings and trials cannot show. `vectors/contract/notes.toml` explains the keys.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use serde::Deserialize;
+
+use crate::class::Class;
+use crate::deviation::Deviation;
+use base::case::bundled;
+use base::pattern::matches;
+
+pub(crate) static NOTES: LazyLock<Notes> =
+    LazyLock::new(|| toml::from_str(bundled::text("contract/notes.toml")).expect("a test reads the file"));
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Notes {
+    depends_on: BTreeMap<String, String>,
+    pub free: Vec<Note>,
+    pub untried: Vec<Note>,
+    #[serde(default)]
+    pub overruled: Vec<Note>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Note {
+    pub why: String,
+    pub fields: Vec<String>,
+    #[serde(default)]
+    pub classes: Vec<Class>,
+}
+
+impl Note {
+    fn has(&self, class: Class) -> bool {
+        self.classes.is_empty() || self.classes.contains(&class)
+    }
+
+    pub fn names(&self, field: &str) -> bool {
+        self.fields.iter().any(|glob| matches(glob, field))
+    }
+
+    fn covers(&self, Deviation { field, class, .. }: &Deviation) -> bool {
+        self.has(*class) && self.names(field)
+    }
+}
+
+impl Notes {
+    /// The field of the request that decides what Apache Kafka answers in this one.
+    pub fn deciding(&self, field: &str) -> Option<&str> {
+        self.depends_on.iter().find(|(glob, _)| matches(glob, field)).map(|(_, asked)| &**asked)
+    }
+
+    /// Whether Apache Kafka could answer so too, although its recordings have only these classes.
+    pub fn is_free(&self, deviation: &Deviation, of_kafka: &[Class]) -> bool {
+        self.free.iter().any(|note| of_kafka.iter().any(|class| note.has(*class)) && note.covers(deviation))
+    }
+
+    /// Whether its value is the same whatever the truth is. An offset of 0 is not: in a trial it is a lie, and elsewhere true.
+    pub fn has_one_value(&self, deviation: &Deviation) -> bool {
+        deviation.class.is_one_value() && !self.free.iter().any(|note| note.covers(deviation))
+    }
+
+    /// Whether a trial would be unfair or unsafe.
+    pub fn is_untried(&self, deviation: &Deviation) -> bool {
+        self.untried.iter().any(|note| note.covers(deviation))
+    }
+
+    /// Why a broker may deviate so, although a client has suffered in a trial.
+    pub fn overruling(&self, deviation: &Deviation) -> Option<&str> {
+        self.overruled.iter().find(|note| note.covers(deviation)).map(|note| &*note.why)
+    }
+}

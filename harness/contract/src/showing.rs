@@ -1,0 +1,61 @@
+//! Puts deviations into the responses of a server.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use codec::{Value, encode_frame};
+
+use crate::answers::Answers;
+use crate::deviation::Deviation;
+use crate::notes::NOTES;
+use crate::place::with_exchange;
+use base::parallel::locked;
+
+/// The deviations that one server shows, wherever a response has their place.
+#[derive(Debug, Default)]
+pub struct Showing {
+    wanted: BTreeSet<Deviation>,
+    met: Mutex<BTreeSet<Deviation>>,
+}
+
+impl Showing {
+    /// Of several deviations in one place, it shows the first.
+    pub fn of(wanted: impl IntoIterator<Item = Deviation>) -> Showing {
+        Showing { wanted: wanted.into_iter().collect(), met: Mutex::default() }
+    }
+
+    /// Changes the frame of a response.
+    pub fn change(&self, request: &[u8], response: &mut Vec<u8>) {
+        let changed = with_exchange(request, response, |exchange, layout, frame| {
+            let (mut body, mut is_changed) = (frame.body().value(), false);
+            exchange.walk(&mut body, &mut |place, value| {
+                let of_example = |example| Some((Answers::bundled().deviation(&place, &example)?, example));
+                let examples = if has_content(value) { Vec::new() } else { place.sort.examples() };
+                let mut possible =
+                    examples.into_iter().filter_map(of_example).filter(|(one, _)| !NOTES.is_untried(one));
+                if self.wanted.is_empty() {
+                    locked(&self.met).extend(possible.map(|(deviation, _)| deviation));
+                } else if let Some((deviation, example)) = possible.find(|(one, _)| self.wanted.contains(one)) {
+                    (*value, is_changed) = (example, true);
+                    locked(&self.met).insert(deviation);
+                }
+            });
+            is_changed
+                .then(|| encode_frame(layout, &frame.header().value(), &body).expect("each example fits its field"))
+        });
+        if let Some(changed) = changed.flatten() {
+            *response = changed;
+        }
+    }
+
+    /// The deviations that it has shown. If it is to show none, those that it could have shown.
+    pub fn met(&self) -> BTreeSet<Deviation> {
+        locked(&self.met).clone()
+    }
+}
+
+/// A client would suffer from the loss of that content, and not from the class of what replaces it.
+fn has_content(value: &Value) -> bool {
+    matches!(value, Value::Array(elements) if !elements.is_empty())
+        || matches!(value, Value::Bytes(bytes) if !bytes.is_empty())
+}

@@ -25,4 +25,4 @@ pub use deviation::{Deviation, Found};
 pub use learn::Learner;
 pub use place::{Exchange, Place, with_exchange};
 pub use showing::Showing;
-pub use trials::{Fate, Harm, Ruling, Trials};
+pub use trials::{CLIENTS, Fate, Harm, Ruling, Trials};

@@ -237,10 +237,10 @@ fn only_the_harm_of_a_deciding_client_from_a_single_value_forbids_it() {
         );
         trials.ruling(&in_records(class))
     };
-    let both = [("a-client", stalls()), ("kadm", stalls())];
-    assert_eq!(ruling(Class::Null, &both), Ruling::MustNot("franz-go stalls and a-client stalls".to_owned()));
+    let both = [("sarama-admin", stalls()), ("kadm", stalls())];
+    assert_eq!(ruling(Class::Null, &both), Ruling::MustNot("franz-go and Sarama stall".to_owned()));
     assert_eq!(ruling(Class::Filled, &both), Ruling::Untried);
-    assert_eq!(ruling(Class::Null, &both[..1]), Ruling::MayWithHarm("a-client stalls".to_owned()));
+    assert_eq!(ruling(Class::Null, &both[..1]), Ruling::MayWithHarm("Sarama stalls".to_owned()));
     assert!(matches!(ruling(Class::Filled, &[("kadm", Fate::Copes)]), Ruling::May(_)));
     assert_eq!(ruling(Class::Null, &[]), Ruling::Untried);
 
@@ -254,7 +254,7 @@ fn only_the_harm_of_a_deciding_client_from_a_single_value_forbids_it() {
 #[test]
 fn no_file_says_which_client_crashes() {
     let mut trials = Trials::default();
-    for client in ["librdkafka", "a-client"] {
+    for client in ["librdkafka", "sarama-admin"] {
         trials.add(in_records(Class::Null), client, Fate::Suffers(Harm::Severe, "fetch/v4/session-a".to_owned()));
     }
     trials.add(in_records(Class::Null), "kadm", Fate::Copes);

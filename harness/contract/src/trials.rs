@@ -14,12 +14,13 @@ use base::case::bundled;
 /// Stands for a deciding client whose fault is severe. Nothing public may say how to end a named client (SECURITY.md).
 const UNNAMED: &str = "unnamed";
 
-/// The clients whose harm forbids a deviation, by their bundled names and as people call them.
-const DECIDING: [(&str, &str); 4] = [
+/// The clients of the trials, by their bundled names and as people call them. The first three decide.
+pub const CLIENTS: [(&str, &str); 5] = [
     ("kafka-admin-client", "the Java client"),
     ("librdkafka", "librdkafka"),
     ("kadm", "franz-go"),
-    (UNNAMED, "a common client"),
+    ("sarama-admin", "Sarama"),
+    ("kafka-python-admin", "kafka-python"),
 ];
 
 /// What a client suffers.
@@ -35,11 +36,12 @@ pub enum Harm {
     Severe,
 }
 
-const HARMS: [(Harm, &str, &str); 4] = [
-    (Harm::WrongData, "wrong-data", "loses, repeats or misplaces records"),
-    (Harm::Stalls, "stalls", "stalls"),
-    (Harm::Fails, "fails", "fails with an error"),
-    (Harm::Severe, "severe", "cannot work"),
+/// The word of each harm in the file, and what one client or several do.
+const HARMS: [(Harm, &str, [&str; 2]); 4] = [
+    (Harm::WrongData, "wrong-data", ["gets records or offsets wrong", "get records or offsets wrong"]),
+    (Harm::Stalls, "stalls", ["stalls", "stall"]),
+    (Harm::Fails, "fails", ["fails", "fail"]),
+    (Harm::Severe, "severe", ["cannot work", "cannot work"]),
 ];
 
 /// What became of a client that met a deviation.
@@ -109,7 +111,7 @@ impl Trials {
     pub fn add(&mut self, deviation: Deviation, client: &str, fate: Fate) {
         let fates = self.0.entry(deviation).or_default();
         match fate {
-            Fate::Suffers(Harm::Severe, _) if title_of_deciding(client).is_none() => {}
+            Fate::Suffers(Harm::Severe, _) if !decides(client) => {}
             Fate::Suffers(Harm::Severe, _) => {
                 _ = fates.insert(UNNAMED.to_owned(), Fate::Suffers(Harm::Severe, String::new()))
             }
@@ -132,8 +134,7 @@ impl Trials {
     /// The ruling on a deviation.
     pub fn ruling(&self, deviation: &Deviation) -> Ruling {
         let Some(fates) = self.0.get(deviation).filter(|fates| !fates.is_empty()) else { return Ruling::Untried };
-        let is_deciding = |client: &str| title_of_deciding(client).is_some();
-        let harms_deciding = fates.iter().any(|(client, fate)| is_deciding(client) && *fate != Fate::Copes);
+        let harms_deciding = fates.iter().any(|(client, fate)| decides(client) && *fate != Fate::Copes);
         match (who_suffers(fates), NOTES.overruling(deviation)) {
             (None, _) => Ruling::May("Each client that met it copes.".to_owned()),
             (Some(_), _) if !NOTES.has_one_value(deviation) => Ruling::Untried,
@@ -144,22 +145,22 @@ impl Trials {
     }
 }
 
-fn title_of_deciding(client: &str) -> Option<&'static str> {
-    DECIDING.iter().find(|(name, _)| *name == client).map(|(_, title)| *title)
+fn decides(client: &str) -> bool {
+    client == UNNAMED || CLIENTS[..3].iter().any(|(name, _)| *name == client)
 }
 
-/// `librdkafka stalls and sarama fails with an error`, with the deciding clients first.
+/// `librdkafka and Sarama stall, and franz-go fails`
 fn who_suffers(fates: &Fates) -> Option<String> {
-    let told = |(client, fate): (&String, &Fate)| {
-        let Fate::Suffers(harm, _) = fate else { return None };
-        let (title, does) = (title_of_deciding(client), HARMS.iter().find(|(own, ..)| own == harm)?.2);
-        Some(((title.is_none(), *harm), format!("{} {does}", title.unwrap_or(client))))
+    let of_harm = |(harm, _, verbs): &(Harm, &str, [&str; 2])| {
+        let suffers = |name: &str| matches!(fates.get(name), Some(Fate::Suffers(own, _)) if own == harm);
+        let all = CLIENTS.iter().chain(&[(UNNAMED, "a common client")]);
+        let titles = Vec::from_iter(all.filter(|(name, _)| suffers(name)).map(|(_, title)| *title));
+        Some(match titles.split_last()? {
+            (only, []) => format!("{only} {}", verbs[0]),
+            (last, others) => format!("{} and {last} {}", others.join(", "), verbs[1]),
+        })
     };
-    let mut all = Vec::from_iter(fates.iter().filter_map(told));
-    all.sort();
-    let ((_, last), others) = all.split_last()?;
-    let others = Vec::from_iter(others.iter().map(|(_, text)| &**text)).join(", ");
-    Some(if others.is_empty() { last.clone() } else { format!("{others} and {last}") })
+    HARMS.iter().filter_map(of_harm).reduce(|text, more| format!("{text}, and {more}"))
 }
 
 fn parse_fate(word: &str) -> anyhow::Result<(String, Fate)> {

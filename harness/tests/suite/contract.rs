@@ -54,3 +54,11 @@ fn a_harmless_value_takes_a_line_and_a_row_of_the_table() {
     assert_eq!(told, json!(["SyncGroup.ProtocolName", [25], "empty", ["null"], "may"]));
     assert!(read(folder.path(), "index.html").contains("<td>empty beside error 25</td><td>null</td>"));
 }
+
+#[test]
+fn a_response_that_no_client_gets_harms_nobody() {
+    let value = json!({ "ErrorCode": 0, "GenerationId": 1, "ProtocolName": "", "Leader": "m", "MemberId": "m" });
+    let (folder, replies) = (tempfile::tempdir().unwrap(), json!([{ "api": "JoinGroup", "value": value }]));
+    let (code, said) = certify(folder.path(), None, replies, "--case broker/join-group/v1/harmless-request");
+    assert!(code == 0 && !read(folder.path(), "results.jsonl").contains("JoinGroup.ProtocolName"), "{said}");
+}

@@ -14,7 +14,7 @@ use base::timeouts::PATIENCE;
 use base::{output, writer};
 use clients::sessions::witness::{self, End, Testimony, Witness};
 use clients::sessions::{Abilities, warm_up};
-use contract::{Answers, Deviation, Fate, Harm, Ruling, Trials};
+use contract::{Answers, CLIENTS, Deviation, Fate, Harm, Ruling, Trials};
 use kafka_conform::cmd::{CommandResult, Exit};
 
 use super::journal::{Entry, Journal};
@@ -27,13 +27,11 @@ const HEAD: &str = "\
 # docs/maintainers/contract.md explains it. The clients:
 ";
 
-const CLIENTS: [&str; 5] = ["librdkafka", "kadm", "kafka-admin-client", "sarama-admin", "kafka-python-admin"];
-
 /// Let real clients meet each deviation, and write vectors/contract/trials.txt. It resumes after a stop
 #[derive(clap::Args)]
 pub(super) struct Args {
     /// Only go on with the trials of this client, and write nothing; repeatable
-    #[arg(long, value_parser = CLIENTS)]
+    #[arg(long, value_parser = CLIENTS.map(|(name, _)| name))]
     client: Vec<String>,
     /// Only try the fields of these APIs, write nothing, and exit with 1 if a ruling would change; repeatable
     #[arg(long, conflicts_with = "client")]
@@ -50,7 +48,9 @@ pub(super) fn run(args: &Args) -> CommandResult {
     interrupt::catch_interrupts()?;
     std::fs::create_dir_all(&args.journals).with_context(|| args.journals.display().to_string())?;
     let mut journals = Vec::new();
-    for name in CLIENTS.into_iter().filter(|name| args.client.is_empty() || args.client.iter().any(|one| one == name)) {
+    for (name, _) in
+        CLIENTS.into_iter().filter(|(name, _)| args.client.is_empty() || args.client.iter().any(|one| one == name))
+    {
         let mut peers = peer::in_roles(&[])?.into_iter();
         let (_, newest) =
             peers.rfind(|(role, peer)| *role == Role::Client && peer.manifest.name == name).context(name)?;

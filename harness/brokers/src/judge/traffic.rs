@@ -1,6 +1,7 @@
 //! Judges the traffic of a case by the invariants, and lets the harm of a deviation set its level.
 
 use codec::ErrorCode;
+use contract::{Ruling, Trials};
 use messages::owned::{Request as _, *};
 use serde_json::json;
 
@@ -38,7 +39,12 @@ impl Judge<'_> {
         // The steps have had the early rules, but without the results of their neighbours.
         let has_neighbours = !FurtherTopic::all(&traffic.settings).is_empty();
         let early: &[Early] = if has_neighbours && !fails { &[Early::ResultsMatch] } else { &[] };
-        let Review { violations, unlike_kafka } = traffic.review(self.protocol, self.case, early);
+        let Review { mut violations, mut unlike_kafka } = traffic.review(self.protocol, self.case, early);
+        // No client meets the response to a request that it never sends, and that Apache Kafka may refuse.
+        if self.case.is_about_format() || matches!(judgement.class, Some(Class::ErrorHidden | Class::TooLenient)) {
+            violations.retain(|(_, violation)| violation.rule.name != HARMS_CLIENTS);
+            unlike_kafka.retain(|found| !matches!(Trials::bundled().ruling(&found.deviation), Ruling::MustNot(_)));
+        }
         let worst = (!fails).then(|| self.worst_violation(traffic, &violations)).flatten();
         let (mut judgement, shown) = match worst.filter(|(_, violation)| holds || violation.rule.level == Level::Must) {
             Some((number, violation)) => {

@@ -13,11 +13,14 @@ pub use releases::once_newest;
 
 /// Converts `DescribeConfigs` to `describe-configs`.
 pub fn kebab(name: &str) -> String {
-    let dash = |(index, letter): (usize, char)| {
-        let dash = (letter.is_ascii_uppercase() && index > 0).then_some('-');
-        dash.into_iter().chain([letter.to_ascii_lowercase()])
-    };
-    name.chars().enumerate().flat_map(dash).collect()
+    let mut text = String::with_capacity(name.len() + 4);
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() && !text.is_empty() {
+            text.push('-');
+        }
+        text.push(letter.to_ascii_lowercase());
+    }
+    text
 }
 
 /// Returns an upper bound on the number of JSON values in a line. Every value but the first follows a bracket or a

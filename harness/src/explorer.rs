@@ -16,7 +16,7 @@ use show::{Message, Parts, error_name, message_html};
 use crate::catalogue::{Catalogue, Sample, Selection};
 use base::output;
 use base::peer::checkout;
-use base::profile::Rule;
+use base::profile::{Edition, Rule};
 use base::rows::Results;
 use base::writer::{self, Kind};
 use report::findings::Finding;
@@ -307,7 +307,8 @@ pub fn write(out: &Path, results: Option<&Results>, decoder: Option<&[u8]>) -> a
             pages += 1;
         }
     }
-    let body = html::spec::render(&Vec::from_iter(findings.iter().map(|(row, _)| *row)), &|_, _| None);
+    let profiles = Vec::from_iter(Rule::ROLES.into_iter().flat_map(|(role, _)| Edition::latest().of_role(role)));
+    let body = html::spec::render(&Vec::from_iter(findings.iter().map(|(row, _)| *row)), &profiles, &|_, _| None);
     put("spec.html", SpecPage { root: "", title: "The behaviour of Kafka", has_decoder, body }.render()?.as_bytes())?;
     pages += 1;
     if let Some(decoder) = decoder {

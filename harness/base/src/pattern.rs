@@ -141,11 +141,32 @@ pub fn literal_start(pattern: &str) -> &str {
 /// Splits a glob at a group that follows its literal start: `a/{b,c}/*` gives `a/b/*` and `a/c/*`, whose starts say more.
 pub fn alternatives(pattern: &str) -> Vec<String> {
     let start = literal_start(pattern);
-    let group = pattern[start.len()..].strip_prefix('{').and_then(|rest| rest.split_once('}'));
-    match group.filter(|(group, _)| !group.contains(['{', '[']) && !pattern.contains(['\\', '!'])) {
-        Some((group, end)) => group.split(',').map(|one| format!("{start}{one}{end}")).collect(),
+    let group = pattern[start.len()..].strip_prefix('{').filter(|_| !pattern.contains(['\\', '!']));
+    match group.and_then(split_group) {
+        Some((parts, end)) => parts.iter().map(|one| format!("{start}{one}{end}")).collect(),
         None => vec![pattern.to_owned()],
     }
+}
+
+/// Takes the text after an opening brace. Returns the parts of that group, and what follows it.
+fn split_group(text: &str) -> Option<(Vec<&str>, &str)> {
+    let (mut parts, mut from, mut depth, mut is_in_class) = (Vec::new(), 0, 0, false);
+    for (at, letter) in text.char_indices() {
+        match letter {
+            '[' | ']' => is_in_class = letter == '[',
+            '{' | ',' | '}' if is_in_class => return None,
+            '{' => depth += 1,
+            '}' if depth > 0 => depth -= 1,
+            ',' | '}' if depth == 0 => {
+                parts.push(&text[std::mem::replace(&mut from, at + 1)..at]);
+                if letter == '}' {
+                    return Some((parts, &text[from..]));
+                }
+            }
+            _ => {}
+        }
+    }
+    None
 }
 
 /// Returns the three known names most similar to `name`, best match first.
@@ -186,7 +207,8 @@ mod tests {
     #[test]
     fn only_a_plain_group_after_the_literal_start_is_split() {
         assert_eq!(alternatives("a/{b,c*}/{d,e}"), ["a/b/{d,e}", "a/c*/{d,e}"]);
-        for whole in ["a/b", "*/{b,c}", "a/{b,{c,d}}", "a/{[,],b}", "a/\\{b,c}", "!a/{b,c}", "a/{b"] {
+        assert_eq!(alternatives("a/{b/{c,d},e[1-3]}/*"), ["a/b/{c,d}/*", "a/e[1-3]/*"]);
+        for whole in ["a/b", "*/{b,c}", "a/{b,{c}", "a/{[,],b}", "a/\\{b,c}", "!a/{b,c}", "a/{b"] {
             assert_eq!(alternatives(whole), [whole]);
         }
     }

@@ -5,7 +5,6 @@ use codec::{Fixed, Value, WireType};
 use records::{Budget, OwnedBatch};
 
 use crate::class::Sort;
-use crate::place::Walk;
 
 const LENGTH_AT: usize = 8;
 const EPOCH_AT: usize = 12;
@@ -15,17 +14,20 @@ const CONTROL: (usize, u8) = (22, 0x20);
 
 const NUMBER: Sort = Sort::Wire(WireType::Fixed(Fixed::Int64));
 
-pub(crate) fn walk(walk: &mut Walk, bytes: &mut Vec<u8>, error: i16) {
+/// Sees a value with its name below the field of the records, and may change it.
+type Visit<'v> = &'v mut dyn FnMut(&str, Sort, &mut Value);
+
+pub(crate) fn walk(bytes: &mut Vec<u8>, visit: Visit) {
     let mut start = 0;
     while let Some(length) = whole_length(&bytes[start..]) {
         let batch = &mut bytes[start..start + length];
         let mut end = start + length;
         if batch[MAGIC_AT] == 2 {
             let epoch = int32(batch, EPOCH_AT).unwrap_or(-1);
-            let epoch = visited(walk, "Batch.PartitionLeaderEpoch", NUMBER, epoch.into(), error) as i32;
+            let epoch = visited(visit, "Batch.PartitionLeaderEpoch", NUMBER, epoch.into()) as i32;
             batch[EPOCH_AT..MAGIC_AT].copy_from_slice(&epoch.to_be_bytes());
             let is_marker = batch.get(CONTROL.0).is_some_and(|attributes| attributes & CONTROL.1 != 0);
-            if let Some(changed) = is_marker.then(|| walk_marker(walk, batch, error)).flatten() {
+            if let Some(changed) = is_marker.then(|| walk_marker(batch, visit)).flatten() {
                 let old = start..std::mem::replace(&mut end, start + changed.len());
                 bytes.splice(old, changed);
             }
@@ -45,18 +47,20 @@ fn int32(bytes: &[u8], at: usize) -> Option<i32> {
 }
 
 /// Visits a number, and returns what has become of it.
-fn visited(walk: &mut Walk, name: &str, sort: Sort, number: i64, error: i16) -> i64 {
+fn visited(visit: Visit, name: &str, sort: Sort, number: i64) -> i64 {
     let mut value = Value::Integer(number);
-    walk.below([".", name], |walk| walk.visit(sort, &mut value, error));
+    visit(name, sort, &mut value);
     if let Value::Integer(changed) = value { changed } else { number }
 }
 
 /// Returns the bytes of the marker if a visit has changed it.
-fn walk_marker(walk: &mut Walk, bytes: &[u8], error: i16) -> Option<Vec<u8>> {
+fn walk_marker(bytes: &[u8], visit: Visit) -> Option<Vec<u8>> {
     let original = OwnedBatch::read_all(bytes, &mut Budget::default()).ok()?.pop()?;
     let mut marker = original.clone();
-    let mut visit = |name: &str, sort, number: i64| visited(walk, &format!("Marker.{name}"), sort, number, error);
-    marker.is_transactional = visit("TransactionalBit", Sort::Code, marker.is_transactional.into()) != 0;
+    let mut flag = Value::Bool(marker.is_transactional);
+    visit("Marker.IsTransactional", Sort::Wire(WireType::Fixed(Fixed::Bool)), &mut flag);
+    marker.is_transactional = flag == Value::Bool(true);
+    let mut visit = |name: &str, sort, number: i64| visited(visit, &format!("Marker.{name}"), sort, number);
     marker.last_offset_delta = visit("LastOffsetDelta", NUMBER, marker.last_offset_delta.into()) as i32;
     marker.producer_id = visit("ProducerId", NUMBER, marker.producer_id);
     marker.producer_epoch = visit("ProducerEpoch", NUMBER, marker.producer_epoch.into()) as i16;

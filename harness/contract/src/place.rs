@@ -65,7 +65,7 @@ impl<'e> Exchange<'e> {
     }
 }
 
-pub(crate) struct Walk<'w> {
+struct Walk<'w> {
     exchange: Exchange<'w>,
     field: String,
     visit: Visit<'w>,
@@ -73,14 +73,14 @@ pub(crate) struct Walk<'w> {
 
 impl Walk<'_> {
     /// Calls `inner` with a longer path.
-    pub(crate) fn below(&mut self, parts: [&str; 2], inner: impl FnOnce(&mut Self)) {
+    fn below(&mut self, parts: [&str; 2], inner: impl FnOnce(&mut Self)) {
         let length = self.field.len();
         self.field.extend(parts);
         inner(self);
         self.field.truncate(length);
     }
 
-    pub(crate) fn visit(&mut self, sort: Sort, value: &mut Value, error: i16) {
+    fn visit(&mut self, sort: Sort, value: &mut Value, error: i16) {
         (self.visit)(Place { field: &self.field, error, sort, exchange: self.exchange }, value);
     }
 
@@ -105,7 +105,11 @@ impl Walk<'_> {
     fn within(&mut self, wire: WireType, value: &mut Value, error: i16) {
         match (wire, value) {
             (WireType::Struct { id, .. }, Value::Struct(inner)) => self.fields(id, inner, error),
-            (WireType::Bytes { records: true, .. }, Value::Bytes(bytes)) => batches::walk(self, bytes, error),
+            (WireType::Bytes { records: true, .. }, Value::Bytes(bytes)) => {
+                batches::walk(bytes, &mut |name, sort, value| {
+                    self.below([".", name], |walk| walk.visit(sort, value, error))
+                });
+            }
             (WireType::Array { element: Element::Struct(id), .. }, Value::Array(elements)) => {
                 let wire = WireType::Struct { id, nullable: false };
                 elements.iter_mut().for_each(|element| self.within(wire, element, error));

@@ -42,7 +42,7 @@ fn the_edition_only_notes_a_harmful_value() {
 
 #[test]
 fn a_harmless_value_takes_a_line_and_a_row_of_the_table() {
-    let (folder, case) = (tempfile::tempdir().unwrap(), "--case broker/sync-group/v5/unknown-group --level observed");
+    let (folder, case) = (tempfile::tempdir().unwrap(), "--case broker/sync-group/v5/unknown-member --level observed");
     let replies = json!([{ "api": "SyncGroup", "value": { "ErrorCode": 25, "ProtocolName": "" } }]);
     let (code, said) = certify(folder.path(), None, replies, case);
     assert!(

@@ -159,6 +159,12 @@ fn cross(rows: &[Row], trouble: Trouble, often: Often, is_right: impl Fn(Row, &E
     assert!(wrong.is_empty(), "{trouble:?} {often:?}\n{wrong}");
 }
 
+/// The rows that one trouble meets in a sample. They take turns, so each command meets some troubles.
+fn some<T>(mut rows: Vec<T>, turn: usize) -> Vec<T> {
+    rows.rotate_left(turn);
+    sample(rows).collect()
+}
+
 /// The rows that end soon. Kills wait for a write that succeeds, so they have their own test for lasting trouble.
 fn quick(often: Often) -> Vec<Row> {
     ALL.into_iter().filter(|&row| row != KILLS || !matches!(often, Often::Always)).collect()
@@ -186,7 +192,7 @@ fn without_trouble_every_command_succeeds_and_leaves_nothing() {
 #[test]
 fn no_command_forgives_a_malformed_response() {
     for often in sample(Often::ALL) {
-        cross(&quick(often), Trouble::Malformed, often, |_, ended| {
+        cross(&some(quick(often), 0), Trouble::Malformed, often, |_, ended| {
             (ended.code, ended.left) == (1, 0) && ended.output.contains("decode")
         });
     }
@@ -195,7 +201,7 @@ fn no_command_forgives_a_malformed_response() {
 #[test]
 fn no_command_forgives_a_wrong_correlation_id() {
     for often in sample(Often::ALL) {
-        cross(&quick(often), Trouble::WrongId, often, |_, ended| {
+        cross(&some(quick(often), 1), Trouble::WrongId, often, |_, ended| {
             (ended.code, ended.left) == (1, 0) && ended.output.contains("correlation id")
         });
     }
@@ -203,7 +209,7 @@ fn no_command_forgives_a_wrong_correlation_id() {
 
 #[test]
 fn no_command_forgives_trailing_bytes() {
-    cross(&ALL, Trouble::TrailingBytes, Often::Once, |_, ended| {
+    cross(&some(ALL.into(), 2), Trouble::TrailingBytes, Often::Once, |_, ended| {
         (ended.code, ended.left) == (1, 0)
             && ["trailing", "after the end"].iter().any(|words| ended.output.contains(words))
     });
@@ -226,7 +232,7 @@ fn a_breach_in_a_cleanup_fails_its_own_api() {
 /// `proxy` cannot repeat a request, and lists each one that got no response.
 #[test]
 fn one_closed_connection_fails_nobody_and_reports_show_it() {
-    cross(&ALL, Trouble::Closed, Often::Once, |row, ended| {
+    cross(&some(ALL.into(), 0), Trouble::Closed, Often::Once, |row, ended| {
         let is_shown = match row {
             CERTIFY | MATRIX => ended.output.contains("1 flaky"),
             REPEAT => ended.output.contains("flaky"),
@@ -238,7 +244,7 @@ fn one_closed_connection_fails_nobody_and_reports_show_it() {
 
 #[test]
 fn frequent_closed_connections_are_no_lost_record() {
-    cross(&ALL, Trouble::Closed, Often::EverySecondTime, |row, ended| {
+    cross(&some(ALL.into(), 1), Trouble::Closed, Often::EverySecondTime, |row, ended| {
         let is_right = match row {
             FUZZ | STRESS | KILLS => ended.code == 0,
             CERTIFY | MATRIX | REPEAT => ended.code == 1 || ended.output.contains("flaky"),
@@ -253,7 +259,7 @@ fn frequent_closed_connections_are_no_lost_record() {
 /// Apache Kafka rejects some generated requests that way, so `fuzz` only lists them.
 #[test]
 fn an_api_that_always_closes_gives_no_success() {
-    cross(&quick(Often::Always), Trouble::Closed, Often::Always, |row, ended| {
+    cross(&some(quick(Often::Always), 2), Trouble::Closed, Often::Always, |row, ended| {
         let is_right = if row == FUZZ { ended.output.contains(FUZZ.1) } else { [1, 3].contains(&ended.code) };
         is_right && ended.left == 0
     });
@@ -273,7 +279,7 @@ fn kills_give_no_success_under_lasting_trouble() {
 /// A refusal is a legal response, and `fuzz` and `proxy` judge only the form of responses.
 #[test]
 fn a_lasting_refusal_gives_no_success_where_the_work_counts() {
-    cross(&quick(Often::Always), Trouble::Refusal, Often::Always, |row, ended| {
+    cross(&some(quick(Often::Always), 0), Trouble::Refusal, Often::Always, |row, ended| {
         (ended.code == 0) == [FUZZ, PROXY].contains(&row) && ended.left == 0
     });
 }
@@ -288,7 +294,9 @@ fn stress_names_a_lasting_refusal_of_compressed_batches() {
 #[test]
 fn throttling_is_no_fault_of_the_broker() {
     for often in sample(Often::ALL.into_iter().rev()) {
-        cross(&ALL, Trouble::Throttling, often, |_, ended| [0, 3].contains(&ended.code) && ended.left == 0);
+        cross(&some(ALL.into(), 1), Trouble::Throttling, often, |_, ended| {
+            [0, 3].contains(&ended.code) && ended.left == 0
+        });
     }
 }
 

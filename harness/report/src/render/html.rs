@@ -108,7 +108,10 @@ fn specification(summary: &Summary, evident: &Evident) -> Option<String> {
     let address = |row: &PeerSummary, example: Option<&Outcome>| {
         Some(format!("#{}", example.map_or_else(|| peer_id(row), |example| evident.link(row, example))))
     };
-    (!rows.is_empty()).then(|| packed::packed(&spec::render(&rows, &address)))
+    let tried = rows.iter().flat_map(|row| row.standings()).filter(|one| one.was_tried()).map(|one| one.profile);
+    let profiles = BTreeMap::from_iter(tried.map(|profile| ((profile.role, &profile.name), profile)));
+    let profiles = Vec::from_iter(profiles.into_values());
+    (!rows.is_empty()).then(|| packed::packed(&spec::render(&rows, &profiles, &address)))
 }
 
 fn rendered(page: &impl Template) -> String {

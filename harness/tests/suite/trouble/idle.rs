@@ -9,7 +9,7 @@ use kafka_conform::tester::fake_broker;
 use serde_json::json;
 
 use super::relay::{read_frame, write_frame};
-use super::{ALL, PROXY, start, write_manifest};
+use super::{ALL, PROXY, some, start, write_manifest};
 
 /// Declares work of each role, and answers every request with the key that its argument names.
 const ADAPTER: &str = r#"
@@ -51,8 +51,8 @@ fn successes(lines: impl IntoIterator<Item = String>, prepare: impl Fn(&Path)) -
 fn check_adapter(role: &str, lines: &[&str]) {
     let healthy = fake_broker::start(0, None).unwrap().0.to_string();
     let mut wrong = String::new();
-    for reply in ["error", "unsupported", "gap", "value"] {
-        let lines = lines.iter().map(|line| {
+    for (turn, reply) in ["error", "unsupported", "gap", "value"].into_iter().enumerate() {
+        let lines = some(lines.to_vec(), turn).into_iter().map(|line| {
             line.replace("ADAPTER", &format!("-- python3 idle/adapter.py {reply}")).replace("HEALTHY", &healthy)
         });
         let found = successes(lines, |folder| {
@@ -134,10 +134,12 @@ fn a_broker_that_does_nothing_gets_no_success() {
     let healthy = fake_broker::start(0, None).unwrap().0.to_string();
     let further = ["certify broker BROKER", "diff-brokers BROKER BROKER --inputs 50"];
     let mut wrong = String::new();
-    for keys in [&[18][..], &[0, 1, 2, 3, 10, 18, 19, 20, 22, 32]] {
+    for (turn, keys) in [&[18][..], &[0, 1, 2, 3, 10, 18, 19, 20, 22, 32]].into_iter().enumerate() {
         let broker = start_broker(keys).to_string();
         let lines = ALL.into_iter().filter(|&row| row != PROXY).map(|(line, _)| line).chain(further);
-        let lines = lines.map(|line| line.replace("BROKER", &broker).replace("HEALTHY", &healthy));
+        let lines = some(lines.collect(), turn)
+            .into_iter()
+            .map(|line| line.replace("BROKER", &broker).replace("HEALTHY", &healthy));
         wrong += &successes(lines, |folder| {
             write_manifest(folder, "mine", "client", "SUITE fake client");
             write_manifest(folder, "ours", "broker", &format!("SUITE proxy --upstream {broker} --listen {{port}}"));

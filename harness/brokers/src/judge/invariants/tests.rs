@@ -43,6 +43,10 @@ fn broken_over_time(scope: Scope, exchanges: &[Timed]) -> Vec<&'static str> {
         let found = checker.receive((&request, sent), (&response, received), *way);
         names.extend(found.violations.iter().map(|one| one.rule.name.as_str()));
     }
+    // The other rules have their own examples, of which some harm clients too.
+    if names.iter().any(|name| *name != HARMS_CLIENTS) {
+        names.retain(|name| *name != HARMS_CLIENTS);
+    }
     names
 }
 
@@ -216,6 +220,7 @@ fn examples() -> Vec<(&'static str, Vec<Exchange>, Exchange, Exchange)> {
         let of_epoch = |batch, epoch| with(batch, json!({ "PartitionLeaderEpoch": epoch }));
         read(2, &[of_epoch(batch(0, "a"), first), of_epoch(batch(1, "b"), 3)])
     };
+    let out_of_range = |records: Json| fetch(json!({}), -1, json!({ "ErrorCode": 1, "Records": records }));
     let answer = |api, version, response: Json| (api, version, json!({}), response);
     let init = |id: i64| answer("InitProducerId", 4, json!({ "ProducerId": id }));
     let acls = |acls: Json| answer("DescribeAcls", 1, json!({ "Resources": [{ "Acls": acls }] }));
@@ -230,6 +235,7 @@ fn examples() -> Vec<(&'static str, Vec<Exchange>, Exchange, Exchange)> {
     let mut no_result = search(-1, json!({}));
     no_result.3["Topics"] = json!([]);
     vec![
+        (HARMS_CLIENTS, vec![], out_of_range(json!([])), out_of_range(Json::Null)),
         ("results-match", vec![], search(-1, json!({ "Offset": 0 })), no_result),
         ("known-code", vec![], heartbeat(25, 0), heartbeat(9999, 0)),
         ("one-value", vec![], configs(&["5", "5"]), configs(&["5", "five"])),

@@ -10,7 +10,7 @@ use crate::names;
 use crate::summary::PeerSummary;
 use crate::summary::score::{self, Keeping, Keepings};
 use base::case::severe;
-use base::profile::{Edition, Rule};
+use base::profile::{Profile, Rule};
 use base::rows::Outcome;
 use base::spec::{self, Block, Chapter};
 
@@ -33,7 +33,7 @@ pub(crate) type Address<'a> = &'a dyn Fn(&PeerSummary, Option<&Outcome>) -> Opti
 #[template(path = "rule.html")]
 struct Facts<'a> {
     rule: &'static Rule,
-    /// The number of its checks in each profile of the newest edition.
+    /// The number of its checks in each profile of the page.
     checks: &'a BTreeMap<&'static str, usize>,
     /// For each result that occurs: its verdict, its words and its peers.
     results: Vec<(&'static str, &'static str, Vec<Peer>)>,
@@ -44,9 +44,10 @@ struct Peer {
     address: Option<String>,
 }
 
-pub fn render(rows: &[&PeerSummary], address: Address) -> String {
+/// Each rule counts its checks in `profiles`.
+pub fn render(rows: &[&PeerSummary], profiles: &[&'static Profile], address: Address) -> String {
     let peers = Vec::from_iter(rows.iter().map(|row| (*row, public_keepings(row))));
-    let (checks, none) = (checks_of_rules(), BTreeMap::new());
+    let (checks, none) = (checks_of_rules(profiles), BTreeMap::new());
     let facts = |rule: &'static Rule| {
         let checks = checks.get(&*rule.id).unwrap_or(&none);
         super::rendered(&Facts { rule, checks, results: results(rule, &peers, address) })
@@ -72,9 +73,9 @@ fn public_keepings<'o>(row: &PeerSummary<'o>) -> Keepings<'o> {
     keepings
 }
 
-fn checks_of_rules() -> BTreeMap<&'static str, BTreeMap<&'static str, usize>> {
+fn checks_of_rules(profiles: &[&'static Profile]) -> BTreeMap<&'static str, BTreeMap<&'static str, usize>> {
     let mut checks: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
-    for profile in Rule::ROLES.into_iter().flat_map(|(role, _)| Edition::latest().of_role(role)) {
+    for profile in profiles {
         for rule in profile.checks_with_rules().filter_map(|(_, rule)| rule) {
             *checks.entry(&rule.id).or_default().entry(&profile.name).or_default() += 1;
         }

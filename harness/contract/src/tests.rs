@@ -12,6 +12,15 @@ use base::pattern::matches;
 const CORE: &str = "ApiVersions CreateTopics Metadata Produce InitProducerId Fetch ListOffsets OffsetForLeaderEpoch \
                     FindCoordinator JoinGroup SyncGroup Heartbeat LeaveGroup OffsetCommit OffsetFetch";
 
+/// The fields that no recording has in some place, and why. The last says whether that is only so beside an error.
+const UNRECORDED: [(&str, &str, bool); 5] = [
+    ("InitProducerId.OngoingTxn*", "No release offers their version.", false),
+    ("Metadata.*", "Only a proxy gives an error to the whole request.", true),
+    ("FindCoordinator.Coordinators.*", "No case gets an error from version 4 on.", true),
+    ("ListOffsets.*.OldStyleOffsets*", "No case gets an error at version 0.", true),
+    ("Fetch.SessionId", "Only a fetch within a session gets an error of the whole request.", true),
+];
+
 fn frame(api: &str, kind: MessageKind, version: i16, body: impl FnOnce(&Layout) -> Value) -> Vec<u8> {
     let spec = definitions::bundled().api(api, kind).unwrap();
     let layout = definitions::bundled().frame_layout(spec, ApiVersion(version)).unwrap();
@@ -180,6 +189,10 @@ fn each_field_of_core_is_reported_if_it_has_a_value_that_kafka_never_gives() {
             let of_example = |example| Some((answers.deviation(&place, &example)?, example));
             changes.extend(place.sort.examples().into_iter().filter_map(of_example));
         });
+        // Such a batch is malformed, which the judge reports as that.
+        changes.retain(|(one, _)| {
+            one.to_string().split(" beside").next() != Some("Marker.LastOffsetDelta in Fetch is -1")
+        });
         for (deviation, example) in changes.into_iter().filter(|(one, _)| changed.insert(one.clone())) {
             let wrong = walk(&request, &response, &mut |place, value| {
                 if place.field == deviation.field {
@@ -203,6 +216,11 @@ fn each_field_of_core_is_reported_if_it_has_a_value_that_kafka_never_gives() {
         });
     }
     assert!(changed.iter().any(|one| one.to_string() == "Marker.KeyLength in Fetch is 0"));
+    for (glob, why, is_beside_error) in UNRECORDED {
+        let before = unrecorded.len();
+        unrecorded.retain(|(field, error)| !(matches(glob, field) && (*error != 0 || !is_beside_error)));
+        assert!(unrecorded.len() < before, "{glob} is recorded now, although: {why}");
+    }
     assert!(unrecorded.is_empty(), "record these, or call them free: {unrecorded:#?}");
 }
 

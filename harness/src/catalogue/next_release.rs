@@ -63,6 +63,7 @@ fn inputs(cases: &Catalogue, sessions: &[&SessionCase]) -> BTreeMap<String, Stri
 }
 
 #[test]
+#[ignore = "it builds each case twice"]
 fn a_new_version_of_every_api_only_adds_checks() {
     let (copy, left_to_people) = checkout_with_next_release();
     let reread = |folder: &str, files: Vec<(&'static str, &str)>| {

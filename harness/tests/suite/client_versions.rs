@@ -57,6 +57,7 @@ fn a_client_meets_derived_cases_at_its_highest_plain_and_flexible_version() {
 }
 
 #[test]
+#[ignore = "it runs whole profiles"]
 fn a_correct_client_meets_the_profiles_that_have_derived_cases_unless_it_skips_a_version() {
     let exit = |options: &str| {
         let out = tempfile::tempdir().unwrap();

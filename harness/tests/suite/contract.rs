@@ -42,17 +42,17 @@ fn the_edition_only_notes_a_harmful_value() {
 
 #[test]
 fn a_harmless_value_takes_a_line_and_a_row_of_the_table() {
-    let (folder, case) = (tempfile::tempdir().unwrap(), "--case broker/sync-group/v5/unknown-member --level observed");
-    let replies = json!([{ "api": "SyncGroup", "value": { "ErrorCode": 25, "ProtocolName": "" } }]);
+    let (folder, case) = (tempfile::tempdir().unwrap(), "--case broker/heartbeat/v3/unknown-group");
+    let replies = json!([{ "api": "Heartbeat", "value": { "ErrorCode": 25, "ThrottleTimeMs": -1 } }]);
     let (code, said) = certify(folder.path(), None, replies, case);
     assert!(
         code == 0 && said.contains("otherwise than Apache Kafka in 1 field. No client is known to suffer"),
         "{said}"
     );
     let line = &read(folder.path(), "matrix.json").parse::<Json>().unwrap()["peers"][0]["unlike_kafka"][0];
-    let told = json!([line["field"], line["errors"], line["got"], line["kafka"], line["ruling"]]);
-    assert_eq!(told, json!(["SyncGroup.ProtocolName", [25], "empty", ["null"], "may"]));
-    assert!(read(folder.path(), "index.html").contains("<td>empty beside error 25</td><td>null</td>"));
+    let told = json!([line["field"], line["errors"], line["got"], line["ruling"]]);
+    assert_eq!(told, json!(["Heartbeat.ThrottleTimeMs", [25], "-1", "may"]));
+    assert!(read(folder.path(), "index.html").contains("<td>-1 beside error 25</td><td>0"));
 }
 
 #[test]

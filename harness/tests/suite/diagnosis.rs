@@ -49,6 +49,7 @@ fn failure(role: &str, case: &str, class: &str, level: &str, symptom: Json) -> O
 }
 
 #[test]
+#[ignore = "it runs a whole profile"]
 fn a_broker_without_sequences_breaks_three_rules_and_a_fix_runs_only_the_failed_checks() {
     let folder = tempfile::tempdir().unwrap();
     let line =

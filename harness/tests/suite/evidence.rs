@@ -26,7 +26,7 @@ fn expect(folder: &TempDir, line: &str, code: i32, text: &str) -> String {
 fn faults_of_the_parallel_phase_are_shown_and_recorded() {
     let folder = &tempfile::tempdir().unwrap();
     let broker = scripted(json!({ "replies": [{ "api": "ListOffsets", "times": 10, "close": true }] }));
-    let certify = format!("certify broker {broker} --allow-writes --case broker/list-offsets/** --record kept");
+    let certify = format!("certify broker {broker} --allow-writes --case broker/list-offsets/v5/* --record kept");
     for line in [&certify, "rejudge kept"] {
         expect(folder, line, 0, "flaky");
     }
@@ -36,7 +36,10 @@ fn faults_of_the_parallel_phase_are_shown_and_recorded() {
 fn a_lost_api_fails_against_the_baseline() {
     let folder = &tempfile::tempdir().unwrap();
     let certify = |script| {
-        format!("certify broker {} --allow-writes --case broker/{{produce,list-offsets}}/v5/*", scripted(script))
+        format!(
+            "certify broker {} --allow-writes --case broker/{{produce/v5/offsets,list-offsets/v5/end}}-*",
+            scripted(script)
+        )
     };
     expect(folder, &format!("{} --out before", certify(json!({}))), 0, "has no fault");
     for versions in ["none", "7-9"] {

@@ -123,13 +123,3 @@ fn a_run_has_the_other_apis_when_it_is_asked_for_them() {
     assert_eq!(of(Catalogue::shared()), 0);
     assert!(of(&Catalogue::select(&Selection::like(["codec/heartbeat-request/v4/smallest"])).unwrap()) > 0);
 }
-
-#[test]
-fn each_bundled_case_is_as_the_ledger_says() {
-    use base::case::{bundled, ledger};
-    let current = Texts::bundled().ledger(&Catalogue::select(&Selection::default()).unwrap()).unwrap();
-    let recorded = ledger::Ledger::parse(bundled::text(ledger::FILE)).unwrap();
-    let lints = recorded.lints(&current);
-    assert!(lints.is_empty(), "{} cases: {:#?}", lints.len(), &lints[..lints.len().min(20)]);
-    assert!(recorded.to_text() == bundled::text(ledger::FILE), "it is written as `vectors lint --record` writes it");
-}

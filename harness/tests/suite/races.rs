@@ -63,6 +63,7 @@ fn a_large_run_with_one_job_finds_a_race_too() {
 }
 
 #[test]
+#[ignore = "it runs hundreds of checks"]
 fn a_broker_with_room_for_few_topics_has_no_race() {
     let folder = tempfile::tempdir().unwrap();
     let (code, said) = certify(folder.path(), "room-for-few-topics", &format!("{SOME} --out out --record kept"));

@@ -10,7 +10,7 @@ use super::editor::{self, Response};
 use super::{start, write_manifest};
 
 /// Enough checks for a parallel phase.
-const MANY: &str = "--case broker/list-offsets/v[5-8]/*";
+const MANY: &str = "--case broker/list-offsets/v[5-8]/{by,empty,end,harmless,leader,start,unknown}-*";
 
 /// Returns the exit code, the screen, and the rows that have a rate.
 fn run(folder: &Path, line: &str) -> (i32, String, Vec<Json>) {

@@ -9,6 +9,14 @@ pub fn counted<N: Display + From<u8> + PartialEq>(count: N, thing: &str) -> Stri
     format!("{count} {thing}{plural}")
 }
 
+/// Joins parts as in `a, b and c`.
+pub fn listed(parts: &[&str], conjunction: &str) -> String {
+    match parts.split_last() {
+        Some((last, first @ [_, ..])) => format!("{} {conjunction} {last}", first.join(", ")),
+        _ => parts.concat(),
+    }
+}
+
 /// Replaces invisible and control characters with visible symbols such as `␛` and `⟨U+202E⟩`. Untrusted text then
 /// cannot control a terminal or hide in a page. Newlines and tabs are kept.
 pub fn visible(text: &str) -> String {

@@ -30,16 +30,15 @@ class Consumer:
 
 
 class Application:
-    def __init__(self, adapter: Adapter, bootstrap: str, name: str, replicas: int = 1, login: Json | None = None) -> None:
+    def __init__(self, adapter: Adapter, bootstrap: str, name: str, replicas: int = 1) -> None:
         self.adapter, self.replicas = adapter, replicas
         # What each call needs to reach the broker.
-        self.access: Json = {"bootstrap": bootstrap} | ({"sasl": login} if login else {})
+        self.access: Json = {"bootstrap": bootstrap}
         self.network = Network()
         # How an operator gives a topic so many partitions. That goes past the variant, because `core` does not promise it.
         self.grow_topic: Callable[[str, int], Awaitable[None]] | None = None
         self.numbers = itertools.count()
         # Whether its witness also does the part that takes more than a minute.
-        self.is_long = True
         self.take_name(name, PARTITIONS)
 
     def take_name(self, name: str, partitions: int) -> None:

@@ -10,7 +10,6 @@ from kit.relay import Hook
 from kit.schemas import named
 
 from . import conditions, lapses, timers
-from .mutants import is_kept_aside
 from .treatments import DROPPED, IGNORED, INVALID_REQUEST, REFUSED, UNKNOWN_SERVER_ERROR, Mistreatment, Swap
 from .troubles import error_names
 
@@ -33,7 +32,8 @@ class Behaviour:
     clients: frozenset[str] = frozenset()
 
     def is_kept_aside(self) -> bool:
-        return is_kept_aside(self.name)
+        """A fifth of the mutants tests an edition that was not made with their help."""
+        return zlib.crc32(self.name.encode()) % 5 == 0
 
     def concerns(self, version: int) -> bool:
         return version in self.versions

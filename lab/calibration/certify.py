@@ -13,17 +13,12 @@ from pathlib import Path
 from kit.messages import slug_of
 from kit.suite import BUILT, Binary, outcomes
 
-from .adapter import Json
 from .behaviours import Behaviour
-from .mutants import ALWAYS, Mutant
 
 SUITE = Binary(os.environ.get("KAFKA_CONFORM", BUILT))
 CONFORMANT, REFUSED, INCOMPLETE = "conformant", "refused", "incomplete"
 # The checks of one API pass, and no others ran.
 PASSES_ITS_API = "passes-its-api"
-# This row of settings has several partitions and large batches.
-WIDE_SETTING = "setting-3-"
-GUEST = "guest"
 
 
 @dataclass(frozen=True)
@@ -43,24 +38,17 @@ def worst(standings: list[Standing]) -> Standing:
     return min(standings, key=lambda one: order.index(one.result), default=Standing(PASSES_ITS_API))
 
 
-def is_in_sample(slug: str, mutant: Mutant | Behaviour) -> bool:
-    """Any setting may have the shape that a mutant of behaviour needs."""
-    if isinstance(mutant, Behaviour) or not slug.startswith("setting-"):
-        return True
-    return mutant.condition != ALWAYS and slug.startswith(WIDE_SETTING)
-
-
-def sample_of(checks: list[str], mutant: Mutant | Behaviour) -> list[str]:
+def sample_of(checks: list[str], mutant: Behaviour) -> list[str]:
     """One check of each case, at the highest version that the mutant concerns."""
     newest: dict[str, str] = {}
     for check in sorted(checks, key=lambda check: int(check.split("/")[2][1:])):
         _, _, version, slug = check.split("/")
-        if is_in_sample(slug, mutant) and mutant.concerns(int(version[1:])):
+        if mutant.concerns(int(version[1:])):
             newest[slug] = check
     return list(newest.values())
 
 
-def stages_of(profiles: list[str], mutant: Mutant | Behaviour) -> list[list[str]]:
+def stages_of(profiles: list[str], mutant: Behaviour) -> list[list[str]]:
     """A sample of the checks of a mutant's API, and then all of them."""
     folder = slug_of(mutant.api)
     checks = [check for profile in profiles for check in ids_in(profile) if check.split("/")[1] == folder]
@@ -78,7 +66,7 @@ def from_report(report: Path, screen: str, *, is_whole: bool) -> Standing:
     peers = json.loads(matrix.read_text())["peers"] if matrix.exists() else []
     results = {result for peer in peers for result in peer.get("profiles", {}).values()}
     if not results:
-        # The suite cannot log in to some mutants. A fault of the suite itself shows in the control.
+        # The suite cannot work with some variants. A fault of the suite itself shows in the control.
         return Standing(INCOMPLETE, f"certify judged no profile: {screen.strip()[-400:]}")
     obstacle = next(iter(re.findall(r"^(?:incomplete: )?[\w-]+ \d{4}\.\S+: (.*)", screen, re.MULTILINE)), "")
     if results & {"not-conformant", "not-offered", "not-tested"}:
@@ -88,17 +76,13 @@ def from_report(report: Path, screen: str, *, is_whole: bool) -> Standing:
     return Standing(CONFORMANT) if results == {CONFORMANT} else Standing(INCOMPLETE, obstacle)
 
 
-async def certify(address: str, profiles: list[str], options: list[str], login: Json | None, checks: list[str]) -> Standing:
+async def certify(address: str, profiles: list[str], options: list[str], checks: list[str]) -> Standing:
     """With `checks`, only those run. The run is ended at its first violation, and then leaves its topics behind."""
     options = [*options, "--allow-writes", "--profile", ",".join(profiles), *(f"--case={check}" for check in checks)]
-    secrets: dict[str, str] = {}
-    if login:
-        options += ["--sasl", login["mechanism"], "--user", login["user"], *["--guest", GUEST] * (login["mechanism"] == "PLAIN")]
-        secrets = {name: login["password"] for name in ("KAFKA_CONFORM_PASSWORD", "KAFKA_CONFORM_GUEST_PASSWORD")}
     with tempfile.TemporaryDirectory(prefix="kafka-conform-calibration-") as scratch, tempfile.TemporaryFile("w+") as log:
         process = await asyncio.create_subprocess_exec(
             SUITE.path, "certify", "broker", address, "--out", f"{scratch}/report", *options,
-            stdin=asyncio.subprocess.DEVNULL, stdout=log, stderr=log, env=os.environ | secrets | {"XDG_STATE_HOME": scratch},
+            stdin=asyncio.subprocess.DEVNULL, stdout=log, stderr=log, env=os.environ | {"XDG_STATE_HOME": scratch},
         )
         try:
             while not (violation := first_violation(Path(scratch, "report"))) and process.returncode is None:

@@ -1,10 +1,7 @@
 """Keeps the results of a calibration, and lists its holes and doubts."""
 
-import functools
 import json
-import tomllib
 from collections import Counter
-from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +9,7 @@ from .certify import CONFORMANT, INCOMPLETE, REFUSED, Standing
 from .trials import Variant
 
 HOLE, REFUSED_LEGAL, DOUBT, UNDECIDED = "hole", "refused but legal", "doubt", "undecided"
-CAUGHT, STATED, HARMLESS = "harmful and refused", "refused by the words of a source", "harmless and accepted"
+CAUGHT, HARMLESS = "harmful and refused", "harmless and accepted"
 
 
 class Ledger:
@@ -33,20 +30,11 @@ class Ledger:
             print(json.dumps([name, result]), file=file)
 
 
-@functools.cache
-def settled_doubts() -> list[dict[str, Any]]:
-    return tomllib.loads(Path(__file__).with_name("doubts.toml").read_text())["doubt"]
-
-
-def has_source(variant: Variant) -> bool:
-    return any(fnmatchcase(variant.name, glob) for doubt in settled_doubts() for glob in doubt["variants"])
-
-
 def kind_of(variant: Variant, harm: str, standing: Standing) -> str:
     if variant.is_legal and not harm and standing.result != CONFORMANT:
         return REFUSED_LEGAL
     if standing.result == REFUSED:
-        return CAUGHT if harm else STATED if has_source(variant) else DOUBT
+        return CAUGHT if harm else DOUBT
     if standing.result == INCOMPLETE:
         return UNDECIDED
     return HOLE if harm else HARMLESS
@@ -67,6 +55,6 @@ def report(results: list[tuple[Variant, str, Standing]]) -> bool:
                 print("\n    ".join(filter(None, [f"{kind}: {variant.name}", harm, standing.why])))
     counts = Counter(kinds)
     print(f"\n{len(results)} variants, {sum(bool(harm) for _, harm, _ in results)} harmful")
-    for kind in CAUGHT, STATED, HARMLESS, DOUBT, UNDECIDED, REFUSED_LEGAL, HOLE:
+    for kind in CAUGHT, HARMLESS, DOUBT, UNDECIDED, REFUSED_LEGAL, HOLE:
         print(f"{counts[kind]:6}  {kind}")
     return not counts[HOLE] and not counts[REFUSED_LEGAL]

@@ -1,23 +1,20 @@
-"""The Apache Kafka behind the relays: it starts as a witness needs it, and is tidied after each trial."""
+"""The Apache Kafka behind the relays: it is tidied after each trial."""
 
 import asyncio
 import contextlib
-import tempfile
 import time
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
-from pathlib import Path
+from dataclasses import dataclass
 
-from kit import frames, launch, manifests, messages
+from kit import frames, launch, messages
 from kit.messages import Struct
 from kit.schemas import named
 from setups import cluster
-from setups.settings import NAMED, parsed
+from setups.settings import parsed
 
-from .adapter import PATIENCE, Json
+from .adapter import PATIENCE
 from .admin import BROKER, DELETE
 from .application import PAUSE
-from .witnesses import Witness
 
 SETTINGS = parsed(
     # The newer kinds of groups rebalance as quickly as the classic ones of the witnesses.
@@ -25,8 +22,6 @@ SETTINGS = parsed(
     # Thousands of topics come and go.
     + " log.index.size.max.bytes=4096 log.segment.delete.delay.ms=100 group.initial.rebalance.delay.ms=0"
 )
-# In a filter of ACLs, this value of each enum matches all.
-ANY = 1
 # The ConfigSource of the dynamic configs of the node and of the cluster, by the name of their resource.
 SOURCES = {b"1": 2, b"": 3}
 # Apache Kafka 4 sets this for the cluster, and refuses each request that would remove it.
@@ -39,33 +34,28 @@ async def ask(port: int, api: str, version: int, body: Struct) -> Struct:
 
 @dataclass
 class Kafka:
-    # The listener of each node that a witness uses, and one that needs no login.
-    ports: list[int]
-    open_port: int
+    port: int
 
     async def delete_topics(self, prefix: str) -> None:
-        listed = await ask(self.open_port, "Metadata", 1, {"Topics": None})
+        listed = await ask(self.port, "Metadata", 1, {"Topics": None})
         names = [topic["Name"] for topic in listed["Topics"] if topic["Name"].startswith(prefix.encode())]
-        await ask(self.open_port, "DeleteTopics", 3, {"TopicNames": names, "TimeoutMs": 60_000})
+        await ask(self.port, "DeleteTopics", 3, {"TopicNames": names, "TimeoutMs": 60_000})
 
     async def grow_topic(self, name: str, count: int) -> None:
         """It waits until Metadata has the new partitions, because a producer may refuse a record for one that it does not know."""
         topic = {"Name": name.encode()}
-        await ask(self.open_port, "CreatePartitions", 1, {"Topics": [topic | {"Count": count, "Assignments": None}], "TimeoutMs": 60_000})
+        await ask(self.port, "CreatePartitions", 1, {"Topics": [topic | {"Count": count, "Assignments": None}], "TimeoutMs": 60_000})
         deadline = time.monotonic() + PATIENCE
-        while len((await ask(self.open_port, "Metadata", 1, {"Topics": [topic]}))["Topics"][0]["Partitions"]) < count:
+        while len((await ask(self.port, "Metadata", 1, {"Topics": [topic]}))["Topics"][0]["Partitions"]) < count:
             if time.monotonic() > deadline:
                 raise OSError(f"Apache Kafka does not add partitions to {name}")
             await asyncio.sleep(PAUSE)
 
     async def reset(self) -> None:
-        """Removes all ACLs and quotas, and the configs of the node and the cluster."""
-        texts = dict.fromkeys(["ResourceNameFilter", "PrincipalFilter", "HostFilter"])
-        enums = dict.fromkeys(["ResourceTypeFilter", "PatternTypeFilter", "Operation", "PermissionType"], ANY)
-        await ask(self.open_port, "DeleteAcls", 1, {"Filters": [texts | enums]})
-        quotas = (await ask(self.open_port, "DescribeClientQuotas", 0, {}))["Entries"]
+        """Removes all quotas, and the configs of the node and the cluster."""
+        quotas = (await ask(self.port, "DescribeClientQuotas", 0, {}))["Entries"]
         removals = [{"Entity": one["Entity"], "Ops": [{"Key": value["Key"], "Remove": True} for value in one["Values"]]} for one in quotas]
-        await ask(self.open_port, "AlterClientQuotas", 0, {"Entries": removals})
+        await ask(self.port, "AlterClientQuotas", 0, {"Entries": removals})
         for name in SOURCES:
             await self.remove_configs(name)
 
@@ -74,35 +64,23 @@ class Kafka:
         resource = {"ResourceType": BROKER, "ResourceName": name}
         deadline = time.monotonic() + PATIENCE
         while True:
-            [result] = (await ask(self.open_port, "DescribeConfigs", 1, {"Resources": [resource | {"ConfigurationKeys": None}]}))["Results"]
+            [result] = (await ask(self.port, "DescribeConfigs", 1, {"Resources": [resource | {"ConfigurationKeys": None}]}))["Results"]
             keys = [one["Name"] for one in result["Configs"] if one["ConfigSource"] == SOURCES[name] and one["Name"] != KEPT]
             if not keys:
                 return
             if time.monotonic() > deadline:
                 raise OSError(f"Apache Kafka keeps these configs of a trial: {b', '.join(keys).decode()}")
             removals = [{"Name": key, "ConfigOperation": DELETE, "Value": None} for key in keys]
-            await ask(self.open_port, "IncrementalAlterConfigs", 0, {"Resources": [resource | {"Configs": removals}]})
+            await ask(self.port, "IncrementalAlterConfigs", 0, {"Resources": [resource | {"Configs": removals}]})
             await asyncio.sleep(PAUSE)
 
 
-def login_of(witness: Witness) -> Json | None:
-    logins = manifests.load(manifests.KAFKA)["logins"]
-    found = next((login for login in logins if login["mechanism"] == witness.mechanism), None)
-    return found and {"mechanism": found["mechanism"], "user": found["user"], "password": found["secret"]}
-
-
 @contextlib.contextmanager
-def running(witness: Witness) -> Iterator[Kafka]:
-    if witness.nodes > 1:
-        setup = replace(NAMED["three-nodes"], settings=NAMED["three-nodes"].settings | SETTINGS)
-        with tempfile.TemporaryDirectory(prefix="kafka-conform-cluster-") as folder, cluster.running_nodes(setup, Path(folder), cluster.VERSION) as nodes:
-            ports = [node.ports["port"] for node, _ in nodes]
-            yield Kafka(ports, ports[0])
-        return
+def running() -> Iterator[Kafka]:
     with launch.prepared(cluster.build(cluster.VERSION)) as node:
         node.command += [word for key, value in SETTINGS.items() for word in ("--override", f"{key}={value}")]
         # A run is long enough for the optimizing compiler.
         node.command.remove("-XX:TieredStopAtLevel=1")
         with node.started():
             node.wait_until_serving()
-            yield Kafka([node.ports["sasl_port" if witness.mechanism else "port"]], node.ports["port"])
+            yield Kafka(node.ports["port"])

@@ -1,4 +1,4 @@
-"""The hook of the relays before Apache Kafka. It applies mutants, or records what passes."""
+"""The hook of the relays before Apache Kafka. It applies a mutant, or records what passes."""
 
 import contextlib
 import itertools
@@ -8,19 +8,27 @@ from dataclasses import dataclass, field
 
 from kit import messages
 from kit.launch import HOST
+from kit.messages import Definition, Struct
 from kit.relay import ClosedByBroker, Forward, Hook, Relay
 from kit.schemas import all_definitions
 
-from .mutants import Exchange, Mutant
 from .network import Network
 
 # A connection with more requests in one second is slowed down, so that a client that spins cannot starve other trials.
 MOST_REQUESTS = 500
 
 
+@dataclass(frozen=True)
+class Exchange:
+    """A decoded request or response."""
+
+    definition: Definition
+    version: int
+    body: Struct
+
+
 @dataclass
 class Mutator:
-    mutants: tuple[Mutant, ...] = ()
     recorded: list[Exchange] | None = None
     # The port of each node's relay, by the node's own.
     ports: dict[int, int] = field(default_factory=dict)
@@ -40,9 +48,9 @@ class Mutator:
 
     async def __call__(self, request: bytes, forward: Forward) -> bytes:
         await self.network.carry_request(request)
-        changed = self.changed(request, request, is_request=True)
+        self.record(request, request, is_request=True)
         try:
-            response = await (self.inner(changed, forward) if self.inner else forward(changed))
+            response = await (self.inner(request, forward) if self.inner else forward(request))
         except ClosedByBroker:
             # A bare token of a login has no API.
             if definition := all_definitions().get((messages.key_and_version(request)[0], True)):
@@ -53,26 +61,16 @@ class Mutator:
         for pair in self.ports.items():
             of_broker, of_relay = (HOST.encode() + port.to_bytes(4) for port in pair)
             response = response.replace(of_broker, of_relay)
-        return self.changed(request, response, is_request=False)
+        self.record(request, response, is_request=False)
+        return response
 
-    def changed(self, request: bytes, content: bytes, *, is_request: bool) -> bytes:
+    def record(self, request: bytes, content: bytes, *, is_request: bool) -> None:
         """`content` is the request itself, or its response."""
         key, version = messages.key_and_version(request)
         definition = all_definitions().get((key, is_request))
-        is_wanted = self.recorded is not None or any(mutant.definition is definition for mutant in self.mutants)
-        if not (definition and is_wanted and version in definition.versions):
-            return content
-        try:
-            message = messages.decode(definition, version, content)
-        except messages.Malformed:
-            return content
-        exchange = Exchange(definition, version, message.body, max(len(request), len(content)))
-        if self.recorded is not None:
-            self.recorded.append(exchange)
-        edits = [edit for mutant in self.mutants for edit in mutant.edits(exchange)]
-        for owner, name, value in edits:
-            owner[name] = value
-        return message.content() if edits else content
+        if self.recorded is not None and definition and version in definition.versions:
+            with contextlib.suppress(messages.Malformed):
+                self.recorded.append(Exchange(definition, version, messages.decode(definition, version, content).body))
 
 
 def pauses() -> Iterator[float]:

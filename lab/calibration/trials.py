@@ -7,18 +7,17 @@ import re
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass
 
 from kit import launch, suite
 from traffic.tap import Tap
 
-from . import certify, mutants
+from . import certify
 from .adapter import PROGRAM, Adapter, Harm, Program
 from .application import Application
 from .behaviours import Behaviour
 from .certify import SUITE, Standing
-from .kafka import Kafka, login_of
-from .mutants import Exchange, Mutant
+from .kafka import Kafka
 from .relay import Mutator
 from .witnesses import WITNESSES
 
@@ -39,27 +38,14 @@ class Variant:
     """A mutant before Apache Kafka, one of the suite's faulty and legal brokers, or a bundled broker. Without a name, it is Apache Kafka."""
 
     name: str = ""
-    mutant: Mutant | Behaviour | None = None
+    mutant: Behaviour | None = None
     is_legal: bool = False
-    # Whether it changes anything in the traffic of the control.
-    is_reached: bool = True
-    # A further mutant that lowers the version of its API. The control has it too.
-    limit: Mutant | None = None
 
     def is_fake(self) -> bool:
         return self.name.startswith(FAKE)
 
     def is_reached_by(self, client: str) -> bool:
-        clients = self.mutant.clients if isinstance(self.mutant, Behaviour) else None
-        return self.is_reached and (not clients or client in clients)
-
-
-@dataclass
-class Recording:
-    """What has passed the relay in a control."""
-
-    traffic: list[Exchange] = field(default_factory=list)
-    tap: Tap = field(default_factory=Tap)
+        return not (self.mutant and self.mutant.clients) or client in self.mutant.clients
 
 
 CORRECT_FAKE = Variant(FAKE)
@@ -110,12 +96,6 @@ async def running_peer(peer: str) -> AsyncIterator[str]:
         yield f"{launch.HOST}:{node.ports['port']}"
 
 
-def mutants_of(traffic: list[Exchange]) -> list[Variant]:
-    """Returns the mutants of the APIs that the witnesses use."""
-    found = [mutant for api in sorted({exchange.definition.api for exchange in traffic}) for mutant in mutants.of_api(api)]
-    return [Variant(one.name, one, is_reached=any(any(one.edits(exchange)) for exchange in traffic)) for one in found]
-
-
 class Bench:
     """Tries one variant at a time, with adapters of its own. All benches share one Apache Kafka."""
 
@@ -127,11 +107,8 @@ class Bench:
         for adapter in self.adapters.values():
             await adapter.stop()
 
-    def mutator(self, variant: Variant, recording: Recording | None = None) -> Mutator:
-        of_fields = tuple(one for one in (variant.mutant, variant.limit) if isinstance(one, Mutant))
-        if isinstance(variant.mutant, Behaviour):
-            return Mutator(of_fields, inner=variant.mutant.hook(self.kafka.open_port))
-        return Mutator(of_fields, recording.traffic, inner=recording.tap) if recording else Mutator(of_fields)
+    def mutator(self, variant: Variant, tap: Tap | None = None) -> Mutator:
+        return Mutator(inner=variant.mutant.hook(self.kafka.port) if variant.mutant else tap)
 
     @contextlib.asynccontextmanager
     async def broker(self, variant: Variant, mutator: Mutator) -> AsyncIterator[tuple[str, str]]:
@@ -141,19 +118,17 @@ class Bench:
             async with (running_fake if variant.is_fake() else running_peer)(variant.name.partition(":")[2]) as address:
                 yield address, name
             return
-        async with mutator.before(self.kafka.ports) as addresses:
+        async with mutator.before([self.kafka.port]) as addresses:
             yield addresses[0], name
         await self.kafka.delete_topics(name)
         if self.witness.works_alone:
             await self.kafka.reset()
 
-    async def suffering(self, variant: Variant, client: str, recording: Recording | None = None) -> Harm | None:
-        adapter, mutator = self.adapters[client], self.mutator(variant, recording)
+    async def suffering(self, variant: Variant, client: str, tap: Tap | None = None) -> Harm | None:
+        adapter, mutator = self.adapters[client], self.mutator(variant, tap)
         async with self.broker(variant, mutator) as (address, name):
-            application = Application(adapter, address, f"{name}shop", self.witness.nodes, login_of(self.witness))
+            application = Application(adapter, address, f"{name}shop")
             application.network = mutator.network
-            # There are too many mutants of fields to wait for each, and time does not matter to them.
-            application.is_long = not isinstance(variant.mutant, Mutant)
             application.grow_topic = None if variant.name.startswith((FAKE, PEER)) else self.kafka.grow_topic
             try:
                 await self.witness.work(application)
@@ -167,36 +142,23 @@ class Bench:
         """Returns the first harm that one client suffers twice, or nothing. In between, the client must work without the variant."""
         for client in filter(variant.is_reached_by, self.adapters):
             if first := await self.suffering(variant, client):
-                if variant.limit and await self.suffering(Variant(limit=variant.limit), client):
-                    # This client does not work with that version at all.
-                    continue
                 await self.control(variant, client)
                 if (second := await self.suffering(variant, client)) and second.kind == first.kind:
                     return f"{client}: {second}"
         return ""
 
-    async def harm_at_version_of(self, variant: Variant, standing: Standing) -> str:
-        """Clients speak their newest versions. Here they get at most that of the check which has refused a mutant."""
-        check = re.match(r"broker/[^/]+/v(\d+)/", standing.why)
-        if not (variant.mutant and check):
-            return ""
-        name = f"{variant.mutant.api}:{mutants.LOWERED}-{check[1]}"
-        limit = next((one for one in mutants.of_api(variant.mutant.api) if one.name == name), None)
-        harm = await self.harm(replace(variant, is_reached=True, limit=limit))
-        return f"{harm} (with {name})" if harm and limit else harm
-
-    async def control(self, variant: Variant, client: str, recording: Recording | None = None) -> None:
+    async def control(self, variant: Variant, client: str, tap: Tap | None = None) -> None:
         plain = CORRECT_FAKE if variant.is_fake() else Variant()
-        if harm := await self.suffering(plain, client, recording):
+        if harm := await self.suffering(plain, client, tap):
             broker = "the suite's correct broker" if variant.is_fake() else "Apache Kafka"
             raise ControlFails(f"{client} suffers on {broker}: {harm}. If the machine is busy, resume with fewer --jobs")
 
-    async def recordings(self) -> dict[str, Recording]:
+    async def taps(self) -> dict[str, Tap]:
         """Runs the control of each client."""
-        found = {client: Recording() for client in self.adapters}
+        found = {client: Tap() for client in self.adapters}
         async with asyncio.TaskGroup() as group:
-            for client, recording in found.items():
-                control = group.create_task(self.control(Variant(), client, recording))
+            for client, tap in found.items():
+                control = group.create_task(self.control(Variant(), client, tap))
                 if self.witness.works_alone:
                     await control
         return found
@@ -204,7 +166,7 @@ class Bench:
     async def certify(self, variant: Variant, profiles: list[str], checks: list[str]) -> Standing:
         async with self.broker(variant, self.mutator(variant)) as (address, name):
             options = ["--prefix", name, *self.witness.options]
-            return await certify.certify(address, profiles, options, login_of(self.witness), checks)
+            return await certify.certify(address, profiles, options, checks)
 
     async def standing(self, variant: Variant, edition: str, *, is_whole: bool) -> Standing:
         """Most mutants fail a few checks of their own API, so those come first. An extension counts only together with `core`."""

@@ -8,7 +8,7 @@ from typing import Any
 from kit.manifests import ROOT
 from kit.messages import Struct
 
-from .mutants import Exchange
+from .relay import Exchange
 
 
 @functools.cache

@@ -11,30 +11,19 @@ from .admin import EARLIEST
 from .application import Application, wait
 
 LATEST = -1
-# A login of the peer apache-kafka lasts three seconds.
-LOGIN_SECONDS = 3
 Work = Callable[[Application], Awaitable[None]]
 
 
 @dataclass(frozen=True)
 class Witness:
     work: Work
-    # Globs of the mutants that concern its promise. The others are those of `core`.
-    mutants: tuple[str, ...]
     clients: tuple[str, ...] = tuple(CLIENTS)
-    # The SASL mechanism of its login.
-    mechanism: str = ""
-    nodes: int = 1
-    # The options of `certify broker`, beside --allow-writes and the login.
+    # The options of `certify broker`, beside --allow-writes.
     options: tuple[str, ...] = ()
-    # Whether a trial could change what other trials rely on, such as the ACLs.
+    # Whether a trial could change what other trials rely on, such as the quotas.
     works_alone: bool = False
     # Globs of the shapes that concern its promise. Its mutants of behaviour come from those.
     shapes: tuple[str, ...] = ()
-
-    def needs_no_setup(self) -> bool:
-        """Other brokers than Apache Kafka are started as one node without a login."""
-        return not self.mechanism and self.nodes == 1
 
 
 async def work_in_a_group(application: Application, protocol: str) -> None:
@@ -111,16 +100,14 @@ async def core(application: Application) -> None:
     await basics(application)
     await routine.create_unless_they_exist(application)
     await routine.start_beyond_the_end(application)
-    if application.is_long:
-        await rebalances.grow(application)
-        await rebalances.wait_for_a_slow_member(application)
-        await routine.work_for_long(application, "classic")
+    await rebalances.grow(application)
+    await rebalances.wait_for_a_slow_member(application)
+    await routine.work_for_long(application, "classic")
 
 
 async def kip_848(application: Application) -> None:
     await work_in_a_group(application, "consumer")
-    if application.is_long:
-        await routine.work_for_long(application, "consumer")
+    await routine.work_for_long(application, "consumer")
 
 
 async def transactions(application: Application) -> None:
@@ -150,8 +137,7 @@ async def transactions(application: Application) -> None:
     if "send_offsets" in application.adapter.features:
         await commit_offsets(application, successor)
     await application.close(member.name, producer, successor)
-    if application.is_long:
-        await routine.transact_for_long(application)
+    await routine.transact_for_long(application)
 
 
 async def commit_offsets(application: Application, producer: str) -> None:
@@ -165,21 +151,6 @@ async def commit_offsets(application: Application, producer: str) -> None:
     member.positions = dict.fromkeys(application.places, 5)
     await application.read_all(member)
     await application.close(member.name)
-
-
-async def logins(application: Application) -> None:
-    """A wrong password fails. With the right one, a producer and a consumer work for longer than a login lasts."""
-    wrong = application.access | {"sasl": application.access["sasl"] | {"password": "a-wrong-password"}}
-    if "value" in await application.adapter.attempt("list_topics", resources=[], timeout_ms=2000, **wrong):
-        raise Harm("wrong-answer", "a wrong password is accepted")
-    await application.create_topics()
-    producer = await application.open("p1", "producer")
-    member = await application.join("first", "classic")
-    for _ in range(2 * LOGIN_SECONDS + 1):
-        await application.write(producer, 1)
-        await application.read_all(member)
-        await asyncio.sleep(0.5)
-    await application.close(member.name, producer)
 
 
 async def load(application: Application) -> None:
@@ -231,26 +202,17 @@ def in_java(profile: str) -> Work:
 
 OF_OPERATORS = ("--allow-broker-writes", "--allow-any-writes")
 WITNESSES = {
-    "core": Witness(core, ("*",), shapes=("*",)),
-    "transactions": Witness(
-        transactions,
-        ("*Txn*", "*Transaction*", "*IsolationLevel*", "*LastStable*", "*RequireStable*", "InitProducerId*", "*KeyType*"),
-        shapes=("*Txn*", "InitProducerId *", "Produce *"),
-    ),
-    "kip-848": Witness(
-        kip_848, ("ConsumerGroup*", "*MemberEpoch*", "OffsetCommit:*", "OffsetFetch:*"), shapes=("ConsumerGroup*", "Offset* response: error *")
-    ),
-    "topics": Witness(admin.topics, ("DeleteTopics*", "CreatePartitions*")),
-    "configs": Witness(admin.configs, ("*Configs:*", "*ConfigsRe*")),
-    "node-configs": Witness(admin.node_configs, ("IncrementalAlterConfigs*",), options=OF_OPERATORS, works_alone=True),
-    "retention": Witness(admin.retention, ("IncrementalAlterConfigsRequest*", "CreateTopicsRequest*Configs*"), options=OF_OPERATORS, works_alone=True),
-    "compaction": Witness(compaction, ("CreateTopicsRequest*Configs*", "FetchResponse*Offset:*", "FetchResponse*Watermark:*")),
-    "load": Witness(load, ("InitProducerId*", "ProduceResponse*BaseOffset*")),
-    "clusters": Witness(basics, ("MetadataResponse.Brokers*", "MetadataResponse.Topics.Partitions.*", "FindCoordinator*"), nodes=3),
-    "logins": Witness(logins, ("Sasl*",), mechanism="SCRAM-SHA-256", options=("--allow-hostile",)),
-    "groups": Witness(in_java("groups"), ("*Groups:*", "*GroupsRe*", "OffsetDelete*", "LeaveGroup*", "*InstanceId*", "*SkipAssignment*"), (PROGRAM,)),
-    "share-groups": Witness(in_java("share-groups"), ("Share*",), (PROGRAM,)),
-    "streams-groups": Witness(in_java("streams-groups"), ("Streams*",), (PROGRAM,)),
-    "acls": Witness(in_java("acls"), ("*Acls*",), (PROGRAM,), mechanism="PLAIN", works_alone=True),
-    "quotas": Witness(in_java("quotas"), ("*Quotas*", "ProduceResponse.ThrottleTimeMs*"), (PROGRAM,), works_alone=True),
+    "core": Witness(core, shapes=("*",)),
+    "transactions": Witness(transactions, shapes=("*Txn*", "InitProducerId *", "Produce *")),
+    "kip-848": Witness(kip_848, shapes=("ConsumerGroup*", "Offset* response: error *")),
+    "topics": Witness(admin.topics),
+    "configs": Witness(admin.configs),
+    "node-configs": Witness(admin.node_configs, options=OF_OPERATORS, works_alone=True),
+    "retention": Witness(admin.retention, options=OF_OPERATORS, works_alone=True),
+    "compaction": Witness(compaction),
+    "load": Witness(load),
+    "groups": Witness(in_java("groups"), (PROGRAM,)),
+    "share-groups": Witness(in_java("share-groups"), (PROGRAM,)),
+    "streams-groups": Witness(in_java("streams-groups"), (PROGRAM,)),
+    "quotas": Witness(in_java("quotas"), (PROGRAM,), works_alone=True),
 }

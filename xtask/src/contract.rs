@@ -18,7 +18,7 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum Task {
-    /// Write vectors/contract/answers.txt from recordings of Apache Kafka. tools/answers makes those, and calls this
+    /// Write answers.txt and codes.txt in vectors/contract/ from recordings of Apache Kafka. tools/answers makes those, and calls this
     Learn {
         /// The folders of --record
         #[arg(required = true, value_name = "RECORDING")]

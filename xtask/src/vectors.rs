@@ -113,11 +113,11 @@ pub fn run(args: Args) -> CommandResult {
 fn lint(args: Lint) -> CommandResult {
     let listed = text_of(varied::FILE, args.record)?;
     let variations = varied::renewed(&listed);
-    // The cases of new variations come with the next build, and need Apache Kafka's answers before they get their hashes.
+    // The cases of new variations come with the next build.
     if let Some(lint) = renew(varied::FILE, &variations, args.record)? {
         return said(&[lint]);
     } else if variations != listed {
-        return said(&[format!("{}: renewed: run `tools/answers`, and then record again", varied::FILE)]);
+        return said(&[format!("{}: renewed: record again", varied::FILE)]);
     }
     let texts = Texts::bundled();
     let cases = match texts.lint() {

@@ -178,8 +178,18 @@ impl Case {
 
     /// Whether a step or a cleanup step uses a variable, such as `$node`.
     pub(crate) fn uses(&self, variable: &str) -> bool {
-        let mut parts = self.steps.iter().chain(&self.finally).flat_map(|step| self.parts_in(step));
-        parts.any(|part| matches!(&part, Part::Variable(name) if variable.strip_prefix('$') == Some(name)))
+        let name = variable.trim_start_matches('$');
+        self.steps.iter().chain(&self.finally).any(|step| self.step_uses(step, name))
+    }
+
+    /// The same for one step, and a name without its `$`.
+    pub(crate) fn step_uses(&self, step: &Step, name: &str) -> bool {
+        self.parts_in(step).iter().any(|part| matches!(part, Part::Variable(own) if own == name))
+    }
+
+    /// Whether it sends a request very often.
+    pub fn soaks(&self) -> bool {
+        self.steps.iter().any(|step| step.times > 1)
     }
 
     /// The versions that a step's request can have according to the definitions.
@@ -249,6 +259,10 @@ pub struct Step {
     pub append: Vec<u8>,
     /// Sent together with the next step's request, before anything is read.
     pub pipelined: bool,
+    /// How often the request is sent, if that is more than once. `$round` counts from 1.
+    pub times: u32,
+    /// Whether the suite closes the connection once the request is sent.
+    pub hang_up: bool,
     /// The zero-based index of the connection to use.
     pub connection: usize,
     /// The node that gets the request, if it is not the node under test.
@@ -370,6 +384,9 @@ pub(crate) const GUEST: &str = "guest";
 
 /// The variable for bytes that nobody can guess, such as the password of a scratch user.
 pub(crate) const SECRET: &str = "secret";
+
+/// The variable that counts the requests of a step with `times`.
+pub(crate) const ROUND: &str = "round";
 
 /// The variables that [`Coordinated`] provides.
 pub(crate) const GROUP: &str = "group";

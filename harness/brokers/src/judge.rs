@@ -4,6 +4,7 @@
 mod after;
 mod blame;
 mod choices;
+mod codes;
 mod earlier;
 pub(crate) mod environment;
 pub(crate) mod evidence;
@@ -23,7 +24,7 @@ use codec::{ApiVersion, Protocol};
 use serde_json::{Value as Json, json};
 
 use crate::case::configs::{REPLICATION_FACTOR, limits_of};
-use crate::case::times;
+use crate::case::{ROUND, times};
 use crate::judge::environment::blocker;
 use crate::judge::evidence::{evidence, masked};
 use crate::judge::invariants::{Early, unlisted};
@@ -129,8 +130,9 @@ impl Judge<'_> {
             }
             None => self.conversation(transcript),
         };
-        let judgement =
-            self.with_variation(judgement, transcript).map_or_else(|last| *last, |one| self.with_traffic(one, traffic));
+        let judgement = self
+            .with_variation(judgement, transcript)
+            .map_or_else(|last| *last, |one| self.with_traffic(one, transcript, traffic));
         let mut judgement = match &transcript.after {
             Some(after) => self.afterwards(judgement, after),
             None => judgement,
@@ -197,9 +199,16 @@ impl Judge<'_> {
             Taken { unlisted: Some(deviation), .. } | Taken { differing: Some(deviation), .. } => {
                 self.deviation(*deviation)
             }
-            Taken { notes, .. } if notes.is_empty() => Judgement::pass(),
+            Taken { notes, .. } if notes.is_empty() => Judgement { detail: self.short_soak(), ..Judgement::pass() },
             Taken { notes, .. } => self.judgement(Verdict::Variant, &notes.join("; ")),
         }
+    }
+
+    /// Says so if a step had the time for only some of its rounds.
+    fn short_soak(&self) -> Option<String> {
+        let times = self.case.steps.iter().map(|step| step.times).max()?;
+        let rounds = self.variables.kept.get(ROUND)?.as_u64().filter(|rounds| *rounds < times.into())?;
+        Some(format!("the time was enough for {rounds} of {times} requests"))
     }
 
     fn deviation(&self, deviation: Deviation) -> Judgement {

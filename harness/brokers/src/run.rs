@@ -42,6 +42,7 @@ mod scratch;
 mod setting_up;
 mod settings;
 mod shared;
+mod soak;
 mod sound_version;
 mod staging;
 mod static_join;

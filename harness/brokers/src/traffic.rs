@@ -81,7 +81,7 @@ pub(crate) struct Review {
     /// Each violation in the order of time, with the place of its exchange.
     pub violations: Vec<(usize, Violation)>,
     /// Where the responses to the steps are unlike Apache Kafka's. The cases of an API judge what the setup gets from it.
-    pub unlike_kafka: BTreeSet<contract::Found<'static>>,
+    pub unlike_kafka: BTreeSet<contract::Found>,
 }
 
 impl Traffic {

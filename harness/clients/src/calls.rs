@@ -13,6 +13,7 @@ mod record;
 mod records;
 mod run;
 mod versions;
+pub mod witness;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -310,6 +311,7 @@ impl ClientCase {
             sasl: self.sasl.clone(),
             tls: self.tls,
             replies: self.replies.clone(),
+            showing: None,
         }
     }
 }

@@ -11,6 +11,7 @@ use crate::class::Class;
 use crate::deviation::{Deviation, Found};
 use crate::notes::NOTES;
 use crate::place::{Exchange, Place};
+use crate::rows_of;
 use base::case::bundled;
 
 /// The rows of each field. The first that fits a place counts.
@@ -97,7 +98,7 @@ impl Answers {
     /// Reads the text of a [`Learner`](crate::Learner).
     pub fn parse(text: &str) -> anyhow::Result<Answers> {
         let mut fields: HashMap<String, Vec<Row>> = HashMap::new();
-        for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        for line in rows_of(text) {
             let (field, rest) = line.split_once(' ').unwrap_or((line, ""));
             fields.entry(field.to_owned()).or_default().push(Row::parse(rest).with_context(|| line.to_owned())?);
         }
@@ -110,10 +111,13 @@ impl Answers {
     }
 
     /// The deviation that a value would be, unless the notes call it free.
-    fn unseen(&self, place: &Place, value: &Value) -> Option<Found<'_>> {
+    fn unseen(&self, place: &Place, value: &Value) -> Option<Found> {
         let (of_kafka, classes) = (self.at(place)?, place.classes_of(value));
-        let deviation = || Deviation { field: place.field.to_owned(), error: place.error, class: classes[1] };
-        classes.iter().all(|class| !of_kafka.contains(class)).then(|| Found { deviation: deviation(), of_kafka })
+        // Only the step of a case tells in place of which error another stands.
+        let error = if place.is_of_code() { 0 } else { place.error };
+        let deviation = || Deviation { field: place.field.to_owned(), error, class: classes[1] };
+        let found = || Found { deviation: deviation(), of_kafka: of_kafka.to_vec() };
+        classes.iter().all(|class| !of_kafka.contains(class)).then(found)
     }
 
     /// The deviation that a value is in this place.
@@ -126,12 +130,18 @@ impl Answers {
         if NOTES.is_untried(deviation) {
             return false;
         }
-        let rows = self.0.get(&deviation.field).into_iter().flatten().filter(|row| row.beside.has(deviation.error));
+        let mut rows = self.0.get(&deviation.field).into_iter().flatten();
+        if deviation.is_of_code() {
+            let is_likely =
+                NOTES.substitutes(deviation.error).any(|code| deviation.class == Class::Exactly(code.into()));
+            return is_likely && rows.any(|row| row.classes.contains(&Class::Exactly(deviation.error.into())));
+        }
+        let rows = rows.filter(|row| row.beside.has(deviation.error));
         rows.map(|row| &row.classes).any(|all| !all.contains(&deviation.class) && !NOTES.is_free(deviation, all))
     }
 
     /// Each deviation in the body of a response, once.
-    pub fn compare(&self, exchange: Exchange, mut body: Value) -> Vec<Found<'_>> {
+    pub fn compare(&self, exchange: Exchange, mut body: Value) -> Vec<Found> {
         let mut unseen = BTreeSet::new();
         exchange.walk(&mut body, &mut |place, value| unseen.extend(self.unseen(&place, value)));
         unseen.into_iter().filter(is_not_free).collect()
@@ -139,5 +149,5 @@ impl Answers {
 }
 
 fn is_not_free(found: &Found) -> bool {
-    !NOTES.is_free(&found.deviation, found.of_kafka)
+    !NOTES.is_free(&found.deviation, &found.of_kafka)
 }

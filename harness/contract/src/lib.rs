@@ -2,11 +2,14 @@
 //! way to answer otherwise. docs/maintainers/contract.md explains it, and `vectors/contract/` has its data.
 //!
 //! [`Exchange`] yields each [`Place`] of a response with its value. [`Answers`] has the classes of values that Apache Kafka
-//! gives there. Any other [`Class`] is a [`Deviation`], which [`Trials`] may forbid. [`Showing`] puts deviations into responses.
+//! gives there, and [`Codes`] its errors at each step of a case. Any other [`Class`] is a [`Deviation`], which [`Trials`] may forbid.
+//! [`Showing`] puts deviations into responses.
 
 mod answers;
 mod batches;
+mod choice;
 mod class;
+mod codes;
 mod deviation;
 mod learn;
 mod notes;
@@ -20,9 +23,17 @@ mod trials;
 use data as _;
 
 pub use answers::Answers;
+pub use choice::Choice;
 pub use class::Class;
+pub use codes::Codes;
 pub use deviation::{Deviation, Found};
 pub use learn::Learner;
+pub use notes::choices;
 pub use place::{Exchange, Place, with_exchange};
 pub use showing::Showing;
 pub use trials::{CLIENTS, Fate, Harm, Ruling, Trials};
+
+/// The lines of one of the files, without its comments.
+fn rows_of(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
+}

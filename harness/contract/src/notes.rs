@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
+use crate::choice::Choice;
 use crate::class::Class;
 use crate::deviation::Deviation;
 use base::case::bundled;
@@ -21,6 +22,9 @@ pub(crate) struct Notes {
     pub untried: Vec<Note>,
     #[serde(default)]
     pub overruled: Vec<Note>,
+    any_error: Vec<i16>,
+    alike_errors: Vec<Vec<i16>>,
+    choice: Vec<Choice>,
 }
 
 #[derive(Deserialize)]
@@ -46,7 +50,18 @@ impl Note {
     }
 }
 
+/// The answers that look the same to a client as those of Apache Kafka.
+pub fn choices() -> &'static [Choice] {
+    &NOTES.choice
+}
+
 impl Notes {
+    /// The errors that a broker is likely to give in place of this one.
+    pub fn substitutes(&self, error: i16) -> impl Iterator<Item = i16> {
+        let alike = self.alike_errors.iter().filter(move |family| family.contains(&error)).flatten();
+        self.any_error.iter().chain(alike).copied().filter(move |other| error != 0 && *other != error)
+    }
+
     /// The field of the request that decides what Apache Kafka answers in this one.
     pub fn deciding(&self, field: &str) -> Option<&str> {
         self.depends_on.iter().find(|(glob, _)| matches(glob, field)).map(|(_, asked)| &**asked)
@@ -59,7 +74,7 @@ impl Notes {
 
     /// Whether its value is the same whatever the truth is. An offset of 0 is not: in a trial it is a lie, and elsewhere true.
     pub fn has_one_value(&self, deviation: &Deviation) -> bool {
-        deviation.class.is_one_value() && !self.free.iter().any(|note| note.covers(deviation))
+        deviation.is_of_code() || deviation.class.is_one_value() && !self.free.iter().any(|note| note.covers(deviation))
     }
 
     /// Whether a trial would be unfair or unsafe.

@@ -1,13 +1,16 @@
 //! Walks a response, and yields each value with its place.
 
 use codec::{
-    ApiVersion, Element, Frame, FrameLayout, Layout, MessageKind, NodeRef, StructValue, Value, WireType, decode_frame,
-    response_version,
+    ApiVersion, Element, Fixed, Frame, FrameLayout, Layout, MessageKind, NodeRef, StructValue, Value, WireType,
+    decode_frame, response_version,
 };
 
 use crate::batches;
 use crate::class::{Class, Sort};
 use base::wire::header::start_of_header;
+
+/// The fields by which a client may expect a list to be sorted.
+const KEYS: [&str; 5] = ["PartitionIndex", "Partition", "Index", "FirstOffset", "ApiKey"];
 
 /// A response with its request.
 #[derive(Clone, Copy)]
@@ -22,7 +25,7 @@ pub struct Exchange<'e> {
 #[derive(Clone, Copy)]
 pub struct Place<'p> {
     /// The API and the names that lead to it, such as `Fetch.Responses.Partitions.Records`. An element of a list of
-    /// numbers or strings ends with `[]`.
+    /// numbers or strings ends with `[]`, and the order of a list with `.IsSorted`.
     pub field: &'p str,
     /// The error code of its struct, or else of the nearest struct around that. An error code has only the latter.
     pub error: i16,
@@ -35,6 +38,10 @@ pub(crate) type Visit<'v> = &'v mut dyn FnMut(Place, &mut Value);
 impl Place<'_> {
     pub(crate) fn version(&self) -> ApiVersion {
         self.exchange.layout.version()
+    }
+
+    pub(crate) fn is_of_code(&self) -> bool {
+        self.field.ends_with("ErrorCode")
     }
 
     /// The class of a top-level field of the request, if its version has that.
@@ -102,6 +109,25 @@ impl Walk<'_> {
         }
     }
 
+    /// Visits whether a list of several structs ascends by its key, and reverses the list if the visit changes that.
+    fn order(&mut self, elements: &mut [Value], error: i16) {
+        let key_of = |element: &Value| {
+            let Value::Struct(inner) = element else { return None };
+            let (_, key) = inner.fields.iter().find(|(name, _)| KEYS.contains(&&**name))?;
+            if let Value::Integer(key) = key { Some(*key) } else { None }
+        };
+        let keys = Vec::from_iter(elements.iter().map_while(key_of));
+        if keys.iter().any(|key| *key != keys[0]) {
+            let mut is_sorted = Value::Bool(keys.is_sorted());
+            self.below([".", "IsSorted"], |walk| {
+                walk.visit(Sort::Wire(WireType::Fixed(Fixed::Bool)), &mut is_sorted, error)
+            });
+            if is_sorted != Value::Bool(keys.is_sorted()) {
+                elements.reverse();
+            }
+        }
+    }
+
     fn within(&mut self, wire: WireType, value: &mut Value, error: i16) {
         match (wire, value) {
             (WireType::Struct { id, .. }, Value::Struct(inner)) => self.fields(id, inner, error),
@@ -112,6 +138,7 @@ impl Walk<'_> {
             }
             (WireType::Array { element: Element::Struct(id), .. }, Value::Array(elements)) => {
                 let wire = WireType::Struct { id, nullable: false };
+                self.order(elements, error);
                 elements.iter_mut().for_each(|element| self.within(wire, element, error));
             }
             (WireType::Array { element, compact, .. }, Value::Array(elements)) => {

@@ -6,9 +6,10 @@ use std::sync::Mutex;
 use codec::{Value, encode_frame};
 
 use crate::answers::Answers;
+use crate::class::Class;
 use crate::deviation::Deviation;
 use crate::notes::NOTES;
-use crate::place::with_exchange;
+use crate::place::{Place, with_exchange};
 use base::parallel::locked;
 
 /// The deviations that one server shows, wherever a response has their place.
@@ -29,10 +30,7 @@ impl Showing {
         let changed = with_exchange(request, response, |exchange, layout, frame| {
             let (mut body, mut is_changed) = (frame.body().value(), false);
             exchange.walk(&mut body, &mut |place, value| {
-                let of_example = |example| Some((Answers::bundled().deviation(&place, &example)?, example));
-                let examples = if has_content(value) { Vec::new() } else { place.sort.examples() };
-                let mut possible =
-                    examples.into_iter().filter_map(of_example).filter(|(one, _)| !NOTES.is_untried(one));
+                let mut possible = possible_in(&place, value).into_iter();
                 if self.wanted.is_empty() {
                     locked(&self.met).extend(possible.map(|(deviation, _)| deviation));
                 } else if let Some((deviation, example)) = possible.find(|(one, _)| self.wanted.contains(one)) {
@@ -52,6 +50,27 @@ impl Showing {
     pub fn met(&self) -> BTreeSet<Deviation> {
         locked(&self.met).clone()
     }
+}
+
+/// The deviations that can replace a value, each with an example.
+fn possible_in(place: &Place, value: &Value) -> Vec<(Deviation, Value)> {
+    let answers = Answers::bundled();
+    let mut all = match *value {
+        Value::Integer(error) if place.is_of_code() => {
+            let (field, error) = (place.field, error as i16);
+            let instead = |code: i64| {
+                (Deviation { field: field.to_owned(), error, class: Class::Exactly(code) }, Value::Integer(code))
+            };
+            NOTES.substitutes(error).map(i64::from).map(instead).collect()
+        }
+        _ if has_content(value) => Vec::new(),
+        _ => {
+            let of_example = |example| Some((answers.deviation(place, &example)?, example));
+            place.sort.examples().into_iter().filter_map(of_example).collect()
+        }
+    };
+    all.retain(|(deviation, _)| answers.is_worth_a_trial(deviation));
+    all
 }
 
 /// A client would suffer from the loss of that content, and not from the class of what replaces it.

@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::*;
 use crate::notes::NOTES;
+use base::case::ledger;
 use base::pattern::matches;
 
 /// The APIs of the profile `core`.
@@ -104,6 +105,65 @@ fn a_value_that_kafka_only_repeats_has_to_be_that_of_the_request() {
     let answers = learned(&[(1, sync("range", "range"))]);
     assert_eq!(told(&answers, &sync("sticky", "sticky")), [""; 0]);
     assert_eq!(told(&answers, &sync("sticky", "range")), ["ProtocolName in SyncGroup is filled"]);
+}
+
+#[test]
+fn the_order_of_a_list_is_a_place() {
+    let aborting = |offsets: [i64; 2]| {
+        let aborted = offsets.map(|offset| json!({ "FirstOffset": offset }));
+        fetch(12, 1, json!({ "AbortedTransactions": aborted }))
+    };
+    let answers = learned(&[(1, aborting([1, 2]))]);
+    assert_eq!(told(&answers, &aborting([3, 9])), [""; 0]);
+    assert_eq!(told(&answers, &aborting([9, 3])), ["AbortedTransactions.IsSorted in Fetch is false"]);
+    let unsorted = deviations(&answers, &aborting([9, 3]));
+    let [request, mut response] = aborting([3, 9]);
+    Showing::of(unsorted).change(&request, &mut response);
+    assert_eq!(response, aborting([9, 3])[1]);
+}
+
+#[test]
+fn a_code_is_compared_with_those_of_its_step() {
+    let heartbeat = |code: i16| exchange("Heartbeat", 3, json!({}), json!({ "ErrorCode": code }));
+    let mut learned = Codes::default();
+    for (step, code) in [(0, 0), (1, 25), (2, 0), (2, 27)] {
+        let [request, response] = heartbeat(code);
+        learned.hear(step, &request, &response);
+    }
+    assert_eq!(learned.to_string(), " 2:25 3:0,27");
+    let codes = Codes::parse(&learned.to_string()).unwrap();
+    let told = |step: usize, code: i16| {
+        let [request, response] = heartbeat(code);
+        let found = codes.compare(step, &request, &response, |code| code == 82)?;
+        assert_eq!(Deviation::of_row(&found.for_row()).as_ref(), Some(&found.deviation));
+        Some(found.deviation.to_string())
+    };
+    assert_eq!(told(1, -1).unwrap(), "ErrorCode in Heartbeat is UNKNOWN_SERVER_ERROR in place of UNKNOWN_MEMBER_ID");
+    assert_eq!([told(0, 25), told(2, 25)].map(Option::unwrap), ["ErrorCode in Heartbeat is 25"; 2]);
+    // A coordinator may be loading at any step, and the case itself allows 82.
+    assert_eq!([told(0, 0), told(1, 25), told(2, 27), told(1, 14), told(1, 82)], [const { None }; 5]);
+}
+
+#[test]
+fn each_line_of_the_codes_is_about_a_case() {
+    for case in Codes::cases() {
+        assert!(Codes::of(case).is_some() && ledger::entry(&format!("broker/{case}")).is_some_and(|entry| entry.is_live()), "{case}");
+    }
+}
+
+#[test]
+fn a_choice_is_a_ruling() {
+    let field = "Fetch.Responses.Partitions.ErrorCode".to_owned();
+    let instead_of = |error| Trials::default().ruling(&Deviation { field: field.clone(), error, class: Class::Exactly(6) });
+    assert!(matches!(instead_of(3), Ruling::May(why) if why.contains("asks for metadata")));
+    assert_eq!(instead_of(1), Ruling::Untried);
+}
+
+#[test]
+fn no_trial_forbids_a_choice() {
+    for (deviation, ..) in Trials::bundled().fates().filter(|(one, ..)| choices().iter().any(|choice| choice.covers(one))) {
+        assert!(!matches!(Trials::bundled().ruling(deviation), Ruling::MustNot(_)), "{deviation}");
+    }
 }
 
 fn marker() -> Vec<u8> {

@@ -6,9 +6,11 @@ use std::sync::LazyLock;
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
+use show::text::listed;
 
 use crate::deviation::Deviation;
-use crate::notes::NOTES;
+use crate::notes::{NOTES, choices};
+use crate::rows_of;
 use base::case::bundled;
 
 /// Stands for a deciding client whose fault is severe. Nothing public may say how to end a named client (SECURITY.md).
@@ -84,7 +86,7 @@ impl Trials {
     /// Reads what `Display` writes.
     pub fn parse(text: &str) -> anyhow::Result<Trials> {
         let mut trials = Trials::default();
-        for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        for line in rows_of(text) {
             trials.add_line(line).with_context(|| line.to_owned())?;
         }
         Ok(trials)
@@ -133,11 +135,14 @@ impl Trials {
 
     /// The ruling on a deviation.
     pub fn ruling(&self, deviation: &Deviation) -> Ruling {
-        let Some(fates) = self.0.get(deviation).filter(|fates| !fates.is_empty()) else { return Ruling::Untried };
+        let chosen = choices().iter().find(|choice| choice.covers(deviation)).map(|choice| choice.why.clone());
+        let Some(fates) = self.0.get(deviation).filter(|fates| !fates.is_empty()) else {
+            return chosen.map_or(Ruling::Untried, Ruling::May);
+        };
         let harms_deciding = fates.iter().any(|(client, fate)| decides(client) && *fate != Fate::Copes);
         match (who_suffers(fates), NOTES.overruling(deviation)) {
             (None, _) => Ruling::May("Each client that met it copes.".to_owned()),
-            (Some(_), _) if !NOTES.has_one_value(deviation) => Ruling::Untried,
+            (Some(_), _) if !NOTES.has_one_value(deviation) => chosen.map_or(Ruling::Untried, Ruling::May),
             (Some(_), Some(why)) => Ruling::May(why.to_owned()),
             (Some(who), None) if harms_deciding => Ruling::MustNot(who),
             (Some(who), None) => Ruling::MayWithHarm(who),
@@ -155,10 +160,7 @@ fn who_suffers(fates: &Fates) -> Option<String> {
         let suffers = |name: &str| matches!(fates.get(name), Some(Fate::Suffers(own, _)) if own == harm);
         let all = CLIENTS.iter().chain(&[(UNNAMED, "a common client")]);
         let titles = Vec::from_iter(all.filter(|(name, _)| suffers(name)).map(|(_, title)| *title));
-        Some(match titles.split_last()? {
-            (only, []) => format!("{only} {}", verbs[0]),
-            (last, others) => format!("{} and {last} {}", others.join(", "), verbs[1]),
-        })
+        (!titles.is_empty()).then(|| format!("{} {}", listed(&titles, "and"), verbs[usize::from(titles.len() > 1)]))
     };
     HARMS.iter().filter_map(of_harm).reduce(|text, more| format!("{text}, and {more}"))
 }

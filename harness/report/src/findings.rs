@@ -18,7 +18,7 @@ use std::collections::HashMap;
 
 use crate::findings::harm::Harm;
 use crate::summary::matrix::Row;
-use crate::words::{self, rank};
+use crate::words::rank;
 use base::case::input::Input;
 use base::peer::{is_severe, is_withheld};
 use base::profile::Rule;
@@ -79,7 +79,7 @@ pub fn tally<'f>(findings: impl IntoIterator<Item = &'f Finding<'f>>) -> String 
     if parts.is_empty() {
         "no finding".to_owned()
     } else {
-        words::listed(&Vec::from_iter(parts.iter().map(|part| &**part)), "and")
+        show::text::listed(&Vec::from_iter(parts.iter().map(|part| &**part)), "and")
     }
 }
 

@@ -170,14 +170,6 @@ pub fn markdown_text(raw: &str) -> String {
     escaped.replace("://", "\\://").replace("www.", "www\\.")
 }
 
-/// Joins parts as in `a, b and c`.
-pub(super) fn listed(parts: &[&str], conjunction: &str) -> String {
-    match parts.split_last() {
-        Some((last, first @ [_, ..])) => format!("{} {conjunction} {last}", first.join(", ")),
-        _ => parts.concat(),
-    }
-}
-
 /// Ascending versions as Kafka writes ranges: `0-2,4`.
 pub fn ranges(versions: &[i16]) -> String {
     let runs = versions.chunk_by(|a, b| i32::from(*b) - i32::from(*a) == 1);

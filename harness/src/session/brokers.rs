@@ -94,7 +94,7 @@ struct Turn<'t> {
 pub(super) fn checks<'c>(session: &'c Session) -> impl Iterator<Item = Check<'c>> {
     let mut cases: Vec<&Case> = session.cases.brokers.iter().collect();
     cases.sort_by_cached_key(|case| {
-        (case.kills(), case.is_disruptive, case.needs().last().copied(), case.is_malformed())
+        (case.kills(), case.is_disruptive, case.needs().last().copied(), case.is_malformed(), case.soaks())
     });
     let checks = cases.into_iter().flat_map(|case| {
         let shared = Arc::default();
@@ -334,7 +334,9 @@ impl<'s> Schedule<'s> {
         *serial = rest;
         // Start the cases that sleep early, so that the phase does not end with idle threads.
         let seconds = |case: &Case| case.steps.iter().map(|step| step.after_ms).sum::<u64>() / 1000;
-        parallel.make_contiguous().sort_by_cached_key(|check| (check.case.consent, Reverse(seconds(check.case))));
+        // A soak would slow the others down, or use up their quota.
+        let rank = |case: &Case| (case.soaks(), case.consent, Reverse(seconds(case)));
+        parallel.make_contiguous().sort_by_cached_key(|check| rank(check.case));
         parallel
     }
 

@@ -50,8 +50,7 @@ impl Session<'_> {
         bar: &ProgressBar,
     ) -> anyhow::Result<Option<String>> {
         let (name, first) = (&candidate.name(), self.start(&launch, Role::Client)?);
-        let consume = first.handshake().operations.get("consume").cloned().unwrap_or_default();
-        let abilities = Abilities { features: first.features().clone(), consume };
+        let abilities = Abilities::of(&first);
         clients::calls::check_operations(self.protocol, &first.handshake().operations).context("meeting the client")?;
         let (calls, sessions) = beside(
             || self.judge_calls(name, &launch, first, bar),

@@ -16,6 +16,7 @@ mod rare;
 mod records;
 mod topics;
 mod transactions;
+mod valid;
 mod varied;
 
 use std::collections::BTreeSet;
@@ -57,6 +58,7 @@ pub const FAULTS: &[Fault] = all_of![
     multiplied::BY_INVARIANTS,
     multiplied::BY_SETTINGS,
     varied::BY_VARIATIONS,
+    valid::BY_VALID_INPUT,
     configs::CONFIGS
 ];
 

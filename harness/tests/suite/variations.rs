@@ -1,18 +1,18 @@
-//! Only harm fails a variation of a case, and no missing precondition goes unmentioned.
+//! Generated cases fail a broker that does harm, only harm fails a variation, and no missing precondition goes unmentioned.
 
 use base::profile::Rule;
 use base::rows::{Level, Origin, Outcome, Reason, Verdict};
 use brokers::run::{Access, LiveBroker, Settings, Target};
 use brokers::{Consent, Send};
 use kafka_conform::catalogue::{Catalogue, Selection};
-use kafka_conform::tester::fake_broker::{self, FAULTS};
+use kafka_conform::tester::fake_broker::{self, FAULTS, RACES};
 use serde_json::{Value as Json, json};
 
 const NO_ROOM: &str = "fetch/v11/edge-max-bytes-0-from-records-in-order";
 const NEGATIVE_ROOM: &str = "fetch/v11/edge-max-bytes-lowest-from-records-in-order";
 
 fn outcome(fault: Option<&str>, replies: Json, id: &str) -> Outcome {
-    let fault = fault.map(|name| FAULTS.iter().find(|fault| fault.name == name).unwrap());
+    let fault = fault.map(|name| FAULTS.iter().chain(RACES).find(|fault| fault.name == name).unwrap());
     let script = serde_json::from_value(json!({ "replies": replies })).unwrap();
     let (address, listeners) = fake_broker::play(0, fault, script).unwrap();
     let target = Target { access: Access::from(listeners), ..Target::new(vec![address], "model@1") };
@@ -30,7 +30,7 @@ fn symptom(outcome: &Outcome, key: &str) -> Json {
 }
 
 #[test]
-fn each_operator_fails_a_broker_that_does_harm() {
+fn each_generator_fails_a_broker_that_does_harm() {
     for (fault, id, invariant) in [
         ("silent-without-room", NO_ROOM, None),
         ("negative-limit-empties-the-log", NEGATIVE_ROOM, Some("lost-write")),
@@ -39,12 +39,13 @@ fn each_operator_fails_a_broker_that_does_harm() {
             "produce/v8/again-110-in-a-row-from-gap-in-the-sequence",
             Some("inconsistent-offset"),
         ),
-        ("four-assignments-at-most", "sync-group/v3/crowd-from-assignment-of-the-leader", None),
-        (
-            "fenced-write-is-stored",
-            "init-producer-id/v4/next-write-by-producer-1-after-4-from-open-transaction-is-aborted",
-            Some("aborted-read"),
-        ),
+        ("four-assignments-at-most", "join-group/v3/overlap-different-members", Some("changed-assignment")),
+        ("control-batches-are-stored", "produce/v8/refuses-a-control-batch", Some("lost-write")),
+        ("a-batch-of-each-partition", "fetch/v11/turns-of-2-partitions-in-a-session", Some("beyond-max-bytes")),
+        ("byte-limit-up-to-200-mb", "fetch/v11/ladder-fetch-max-bytes", None),
+        ("no-colon-in-a-group-id", "join-group/v3/ladder-group-id-with-punctuation", None),
+        ("first-sequence-is-0", "produce/v8/ladder-first-sequence", None),
+        ("overlapping-creations-fail", "create-topics/v5/overlap-different-topics", None),
     ] {
         let found = outcome(Some(fault), json!([]), id);
         assert_eq!(found.verdict, Verdict::Fail, "{fault}: {:?}", found.detail);
@@ -53,10 +54,32 @@ fn each_operator_fails_a_broker_that_does_harm() {
 }
 
 #[test]
-fn another_answer_than_apache_kafkas_only_differs() {
+fn a_soak_names_the_round_that_fails() {
+    let found = outcome(Some("counter-of-requests-overflows"), json!([]), "heartbeat/v3/soak-heartbeats");
+    let detail = found.detail.unwrap_or_default();
+    assert!(found.verdict == Verdict::Fail && detail.contains(", round 499"), "{detail}");
+}
+
+#[test]
+fn a_soak_stops_at_the_first_throttle() {
+    let throttled = json!({ "ErrorCode": 0, "ThrottleTimeMs": 20 });
+    let found = outcome(
+        None,
+        json!([{ "api": "Heartbeat", "times": null, "value": throttled }]),
+        "heartbeat/v3/soak-heartbeats",
+    );
+    assert!(found.verdict == Verdict::NotRun && found.detail.unwrap().contains("a quota throttled"));
+}
+
+#[test]
+fn another_code_than_apache_kafkas_is_only_listed() {
     let refusal = json!({ "Responses": [{ "Partitions": [{ "ErrorCode": 42 }] }] });
     let found = outcome(None, json!([{ "api": "Fetch", "times": null, "value": refusal, "unasked": true }]), NO_ROOM);
-    assert_eq!((found.verdict, found.level), (Verdict::Differs, Level::Observed), "{:?}", found.detail);
+    assert!(
+        found.unlike_kafka.iter().any(|one| (&*one.got, &one.kafka[..]) == ("42", &["0".to_owned()][..])),
+        "{found:?}"
+    );
+    assert_ne!(found.verdict, Verdict::Fail, "{:?}", found.detail);
 }
 
 #[test]
@@ -69,15 +92,14 @@ fn a_broker_may_hang_up_only_on_a_value_that_no_client_sends() {
 
 #[test]
 fn a_fault_that_needs_no_variation_is_left_to_the_written_case() {
-    for (api, id) in [("SyncGroup", "sync-group/v3/crowd-from-assignment-of-the-leader"), ("Fetch", NO_ROOM)] {
-        let found = outcome(None, json!([{ "api": api, "times": null, "close": true }]), id);
-        assert_eq!((found.verdict, found.reason), (Verdict::Unsupported, Some(Reason::BaseFailed)), "{id}");
-    }
+    let found = outcome(None, json!([{ "api": "Fetch", "times": null, "close": true }]), NO_ROOM);
+    assert_eq!((found.verdict, found.reason), (Verdict::Unsupported, Some(Reason::BaseFailed)));
 }
 
 #[test]
 fn an_answer_that_removes_a_precondition_differs_unless_it_names_a_missing_feature() {
-    let found = outcome(Some("a-batch-of-each-partition"), json!([]), "fetch/v11/turns-of-2-partitions-in-a-session");
+    let refuses = json!([{ "api": "OffsetCommit", "times": null, "value": { "Topics": [] } }]);
+    let found = outcome(None, refuses, "offset-fetch/v7/memory-committed-offset-after-recreation");
     assert_eq!((found.verdict, symptom(&found, "kind")), (Verdict::Differs, json!("unmet-precondition")));
     let is_off = json!([{ "api": "ConsumerGroupHeartbeat", "times": null, "value": { "ErrorCode": 35 } }]);
     let found = outcome(None, is_off, "consumer-group-heartbeat/v1/member-gets-its-partitions");
@@ -95,9 +117,9 @@ fn a_late_answer_differs_only_if_no_attempt_is_in_time() {
 }
 
 #[test]
-fn a_token_beside_an_error_differs_and_stays_secret() {
+fn a_token_beside_an_error_is_listed_and_stays_secret() {
     let found = outcome(Some("password-comes-back"), json!([]), "sasl-authenticate/v2/plain-with-wrong-password");
-    assert_eq!((found.verdict, symptom(&found, "call")), (Verdict::Differs, json!("content-beside-error")));
+    assert!(found.unlike_kafka.iter().any(|one| one.field == "SaslAuthenticate.AuthBytes"), "{found:?}");
     assert!(!json!(found).to_string().contains(&codec::hex(b"-wrong")));
 }
 

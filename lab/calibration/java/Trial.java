@@ -46,20 +46,8 @@ final class Trial implements AutoCloseable {
 
   Map<String, Object> settings(Map<String, Object> own) {
     Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", request.get("bootstrap").asText()));
-    if (request.has("sasl")) {
-      settings.putAll(loginOf(request.get("sasl").get("user").asText()));
-    }
     settings.putAll(own);
     return settings;
-  }
-
-  /** All users have the same password. */
-  Map<String, Object> loginOf(String user) {
-    String module = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"%s\" password=\"%s\";";
-    return Map.of(
-        "security.protocol", "SASL_PLAINTEXT",
-        "sasl.mechanism", "PLAIN",
-        "sasl.jaas.config", module.formatted(user, request.get("sasl").get("password").asText()));
   }
 
   void atEnd(Runnable closer) {

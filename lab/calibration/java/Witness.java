@@ -30,7 +30,6 @@ public final class Witness {
         case "groups" -> new Groups(trial).run();
         case "share-groups" -> new Queue(trial).run();
         case "streams-groups" -> new Counts(trial).run();
-        case "acls" -> new Rights(trial).run();
         case "quotas" -> new Quotas(trial).run();
         default -> {
           return Map.of("unsupported", "there is no such witness");

@@ -23,8 +23,9 @@ pub(super) enum Entry {
 #[derive(Default)]
 pub(super) struct Journal {
     file: Option<File>,
-    /// By session: the deviations that it has yet to try.
-    open: BTreeMap<String, BTreeSet<Deviation>>,
+    /// By session: the deviations for which it has a place, and those that it has tried.
+    room: BTreeMap<String, BTreeSet<Deviation>>,
+    tried: BTreeMap<String, BTreeSet<Deviation>>,
     pub fates: BTreeMap<Deviation, Fate>,
 }
 
@@ -50,12 +51,12 @@ impl Journal {
     }
 
     fn apply(&mut self, session: &str, entry: Entry) {
-        let open = self.open.entry(session.to_owned()).or_default();
+        let tried = self.tried.entry(session.to_owned()).or_default();
         match entry {
-            Entry::Room(all) => *open = all,
-            Entry::Unclear(all) => open.retain(|one| !all.contains(one)),
+            Entry::Room(all) => _ = self.room.insert(session.to_owned(), all),
+            Entry::Unclear(all) => tried.extend(all),
             Entry::Copes(all) => {
-                open.retain(|one| !all.contains(one));
+                tried.extend(all.iter().cloned());
                 all.into_iter().for_each(|one| _ = self.fates.entry(one).or_insert(Fate::Copes));
             }
             Entry::Suffers(one, harm, _) => _ = self.fates.insert(one, Fate::Suffers(harm, session.to_owned())),
@@ -63,12 +64,14 @@ impl Journal {
     }
 
     pub fn knows(&self, session: &str) -> bool {
-        self.open.contains_key(session)
+        self.room.contains_key(session)
     }
 
     /// The deviations that a session has yet to try. One harm is enough.
     pub fn left_for(&self, session: &str) -> impl Iterator<Item = &Deviation> + use<'_> {
-        self.open.get(session).into_iter().flatten().filter(|one| !self.suffers_from(one))
+        let tried = self.tried.get(session);
+        let room = self.room.get(session).into_iter().flatten();
+        room.filter(move |one| !tried.is_some_and(|tried| tried.contains(one)) && !self.suffers_from(one))
     }
 
     pub fn suffers_from(&self, deviation: &Deviation) -> bool {

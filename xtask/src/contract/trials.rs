@@ -8,13 +8,16 @@ use std::time::Duration;
 use anyhow::Context as _;
 use base::interrupt::{self, interrupted, pause};
 use base::parallel::{cores, in_parts, locked};
+use base::pattern::matches;
 use base::peer::{self, Adapter, Launch, PeerVersion};
 use base::rows::Role;
 use base::timeouts::PATIENCE;
 use base::{output, writer};
-use clients::sessions::witness::{self, End, Testimony, Witness};
-use clients::sessions::{Abilities, warm_up};
+use clients::calls::{self, Client, ClientCase};
+use clients::sessions::witness::{End, Testimony};
+use clients::sessions::{self, Abilities, warm_up};
 use contract::{Answers, CLIENTS, Deviation, Fate, Harm, Ruling, Trials};
+use kafka_conform::catalogue::{Catalogue, Selection};
 use kafka_conform::cmd::{CommandResult, Exit};
 
 use super::journal::{Entry, Journal};
@@ -36,6 +39,9 @@ pub(super) struct Args {
     /// Only try the fields of these APIs, write nothing, and exit with 1 if a ruling would change; repeatable
     #[arg(long, conflicts_with = "client")]
     check: Vec<String>,
+    /// Look again for which deviations each case has room, after the answers or the notes have changed
+    #[arg(long)]
+    anew: bool,
     /// The folder of the results so far. It names the clients that crash, so keep it private
     #[arg(long, value_name = "DIR", default_value = "target/contract/trials")]
     journals: PathBuf,
@@ -94,13 +100,39 @@ fn check(trials: &Trials, apis: &[String]) -> CommandResult {
     Ok(Exit::of_search(has_changed))
 }
 
-/// A session, and the deviations that it is to try. Without any, it finds out for which it has room.
+/// A case in which a client meets deviations.
+#[derive(Clone, Copy)]
+enum Witness {
+    Session(sessions::witness::Witness),
+    Call(&'static ClientCase),
+}
+
+impl Witness {
+    fn all() -> anyhow::Result<Vec<Witness>> {
+        let calls = Catalogue::select(&Selection::like([calls::witness::CASES]));
+        let calls = calls.map_err(|lints| anyhow::anyhow!(lints.join("\n")))?.clients.leak().iter();
+        let calls = calls.filter(|case| {
+            case.head.versions.iter().any(|version| matches(calls::witness::CASES, &case.head.id(version)))
+        });
+        Ok(sessions::witness::all().into_iter().map(Witness::Session).chain(calls.map(Witness::Call)).collect())
+    }
+
+    fn id(self) -> String {
+        match self {
+            Witness::Session(session) => session.id(),
+            Witness::Call(case) => format!("{}/{}", cases::kebab(&case.head.api), case.head.slug),
+        }
+    }
+}
+
+/// A witness, and the deviations that it is to try. Without any, it finds out for which it has room.
 type Job = (Witness, Vec<Deviation>);
 
 /// The trials of one client.
 struct Bench {
     launch: Launch,
     abilities: Abilities,
+    client: Client,
     journal: Mutex<Journal>,
     /// One for each worker. A process starts when it is first needed.
     adapters: Vec<Mutex<Option<Adapter>>>,
@@ -111,15 +143,16 @@ struct Bench {
 fn try_client(args: &Args, peer: &PeerVersion) -> anyhow::Result<Journal> {
     peer.build_if_changed()?;
     let (launch, jobs) = (peer.launch()?, args.jobs.unwrap_or(12 * cores()));
-    let first = Adapter::start(launch.clone())?;
-    let consume = first.handshake().operations.get("consume").cloned().unwrap_or_default();
-    let abilities = Abilities { features: first.features().clone(), consume };
+    let mut first = Adapter::start(launch.clone())?;
+    let (abilities, operations) = (Abilities::of(&first), first.handshake().operations.clone());
+    let drive = &mut |message, limit| first.call(message, limit);
+    let client = Client::meet(definitions::bundled(), &peer.name(), &operations, drive)?;
     first.stop();
     let journal = Mutex::new(Journal::open(&args.journals.join(format!("{}.jsonl", peer.name())))?);
     let adapters = Vec::from_iter((0..jobs).map(|_| Mutex::default()));
     let (bench, witnesses) =
-        (Bench { launch, abilities, journal, adapters, starting: Mutex::default() }, witness::all());
-    let unknown = witnesses.iter().filter(|one| !locked(&bench.journal).knows(&one.id()));
+        (Bench { launch, abilities, client, journal, adapters, starting: Mutex::default() }, Witness::all()?);
+    let unknown = witnesses.iter().filter(|one| args.anew || !locked(&bench.journal).knows(&one.id()));
     bench.work(unknown.map(|one| (*one, Vec::new())).collect())?;
     // Most harm shows in any session. So each deviation first meets one, and only the harmless ones meet the others.
     for is_first in [true, false] {
@@ -210,12 +243,17 @@ impl Bench {
                 adapter
             }
         };
-        Ok(witness.meet(wanted, patience, &self.abilities, &mut |message, limit| adapter.call(message, limit)))
+        let drive = &mut |message, limit| adapter.call(message, limit);
+        Ok(match witness {
+            Witness::Session(session) => session.meet(wanted, patience, &self.abilities, drive),
+            Witness::Call(case) => calls::witness::meet(case, wanted, &self.client, drive),
+        })
     }
 }
 
 /// The deviations that a session is to try, from one run without any.
 fn room(witness: Witness, Testimony { mut met, end }: Testimony) -> Entry {
-    met.retain(|one| end == End::Works && (one.error != 0 || !witness.is_about_an_error()));
+    let is_about_an_error = matches!(witness, Witness::Session(session) if session.is_about_an_error());
+    met.retain(|one| end == End::Works && (one.error != 0 || !is_about_an_error));
     Entry::Room(met)
 }

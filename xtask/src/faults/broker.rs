@@ -5,15 +5,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use base::profile::{Edition, is_violation};
-use base::rows::{Level, Outcome, Role, Verdict};
+use base::rows::{Outcome, Role, Verdict};
 use brokers::Case;
 use codec::ApiVersion;
 use kafka_conform::tester::fake_broker::{Fault, at_once, meet};
 
 /// Number of brokers tested concurrently. Most of the time is spent waiting to confirm that nothing arrives.
 const PARTS: usize = 32;
-/// Faults that break only a `should` of a case in a profile, because no client suffers from them.
-const HARMLESS: [&str; 3] = ["zstd-at-any-version", "a-batch-of-each-partition", "password-comes-back"];
+/// Faults that break only a `should` of a case in a profile, or are only unlike Apache Kafka, because no client suffers from them.
+const HARMLESS: [&str; 2] = ["zstd-at-any-version", "password-comes-back"];
 
 /// Returns the id of the case that caught each fault, or `None` if the designated case missed it.
 pub fn check(faults: &'static [Fault], cases: &[Case]) -> anyhow::Result<Vec<Option<String>>> {
@@ -52,7 +52,11 @@ fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String
     let is_in_profile = versions.iter().any(is_frozen) && !HARMLESS.contains(&fault.name);
     versions.retain(|check| !is_in_profile || is_frozen(check));
     let mut outcomes = versions.into_iter().rev().map(|(case, version)| broker.run_case(case, version));
-    let catches = |outcome: &Outcome| if is_in_profile { is_violation(outcome) } else { outcome.class.is_some() };
+    let is_noted = |outcome: &Outcome| HARMLESS.contains(&fault.name) && !outcome.unlike_kafka.is_empty();
+    let catches = |outcome: &Outcome| match is_in_profile {
+        true => is_violation(outcome),
+        false => outcome.class.is_some() || is_noted(outcome),
+    };
     Ok(outcomes.find(catches).map(|outcome| outcome.case))
 }
 
@@ -69,14 +73,11 @@ fn held_against(cases: &[Case], is_cluster: bool) -> anyhow::Result<Vec<Outcome>
         let (broker, _identity) = meet(None, is_cluster)?;
         let of_part = cases.iter().skip(part).step_by(PARTS);
         let all = of_part.flat_map(|case| case.head.versions.iter().map(move |version| (case, version)));
-        let outcomes = all.map(|(case, version)| (case, broker.run_case(case, version)));
+        let outcomes = all.map(|(case, version)| broker.run_case(case, version));
         // On a busy machine, a broker may time out once.
         let good = [Verdict::Pass, Verdict::Variant, Verdict::Unsupported, Verdict::Flaky];
-        let is_wrong = |(case, outcome): &(&Case, Outcome)| {
-            let only_differs = case.is_varied() && outcome.level == Level::Observed || outcome.lacks_precondition();
-            !good.contains(&outcome.verdict) && !only_differs
-        };
-        Ok(outcomes.filter(is_wrong).map(|(_, outcome)| outcome).collect())
+        let is_wrong = |outcome: &Outcome| !good.contains(&outcome.verdict) && !outcome.lacks_precondition();
+        Ok(outcomes.filter(is_wrong).collect())
     };
     thread::scope(|scope| {
         let parts: Vec<_> = (0..PARTS).map(|part| scope.spawn(move || run(part))).collect();

@@ -17,12 +17,17 @@ const PARTS: usize = 16;
 /// One in so many of the cases that grow a quantity runs. Each takes the slow broker up to half a minute.
 const GROWN_ONE_IN: usize = 17;
 
+/// How often a soak sends its request here.
+const ROUNDS: u32 = 12;
+
 /// Returns what the suite wrongly holds against the legal variants, which must be empty.
 pub(crate) fn check_legal(cases: &[Case]) -> anyhow::Result<Vec<String>> {
     let grows = |case: &Case| case.settings.iter().any(|setting| setting.grows());
     let (grown, mut cases): (Vec<Case>, Vec<Case>) = at_once(cases).into_iter().partition(grows);
     let ids = |case: &Case| Vec::from_iter(case.head.versions.iter().map(|version| case.head.id(version)));
     let sampled = HashSet::from_iter(grown.iter().flat_map(ids));
+    // No legal choice depends on age.
+    cases.iter_mut().flat_map(|case| &mut case.steps).for_each(|step| step.times = step.times.min(ROUNDS));
     cases.extend(grown.into_iter().step_by(GROWN_ONE_IN));
     let of_blends = in_parts(BLENDS.len(), |number| wrongs(&BLENDS[number], &cases, &sampled));
     Ok(of_blends.into_iter().collect::<anyhow::Result<Vec<_>>>()?.concat())

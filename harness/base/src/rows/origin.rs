@@ -27,7 +27,9 @@ pub enum Origin {
 #[serde(rename_all = "kebab-case")]
 pub enum Operator {
     Edge,
+    /// Only retired checks have it.
     Next,
+    /// Only retired checks have it.
     Crowd,
     Again,
 }

@@ -102,6 +102,11 @@ impl Connection {
         self.in_flight = self.in_flight.saturating_sub(1);
     }
 
+    /// Closes it, as a client does that gives up or dies.
+    pub fn hang_up(&mut self) {
+        self.stream.close();
+    }
+
     /// Discards the log of sent bytes.
     pub fn forget_sent(&mut self) {
         self.sent.clear();

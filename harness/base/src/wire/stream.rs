@@ -64,13 +64,22 @@ pub(super) enum Stream {
 }
 
 impl Stream {
-    /// Whether a read would have to wait.
-    pub fn is_quiet(&self) -> bool {
-        let socket = match self {
+    fn socket(&self) -> &TcpStream {
+        match self {
             Stream::Plain(socket) => socket,
             Stream::Tls(stream) => &stream.sock.socket,
-        };
-        recv(socket, &mut [0], RecvFlags::PEEK | RecvFlags::DONTWAIT).is_err_and(|error| error == Errno::WOULDBLOCK)
+        }
+    }
+
+    /// Ends both directions, unless the peer has done so already.
+    pub fn close(&self) {
+        let _ = self.socket().shutdown(std::net::Shutdown::Both);
+    }
+
+    /// Whether a read would have to wait.
+    pub fn is_quiet(&self) -> bool {
+        recv(self.socket(), &mut [0], RecvFlags::PEEK | RecvFlags::DONTWAIT)
+            .is_err_and(|error| error == Errno::WOULDBLOCK)
     }
 
     /// Sets how long a read or write blocks.

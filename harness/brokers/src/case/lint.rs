@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use codec::{MessageKind, MessageSpec, Protocol};
 
 use super::{Part, consent};
-use crate::judge::packed;
+use crate::judge::{is_due, packed};
 use crate::message::{Request, encode_json};
 use crate::run::MECHANISMS;
 use crate::{Case, Consent, Listener, Recipient, Send, Step, Upset, VARIABLES};
@@ -18,6 +18,8 @@ use base::rows::Level;
 
 /// The highest connection index.
 const MOST_CONNECTIONS: usize = 7;
+/// The highest `times` of a step. The correlation id has room for so many rounds.
+const MOST_TIMES: u32 = 1_000_000;
 
 struct Lint<'l> {
     protocol: &'l Protocol,
@@ -79,8 +81,26 @@ impl Lint<'_> {
         if case.steps.iter().filter(|step| step.before.is_some()).count() > 1 {
             self.wrong("steps", "only one step may have `before`");
         }
+        if case.steps.iter().filter(|step| step.times > 1).count() > 1 {
+            self.wrong("steps", "only one step may have `times`");
+        }
         for (index, step) in case.steps.iter().enumerate() {
             let place = format!("steps[{index}]");
+            let is_alone = !step.pipelined && (index == 0 || !case.steps[index - 1].pipelined);
+            let is_plain = matches!(step.send, Send::Value(_)) && step.expect.as_ref().is_some_and(is_due);
+            if step.times > 1 && !(is_alone && is_plain && case.settings.is_empty() && step.times <= MOST_TIMES) {
+                let what = format!(
+                    "`times` is at most {MOST_TIMES}, and needs a value with a response, no `pipelined` and no settings"
+                );
+                self.wrong(place.as_str(), what);
+            }
+            let is_last_on_connection = case.steps[index + 1..].iter().all(|later| later.connection != step.connection);
+            if step.hang_up && !(step.expect == Some(Expect::Nothing) && is_last_on_connection) {
+                self.wrong(
+                    place.as_str(),
+                    "a step with `hang_up` expects \"nothing\", and is the last on its connection",
+                );
+            }
             if (step.to.is_some() || step.before.is_some()) && case.cluster.is_none() {
                 self.wrong(place.as_str(), "`to` and `before` need `given.cluster`");
             }
@@ -142,11 +162,11 @@ impl Lint<'_> {
                     "a token needs a supported mechanism and listener `sasl`, and cannot be pipelined or retried";
                 self.wrong(format!("{place}.send"), what);
             }
-            let is_due = match &step.expect {
+            let is_allowed = match &step.expect {
                 Some(Expect::Values(values)) => values.is_empty(),
                 expect => *expect == Some(Expect::Closed),
             };
-            if token.bare && !is_due {
+            if token.bare && !is_allowed {
                 self.wrong(format!("{place}.expect"), "a bare token must expect {} or \"closed\"");
             }
         }

@@ -11,8 +11,8 @@ use serde_json::{Value as Json, json};
 use super::source::{NamedVersion, Source, StepSource, VariantSource};
 use super::template::{Part, Template, VARIABLES, is_of_name, texts_in};
 use super::{
-    Case, Consent, Coordinated, GENERATION, GROUP, GUEST, MEMBER, OTHER_GROUP, OTHER_TRANSACTION, Releases, SECRET,
-    Send, Step, StepVersion, TRANSACTION, Token, Variant, cluster, consent, lint,
+    Case, Consent, Coordinated, GENERATION, GROUP, GUEST, MEMBER, OTHER_GROUP, OTHER_TRANSACTION, ROUND, Releases,
+    SECRET, Send, Step, StepVersion, TRANSACTION, Token, Variant, cluster, consent, lint,
 };
 use base::case::Lint;
 use base::case::expect::{Expect, Path};
@@ -127,6 +127,8 @@ fn read_step(case_api: &str, source: StepSource) -> Result<Step, Wrong> {
         cut: source.cut,
         append: at("append", parse_hex(&source.append))?,
         pipelined: source.pipelined,
+        times: source.times,
+        hang_up: source.hang_up,
         connection: source.to.map_or(connection, |to| to as usize),
         to: source.to,
         before: source.before,
@@ -191,6 +193,7 @@ fn examples(protocol: &Protocol, case: &Case) -> Result<BTreeMap<String, Json>, 
         (transaction, TRANSACTION, "example".into()),
         ((group || member) && names(OTHER_GROUP), OTHER_GROUP, "example".into()),
         (transaction && names(OTHER_TRANSACTION), OTHER_TRANSACTION, "example".into()),
+        (case.soaks(), ROUND, 1.into()),
         (names(SECRET) && !is_kept(SECRET), SECRET, json!({ "hex": "00" })),
     ];
     let given = given.into_iter().filter(|(is_given, ..)| *is_given);

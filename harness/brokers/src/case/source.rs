@@ -99,6 +99,10 @@ pub struct StepSource {
     pub append: String,
     #[serde(default, skip_serializing_if = "is_default")]
     pub pipelined: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub times: u32,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub hang_up: bool,
     /// Null for a step that is not judged.
     #[serde(default, skip_serializing_if = "Json::is_null")]
     pub expect: Json,

@@ -139,7 +139,7 @@ fn drawn_rows(slug: &str, rows: &[usize]) -> Vec<usize> {
 
 /// A table has many similar cells, so each runs in one row.
 pub(super) fn of_cell(cell: &Cell, wanted: &Wanted) -> Option<Source> {
-    let plain = CheckId::parse(cell.id())?;
+    let plain = CheckId::parse(cell.id()).filter(|_| cell.takes_settings())?;
     let row = (draw(plain.name) / SAMPLED_ONE_IN) as usize % PAIRWISE;
     let id = CheckId { name: &slug_in(row, plain.name), ..plain }.to_string();
     let is_sampled = || draw(plain.name).is_multiple_of(SAMPLED_ONE_IN) || is_in_a_profile(&id);

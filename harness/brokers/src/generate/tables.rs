@@ -47,6 +47,12 @@
 //   `must`).
 // - `ordinary`: What clients do with default settings: 17 requests in flight, a backlog, many partitions, old producers
 //   and members, and each request of a member in each state of a rebalance (level `must`).
+// - `ladder`: Each number and name that an application's config sets, in values up to what Apache Kafka serves (level
+//   `must`).
+// - `soak`: Each everyday request 70,000 times, or for 30 seconds, and then the state (level `must`).
+// - `after`: An expired timer or a request without a response, the next requests of its client, and new work (level
+//   `must`).
+// - `overlap`: Each request that creates or changes something, on several connections at once (level `must`).
 //
 // How a cell is judged:
 //
@@ -88,8 +94,13 @@
 //   that a partition does not wrap around after the last epoch.
 // - `memory`: A login with an expired token. The suite does not log in with tokens. The cells check that such a token
 //   cannot be renewed.
+// - `ladder`: Sizes of batches, which the settings `large`, `full` and `huge` have, and the configs of topics, which
+//   `keys` has.
+// - `overlap`: Requests that move replicas or leaders, and those about tokens, which only the guest's one connection can
+//   send. Those about the offsets of share groups, which `queues` has with several members.
 
 mod acl_sets;
+mod aftermaths;
 mod cell;
 mod changes;
 mod fences;
@@ -98,6 +109,7 @@ pub mod harmless;
 mod histories;
 mod items;
 mod keys;
+mod ladders;
 mod levels;
 mod limits;
 mod listings;
@@ -105,12 +117,14 @@ mod memory;
 mod names;
 mod old_ids;
 mod ordinary;
+mod overlaps;
 mod owners;
 mod queues;
 mod refusals;
 pub(super) mod requests;
 mod rights;
 mod serving;
+mod soaks;
 pub(super) mod step;
 mod transaction_states;
 
@@ -123,7 +137,7 @@ use super::Wanted;
 type Cells = fn() -> Vec<Cell>;
 
 /// Each with the name that the origin of its cells has.
-const TABLES: [(&str, Cells); 20] = [
+const TABLES: [(&str, Cells); 24] = [
     ("keys", keys::cells),
     ("levels", levels::cells),
     ("rights", rights::cells),
@@ -144,7 +158,14 @@ const TABLES: [(&str, Cells); 20] = [
     ("histories", histories::cells),
     ("memory", memory::cells),
     ("ordinary", ordinary::cells),
+    ("ladders", ladders::cells),
+    ("soaks", soaks::cells),
+    ("aftermaths", aftermaths::cells),
+    ("overlaps", overlaps::cells),
 ];
+
+/// These vary values, time or connections themselves, so they run in no other settings.
+pub(super) const WITHOUT_SETTINGS: [&str; 4] = ["ladders", "soaks", "aftermaths", "overlaps"];
 
 /// The cells of each table that has a wanted one.
 pub(super) fn cells(wanted: &Wanted) -> impl Iterator<Item = &'static Cell> {

@@ -20,13 +20,8 @@
 // - Numbers of one byte: They are codes. The table `refuses` has their undefined values.
 // - Cases with a cluster, a login, a shared member, invalid input or long pauses: They need a setup of their own, or
 //   take too long.
-//
-// `next-` has only the first protocol of transactions. The table `states` has the requests of KIP-890.
 
-mod answers;
-mod crowds;
 mod edges;
-mod next;
 mod repeats;
 
 use std::cmp::Reverse;
@@ -85,7 +80,7 @@ fn slug(name: &str, base: &str) -> String {
 }
 
 fn proposals(base: &'static Source) -> impl Iterator<Item = Variation> {
-    [edges::of(base), next::of(base), crowds::of(base), repeats::of(base)].into_iter().flatten()
+    [edges::of(base), repeats::of(base)].into_iter().flatten()
 }
 
 /// The chosen variations with the wanted ids. The operators run only on the cases that those vary.
@@ -190,15 +185,12 @@ fn as_precondition(step: &StepSource) -> StepSource {
     StepSource { needs: step.needs || !step.pipelined, ..step.clone() }
 }
 
-/// Adds the last step, which expects what Apache Kafka has answered.
+/// Adds the last step, which takes any answer. The contract compares that with Apache Kafka's.
 fn end_with(check: &mut Source, step: StepSource, is_hostile: bool) {
-    let key = format!("{}/{}", cases::kebab(&check.api), check.head.id);
-    let mut expected = answers::expectations(&key, check.api_of(&step), is_hostile).into_iter();
-    check.steps.push(StepSource { expect: expected.next().unwrap_or_else(|| json!({})), ..step });
-    let other =
-        |expect| VariantSource { expect, note: "another answer that is right".to_owned(), ..VariantSource::default() };
-    check.variants.extend(expected.map(other));
+    check.steps.push(StepSource { expect: json!({}), ..step });
     if is_hostile {
+        let note = "the broker closes the connection".to_owned();
+        check.variants.push(VariantSource { expect: "closed".into(), note, ..VariantSource::default() });
         check.consent = Some(Consent::Hostile);
     }
 }
@@ -227,22 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn each_answer_is_of_a_check_and_few_checks_lack_one() {
-        let keys = HashSet::<String>::from_iter(all().iter().map(Variation::key));
-        assert_eq!(keys.len(), all().len(), "two variations have one id");
-        assert_eq!(answers::keys().find(|key| !keys.contains(*key)), None);
-        // Apache Kafka answers a few only with a retriable error, or late.
-        let due = keys.iter().filter(|key| key.contains("/edge-") || key.contains("/next-")).count();
-        assert!(due - answers::keys().count() < due / 50, "run tools/answers");
-    }
-
-    #[test]
-    fn a_producer_commits_offsets_only_inside_its_transaction() {
-        // Any other such commit can leave a transaction open for ever in a partition that all groups share.
-        for one in all().iter().filter(|one| one.name.starts_with("next-offset-by-producer")) {
-            let apis = one.base.steps[..one.leading].iter().map(|step| one.base.api_of(step));
-            assert!(apis.into_iter().any(|api| api == "AddOffsetsToTxn"), "{}", one.key());
-        }
-        assert!(all().iter().any(|one| one.name.starts_with("next-offset-by-producer")));
+    fn no_two_variations_have_one_id() {
+        assert_eq!(HashSet::<String>::from_iter(all().iter().map(Variation::key)).len(), all().len());
     }
 }

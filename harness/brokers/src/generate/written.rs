@@ -72,11 +72,6 @@ impl Source {
         step.version.is_none() && self.api_of(step) == self.api
     }
 
-    /// The version of a step if the case runs at its usual one. `None` stands for the broker's highest.
-    pub(super) fn version_of(&self, step: &StepSource) -> Option<ApiVersion> {
-        if self.sets_version_of(step) { self.usual_version() } else { step.exact_version() }
-    }
-
     pub(super) fn changes_state(&self, step: &StepSource) -> bool {
         let api = self.api_of(step);
         api != "Fetch" && api::named(api).is_some_and(|facts| facts.access(Some(&step.send)) != Access::Read)

@@ -1,8 +1,9 @@
-//! Answers that are not Apache Kafka's, but legal. `vectors/choices.toml` lists them, and explains the keys.
+//! Answers that are not Apache Kafka's, but legal: the choices of the contract, and those in `vectors/preconditions.toml`.
 
 use std::sync::LazyLock;
 
-use serde::{Deserialize, Deserializer, de};
+use contract::{Choice, choices};
+use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::earlier::is_of_record;
@@ -10,77 +11,41 @@ use super::{Judge, unpacked};
 use crate::judge::mismatch::{ERROR_CODE, Mismatch, WrongValue};
 use crate::message::{Answer, Request};
 use crate::{Step, StepVersion};
-use base::api::{self, Form};
+use base::api;
 use base::case::bundled;
-use base::case::expect::{Datum, Matcher, Path};
+use base::case::expect::{Matcher, Path};
 use base::pattern::matches;
 use base::rows::{Kind, Level, Outcome, Symptom};
 
 const BEFORE_NAME: &str = "This is a legal choice: ";
 
-static CHOICES: LazyLock<Choices> =
-    LazyLock::new(|| toml::from_str(bundled::text("choices.toml")).expect("vectors/choices.toml is valid"));
+static PRECONDITIONS: LazyLock<Preconditions> =
+    LazyLock::new(|| toml::from_str(bundled::text("preconditions.toml")).expect("a test reads the file"));
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Choices {
+struct Preconditions {
     feature_is_off: Vec<i64>,
-    differs: Vec<Choice>,
     not_applicable: Vec<Choice>,
     needs_setup: Vec<Choice>,
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Choice {
-    name: String,
-    why: String,
-    apis: Vec<String>,
-    #[serde(default)]
-    cases: Vec<String>,
-    #[serde(default)]
-    always: bool,
-    request: Option<Form>,
-    field: Option<String>,
-    #[serde(deserialize_with = "matcher")]
-    answer: Matcher,
-    #[serde(default, deserialize_with = "api::some_json_text")]
-    means: Option<Json>,
+/// Names a choice in the detail of an outcome.
+pub(super) fn sentence(choice: &Choice) -> String {
+    format!("{BEFORE_NAME}{}. {}", choice.name, choice.why)
 }
 
-fn matcher<'de, D: Deserializer<'de>>(from: D) -> Result<Matcher, D::Error> {
-    Matcher::parse(&api::json_text(from)?).map_err(de::Error::custom)
-}
-
-impl Choice {
-    /// Names the choice in the detail of an outcome.
-    pub fn sentence(&self) -> String {
-        format!("{BEFORE_NAME}{}. {}", self.name, self.why)
-    }
-
-    fn concerns(&self, name: Option<&str>, request: &Request, path: &Path) -> bool {
-        self.apis.contains(&request.api)
-            && (self.cases.is_empty() || self.cases.iter().any(|glob| name.is_some_and(|name| matches(glob, name))))
-            && self.request.iter().all(|form| request.body.as_ref().is_some_and(|body| form.fits(body)))
-            && self.field.iter().all(|field| path.last_field().ends_with(field))
-    }
-
-    /// Whether a client gets from this body what the case expects.
-    fn explains(&self, wrong: &WrongValue, body: &Json) -> bool {
-        match (&self.answer, &self.means) {
-            (Matcher::Is(answer), Some(means)) => holds_if_read_as(wrong, body, answer, means),
-            _ => wrong.path.find(body).next().is_some() && self.is_at(&wrong.path, body.into()),
-        }
-    }
-
-    fn is_at(&self, path: &Path, body: Datum<'_>) -> bool {
-        self.answer.check(path, body).is_ok()
+/// Whether a client gets from this body what the case expects.
+fn explains(choice: &Choice, wrong: &WrongValue, body: &Json) -> bool {
+    match (&choice.answer, &choice.means) {
+        (Matcher::Is(answer), Some(means)) => holds_if_read_as(wrong, body, answer, means),
+        _ => wrong.path.find(body).next().is_some() && choice.answer.check(&wrong.path, body).is_ok(),
     }
 }
 
 /// Whether a broker says with this error that it does not offer a feature.
 pub(super) fn says_feature_is_off(code: i64) -> bool {
-    CHOICES.feature_is_off.contains(&code)
+    PRECONDITIONS.feature_is_off.contains(&code)
 }
 
 /// The name of the legal choice that an outcome shows. Certificates store it, so it comes from the row and not from today's list.
@@ -120,13 +85,24 @@ impl Excuse {
     /// What remains to be reported of a mismatch.
     pub fn applied_to(&self, mismatch: Mismatch) -> Option<Mismatch> {
         let Excuse::Chosen(choice) = self else { return None };
-        let text = Some(format!("{}. {}", mismatch.symptom.sentence(), choice.sentence()));
+        let text = Some(format!("{}. {}", mismatch.symptom.sentence(), sentence(choice)));
         let symptom = Symptom { kind: Kind::LegalChoice, text, ..*mismatch.symptom };
         Some(Mismatch { symptom: symptom.into(), ..mismatch })
     }
 }
 
 impl Judge<'_> {
+    fn is_about(&self, choice: &Choice, request: &Request, path: &Path) -> bool {
+        let is_of_case = |glob: &String| self.case.base_name().is_some_and(|name| matches(glob, name));
+        choice.names(&request.api, path.last_field())
+            && (choice.cases.is_empty() || choice.cases.iter().any(is_of_case))
+            && choice.request.iter().all(|form| request.body.as_ref().is_some_and(|body| form.fits(body)))
+    }
+
+    fn shows(&self, choice: &Choice, request: &Request, answer: &Answer, path: &Path) -> bool {
+        self.is_about(choice, request, path) && choice.answer.check(path, answer.body()).is_ok()
+    }
+
     /// Returns an excuse if there is one for each unexpected value. A case below the level `must` needs none for a choice.
     pub(super) fn excuse(
         &self,
@@ -157,10 +133,9 @@ impl Judge<'_> {
                 excuse.get_or_insert(Excuse::OlderErrors);
                 continue;
             }
-            let mut choices = CHOICES.differs.iter().filter(|_| is_binding);
-            let choice = choices.find(|choice| {
-                choice.concerns(self.case.base_name(), request, &wrong.path) && choice.explains(wrong, &body)
-            });
+            let mut choices = choices().iter().filter(|_| is_binding);
+            let choice =
+                choices.find(|choice| self.is_about(choice, request, &wrong.path) && explains(choice, wrong, &body));
             excuse = Some(Excuse::Chosen(choice?));
         }
         excuse
@@ -174,12 +149,10 @@ impl Judge<'_> {
         mismatch: &Mismatch,
     ) -> Option<&'static str> {
         let explains = |choice: &&Choice| {
-            let shows = |wrong: &WrongValue| {
-                choice.concerns(self.case.base_name(), request, &wrong.path) && choice.is_at(&wrong.path, answer.body())
-            };
+            let shows = |wrong: &WrongValue| self.shows(choice, request, answer, &wrong.path);
             !mismatch.values.is_empty() && mismatch.values.iter().all(shows)
         };
-        CHOICES.needs_setup.iter().find(explains).map(|choice| &*choice.name)
+        PRECONDITIONS.needs_setup.iter().find(explains).map(|choice| &*choice.name)
     }
 
     /// The choice that explains why a case gets no verdict from this response. `is_moot` says that it gets none anyway.
@@ -195,10 +168,8 @@ impl Judge<'_> {
         // The records that a response lacks follow from its other values.
         let beside_records = mismatch.values.iter().filter(|wrong| !is_of_record(wrong));
         let is_alone = beside_records.count() == 1 && !mismatch.must;
-        CHOICES.not_applicable.iter().filter(|choice| is_moot || choice.always && is_alone).find(|choice| {
-            let shows = |path: &&Path| {
-                choice.concerns(self.case.base_name(), request, path) && choice.is_at(path, answer.body())
-            };
+        PRECONDITIONS.not_applicable.iter().filter(|choice| is_moot || choice.always && is_alone).find(|choice| {
+            let shows = |path: &&Path| self.shows(choice, request, answer, path);
             paths.iter().any(shows)
         })
     }
@@ -211,7 +182,7 @@ mod tests {
 
     #[test]
     fn each_choice_concerns_a_step_of_a_case() {
-        for choice in CHOICES.differs.iter().chain(&CHOICES.not_applicable).chain(&CHOICES.needs_setup) {
+        for choice in choices().iter().chain(&PRECONDITIONS.not_applicable).chain(&PRECONDITIONS.needs_setup) {
             assert!(choice.means.is_none() || matches!(choice.answer, Matcher::Is(_)), "{}", choice.name);
             assert!(choice.apis.iter().all(|api| api::named(api).is_some()), "{}", choice.name);
             for glob in &choice.cases {

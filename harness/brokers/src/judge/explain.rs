@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::choices::says_feature_is_off;
+use super::choices::{says_feature_is_off, sentence};
 use super::earlier::Unexpected;
 use super::{Deviation, Judge, codes};
 use crate::Step;
@@ -48,6 +48,15 @@ impl Judge<'_> {
             _ => received.describe().into(),
         };
         let place = match self.case.steps.len() {
+            _ if step.times > 1 => {
+                format!(
+                    "step {} ({} version {}, round {}): ",
+                    index + 1,
+                    request.api,
+                    request.version,
+                    self.filled("$round")
+                )
+            }
             1 => String::new(),
             _ => format!("step {} ({} version {}): ", index + 1, request.api, request.version),
         };
@@ -82,7 +91,7 @@ impl Judge<'_> {
         let (instead, blocked_by, kind, text) = match choice {
             Some(choice) => {
                 let found = mismatch.blocked_by.map_or(text, |code| format!("the error is {code}"));
-                (Some(Verdict::Unsupported), None, Kind::RuledOutByChoice, format!("{found}. {}", choice.sentence()))
+                (Some(Verdict::Unsupported), None, Kind::RuledOutByChoice, format!("{found}. {}", sentence(choice)))
             }
             None if instead == Some(Verdict::Unsupported) && self.is_unexcused(request, answer, &mismatch) => {
                 (None, None, Kind::UnmetPrecondition, text)

@@ -24,7 +24,6 @@
 //   and return exactly at `MaxWaitMs`. These must outnumber the late fetches that return at other times, which point to
 //   a slow broker or a busy machine.
 
-mod beside_errors;
 mod commits;
 mod doubts;
 mod early;
@@ -59,6 +58,7 @@ use self::ends::Ends;
 use self::generations::Generations;
 pub(crate) use self::known_code::unlisted;
 pub use self::like_kafka::HARMS_CLIENTS;
+pub(crate) use self::like_kafka::harm_of;
 use self::pace::Pace;
 pub(crate) use self::rules::Rule;
 use self::shares::Shares;
@@ -93,8 +93,6 @@ pub(crate) enum Scope {
     Whole,
     /// Any part. Only the rules about one exchange and about time apply.
     Part,
-    /// The same for traffic that is not that of a case. Nobody knows all that Apache Kafka returns beside its errors there.
-    Watched,
 }
 
 /// A response that breaks a rule.
@@ -146,7 +144,7 @@ pub struct Found {
     /// The limit of the checker that kept it from applying all rules.
     pub limit: Option<&'static str>,
     /// Each way in which it is unlike Apache Kafka's, harmful or not.
-    pub unlike_kafka: Vec<contract::Found<'static>>,
+    pub unlike_kafka: Vec<contract::Found>,
     doubts: Vec<Violation>,
 }
 
@@ -199,7 +197,6 @@ struct Answered<'m> {
 /// Follows a conversation. Give it the requests and the responses in the order of time.
 pub(crate) struct Checker<'p> {
     protocol: &'p Protocol,
-    scope: Scope,
     early: &'p [Early],
     timing: Timing,
     ends: Ends,
@@ -224,7 +221,6 @@ impl<'p> Checker<'p> {
     pub fn new(protocol: &'p Protocol, scope: Scope, early: &'p [Early]) -> Checker<'p> {
         Checker {
             protocol,
-            scope,
             early,
             timing: Timing::default(),
             ends: Ends::default(),
@@ -274,9 +270,6 @@ impl<'p> Checker<'p> {
         }
         fields::check(answered, &mut found);
         like_kafka::check(&body, &answer, &mut found);
-        if self.scope != Scope::Watched {
-            beside_errors::check(answered, &mut found);
-        }
         early::check(self.early, self.protocol, (request.clone(), &body), &answer, &mut found);
         self.ends.receive(answered, &mut found);
         self.timing.receive(answered, &mut found);

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::Judge;
 use crate::case::configs::{Unmet, fit, place_on, replicate};
-use crate::case::times;
+use crate::case::{ROUND, times};
 use crate::judge::negotiation;
 use crate::message::{Body, Request};
 use crate::{Send, Step, StepVersion};
@@ -52,6 +52,12 @@ impl Judge<'_> {
         }
     }
 
+    /// No two steps have the same one, and no two rounds of a step.
+    pub(crate) fn correlation_id(&self, index: usize, step: &Step) -> i32 {
+        let round = self.variables.kept.get(ROUND).and_then(Json::as_i64).filter(|_| step.times > 1).unwrap_or(0);
+        self.variables.correlation ^ i32::try_from(index as i64 ^ (round << 10)).unwrap_or(0)
+    }
+
     /// Encodes a step's request, with a placeholder for any login token.
     pub fn request(&self, index: usize, step: &Step) -> Result<Request, String> {
         self.request_with(index, step, None)
@@ -68,8 +74,7 @@ impl Judge<'_> {
             _ => step,
         };
         let version = self.version_of(step).ok_or("no common version")?;
-        let correlation =
-            i32::try_from(index).map_or(self.variables.correlation, |index| self.variables.correlation ^ index);
+        let correlation = self.correlation_id(index, step);
         let protocol = self.protocol;
         let mut request = match &step.send {
             Send::Frame(frame) => {

@@ -1,14 +1,14 @@
 //! Judges the traffic of a case by the invariants, and lets the harm of a deviation set its level.
 
 use codec::ErrorCode;
-use contract::{Ruling, Trials};
 use messages::owned::{Request as _, *};
 use serde_json::json;
 
 use super::Judge;
 use crate::judge::environment::names;
 use crate::judge::evidence::{evidence, masked};
-use crate::judge::invariants::{Early, HARMS_CLIENTS, Violation};
+use crate::judge::invariants::{Early, HARMS_CLIENTS, Violation, harm_of};
+use crate::judge::mismatch::ERROR_CODE;
 use crate::message::{Answer, Request};
 use crate::stage::FurtherTopic;
 use crate::traffic::{Exchange, Purpose, Record, Review, Traffic};
@@ -21,7 +21,12 @@ use base::rows::{About, Class, Contradiction, EVIDENCE_KEPT, Frame, Kind, Level,
 
 impl Judge<'_> {
     /// Completes the judgement of the steps. A `must` of the case comes first, then one of the invariants.
-    pub(super) fn with_traffic(&self, mut judgement: Judgement, traffic: &Traffic) -> Judgement {
+    pub(super) fn with_traffic(
+        &self,
+        mut judgement: Judgement,
+        transcript: &Transcript,
+        traffic: &Traffic,
+    ) -> Judgement {
         // A broker may do anything with input that no correct client sends, as long as it survives.
         let is_free = self.case.input().is_some() && !self.case.is_varied();
         if is_free || self.case.unadvertised || judgement.verdict == Verdict::HarnessError {
@@ -41,9 +46,24 @@ impl Judge<'_> {
         let early: &[Early] = if has_neighbours && !fails { &[Early::ResultsMatch] } else { &[] };
         let Review { mut violations, mut unlike_kafka } = traffic.review(self.protocol, self.case, early);
         // No client meets the response to a request that it never sends, and that Apache Kafka may refuse.
-        if self.case.is_about_format() || matches!(judgement.class, Some(Class::ErrorHidden | Class::TooLenient)) {
+        let has_wrong_code =
+            judgement.symptom().is_some_and(|one| one.fields.iter().any(|path| path.ends_with(ERROR_CODE)));
+        if self.case.is_about_format() || has_wrong_code || judgement.class == Some(Class::TooLenient) {
             violations.retain(|(_, violation)| violation.rule.name != HARMS_CLIENTS);
-            unlike_kafka.retain(|found| !matches!(Trials::bundled().ruling(&found.deviation), Ruling::MustNot(_)));
+            unlike_kafka.retain(|found| harm_of(&found.deviation).is_none());
+        }
+        if self.case.input().is_some() {
+            unlike_kafka.clear();
+        }
+        for (index, found) in
+            self.unlike_codes(&judgement, transcript).into_iter().filter(|_| !self.case.is_about_format())
+        {
+            let exchange = traffic.exchanges.iter().rposition(|exchange| exchange.purpose == Purpose::Step(index));
+            violations.extend(exchange.zip(harm_of(&found.deviation)));
+            unlike_kafka.retain(|other| {
+                (&other.deviation.field, other.deviation.class) != (&found.deviation.field, found.deviation.class)
+            });
+            unlike_kafka.insert(found);
         }
         let worst = (!fails).then(|| self.worst_violation(traffic, &violations)).flatten();
         let (mut judgement, shown) = match worst.filter(|(_, violation)| holds || violation.rule.level == Level::Must) {
@@ -70,9 +90,7 @@ impl Judge<'_> {
             symptom.when = symptom.step.map(|step| self.circumstances(step - 1)).unwrap_or_default();
             symptom.contradictions = contradictions;
         }
-        if self.case.input().is_none() {
-            judgement.unlike_kafka = unlike_kafka.iter().map(contract::Found::for_row).collect();
-        }
+        judgement.unlike_kafka = unlike_kafka.iter().map(contract::Found::for_row).collect();
         judgement
     }
 

@@ -9,13 +9,15 @@ use messages::owned::*;
 use serde_json::Value as Json;
 
 use self::Operation::{Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, Read, Write};
-use super::LiveBroker;
+use super::{LiveBroker, soak};
 use crate::stage::{FurtherTopic, Setting};
 use crate::{Case, Coordinated, Send, Step};
 use base::driver::{Caller, Error, Route};
 
 /// What a broker and the suite compute for one check, on a small machine.
 const WORK: Duration = Duration::from_millis(15);
+/// The same for the requests of a soak that are in flight together.
+const ROUND: Duration = Duration::from_millis(1);
 /// Apache Kafka's default `group.initial.rebalance.delay.ms`.
 const FIRST_REBALANCE: Duration = Duration::from_secs(3);
 /// The round trips that create a scratch topic, wait for it and delete it.
@@ -109,7 +111,9 @@ impl Case {
             1 + self.finally.len() as u32 + 2 * u32::from(self.topic.is_some()) + u32::from(has_coordinator);
         let pauses = Duration::from_millis(self.steps.iter().map(|step| step.after_ms).sum());
         let forms_group = self.steps.iter().any(|step| step.api == JoinGroupRequest::API);
+        let of_soak = |step: &Step| soak::BUDGET.min((distance.round_trip + ROUND) * (step.times / soak::IN_FLIGHT));
         distance.round_trip * requests
+            + self.steps.iter().map(of_soak).sum::<Duration>()
             + distance.connection * connections
             + pauses
             + FIRST_REBALANCE * u32::from(forms_group)

@@ -1,6 +1,6 @@
 //! Reads back all that a case has written: its logs, and the offsets of its groups. The invariants judge the responses, so
 //! nothing here expects a value. The setting `probed` does that after each change. Those that grow, and the checks that vary a
-//! case, do it after the last step.
+//! case, do it after the last step. Any case does it after a write that the broker should have refused.
 
 use std::ops::ControlFlow;
 
@@ -26,13 +26,10 @@ const MOST_FETCHES: usize = 64;
 impl CaseRun<'_, '_> {
     /// Reads what the settings demand after the steps from `first` up to `end`. It breaks if the broker does not answer.
     pub(super) fn probe_after(&mut self, first: usize, end: usize) -> ControlFlow<()> {
-        let settings = &self.stage.get_mut().settings;
         let is_last = end == self.case.steps.len();
+        let is_varied = is_last && self.case.is_varied() && self.keeps_its_topic();
+        let settings = &self.stage.get_mut().settings;
         let has_grown = is_last && settings.iter().any(|setting| setting.grows());
-        // A probe of a deleted topic may create it again.
-        let has_topic =
-            self.case.topic.is_some() && self.case.steps.iter().all(|step| step.api != DeleteTopicsRequest::API);
-        let is_varied = is_last && has_topic && self.case.is_varied();
         let has_changed = settings.contains(&Setting::Probed) && self.case.steps[first..end].iter().any(changes_state);
         if !has_grown && !has_changed && !is_varied {
             return ControlFlow::Continue(());
@@ -43,6 +40,19 @@ impl CaseRun<'_, '_> {
         };
         self.transcript.stopped = Some(Stopped::Unprepared(format!("in a read after step {end}"), failed));
         ControlFlow::Break(())
+    }
+
+    /// Reads all back after a step that has deviated. The case has its deviation, whether or not the broker answers.
+    pub(super) fn probe_for_harm(&self) {
+        if self.keeps_its_topic() {
+            let read = || self.broker.on_one_connection(|| self.read_back(false));
+            let _ = self.broker.staging.with_purpose(Purpose::After(self.transcript.steps.len() - 1), read);
+        }
+    }
+
+    /// A probe of a deleted topic may create it again.
+    fn keeps_its_topic(&self) -> bool {
+        self.case.topic.is_some() && self.case.steps.iter().all(|step| step.api != DeleteTopicsRequest::API)
     }
 
     fn read_back(&self, has_grown: bool) -> Result<(), FailedRequest> {

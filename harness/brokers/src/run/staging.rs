@@ -228,7 +228,7 @@ impl CaseRun<'_, '_> {
     }
 
     /// The first error in a response, or 0. `None` if it does not decode.
-    fn first_error(&self, request: &Request, frame: &[u8]) -> Option<i64> {
+    pub(super) fn first_error(&self, request: &Request, frame: &[u8]) -> Option<i64> {
         let answer = Answer::read(self.broker.protocol, request, frame).ok()?;
         Some(codes(&request.api, &answer).find(|code| *code != 0).unwrap_or(0))
     }

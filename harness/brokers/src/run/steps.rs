@@ -24,7 +24,7 @@ use base::api;
 use base::case::expect::Expect;
 use base::interrupt::interrupted;
 use base::peer::time_limit::pause;
-use base::rows::Verdict;
+use base::rows::{Level, Verdict};
 use base::timeouts::{ANSWER, LONGEST_THROTTLE, SILENCE, VISIBLE};
 use base::wire::connection::Connection;
 use base::wire::sasl::Tokens;
@@ -67,11 +67,7 @@ impl CaseRun<'_, '_> {
             }
             match self.group(connections, first, &steps[first..end]) {
                 Ok(true) if self.probe_after(first, end).is_continue() => first = end,
-                // Another answer than Apache Kafka's only differs. The probe shows whether it has done harm.
-                Ok(false) if self.case.is_varied() && self.has_last_response() => {
-                    let _ = self.probe_after(first, end);
-                    return;
-                }
+                Ok(false) if self.has_stored_unexpectedly() => return self.probe_for_harm(),
                 Ok(_) => return,
                 Err(why) => return self.stop(Verdict::NotRun, why.to_string()),
             }
@@ -84,12 +80,19 @@ impl CaseRun<'_, '_> {
         }
     }
 
-    fn has_last_response(&self) -> bool {
-        self.transcript.steps.last().is_some_and(|last| matches!(last.received, Received::Frame(_)))
+    /// Whether the broker has acknowledged a write that it should have refused. That only differs, unless it does harm.
+    fn has_stored_unexpectedly(&self) -> bool {
+        let Some((step, last)) = self.case.steps.iter().zip(&self.transcript.steps).next_back() else { return false };
+        let is_lesser = self.case.head.level != Level::Must && self.case.input().is_none();
+        let (PRODUCE, Received::Frame(frame), true) = (&*step.api, &last.received, is_lesser) else { return false };
+        Request::named_by(self.broker.protocol, &last.sent).and_then(|sent| self.first_error(&sent, frame)) == Some(0)
     }
 
     /// Runs a group of steps. Returns false on a mismatch. The error says why the case gets no verdict.
     fn group(&mut self, connections: &mut [Connection], first: usize, steps: &[Step]) -> anyhow::Result<bool> {
+        if steps[0].times > 1 && !self.soak(&mut connections[steps[0].connection], first, &steps[0])? {
+            return Ok(false);
+        }
         let request = |(offset, step)| self.request(first + offset, step);
         // The judge reports a request that cannot be encoded.
         let Some(mut requests) = steps.iter().enumerate().map(request).collect::<Option<Vec<Request>>>() else {
@@ -394,6 +397,9 @@ impl CaseRun<'_, '_> {
         let Some(expect) = step.expect.as_ref().filter(|expect| **expect != Expect::Nothing) else {
             if step.expect.is_some() {
                 connection.expect_nothing();
+            }
+            if step.hang_up {
+                connection.hang_up();
             }
             return RoundTrip { sent, received: Received::Silent, shows_secret: false };
         };

@@ -4,9 +4,11 @@ mod baseline;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use codec::{ApiVersion, MessageKind, Protocol, VersionRange};
+use contract::Showing;
 use serde_json::{Value as Json, json};
 
 use self::baseline::Baselines;
@@ -45,6 +47,8 @@ pub struct Client {
     /// The operations and APIs that it was seen to send.
     sends: BTreeSet<(&'static str, &'static str)>,
     pub(crate) baselines: Baselines,
+    /// The deviations from Apache Kafka that it meets.
+    pub(super) showing: Option<Arc<Showing>>,
 }
 
 impl Client {
@@ -66,6 +70,7 @@ impl Client {
             unmet: BTreeMap::new(),
             sends: BTreeSet::new(),
             baselines: Baselines::default(),
+            showing: None,
         };
         let mut hung = 0;
         for called in all_operations().filter(|(operation, _)| operations.contains_key(*operation)) {
@@ -327,7 +332,7 @@ fn play(
     factor: u64,
     drive: Drive<'_>,
 ) -> Option<Record> {
-    let mut script = case.script(protocol, version);
+    let mut script = Script { showing: client.showing.clone(), ..case.script(protocol, version) };
     // A response that is meant to come after the timeout must also come after the longer one.
     for reply in script.replies.iter_mut().filter(|reply| reply.delay_ms > case.operation.timeout_ms) {
         reply.delay_ms = reply.delay_ms.saturating_add((factor - 1) * case.operation.timeout_ms);

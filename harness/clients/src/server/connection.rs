@@ -198,7 +198,7 @@ impl<'s> Connection<'s> {
             None => reply.as_ref().and_then(|_| decode_request(shared.protocol, &request, usize::MAX)),
         };
         let asked = decoded.iter().flatten().next().map(|request| &request.body);
-        let frames = match shared.protocol.api_by_key(key, MessageKind::Response) {
+        let mut frames = match shared.protocol.api_by_key(key, MessageKind::Response) {
             // Every version of ApiVersions gets a response (KIP-511).
             Some(spec) if is_advertised || key == ApiVersionsRequest::KEY => {
                 let version = if is_advertised || shared.record.is_some() { version } else { ApiVersion(0) };
@@ -208,6 +208,9 @@ impl<'s> Connection<'s> {
             }
             _ => Err(Rejected::Lacks.into()),
         };
+        if let (Some(showing), Ok(Some(frames))) = (&shared.script.showing, &mut frames) {
+            showing.change(&request, &mut frames.answer);
+        }
         let reply = shared.hooks().find_map(|hook| hook.delivery(&call)).or(reply).unwrap_or_default();
         let response = frames.iter().flatten().next().filter(|_| !reply.close).map(|frames| &*frames.answer);
         shared.hooks().for_each(|hook| hook.exchanged(&call, self.origin.number, &request, response));

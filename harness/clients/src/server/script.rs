@@ -32,6 +32,8 @@ pub struct Script {
     pub tls: Option<Certificate>,
     /// Overrides for the default responses. The first one that matches a request is used.
     pub replies: Vec<Reply>,
+    /// The deviations from Apache Kafka that each response shows.
+    pub showing: Option<std::sync::Arc<contract::Showing>>,
 }
 
 impl Script {
@@ -94,6 +96,7 @@ impl ScriptFile {
             spec.and_then(|spec| spec.api_key).with_context(|| format!("there is no API {api:?}"))
         };
         let mut script = Script {
+            showing: None,
             caps: model::versions(),
             topics: self.topics.clone(),
             nodes: self.nodes.clone(),

@@ -59,6 +59,12 @@ pub struct Abilities {
 }
 
 impl Abilities {
+    /// Those of a running adapter.
+    pub fn of(adapter: &base::peer::Adapter) -> Abilities {
+        let consume = adapter.handshake().operations.get("consume").cloned().unwrap_or_default();
+        Abilities { features: adapter.features().clone(), consume }
+    }
+
     /// Says why the client cannot run a case.
     pub fn lacks(&self, case: &SessionCase) -> Option<String> {
         if self.features.is_empty() {
@@ -165,8 +171,9 @@ pub(super) fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilitie
     }
     let (plan, name) =
         (&case.plan, format!("session-{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed)));
-    let watch = Arc::new(Watch::new(&name, plan, manner.showing));
-    let server = match Server::hooked(script(case, version, &name), watch.clone()) {
+    let watch = Arc::new(Watch::new(&name, plan));
+    let server = match Server::hooked(Script { showing: manner.showing, ..script(case, version, &name) }, watch.clone())
+    {
         Ok(server) => server,
         Err(error) => return Record::Unasked(Verdict::HarnessError, format!("the cluster did not start: {error}")),
     };

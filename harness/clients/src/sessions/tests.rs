@@ -59,7 +59,7 @@ fn idle_fetch(model: &mut Model) -> (Call, FetchRequest) {
 
 #[test]
 fn a_fetch_hardly_waits_while_the_last_client_closes() {
-    let (watch, mut model) = (Watch::new("t", &Plan::default(), None), Model::new([].into(), vec![1]));
+    let (watch, mut model) = (Watch::new("t", &Plan::default()), Model::new([].into(), vec![1]));
     let waits = [false, true].map(|is_closing| {
         let (mut call, fetch) = idle_fetch(&mut model);
         watch.seen().is_closing = is_closing;
@@ -71,7 +71,7 @@ fn a_fetch_hardly_waits_while_the_last_client_closes() {
 
 #[test]
 fn only_a_flood_of_requests_is_slowed_down() {
-    let (watch, mut model) = (Watch::new("t", &Plan::default(), None), Model::new([].into(), vec![1]));
+    let (watch, mut model) = (Watch::new("t", &Plan::default()), Model::new([].into(), vec![1]));
     let (call, _) = idle_fetch(&mut model);
     let first_delayed = (1..1_000).find(|_| {
         watch.reply(&mut model, &call);
@@ -85,8 +85,7 @@ fn only_the_next_request_of_the_struck_api_is_held() {
     let delays = |holds_next| {
         let fault = Fault { skip: 1, ..Fault::new(FetchRequest::API, Effect::Close) };
         let faults = if holds_next { fault.then_late() } else { vec![fault] };
-        let (watch, mut model) =
-            (Watch::new("t", &Plan { faults, ..Plan::default() }, None), Model::new([].into(), vec![1]));
+        let (watch, mut model) = (Watch::new("t", &Plan { faults, ..Plan::default() }), Model::new([].into(), vec![1]));
         watch.seen().schedule.arm();
         let apis = [FetchRequest::API, FetchRequest::API, "Metadata", FetchRequest::API, FetchRequest::API];
         let delay = |(number, api)| {
@@ -104,8 +103,7 @@ fn only_the_next_request_of_the_struck_api_is_held() {
 #[test]
 fn an_error_on_a_retry_waits_for_the_node_that_lost_the_response() {
     let faults = Fault::new(HeartbeatRequest::API, Effect::Error(30)).on_retry();
-    let (watch, mut model) =
-        (Watch::new("t", &Plan { faults, ..Plan::default() }, None), Model::new([].into(), vec![1, 2]));
+    let (watch, mut model) = (Watch::new("t", &Plan { faults, ..Plan::default() }), Model::new([].into(), vec![1, 2]));
     watch.seen().schedule.arm();
     for (number, node) in (0..).zip([1, 2, 1, 1]) {
         let mut call = Call { number, ..Call::new(HeartbeatRequest::API, HeartbeatRequest::KEY, ApiVersion(4), node) };
@@ -340,7 +338,7 @@ fn only_the_close_has_to_return_while_the_cluster_stays_down() {
 #[test]
 fn an_event_of_a_backoff_comes_only_after_the_error_and_only_once() {
     let case = all().iter().find(|case| case.head.slug == "session-consumer-reconnect-backoff-while-connections-close");
-    let (watch, mut model) = (Watch::new("t", &case.unwrap().plan, None), Model::new([].into(), vec![1]));
+    let (watch, mut model) = (Watch::new("t", &case.unwrap().plan), Model::new([].into(), vec![1]));
     watch.seen().schedule.arm();
     let disconnects = [0, 1].map(|number| {
         let (call, fetch) = idle_fetch(&mut model);

@@ -2,11 +2,10 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use codec::{ApiKey, ErrorCode};
-use contract::Showing;
+use codec::ErrorCode;
 use messages::owned::{
     FetchRequest, JoinGroupRequest, OffsetFetchRequest, ProduceRequest, Request as _, SaslAuthenticateRequest,
 };
@@ -37,7 +36,6 @@ const LONGEST_FRAME: usize = 16 << 10;
 pub struct Watch {
     name: String,
     has_traffic: bool,
-    showing: Option<Arc<Showing>>,
     seen: Mutex<Seen>,
 }
 
@@ -95,9 +93,9 @@ fn has_corrupt_batch(request: &dyn AnyRequest) -> bool {
 }
 
 impl Watch {
-    pub fn new(name: &str, plan: &Plan, showing: Option<Arc<Showing>>) -> Watch {
+    pub fn new(name: &str, plan: &Plan) -> Watch {
         let seen = Seen { schedule: Schedule::new(&plan.faults), most_noted: plan.most_noted(), ..Seen::default() };
-        Watch { name: name.to_owned(), has_traffic: plan.traffic.is_some(), showing, seen: Mutex::new(seen) }
+        Watch { name: name.to_owned(), has_traffic: plan.traffic.is_some(), seen: Mutex::new(seen) }
     }
 
     pub fn seen(&self) -> MutexGuard<'_, Seen> {
@@ -213,10 +211,6 @@ impl Hook for Watch {
             _ => 0,
         };
         Some(Reply { delay_ms, close: fault.effect == Effect::Close, ..Reply::default() })
-    }
-
-    fn frame(&self, _: ApiKey, request: &[u8], frame: &mut Vec<u8>) {
-        self.showing.iter().for_each(|showing| showing.change(request, frame));
     }
 
     fn delivered(&self, model: &mut Model, call: &Call) -> bool {

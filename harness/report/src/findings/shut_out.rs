@@ -12,12 +12,13 @@ use super::way::{Way, expected_errors};
 use crate::names;
 use crate::summary::cells::{Offered, is_lack};
 use crate::summary::matrix::Row;
-use crate::words::{listed, ranges};
+use crate::words::ranges;
 use base::case::bundled;
 use base::profile::Edition;
 use base::rows::{Level, Outcome, Reason, Role};
 use messages::owned::{ApiVersionsRequest, Request as _};
 use show::text::counted;
+use show::text::listed;
 
 /// The tasks without which a client is of no use.
 const BASIC: [&str; 4] = ["write", "write idempotently", "read", "read in a group"];

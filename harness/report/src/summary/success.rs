@@ -11,9 +11,9 @@ use super::profiles::Claimed;
 pub use super::state::is_judged;
 pub use super::state::{State, Success};
 use crate::findings::{self, Finding};
-use crate::words::listed;
 use base::api;
 use base::rows::{Conformance, Outcome, Reason, Role, Run, Verdict, kept};
+use show::text::listed;
 use show::text::{counted, visible_line};
 
 /// The start of the reason why a run without any verdict is incomplete.

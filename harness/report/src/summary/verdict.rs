@@ -109,7 +109,7 @@ fn in_profiles(claimed: &Claimed) -> String {
         let names = Vec::from_iter(claimed.demanded().filter(has_it).map(|one| &*one.profile.name));
         if !names.is_empty() {
             let edition = if parts.is_empty() { format!(" {}", claimed.claim.edition.name) } else { String::new() };
-            parts.push(format!("{verb} {}{edition}", words::listed(&names, "and")));
+            parts.push(format!("{verb} {}{edition}", show::text::listed(&names, "and")));
         }
     }
     parts.join(", and ")

@@ -1,4 +1,4 @@
-//! Faults that show only in a variation of a case, or in one of its preconditions.
+//! Faults that show only in a variation of a case, or after an expired timer or among several members.
 
 use codec::ErrorCode;
 use messages::owned::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
@@ -27,8 +27,6 @@ pub(super) const BY_VARIATIONS: &[Fault] = faults! {
                 }
                 asked.answer(model, call)
             });
-        "a-batch-of-each-partition": "each partition returns a batch, also if the response has room for only one", ["aiven/inkless#750"]
-            => "fetch/turns-of-2-partitions-in-a-session", Asked(|asked| asked.max_bytes = asked.max_bytes.max(1 << 20));
     }
     ProduceRequest {
         "old-producers-are-dropped": "a producer's batches from sequence number 100 on are acknowledged and dropped", []
@@ -38,7 +36,7 @@ pub(super) const BY_VARIATIONS: &[Fault] = faults! {
                 dropping(model, call, asked, if is_old { |_, _| true } else { |_, _| false })
             });
         "fenced-write-is-stored": "a write of a fenced producer is refused, but stored", []
-            => "init-producer-id/next-write-by-producer-1-after-4-from-open-transaction-is-aborted", Instead(|model, call, asked| {
+            => "init-producer-id/after-an-expired-transaction", Instead(|model, call, asked| {
                 let answer = asked.answer(model, call);
                 let mut results = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
                 if results.any(|one| one.error_code == ErrorCode::INVALID_PRODUCER_EPOCH) {
@@ -54,6 +52,6 @@ pub(super) const BY_VARIATIONS: &[Fault] = faults! {
     }
     SyncGroupRequest {
         "four-assignments-at-most": "the members beyond the fourth get no assignment", []
-            => "sync-group/crowd-from-assignment-of-the-leader", Asked(|asked| asked.assignments.truncate(4));
+            => "join-group/overlap-different-members", Asked(|asked| asked.assignments.truncate(4));
     }
 };

@@ -53,6 +53,10 @@ impl Cell {
         &self.id
     }
 
+    pub fn takes_settings(&self) -> bool {
+        !matches!(&self.case.origin, Origin::Table(name) if super::WITHOUT_SETTINGS.contains(&&**name))
+    }
+
     pub(super) fn in_table(mut self, name: &str) -> Cell {
         self.case.origin = Origin::Table(name.into());
         self

@@ -221,12 +221,15 @@ fn of_quotas() -> Vec<Cell> {
             .finally([alter_quotas([quota(&[client], None)])])
     };
     let rates = [1.5, 0.0, -1.0, 1e30].map(|rate| ("Entries/0/Ops/0/Value", json!(rate)));
+    let floats = ["Infinity", "-Infinity"].map(|rate| ("Entries/0/Ops/0/Value", json!(rate)));
     let keys = ["conform_none", "connection_creation_rate"].map(|key| ("Entries/0/Ops/0/Key", json!(key)));
     let part = |kind: &str| json!({ "EntityType": kind, "MatchType": 0, "Match": NAME });
     let filters =
         [("Components", json!([part("user"), part("user")])), ("Components", json!([part("user"), part("ip")]))];
     vec![
         refused("impossible rates", each(&set(&[client]), INVALID, rates)),
+        refused("rates that are no numbers", each(&set(&[client]), INVALID, floats))
+            .then([set(&[client]).with("Entries/0/Ops/0/Value", "NaN").or_in("2.6-4.3", ErrorCode::NONE)]),
         refused("keys of no client", each(&set(&[client]), INVALID, keys)),
         refused(
             "impossible entities",

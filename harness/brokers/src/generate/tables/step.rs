@@ -234,7 +234,26 @@ impl Step {
 
     /// Leaves the request waiting, on a connection of its own.
     pub fn left_waiting(self) -> Step {
-        self.on(GUEST + 1).expects("nothing")
+        self.on(GUEST + 1).unanswered()
+    }
+
+    /// The request has no response.
+    pub fn unanswered(self) -> Step {
+        self.expects("nothing")
+    }
+
+    /// Sends the request on a connection of its own, and closes that at once.
+    pub fn hung_up(self) -> Step {
+        self.left_waiting().set(|step| step.hang_up = true)
+    }
+
+    /// Sends the request so often. `$round` counts from 1.
+    pub fn times(self, times: u32) -> Step {
+        self.set(|step| step.times = times)
+    }
+
+    pub fn by_client(self, id: &str) -> Step {
+        self.set(|step| _ = step.header.insert("ClientId".to_owned(), id.into()))
     }
 
     /// Sends the next request before it reads the response to this one.

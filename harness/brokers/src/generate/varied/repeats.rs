@@ -1,33 +1,21 @@
-//! The operator Grow for requests: a step is sent again and again. A producer and a fetch session count on while they do
-//! that, so they grow old. Any other request has many copies in flight.
+//! A producer or a fetch session goes on with its next requests, until it is as old as after a minute of work.
 
 use codec::ErrorCode;
 use serde_json::{Value as Json, json};
 
 use super::Variation;
 use crate::case::source::{Source, StepSource};
-use crate::generate::tables::requests::logs::{IN_FLIGHT, OLD_AGE};
+use crate::generate::tables::requests::logs::OLD_AGE;
 use base::rows::{Level, Operator};
 
 /// The most requests that an idempotent producer has in flight.
 const OF_A_PRODUCER: usize = 5;
-/// The writes that do no more if they come twice, and wait for nothing.
-const REPEATABLE: [&str; 7] = [
-    "FindCoordinator",
-    "Heartbeat",
-    "ConsumerGroupHeartbeat",
-    "LeaveGroup",
-    "OffsetCommit",
-    "DeleteRecords",
-    "DeleteTopics",
-];
 const HARM_OF_AGE: &str =
     "Each application fails soon after its start, because every producer and consumer gets this old.";
 const BATCH: &str = "/TopicData/0/PartitionData/0/Records/0";
 
 #[derive(Clone, Copy, Debug)]
 enum Way {
-    InFlight,
     /// Each batch has the sequence number after the last, which has so many records.
     NextBatches(usize),
     NextInSession,
@@ -38,25 +26,24 @@ pub(super) fn of(base: &'static Source) -> Vec<Variation> {
     let alone = base.steps.iter().enumerate().take_while(|(_, step)| step.is_sent_alone());
     let own = alone.filter(|(_, step)| base.api_of(step) == base.api && step.succeeds());
     let variation = |(index, step): (usize, &'static StepSource)| {
-        let way = Way::of(base, step)?;
-        let (times, kind) = if let Way::InFlight = way { (IN_FLIGHT, "in-flight") } else { (OLD_AGE, "in-a-row") };
+        let way = Way::of(step)?;
         Some(Variation {
             base,
             operator: Operator::Again,
             version,
             leading: index + 1,
             step: index,
-            name: format!("again-{times}-{kind}"),
-            situation: format!("again {} {kind} {}", base.api, step.send["TransactionalId"].is_string()),
+            name: format!("again-{OLD_AGE}-in-a-row"),
+            situation: format!("again {} {}", base.api, step.send["TransactionalId"].is_string()),
             sampled_one_in: 1,
-            complete: Box::new(move |check| way.complete(check, &base.api, step, times)),
+            complete: Box::new(move |check| way.complete(check, &base.api, step)),
         })
     };
     own.filter_map(variation).collect()
 }
 
 impl Way {
-    fn of(base: &Source, step: &StepSource) -> Option<Way> {
+    fn of(step: &StepSource) -> Option<Way> {
         let body = &step.send;
         if let Some(batch) = body.pointer(BATCH) {
             return batch["BaseSequence"]
@@ -64,17 +51,11 @@ impl Way {
                 .and(batch["Records"].as_array())
                 .map(|all| Way::NextBatches(all.len()));
         }
-        match body["SessionEpoch"].as_i64() {
-            Some(1..) => Some(Way::NextInSession),
-            Some(0) => None,
-            _ => (!base.changes_state(step) || REPEATABLE.contains(&&*base.api)).then_some(Way::InFlight),
-        }
+        (body["SessionEpoch"].as_i64() > Some(0)).then_some(Way::NextInSession)
     }
 
     fn expectation(self) -> Json {
         match self {
-            // What a copy gets may differ from the first response, as for a member that has left.
-            Way::InFlight => json!({}),
             Way::NextBatches(_) => json!(0),
             // A broker may drop a session at any time.
             Way::NextInSession => json!({
@@ -84,20 +65,17 @@ impl Way {
         }
     }
 
-    fn complete(self, check: &mut Source, api: &str, step: &StepSource, times: usize) {
-        let how = if let Way::InFlight = self { "that are in flight at once" } else { "that follow each other" };
-        check.head.requires = format!("A broker answers {times} {api} requests {how}, and keeps its data.");
-        if !matches!(self, Way::InFlight) {
-            (check.head.level, check.head.harm) = (Level::Must, Some(HARM_OF_AGE.to_owned()));
-        }
-        for number in 1..=times {
+    fn complete(self, check: &mut Source, api: &str, step: &StepSource) {
+        check.head.requires =
+            format!("A broker answers {OLD_AGE} {api} requests that follow each other, and keeps its data.");
+        (check.head.level, check.head.harm) = (Level::Must, Some(HARM_OF_AGE.to_owned()));
+        for number in 1..=OLD_AGE {
             let mut again = step.request();
-            let (body, is_last) = (&mut again.send, number == times);
+            let (body, is_last) = (&mut again.send, number == OLD_AGE);
             if !body["MaxWaitMs"].is_null() {
                 body["MaxWaitMs"] = 0.into();
             }
             let (counter, is_pipelined) = match self {
-                Way::InFlight => (None, true),
                 Way::NextBatches(records) => {
                     let sequence = body.pointer_mut(&format!("{BATCH}/BaseSequence"));
                     (sequence.map(|counter| (counter, number * records)), number % OF_A_PRODUCER != 0)

@@ -33,6 +33,7 @@ pub(super) fn check(answered: Answered, found: &mut Found) {
         SyncGroupRequest::API => check_protocol(answered, found),
         FetchRequest::API => {
             check_session(answered, found);
+            check_size(answered, found);
             items(answered.body).into_iter().for_each(|item| check_batches(item, found));
         }
         ShareFetchRequest::API => items(answered.body).into_iter().for_each(|item| check_batches(item, found)),
@@ -142,6 +143,17 @@ fn check_session(Answered { request, body, .. }: Answered, found: &mut Found) {
         found.add("fits-its-request", "SessionId", "a fetch without a session gets one".to_owned());
     } else if epoch > Some(0) && asked != Some(session) {
         found.add("fits-its-request", "SessionId", "a fetch in a session gets another one".to_owned());
+    }
+}
+
+/// One partition may exceed the limit, so that a consumer gets on. A broker may also notice the limit only after a partition.
+fn check_size(Answered { request, body, .. }: Answered, found: &mut Found) {
+    let Some(limit @ 1..) = request.body.number_of("MaxBytes").filter(|_| request.version >= 3) else { return };
+    let sizes = Vec::from_iter(items(body).iter().map(|item| bytes_of(item.body, "Records").len() as i64));
+    let size: i64 = sizes.iter().sum();
+    if size - sizes.iter().max().unwrap_or(&0) > limit {
+        let what = format!("several partitions have {size} bytes of records together, although MaxBytes is {limit}");
+        found.add("beyond-max-bytes", "Records", what);
     }
 }
 

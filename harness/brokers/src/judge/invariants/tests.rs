@@ -357,7 +357,7 @@ fn a_write_leaves_room_for_the_unanswered_ones_ahead_of_it() {
 
 #[test]
 fn each_rule_tells_a_wrong_response_from_a_right_one() {
-    let mut shown = BTreeSet::from(["content-beside-error", "late-answer", "late-fetch", "overtaken-write"]);
+    let mut shown = BTreeSet::from(["beyond-max-bytes", "late-answer", "late-fetch", "overtaken-write"]);
     for (rule, before, right, wrong) in examples() {
         assert_eq!(broken(&[&before[..], &[right]].concat()), [""; 0], "{rule}");
         assert_eq!(broken(&[&before[..], &[wrong]].concat()), [rule]);
@@ -368,19 +368,15 @@ fn each_rule_tells_a_wrong_response_from_a_right_one() {
 }
 
 #[test]
-fn a_result_with_an_error_has_only_what_helps_its_client() {
-    let login = |error: i16, bytes: &str| {
-        ("SaslAuthenticate", 2, json!({}), json!({ "ErrorCode": error, "AuthBytes": { "hex": bytes } }))
+fn only_one_partition_may_exceed_the_limit_of_a_fetch() {
+    let with_limit = |limit: i64, count: i32| {
+        let records = |index| json!({ "PartitionIndex": index, "HighWatermark": 1, "Records": [batch(0, "a")] });
+        let asked = json!({ "MaxBytes": limit, "Topics": [{ "Partitions": Vec::from_iter((0..count).map(|index| json!({ "Partition": index }))) }] });
+        let response = json!({ "Responses": [{ "Partitions": Vec::from_iter((0..count).map(records)) }] });
+        broken_in(Scope::Part, 1, &[("Fetch", 11, asked, response)])
     };
-    assert_eq!(broken(&[login(58, "2a")]), ["content-beside-error"]);
-    assert_eq!(broken(&[login(58, ""), login(0, "2a")]), [""; 0]);
-    let groups = |group: Json| ("DescribeGroups", 5, json!({ "Groups": [""] }), json!({ "Groups": [group] }));
-    assert_eq!(
-        broken(&[groups(json!({ "ErrorCode": 30, "Members": [{ "MemberId": "m" }] }))]),
-        ["content-beside-error"]
-    );
-    let handshake = ("SaslHandshake", 1, json!({}), json!({ "ErrorCode": 33, "Mechanisms": ["PLAIN"] }));
-    assert_eq!(broken(&[handshake]), [""; 0]);
+    assert_eq!([with_limit(1, 1), with_limit(100, 2), with_limit(1000, 3)], [[""; 0]; 3]);
+    assert_eq!([with_limit(1, 2), with_limit(100, 3)], [["beyond-max-bytes"]; 2]);
 }
 
 #[test]
@@ -500,4 +496,11 @@ fn records_may_go_once_a_request_allows_that() {
     ] {
         assert!(broken(&[produce(batch(0, "ab"), 0), allows, read(2, &[batch(1, "b")])]).is_empty());
     }
+}
+
+#[test]
+fn a_forbidden_value_counts_also_in_traffic_without_a_case() {
+    let (request, response) = frames(&fetch(json!({}), 0, json!({ "ErrorCode": 1, "Records": null })));
+    let found = Watcher::default().judge(&request, std::time::Instant::now(), &response, Way::default());
+    assert_eq!(Vec::from_iter(found.violations.iter().map(|one| one.rule.name.as_str())), [HARMS_CLIENTS]);
 }

@@ -23,7 +23,7 @@ pub struct Watcher {
 impl Default for Watcher {
     fn default() -> Watcher {
         Watcher {
-            checker: Mutex::new(Checker::new(definitions::bundled(), Scope::Watched, Early::ALL)),
+            checker: Mutex::new(Checker::new(definitions::bundled(), Scope::Part, Early::ALL)),
             began: Instant::now(),
         }
     }

@@ -167,10 +167,6 @@ const OF_OTHER_STORES: &[Variant] = variants! {
         => None, Always::Sets(|model| _ = model.caps.remove(&CreatePartitionsRequest::KEY.0));
     "ids-only-in-metadata": "CreateTopics ends at version 4, so only Metadata tells the id of a topic", []
         => None, Always::EndsAt(&[(CreateTopicsRequest::KEY, 4)]);
-    "first-sequence-is-0": "a producer's first sequence must be 0", []
-        => Some("produce/sequence-begins-again"), Always::Sets(|model| {
-            model.topics.values_mut().flat_map(|topic| &mut topic.logs).for_each(|log| log.is_forgetful = true);
-        });
     "no-leader-epochs": "the leader epoch is always -1", ["streamnative/kop KafkaResponseUtils.java"]
         => Some("fetch/batches-have-their-leader-epoch"),
         On::<MetadataRequest>::Answer(|_, _, answer| each!(answer.topics.partitions, |one| one.leader_epoch = -1)),

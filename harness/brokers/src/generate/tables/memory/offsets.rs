@@ -33,6 +33,7 @@ fn committed_offset() -> State {
         .harm(HARM)
         .survives(&[Growth, Reconfiguration, RecordDeletion, NewLeader, Rebalance], [has_offset(0, 2)])
         .ends_with(&[TopicDeletion], [has_offset(0, -1).should()])
+        .after(Recreation, "A group has no offset in a new topic with the name of a deleted one.", [has_offset(0, -1)])
         .returns(
             "without its details",
             "A commit also replaces the metadata and the leader epoch of the same offset.",
@@ -43,7 +44,6 @@ fn committed_offset() -> State {
             "A group keeps its offsets when a member of the consumer protocol joins it and leaves.",
             [&visits[..], &[has_offset(0, 2)]].concat(),
         )
-        .judged_by(Recreation, "delete-topics/offsets-of-a-deleted-topic")
         .judged_by(GroupDeletion, "delete-groups/offsets-are-gone")
         .judged_by(Failover, "offset-commit/nodes-offsets-survive-a-failover")
         .judged_by(Removal, "offset-delete/offset-is-gone")

@@ -137,10 +137,6 @@ impl Protocol {
         }
     }
 
-    pub fn with_heartbeat(api: &str) -> Option<Protocol> {
-        Protocol::ALL.into_iter().find(|protocol| protocol.heartbeat_api() == api)
-    }
-
     pub fn heartbeat(self, member: &str, epoch: impl Into<Json>) -> Step {
         send(self.heartbeat_api(), json!({ "GroupId": "$group", "MemberId": member, "MemberEpoch": epoch.into() }))
     }

@@ -147,21 +147,27 @@ fn a_code_is_compared_with_those_of_its_step() {
 #[test]
 fn each_line_of_the_codes_is_about_a_case() {
     for case in Codes::cases() {
-        assert!(Codes::of(case).is_some() && ledger::entry(&format!("broker/{case}")).is_some_and(|entry| entry.is_live()), "{case}");
+        assert!(
+            Codes::of(case).is_some() && ledger::entry(&format!("broker/{case}")).is_some_and(|entry| entry.is_live()),
+            "{case}"
+        );
     }
 }
 
 #[test]
 fn a_choice_is_a_ruling() {
     let field = "Fetch.Responses.Partitions.ErrorCode".to_owned();
-    let instead_of = |error| Trials::default().ruling(&Deviation { field: field.clone(), error, class: Class::Exactly(6) });
+    let instead_of =
+        |error| Trials::default().ruling(&Deviation { field: field.clone(), error, class: Class::Exactly(6) });
     assert!(matches!(instead_of(3), Ruling::May(why) if why.contains("asks for metadata")));
     assert_eq!(instead_of(1), Ruling::Untried);
 }
 
 #[test]
 fn no_trial_forbids_a_choice() {
-    for (deviation, ..) in Trials::bundled().fates().filter(|(one, ..)| choices().iter().any(|choice| choice.covers(one))) {
+    for (deviation, ..) in
+        Trials::bundled().fates().filter(|(one, ..)| choices().iter().any(|choice| choice.covers(one)))
+    {
         assert!(!matches!(Trials::bundled().ruling(deviation), Ruling::MustNot(_)), "{deviation}");
     }
 }

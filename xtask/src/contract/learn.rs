@@ -70,7 +70,9 @@ fn hear(learned: &mut Learned, file: &Path) -> anyhow::Result<()> {
                     traffic.exchanges.iter().for_each(|one| learned.fields.hear(&one.request, &one.response));
                 }
                 let has_ended = ["pass", "variant"].iter().any(|verdict| outcome["verdict"] == *verdict);
-                if let Some(case) = name_of(&done.case).filter(|_| has_ended) {
+                // The steps of a case that has changed since may have other numbers.
+                let is_current = ledger::is_unchanged(&done.case, &done.sends);
+                if let Some(case) = name_of(&done.case).filter(|_| has_ended && is_current) {
                     hear_codes(learned.codes.entry(case).or_default(), &record.transcript);
                 }
             }

@@ -82,7 +82,7 @@ fn in_groups() -> Vec<Cell> {
         brief(join("")).keeps("$second", "MemberId").shows("Members[].MemberId", json!({ "all": { "not": "$me" } })),
         leave("$second"),
     ];
-    let is_ready = || vec![commit(1).soon()];
+    let is_ready = || vec![join_as_me(), leave("$me"), commit(1).soon()];
     let cells = [
         after("an expired session", vec![short(join_as_me()), sync("$me", "$turn")], goes_on(SILENCE_MS), work(0))
             .finally([leave("$me")]),

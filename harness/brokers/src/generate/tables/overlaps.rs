@@ -16,6 +16,7 @@ const OVERLAPS: Table = Table {
 };
 
 const CLIENTS: usize = 5;
+const INDEX: &str = "Topics/0/Partitions/0/PartitionIndex";
 /// New members get so long to reach the coordinator before the first one ends the rebalance.
 const ARRIVAL_MS: u64 = 1000;
 
@@ -100,22 +101,21 @@ fn of_logs() -> Vec<Cell> {
         produce(0, producer.batch(0, &[&values[client]]))
     });
     let started = Vec::from_iter(starts.iter().cloned().map(Step::soon));
-    let written = vec![produce(0, batch(&["a"; CLIENTS + 1])), ends_at(0, CLIENTS as i64 + 1).soon()];
+    let written = each(|client| vec![produce(client as i32, batch(&["a", "b"])), ends_at(client as i32, 2).soon()]);
     vec![
         overlap("one partition", is_ready(), each(|client| produce(0, batch(&[&values[client]]))), holds_all()),
         overlap("different producers", [is_ready(), started].concat(), writes, holds_all()),
         overlap("different producers", vec![idempotent().soon()], starts, vec![]),
         overlap(
-            "one partition",
-            written,
-            each(|client| delete_records((CLIENTS - client) as i64)),
-            vec![starts_at(0, CLIENTS as i64).soon()],
+            "different partitions",
+            [grow_to(CLIENTS as i32), written.concat()].concat(),
+            each(|client| delete_records(1).with(INDEX, client)),
+            each(|client| starts_at(client as i32, 1).soon()),
         ),
     ]
 }
 
 fn of_offsets() -> Vec<Cell> {
-    const INDEX: &str = "Topics/0/Partitions/0/PartitionIndex";
     let commits = each(|client| commit(client as i64 + 1).with(INDEX, client));
     let is_ready = || [grow_to(CLIENTS as i32), vec![commit(0).soon()]].concat();
     let kept = each(|client| has_offset(client as i32, client as i64 + 1));

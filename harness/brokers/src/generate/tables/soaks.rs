@@ -34,7 +34,9 @@ pub(super) fn cells() -> Vec<Cell> {
     // A broker may ask a member to join again at any time.
     let beats = heartbeat("$me", "$turn").gets_one_of(&[ErrorCode::NONE, ErrorCode::REBALANCE_IN_PROGRESS]);
     let joins = Consumer.join_for(FIRST, &[0]).keeps("$turn", "MemberEpoch");
-    let commits_as_member = from(commit(7), FIRST, "$turn").at(9);
+    // A broker may give a member a new epoch at any time, and a step cannot follow that.
+    let is_fenced = json!({ "ErrorCode": ErrorCode::FENCED_MEMBER_EPOCH.0 });
+    let stays = Consumer.heartbeat(FIRST, "$turn").or(is_fenced, "the member's epoch has changed meanwhile");
     vec![
         writes(),
         fetch_session(),
@@ -43,7 +45,7 @@ pub(super) fn cells() -> Vec<Cell> {
         soak("commits", vec![commit(0).soon()], commit(0).with(COMMITTED, "$round"), vec![has_last_commit()]),
         soak("lookups", vec![commit(7).soon(), has_offset(0, 7)], has_offset(0, 7).within_ms(0), recommit()),
         soak("heartbeats", stable(), beats, vec![leave("$me")]).finally([leave("$me")]),
-        soak("heartbeats", vec![Consumer.is_on(), joins], Consumer.heartbeat(FIRST, "$turn"), vec![commits_as_member])
+        soak("heartbeats", vec![Consumer.is_on(), joins], stays, vec![Consumer.join_for(FIRST, &[0])])
             .finally([Consumer.leave(FIRST), delete_group()]),
     ]
 }

@@ -111,6 +111,11 @@ impl Case {
         }
     }
 
+    /// Whether the suite looks for harm if the broker acknowledges a write that the case wants refused.
+    pub(crate) fn probes_accepted_write(&self) -> bool {
+        self.head.level != Level::Must && self.consent != Consent::Hostile
+    }
+
     /// All consents that the case needs. A scratch topic or group always counts as a write.
     pub fn needs(&self) -> BTreeSet<Consent> {
         let given = (self.topic.is_some() || self.coordinated != Coordinated::default()).then_some(Consent::Writes);

@@ -91,6 +91,7 @@ pub enum When {
     Pipelined,
     Session,
     ReadCommitted,
+    Soak,
 }
 
 impl When {
@@ -102,6 +103,7 @@ impl When {
             When::Pipelined => "when pipelined",
             When::Session => "in a fetch session",
             When::ReadCommitted => "with read_committed",
+            When::Soak => "when the request comes very often",
         }
     }
 }

@@ -34,7 +34,8 @@ pub(super) fn frames(judge: &Judge, transcript: &Transcript) -> Vec<Frame> {
             other => Err(other.describe()),
         };
         let (connection, note) = (step.connection as u8, format!("step {}", index + 1));
-        frames.push(frame(connection, true, exchange.sent.clone(), &note));
+        let round = if step.times > 1 { format!(": round {}", judge.filled("$round")) } else { String::new() };
+        frames.push(frame(connection, true, exchange.sent.clone(), &format!("{note}{round}")));
         responses.push(match received {
             Ok(bytes) => frame(connection, false, bytes, &note),
             Err(what) => frame(connection, false, Vec::new(), &format!("{note}: {what}")),

@@ -27,8 +27,9 @@ impl Judge<'_> {
         transcript: &Transcript,
         traffic: &Traffic,
     ) -> Judgement {
-        // A broker may do anything with input that no correct client sends, as long as it survives.
-        let is_free = self.case.input().is_some() && !self.case.is_varied();
+        // A broker may do anything with input that no correct client sends, as long as it survives and keeps its data.
+        let is_accepted = judgement.class == Some(Class::ErrorHidden) && self.case.probes_accepted_write();
+        let is_free = self.case.input().is_some() && !self.case.is_varied() && !is_accepted;
         if is_free || self.case.unadvertised || judgement.verdict == Verdict::HarnessError {
             return judgement;
         }
@@ -157,9 +158,8 @@ impl Judge<'_> {
         let id = self.case.head.id(self.version);
         let rank =
             |(_, Violation { rule, .. }): &(usize, Violation)| (rule.level, Edition::count_without(&rule.name, &id));
-        let is_own = |(number, violation): &(usize, Violation)| {
-            self.is_of_variation(traffic.exchanges[*number].purpose, violation)
-        };
+        let is_own =
+            |(number, violation): &(usize, Violation)| self.counts(traffic.exchanges[*number].purpose, violation);
         violations.iter().filter(|one| counts(one) && is_own(one)).min_by_key(|one| rank(one)).cloned()
     }
 
@@ -274,6 +274,7 @@ impl Judge<'_> {
             ),
             (When::Session, own["SessionEpoch"].as_i64() > Some(0)),
             (When::ReadCommitted, own["IsolationLevel"] == 1),
+            (When::Soak, step.times > 1),
         ];
         all.into_iter().filter(|(_, holds)| *holds).map(|(when, _)| word(when)).collect()
     }

@@ -32,11 +32,10 @@ impl Judge<'_> {
         Ok(judgement)
     }
 
-    /// Whether a violation concerns the variation. It does if there is none.
-    pub(super) fn is_of_variation(&self, purpose: Purpose, violation: &Violation) -> bool {
-        let Some(first) = self.case.first_varied_step() else { return true };
+    /// Whether a violation counts. In a variation, only its steps do. After invalid input, only a loss of data does.
+    pub(super) fn counts(&self, purpose: Purpose, violation: &Violation) -> bool {
         let shows_loss = matches!(purpose, Purpose::After(_)) && KEEP_DATA.contains(&&*violation.rule.name);
         let is_due = self.case.input().is_none() || shows_loss;
-        is_due && purpose.step().is_some_and(|index| index >= first)
+        is_due && self.case.first_varied_step().is_none_or(|first| purpose.step().is_some_and(|index| index >= first))
     }
 }

@@ -24,7 +24,7 @@ use base::api;
 use base::case::expect::Expect;
 use base::interrupt::interrupted;
 use base::peer::time_limit::pause;
-use base::rows::{Level, Verdict};
+use base::rows::Verdict;
 use base::timeouts::{ANSWER, LONGEST_THROTTLE, SILENCE, VISIBLE};
 use base::wire::connection::Connection;
 use base::wire::sasl::Tokens;
@@ -83,8 +83,8 @@ impl CaseRun<'_, '_> {
     /// Whether the broker has acknowledged a write that it should have refused. That only differs, unless it does harm.
     fn has_stored_unexpectedly(&self) -> bool {
         let Some((step, last)) = self.case.steps.iter().zip(&self.transcript.steps).next_back() else { return false };
-        let is_lesser = self.case.head.level != Level::Must && self.case.input().is_none();
-        let (PRODUCE, Received::Frame(frame), true) = (&*step.api, &last.received, is_lesser) else { return false };
+        let is_probed = self.case.probes_accepted_write();
+        let (PRODUCE, Received::Frame(frame), true) = (&*step.api, &last.received, is_probed) else { return false };
         Request::named_by(self.broker.protocol, &last.sent).and_then(|sent| self.first_error(&sent, frame)) == Some(0)
     }
 

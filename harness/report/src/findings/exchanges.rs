@@ -10,7 +10,7 @@ use super::diagnosis;
 use super::gist::Gist;
 use super::title::in_words_of_judge;
 use super::values::{cut, error_names, label, value};
-use super::way::{expected_errors, numbers};
+use super::way::{Way, expected_errors, numbers};
 use crate::render::evidence::timeline;
 use crate::render::{bytes, failure};
 use base::rows::{Class, Frame, Kind, Outcome, Role, WrongField};
@@ -61,6 +61,8 @@ struct Exchange<'a> {
     request: Gist,
     /// Its step, as the note of its frame has it.
     purpose: &'a str,
+    /// In a soak, how often it has been sent.
+    round: Option<&'a str>,
     response: Option<&'a Frame>,
     connection: u8,
     correlation_id: Option<&'a [u8]>,
@@ -86,6 +88,7 @@ fn exchanges(frames: &[Frame]) -> Vec<Exchange<'_>> {
             exchanges.extend(request.map(|request| Exchange {
                 request,
                 purpose,
+                round: frame.note.split_once(": ").filter(|_| !frame.bytes.is_empty()).map(|(_, round)| round),
                 response: None,
                 connection,
                 correlation_id,
@@ -130,7 +133,9 @@ fn of_conversation(outcome: &Outcome) -> Option<Vec<Line>> {
         let earlier = shown[..at].iter().rfind(|one| one.request.api == *api).map(|one| &one.request);
         let right = || exchange.response().map_or_else(|| "no response".to_owned(), |response| response.as_response());
         let result = if at + 1 == shown.len() { result.clone() } else { right() };
-        lines.push(line(&format!("{api} v{version}"), &exchange.request.as_request(earlier), &result));
+        let what = exchange.round.map(|round| format!("{round}: ")).unwrap_or_default()
+            + &exchange.request.as_request(earlier);
+        lines.push(line(&format!("{api} v{version}"), &what, &result));
     }
     Some(lines)
 }
@@ -156,6 +161,9 @@ fn wrong_result(outcome: &Outcome, exchange: &Exchange) -> String {
             _ => happened.to_owned(),
         };
     };
+    if let Some(code) = error_in_place_of_results(outcome) {
+        return format!("{}, and no results", error_names(&[code]));
+    }
     if field.is_error_code() {
         return format!("{}, expected {}", value(field.got, true), value(field.want, true));
     }
@@ -169,6 +177,13 @@ fn wrong_result(outcome: &Outcome, exchange: &Exchange) -> String {
         }
         None => format!("{} {}, which is wrong", label(&field), value(&on_the_wire.into(), false)),
     }
+}
+
+/// The error of a response that lacks the result in which the step looks for one.
+pub(crate) fn error_in_place_of_results(outcome: &Outcome) -> Option<i64> {
+    let step = outcome.symptom().filter(|_| Way::of(outcome) == Some(Way::LacksResult))?.step;
+    let wrong = exchanges(&outcome.frames).into_iter().rfind(|one| one.is_of_step(step))?;
+    wrong.response()?.error_of_whole()
 }
 
 /// A row has the numbers of a case in other settings as the plain case would see them. This finds what the wire adds.

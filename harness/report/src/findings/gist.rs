@@ -89,7 +89,11 @@ impl Gist {
     /// Tells a request. Of one that follows another of its API, only what is new matters.
     pub fn as_request(&self, earlier: Option<&Gist>) -> String {
         let before = earlier.map(|earlier| earlier.told(Gist::matters_in_request)).unwrap_or_default();
-        let own = self.told(Gist::matters_in_request);
+        let has_changed = |name: &str, value: &Value| {
+            let before = Vec::from_iter(earlier.iter().flat_map(|one| &one.leaves).filter(|(other, _)| other == name));
+            PLUMBING.contains(&name) && !before.is_empty() && before.iter().all(|(_, other)| other != value)
+        };
+        let own = self.told(|name, value| Gist::matters_in_request(name, value) || has_changed(name, value));
         let new = Vec::from_iter(own.iter().filter(|part| !before.contains(part)).take(TOLD).map(String::as_str));
         match earlier {
             Some(earlier) if earlier.leaves == self.leaves => "the same again".to_owned(),
@@ -110,6 +114,12 @@ impl Gist {
             ([], results) => results.join(", "),
             (errors, _) => Vec::from_iter(errors.iter().take(TOLD).map(|code| error_names(&[*code]))).join(", "),
         }
+    }
+
+    /// The error of a response that has no other error code.
+    pub fn error_of_whole(&self) -> Option<i64> {
+        let [code] = self.numbers_in(|name| name.ends_with("ErrorCode"))[..] else { return None };
+        (code != 0).then_some(code)
     }
 
     /// The integers in the fields with such a name, also inside batches.
@@ -202,7 +212,7 @@ fn of_batches(batches: &[OwnedBatch]) -> String {
         parts.extend((first.producer_epoch != 0).then(|| format!("epoch {}", first.producer_epoch)));
         parts.push(format!("sequence {}", first.base_sequence));
     }
-    parts.push(counted(records.len(), "record"));
+    parts.push(counted(records.len(), if first.is_control { "control record" } else { "record" }));
     let headers: usize = records.iter().map(|record| record.headers.len()).sum();
     parts.extend((headers > 0).then(|| counted(headers, "header")));
     parts.extend((first.codec != Codec::None).then(|| format!("{:?}", first.codec).to_lowercase()));

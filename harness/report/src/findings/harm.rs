@@ -62,7 +62,7 @@ fn has_wrong_data(outcome: &Outcome) -> bool {
 /// Says what an application suffers. The harm that a case names counts only if the bug is what that case is about.
 pub fn sentence(bug: &[&Outcome], cases: &BTreeMap<String, CaseInfo>) -> Option<String> {
     let one = bug[0];
-    let way = Way::of(one);
+    let way = Way::to_tell(one);
     let is_about_its_case = match (one.role, way) {
         _ if basis::own_class(one).is_some() => false,
         (_, Some(Way::Error(_) | Way::LacksResult | Way::Whole(_))) => false,

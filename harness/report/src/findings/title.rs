@@ -68,7 +68,7 @@ fn of_broker(bug: &[&Outcome]) -> Option<String> {
     if one.lacks_precondition() {
         return Some(format!("The broker answers {request} otherwise than Apache Kafka, so a case cannot go on"));
     }
-    let way = Way::of(one)?;
+    let way = Way::to_tell(one)?;
     // An error code says more than any prepared sentence.
     let has_own_words =
         !matches!(way, Way::Error(_)) && !way.is_of_framing() && way != Way::Whole(Kind::ConnectionClosed);

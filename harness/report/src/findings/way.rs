@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 
+use super::exchanges::error_in_place_of_results;
 use base::rows::{Class, Kind, Outcome, Role, WrongField};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -34,6 +35,11 @@ impl<'a> Way<'a> {
             Some(field) if symptom.kind == Kind::BrokenInvariant => Way::Value(field),
             _ => Way::Whole(symptom.kind),
         })
+    }
+
+    /// For a reader, the error of a whole response says more than the results that it lacks.
+    pub fn to_tell(outcome: &'a Outcome) -> Option<Way<'a>> {
+        error_in_place_of_results(outcome).map(Way::Error).or_else(|| Way::of(outcome))
     }
 
     fn of_field(field: &WrongField<'a>) -> Way<'a> {
@@ -90,7 +96,12 @@ pub(crate) fn expected_errors(outcome: &Outcome) -> Vec<i64> {
     let mut codes = match &outcome.want {
         Some(Json::Object(fields)) => {
             let of_codes = fields.iter().filter(|(path, _)| path.ends_with("ErrorCode"));
-            of_codes.flat_map(|(_, matcher)| numbers(matcher)).collect()
+            let may_succeed = |matcher: &Json| {
+                ["one_of", "subset_of"]
+                    .iter()
+                    .any(|choice| matcher[choice].as_array().is_some_and(|codes| codes.contains(&0.into())))
+            };
+            of_codes.filter(|(_, matcher)| !may_succeed(matcher)).flat_map(|(_, matcher)| numbers(matcher)).collect()
         }
         Some(code) => Vec::from_iter(code.as_i64()),
         None => Vec::new(),

@@ -36,6 +36,8 @@ def with_versions(case_id: str, case: dict[str, Any], highest: dict[int, int]) -
         is_raw = step.keys() & {"append", "header_version"} or step["send"].keys() & {"hex", "frame", "bare", "_tags"}
         if is_raw or header.keys() - {"ClientId"} or name not in case_json.KEYS:
             raise NotImplementedError("kio cannot write a request of this case")
+        if "times" in step:
+            raise NotImplementedError("proofs have no soaks")
         key = case_json.KEYS[name]
         chosen = step.get("version", int(version[1:]) if name == normal(api) else "max")
         return step | {"key": key, "version": highest.get(key, kio_schemas.versions(key)[-1]) if chosen == "max" else chosen}
@@ -141,6 +143,10 @@ class CaseRun:
         pending = []
         for index, step in enumerate(self.case["steps"]):
             time.sleep(step.get("after_ms", 0) / 1000)
+            if step.get("hang_up"):
+                self.send(step)
+                self.connections.pop(step.get("connection", 0)).socket.close()
+                continue
             pending.append((index, *self.send(step)))
             if step.get("pipelined"):
                 # The next request may use another connection, and must not overtake this one.

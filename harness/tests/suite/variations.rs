@@ -73,8 +73,8 @@ fn a_soak_stops_at_the_first_throttle() {
 
 #[test]
 fn another_code_than_apache_kafkas_is_only_listed() {
-    let refusal = json!({ "Responses": [{ "Partitions": [{ "ErrorCode": 42 }] }] });
-    let found = outcome(None, json!([{ "api": "Fetch", "times": null, "value": refusal, "unasked": true }]), NO_ROOM);
+    let script = json!([{ "api": "JoinGroup", "times": null, "value": { "ErrorCode": 42 } }]);
+    let found = outcome(None, script, "join-group/v8/edge-reason-empty-from-static-member-is-listed");
     assert!(
         found.unlike_kafka.iter().any(|one| (&*one.got, &one.kafka[..]) == ("42", &["0".to_owned()][..])),
         "{found:?}"

@@ -161,7 +161,7 @@ fn wrong_result(outcome: &Outcome, exchange: &Exchange) -> String {
             _ => happened.to_owned(),
         };
     };
-    if let Some(code) = error_in_place_of_results(outcome) {
+    if let (Some(Way::LacksResult), Some(Way::Error(code))) = (Way::of(outcome), Way::to_tell(outcome)) {
         return format!("{}, and no results", error_names(&[code]));
     }
     if field.is_error_code() {
@@ -177,13 +177,6 @@ fn wrong_result(outcome: &Outcome, exchange: &Exchange) -> String {
         }
         None => format!("{} {}, which is wrong", label(&field), value(&on_the_wire.into(), false)),
     }
-}
-
-/// The error of a response that lacks the result in which the step looks for one.
-pub(crate) fn error_in_place_of_results(outcome: &Outcome) -> Option<i64> {
-    let step = outcome.symptom().filter(|_| Way::of(outcome) == Some(Way::LacksResult))?.step;
-    let wrong = exchanges(&outcome.frames).into_iter().rfind(|one| one.is_of_step(step))?;
-    wrong.response()?.error_of_whole()
 }
 
 /// A row has the numbers of a case in other settings as the plain case would see them. This finds what the wire adds.

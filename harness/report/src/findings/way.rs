@@ -1,8 +1,9 @@
 //! The way in which a broker's response is wrong, apart from the names and numbers of one case.
 
+use codec::MessageKind;
 use serde_json::Value as Json;
 
-use super::exchanges::error_in_place_of_results;
+use super::gist::Gist;
 use base::rows::{Class, Kind, Outcome, Role, WrongField};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -39,7 +40,10 @@ impl<'a> Way<'a> {
 
     /// For a reader, the error of a whole response says more than the results that it lacks.
     pub fn to_tell(outcome: &'a Outcome) -> Option<Way<'a>> {
-        error_in_place_of_results(outcome).map(Way::Error).or_else(|| Way::of(outcome))
+        match Way::of(outcome)? {
+            Way::LacksResult => Some(error_of_response(outcome).map_or(Way::LacksResult, Way::Error)),
+            way => Some(way),
+        }
     }
 
     fn of_field(field: &WrongField<'a>) -> Way<'a> {
@@ -74,6 +78,12 @@ impl<'a> Way<'a> {
         ];
         matches!(self, Way::Whole(kind) if KINDS.contains(&kind))
     }
+}
+
+fn error_of_response(outcome: &Outcome) -> Option<i64> {
+    let request = Gist::of_request(&codec::parse_hex(outcome.sent.as_ref()?).ok()?)?;
+    let frame = codec::parse_hex(outcome.got.as_ref()?["frame"].as_str()?).ok()?;
+    Gist::of(&request.api, MessageKind::Response, request.version, &frame)?.error_of_whole()
 }
 
 fn length(list: &Json) -> Option<usize> {

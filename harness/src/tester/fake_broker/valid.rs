@@ -67,7 +67,7 @@ pub(super) const BY_VALID_INPUT: &[Fault] = faults! {
                 }
                 asked.answer(model, call)
             });
-        "control-batches-are-stored": "a client can write a control batch", ["redpanda-data/redpanda 11ff98aa1b"]
+        "control-batches-are-stored": "a client can write a control batch", ["https://github.com/redpanda-data/redpanda/commit/11ff98aa1b"]
             => "produce/refuses-a-control-batch", Instead(|model, call, asked| {
                 let mut answer = asked.answer(model, call);
                 let sent = batches(asked).flat_map(|bytes| OwnedBatch::read_all(bytes, &mut Budget::default()).unwrap_or_default());

@@ -61,7 +61,15 @@ struct Aim {
 /// One attempt is enough here: the tests below show that no later attempt turns a fault into a plain pass.
 #[test]
 fn a_fatal_error_in_any_step_of_core_is_never_a_plain_pass() {
-    const EXCEPTIONS: [(&str, &str); 3] = [
+    const EXCEPTIONS: [(&str, &str); 5] = [
+        (
+            "metadata/auto-creation-is-declined 1",
+            "The step judges the topic's error, and that of the response is only listed.",
+        ),
+        (
+            "fetch/turns-of-{2-*-in-a-session 13,3-*-in-a-session 21}",
+            "The step ends the session, and its code is only listed.",
+        ),
         ("produce/partitions-have-their-own-logs 6", "The step judges only offsets, and a later one reads the record."),
         ("*/harmless-request* 1", "The request names nothing that exists, and the case judges only the format."),
         ("list-offsets/end-in-version-0 1", "The in-memory broker lacks this version."),

@@ -2,6 +2,7 @@
 
 import json
 import re
+import sys
 import time
 from contextlib import suppress
 from typing import Any
@@ -31,6 +32,9 @@ def with_versions(case_id: str, case: dict[str, Any], highest: dict[int, int]) -
     if given.get("cluster") or given.get("listener", "sasl") != "sasl":
         raise NotImplementedError("proofs have neither clusters nor TLS")
 
+    # A cell of a table also runs on a broker that lacks its version.
+    is_too_new = not case.get("unadvertised") and int(version[1:]) > highest.get(case_json.KEYS.get(normal(api), -1), sys.maxsize)
+
     def resolve(step: Step) -> Step:
         name, header = normal(step.get("api", api)), step.get("header", {})
         is_raw = step.keys() & {"append", "header_version"} or step["send"].keys() & {"hex", "frame", "bare", "_tags"}
@@ -40,6 +44,8 @@ def with_versions(case_id: str, case: dict[str, Any], highest: dict[int, int]) -
             raise NotImplementedError("proofs have no soaks")
         key = case_json.KEYS[name]
         chosen = step.get("version", int(version[1:]) if name == normal(api) else "max")
+        if is_too_new and chosen != "max":
+            chosen = min(chosen, highest.get(key, chosen))
         return step | {"key": key, "version": highest.get(key, kio_schemas.versions(key)[-1]) if chosen == "max" else chosen}
 
     return case | {part: [resolve(step) for step in case.get(part, [])] for part in ("steps", "finally")}

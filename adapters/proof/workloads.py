@@ -307,6 +307,18 @@ def watermark_after_write(node: Node) -> dict[str, Any]:
     return {"the high watermark after two writes": fetched["Responses"][0]["Partitions"][0]["HighWatermark"]}
 
 
+def room_for_one_batch(node: Node) -> dict[str, Any]:
+    """Two logs have a record each, and the fetch has room for one byte."""
+    connection, first = fixture.with_topic(node)
+    names = first, fixture.with_topic(node)[1]
+    for name in names:
+        fixture.produce(connection, name, {"Records": [RECORD]})
+    topics = [{"Topic": name, "Partitions": [{"FetchOffset": 0, "PartitionMaxBytes": 1 << 20}]} for name in names]
+    request = {"ReplicaId": -1, "MaxWaitMs": 2000, "MinBytes": 1, "MaxBytes": 1, "SessionEpoch": -1, "Topics": topics}
+    fetched = call(connection, "Fetch", 7, request)
+    return {"partitions with records": sum(bool(topic["Partitions"][0]["Records"]) for topic in fetched["Responses"])}
+
+
 def offset_without_epoch(node: Node) -> dict[str, Any]:
     connection, topic = fixture.with_topic(node)
     ids = {"GroupId": fixture.set_up(node, connection, {"group": True})["group"]}
@@ -348,6 +360,7 @@ SCRIPTS = {
     "end-after-higher-epoch": end_after_higher_epoch,
     "end-of-missing-topic": end_of_missing_topic,
     "watermark-after-write": watermark_after_write,
+    "room-for-one-batch": room_for_one_batch,
     "offset-without-epoch": offset_without_epoch,
     "commit-of-stranger": commit_of_stranger,
     "sequence-wrap": sequence_wrap,

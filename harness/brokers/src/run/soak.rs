@@ -112,7 +112,7 @@ impl CaseRun<'_, '_> {
         let round_trip = RoundTrip { sent: request.frame.clone(), received, shows_secret: false };
         match self.judge(&self.broker.secrets.borrow()).step(soak.index, soak.step, request, &round_trip) {
             Ok(_) => Round::Right,
-            Err(_) if may_retry => Round::Retriable,
+            Err(found) if may_retry || found.again && soak.step.within_ms > 0 => Round::Retriable,
             Err(_) => Round::Wrong(round_trip),
         }
     }

@@ -179,6 +179,18 @@ fn a_wrong_heartbeat_counts_while_the_suite_waits_for_a_join() {
 }
 
 #[test]
+fn one_empty_fetch_does_not_fail_a_soak() {
+    let emptied = |response: &mut Response| {
+        let mut body = FetchResponse::decode(response.version, &response.frame[8..]).unwrap();
+        body.responses[0].partitions[0].records = Some(Vec::new());
+        response.frame.splice(8.., body.encode(response.version).unwrap());
+        true
+    };
+    let outcome = judge(("fetch/soak-reads", 11), "Fetch", 1, emptied);
+    assert_eq!(outcome.verdict, Verdict::Pass, "{outcome:?}");
+}
+
+#[test]
 fn a_record_that_compaction_must_keep_is_no_precondition() {
     let without_first_batch = |response: &mut Response| {
         let mut body = FetchResponse::decode(response.version, &response.frame[8..]).unwrap();

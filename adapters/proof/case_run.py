@@ -44,9 +44,8 @@ def with_versions(case_id: str, case: dict[str, Any], highest: dict[int, int]) -
             raise NotImplementedError("proofs have no soaks")
         key = case_json.KEYS[name]
         chosen = step.get("version", int(version[1:]) if name == normal(api) else "max")
-        if is_too_new and chosen != "max":
-            chosen = min(chosen, highest.get(key, chosen))
-        return step | {"key": key, "version": highest.get(key, kio_schemas.versions(key)[-1]) if chosen == "max" else chosen}
+        newest = highest.get(key, kio_schemas.versions(key)[-1])
+        return step | {"key": key, "version": newest if chosen == "max" or is_too_new and chosen > newest else chosen}
 
     return case | {part: [resolve(step) for step in case.get(part, [])] for part in ("steps", "finally")}
 

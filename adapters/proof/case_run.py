@@ -92,7 +92,7 @@ class CaseRun:
         return json.loads(text)
 
     def connection(self, number: int) -> Connection:
-        if number == self.given.get("guest"):
+        if number in (self.given.get("guest"), self.given.get("other_guest")):
             # The manifests end a session after seconds, so the guest logs in for each request.
             connection, guest = Connection(self.node.ports["sasl_port"]), self.node.manifest["guest"]
             fixture.call(connection, "ApiVersions", 0, {})

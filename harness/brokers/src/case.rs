@@ -56,6 +56,8 @@ pub struct Case {
     pub listener: Option<Listener>,
     /// The connection on which `$guest` is logged in. The guest has only the permissions that ACLs grant.
     pub guest: Option<usize>,
+    /// A second connection of that user.
+    pub other_guest: Option<usize>,
     /// Batches that are written into the scratch topic before the conversation.
     pub records: Vec<Json>,
     /// The setup that involves a coordinator.
@@ -109,6 +111,10 @@ impl Case {
         } else {
             base::case::input::Input::of_case(&self.head, is_hostile)
         }
+    }
+
+    pub(crate) fn is_of_guest(&self, connection: usize) -> bool {
+        [self.guest, self.other_guest].contains(&Some(connection))
     }
 
     /// Whether the suite looks for harm if the broker acknowledges a write that the case wants refused.

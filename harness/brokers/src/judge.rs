@@ -301,7 +301,7 @@ impl Judge<'_> {
         {
             let expected: Vec<&Expect> = variants.iter().map(|variant| &variant.expect).chain([expect]).collect();
             // On the guest's connection an ACL error is what the case tests. A denial also has to be well-formed.
-            let takes_denial = self.case.guest == Some(step.connection) || self.case.is_about_format();
+            let takes_denial = self.case.is_of_guest(step.connection) || self.case.is_about_format();
             if let Some(blocker) = blocker(&request.api, answer.body(), &expected)
                 && !(takes_denial && blocker.is_of_user())
                 // A boundary value is meant to exceed the broker's limits.

@@ -72,6 +72,9 @@ impl Lint<'_> {
         if let Err(what) = records::write(&case.example(&case.records.clone().into())) {
             self.wrong("given.records", what);
         }
+        if case.other_guest.is_some() && case.guest.is_none() {
+            self.wrong("given.other_guest", "it needs `guest`");
+        }
         if case.guest.is_some_and(|guest| case.steps.iter().all(|step| step.connection != guest)) {
             self.wrong("given.guest", "no step uses the guest's connection");
         }

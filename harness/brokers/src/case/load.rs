@@ -85,6 +85,7 @@ fn read_case(head: Head, source: Source) -> Result<Case, Wrong> {
         topic: given.topic,
         listener: given.listener,
         guest: given.guest,
+        other_guest: given.other_guest,
         records: given.records,
         coordinated: Coordinated { group: given.group, member: given.member, transaction: given.transaction },
         cluster: given.cluster,

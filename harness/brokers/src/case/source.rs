@@ -56,6 +56,8 @@ pub struct Given {
     pub listener: Option<Listener>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guest: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_guest: Option<usize>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub records: Vec<Json>,
     #[serde(skip_serializing_if = "is_default")]

@@ -94,7 +94,7 @@ impl Unexpected<'_> {
         if facts.is_retriable(code) {
             return true;
         }
-        let is_guest = self.judge.case.guest == Some(self.step().connection);
+        let is_guest = self.judge.case.is_of_guest(self.step().connection);
         let lacks_right = is_guest && Blocker::of(api, code).is_some_and(Blocker::is_of_user);
         let was_expected = |step: &Step| step.api == *api && step.expect.as_ref().is_some_and(|one| names(one, code));
         self.follows_a_change()

@@ -196,7 +196,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         let count = self.case.steps.iter().map(|step| step.connection + 1).max().unwrap_or(1);
         let guest = self.broker.way_for_guest();
         let open = |number| match &guest {
-            Ok((address, access)) if self.case.guest == Some(number) => {
+            Ok((address, access)) if self.case.is_of_guest(number) => {
                 access.connect(self.broker.protocol, *address, Urgency::Case)
             }
             _ => open(),

@@ -5,8 +5,9 @@ use serde_json::{Value as Json, json};
 
 use super::cell::{Cell, Table};
 use super::requests::configs::{Resource, TOPIC};
-use super::requests::{access::*, groups::*, logs::*, transactions::*};
-use super::step::{GUEST, Step, variable};
+use super::requests::groups::Protocol::Share;
+use super::requests::{PATIENT_MS, access::*, groups::*, logs::*, transactions::*};
+use super::step::{GUEST, Step, send, variable};
 use base::driver::group::member_id;
 
 const OVERLAPS: Table = Table {
@@ -37,8 +38,8 @@ fn overlap(what: &str, setup: Vec<Step>, requests: Vec<Step>, state: Vec<Step>) 
 }
 
 pub(super) fn cells() -> Vec<Cell> {
-    [of_topics(), of_logs(), of_offsets(), of_access(), of_transactions(), vec![classic_members()], newer_members()]
-        .concat()
+    let of_groups = [of_offsets(), vec![classic_members()], newer_members(), of_share_groups()].concat();
+    [of_topics(), of_logs(), of_placement(), of_groups, of_access(), of_tokens(), of_transactions()].concat()
 }
 
 fn of_topics() -> Vec<Cell> {
@@ -115,12 +116,52 @@ fn of_logs() -> Vec<Cell> {
     ]
 }
 
+/// Each request asks for a place that its partition has. A service may forbid them, so one comes first as a precondition.
+fn of_placement() -> Vec<Cell> {
+    let replicas = each(|client| variable("replica", client));
+    let of_replicas = |client| format!("Topics[0].Partitions[PartitionIndex={client}].ReplicaNodes");
+    let are_assigned = each(|client| metadata("$topic").shows(&of_replicas(client), [&*replicas[client]]).soon());
+    let finds = (0..CLIENTS).fold(has_partitions("$topic", CLIENTS as i32), |step, client| {
+        step.keeps(&replicas[client], &format!("{}[0]", of_replicas(client)))
+    });
+    let elects = each(|client| {
+        let topics = json!([{ "Topic": "$topic", "Partitions": [client] }]);
+        send("ElectLeaders", json!({ "TopicPartitions": topics, "TimeoutMs": PATIENT_MS }))
+            .code_at("ReplicaElectionResults[0].PartitionResult[0].ErrorCode")
+            .gets_one_of(&[ErrorCode::NONE, ErrorCode::ELECTION_NOT_NEEDED])
+    });
+    let assigns = each(|client| {
+        let topics =
+            json!([{ "Name": "$topic", "Partitions": [{ "PartitionIndex": client, "Replicas": [replicas[client]] }] }]);
+        send("AlterPartitionReassignments", json!({ "Topics": topics, "TimeoutMs": PATIENT_MS }))
+            .code_at("Responses[0].Partitions[0].ErrorCode")
+    });
+    let folder = send("DescribeLogDirs", json!({ "Topics": [] })).keeps("$folder", "Results[0].LogDir");
+    let moves = each(|client| {
+        let topics = json!([{ "Name": "$topic", "Partitions": [client] }]);
+        send("AlterReplicaLogDirs", json!({ "Dirs": [{ "Path": "$folder", "Topics": topics }] }))
+            .gets_one_of(&[ErrorCode::NONE, ErrorCode::REPLICA_NOT_AVAILABLE])
+    });
+    let works = vec![produce(0, batch(&["a"])), fetch(0).shows(DATA, ["a"]).soon()];
+    let cell = |(setup, requests, state): (Vec<Step>, Vec<Step>, Vec<Step>)| {
+        let setup = [grow_to(CLIENTS as i32), setup, vec![requests[0].clone()]].concat();
+        overlap("different partitions", setup, requests, state)
+    };
+    [(vec![], elects, works.clone()), (vec![finds], assigns, are_assigned), (vec![folder], moves, works)]
+        .map(cell)
+        .into()
+}
+
+const GROUPS: [&str; 2] = ["$group", "$other_group"];
+
+fn in_each_group(request: Step, field: &str) -> Vec<Step> {
+    GROUPS.map(|group| request.clone().with(field, group)).into()
+}
+
 fn of_offsets() -> Vec<Cell> {
     let commits = each(|client| commit(client as i64 + 1).with(INDEX, client));
     let is_ready = || [grow_to(CLIENTS as i32), vec![commit(0).soon()]].concat();
     let kept = each(|client| has_offset(client as i32, client as i64 + 1));
-    let groups = ["$group", "$other_group"];
-    let in_each = |request: Step, field: &str| Vec::from(groups.map(|group| request.clone().with(field, group)));
     vec![
         overlap("different partitions", is_ready(), commits.clone(), kept),
         overlap(
@@ -131,9 +172,9 @@ fn of_offsets() -> Vec<Cell> {
         ),
         overlap(
             "different groups",
-            in_each(commit(7).soon(), "GroupId"),
-            in_each(delete_group(), "GroupsNames/0"),
-            in_each(has_offset(0, -1), "GroupId"),
+            in_each_group(commit(7).soon(), "GroupId"),
+            in_each_group(delete_group(), "GroupsNames/0"),
+            in_each_group(has_offset(0, -1), "GroupId"),
         ),
     ]
 }
@@ -174,6 +215,33 @@ fn of_access() -> Vec<Cell> {
         .finally(each(|client| delete_user(&names[client])))
         .alters_broker(),
     ]
+}
+
+/// The guest has two connections. Its tokens have a minute to live.
+fn of_tokens() -> Vec<Cell> {
+    const LIFE_MS: i64 = 60_000;
+    let both = |step: &dyn Fn(usize) -> Step| vec![step(0).by_guest(), step(1).by_guest()];
+    let [ids, hmacs] = ["token", "hmac"].map(|series| [0, 1].map(|index| variable(series, index)));
+    let owners = json!([{ "PrincipalType": "User", "PrincipalName": "$guest" }]);
+    let describes = send("DescribeDelegationToken", json!({ "Owners": owners })).by_guest();
+    let creates = both(&|index| {
+        send("CreateDelegationToken", json!({ "Renewers": [], "MaxLifetimeMs": LIFE_MS }))
+            .keeps(&ids[index], "TokenId")
+            .keeps(&hmacs[index], "Hmac")
+    });
+    let renews = both(&|index| send("RenewDelegationToken", json!({ "Hmac": hmacs[index], "RenewPeriodMs": LIFE_MS })));
+    let revokes =
+        both(&|index| send("ExpireDelegationToken", json!({ "Hmac": hmacs[index], "ExpiryTimePeriodMs": -1 })));
+    let exist = describes.clone().shows("Tokens[].TokenId", json!({ "includes": ids })).soon();
+    let are_gone = describes.clone().shows("Tokens[].TokenId", json!({ "all": { "not": { "one_of": ids } } })).soon();
+    let created = [vec![describes.clone()], creates.clone(), vec![exist.clone()]].concat();
+    let end = [vec![exist], revokes.clone()].concat();
+    let cells = [
+        overlap("different tokens", vec![describes], creates, end.clone()),
+        overlap("different tokens", created.clone(), renews, end),
+        overlap("different tokens", created, revokes, vec![are_gone]),
+    ];
+    cells.map(|cell| cell.given(|given| given.other_guest = Some(GUEST + 1))).into()
 }
 
 /// Two producers commit a transaction in step. Each cell has one of their requests at once.
@@ -239,4 +307,42 @@ fn newer_members() -> Vec<Cell> {
             .finally([delete_group()])
     };
     Protocol::ALL.map(of_protocol).into()
+}
+
+/// Two share groups read one record.
+fn of_share_groups() -> Vec<Cell> {
+    const ACCEPT: i8 = 1;
+    const OF_PARTITION: &str = "Responses[0].Partitions[0].ErrorCode";
+    let in_both = |request: Step| in_each_group(request, "GroupId");
+    let start_at = |offset: i64| {
+        let describes = describe_share_offsets().shows("Groups[0].Topics[0].Partitions[0].StartOffset", offset);
+        in_each_group(describes.soon(), "Groups/0/GroupId")
+    };
+    let written = vec![Share.is_on(), produce(0, batch(&["a"])), ends_at(0, 1).soon()];
+    let placed = [written, in_both(alter_share_offsets().soon()), start_at(0)].concat();
+    let joined = [placed.clone(), in_both(Share.join_for(FIRST, &[0]))].concat();
+    let acquires = share_fetch(FIRST, 0).shows("Responses[0].Partitions[0].AcquiredRecords[0].FirstOffset", 0);
+    // A session ends with its connection.
+    let mut opens = in_both(acquires.within_ms(ASSIGNMENT_MS));
+    opens[0] = opens[0].clone().on_another_connection();
+    let opened = [joined, opens].concat();
+    let accepted = [acknowledgement(0, 0, &[ACCEPT])];
+    let accepts_in_fetch = share_fetch(FIRST, 1)
+        .with("Topics/0/Partitions/0/AcknowledgementBatches", accepted.clone())
+        .shows("Responses[0].Partitions[0].AcknowledgeErrorCode", 0);
+    let moves = alter_share_offsets().with("Topics/0/Partitions/0/StartOffset", 1).code_at(OF_PARTITION);
+    let stays_away = share_fetch(FIRST, 0).lacks("Responses[].Partitions[].AcquiredRecords[].FirstOffset");
+    let is_done = [in_both(share_fetch(FIRST, -1).whatever()), in_both(stays_away)].concat();
+    let cells = [
+        (placed.clone(), moves, start_at(1)),
+        (placed, delete_share_offsets().code_at("Responses[0].ErrorCode"), start_at(-1)),
+        (opened.clone(), acknowledge(FIRST, 1, &accepted).code_at(OF_PARTITION), is_done.clone()),
+        (opened, accepts_in_fetch, is_done),
+    ];
+    let cell = |(setup, request, state)| {
+        overlap("different groups", setup, in_both(request), state)
+            .finally(in_both(Share.leave(FIRST)))
+            .finally(in_each_group(delete_group(), "GroupsNames/0"))
+    };
+    cells.map(cell).into()
 }

@@ -43,6 +43,7 @@ pub(super) fn cells() -> Vec<Cell> {
         // A single empty response costs a consumer nothing.
         soak("reads", written(), fetch(0).shows(DATA, ["a"]).soon(), goes_on()),
         soak("lookups", written(), lists, goes_on()),
+        soak("lookups", written(), ends_at(0, 1), goes_on()),
         soak("commits", vec![commit(0).soon()], commit(0).with(COMMITTED, "$round"), vec![has_last_commit()]),
         soak("lookups", vec![commit(7).soon(), has_offset(0, 7)], has_offset(0, 7).within_ms(0), recommit()),
         soak("heartbeats", stable(), beats, vec![leave("$me")]).finally([leave("$me")]),

@@ -40,7 +40,7 @@ fn each_case_of_logins_and_rights_is_severe_unless_it_only_serves_a_rightful_use
         "sasl-*/{plain,oauthbearer,scram-sha-256,scram-sha-512}{,-with-bare-tokens}",
         "sasl-*/{*login-again,versions-before-login}",
         "api-versions/with-certificate",
-        "create-delegation-token/token-is-described",
+        "{create-delegation-token/token-is-described,{create,renew}-delegation-token/overlap-*}",
     ];
     let file: toml::Table = include_str!("../../../vectors/severe.toml").parse().unwrap();
     let globs = |role: &str| {

@@ -21,6 +21,7 @@ use cases::kebab;
 use clients::calls::{self, ClientCase, derived};
 use clients::sessions::{self, SessionCase};
 use codec::{ApiVersion, Protocol, VersionRange};
+use contract::Dialect;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
@@ -36,7 +37,7 @@ pub struct Catalogue {
     pub clients: Vec<ClientCase>,
     /// The sessions that files have.
     written_sessions: &'static [SessionCase],
-    /// The other sessions, if the selection may have one.
+    /// The other sessions of the selection.
     generated_sessions: &'static [SessionCase],
     /// SHA-256 over definitions and all cases, loaded or not, in hex.
     pub sha256: LazyLock<String, Box<dyn FnOnce() -> String + Send + Sync>>,
@@ -139,7 +140,7 @@ impl Parts<'_> {
             clients: clients.map_err(described)?,
             // Leaking is fine: a command loads its cases once and needs them until it exits.
             written_sessions: sessions::load(&texts.client, protocol).map_err(described)?.leak(),
-            generated_sessions: if patterns.may_match("client/") { sessions::all() } else { &[] },
+            generated_sessions: sessions::like(patterns),
             sha256: LazyLock::new(sha256),
         })
     }
@@ -221,6 +222,15 @@ impl Catalogue {
     /// The session cases, generated and written.
     pub fn sessions(&self) -> impl Iterator<Item = &'static SessionCase> + use<> {
         self.generated_sessions.iter().chain(self.written_sessions)
+    }
+
+    /// Lets the cluster of each session imitate a vendor.
+    pub fn imitate(&mut self, vendor: &Dialect) {
+        for sessions in [&mut self.generated_sessions, &mut self.written_sessions] {
+            let cases = sessions.to_vec().leak();
+            cases.iter_mut().for_each(|case| case.plan.imitate(vendor));
+            *sessions = cases;
+        }
     }
 
     /// Every case at every version, by id.

@@ -384,6 +384,7 @@ impl<'a> Session<'a> {
         let started = Instant::now();
         let bar = self.spinner(format!("judging {}", candidate.name()));
         bar.set_length(self.count(candidate.role()) as u64);
+        let mut offers = None;
         let judged = match candidate {
             Candidate::Reference => {
                 self.judge_reference(&bar, cores);
@@ -391,7 +392,10 @@ impl<'a> Session<'a> {
             }
             Candidate::Manifest(peer, role) => match role {
                 Role::Codec => peer.launch().and_then(|launch| self.judge_codec(candidate, launch, &bar, cores)),
-                Role::Broker => Schedule::new(self, peer.name(), Consent::ALL.into(), &bar).judge_started(peer),
+                Role::Broker => {
+                    let schedule = Schedule::new(self, peer.name(), Consent::ALL.into(), &bar);
+                    schedule.judge_started(peer).inspect(|_| offers = schedule.offers())
+                }
                 Role::Client => peer.launch().and_then(|launch| self.judge_client(candidate, launch, &bar)),
             },
         };
@@ -403,7 +407,7 @@ impl<'a> Session<'a> {
                 self.recorder.peer(candidate.row(Status::NotRun, Some(INTERRUPTED.to_owned())), true);
             }
             Ok(given_up) => {
-                self.recorder.peer(candidate.row(Status::Ran, given_up), self.stopped());
+                self.recorder.peer(Peer { offers, ..candidate.row(Status::Ran, given_up) }, self.stopped());
                 self.say(&format!("judged {} in {took:.1} s: {}", candidate.name(), self.tally(candidate)));
             }
             Err(error) => {

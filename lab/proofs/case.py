@@ -61,6 +61,8 @@ class Fault:
     queued: bool = False
     node: int | None = None
     meanwhile: tuple[Step, ...] = ()
+    part: str | None = None
+    damage: str | None = None
 
 
 def named(step: str | dict[str, Any]) -> Step:
@@ -85,6 +87,8 @@ def event_of(case: dict[str, Any], steps: list[Step]) -> str:
     """Names what happens beside the faults. `trial.py` and `traffic.py` have the scripts."""
     if "traffic" in case:
         return "traffic"
+    if "dialect" in case:
+        return "dialect"
     if "release" in case:
         return "release"
     names = [name for name, _ in steps]
@@ -199,7 +203,7 @@ class Case:
 
     @property
     def lasts_until_reported(self) -> bool:
-        return any(fault.until_reported for fault in self.faults)
+        return any(fault.until_reported and not fault.damage for fault in self.faults)
 
     def aborts_round(self, number: int) -> bool:
         """Commits in between show what an abort has left behind."""

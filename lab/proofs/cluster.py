@@ -68,6 +68,7 @@ class Cluster:
         # Replaces the leader epoch of the broker.
         self.epoch: int | None = None
         self.fault: Callable[[int, Message, Forward], Awaitable[Message]] = lambda node, asked, forward: forward(asked)
+        self.damage: Callable[[int, Message, Message], bytes] = lambda node, asked, answer: answer.content()
         # While it is clear, fetches wait.
         self.gate = asyncio.Event()
         self.gate.set()
@@ -150,7 +151,7 @@ class Cluster:
             raise
         is_astray = request.slug in OF_COORDINATORS + OF_TRANSACTIONS and node != self.coordinator
         response = await (refuse(request, forward, ErrorCode.not_coordinator) if is_astray else self.fault(node, request, forward))
-        return response.content()
+        return self.damage(node, request, response)
 
     def highest(self, key: int) -> int:
         highest = kio_schemas.versions(key)[-1]

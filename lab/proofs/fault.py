@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 
 from case import Case, Fault
 from cluster import Cluster, Forward, refuse
+from damage import damaged
 from kio.schema.errors import ErrorCode
 from kit.messages import Message
 from symptom import Seen
@@ -55,7 +56,7 @@ class Injector:
             return not self.seen.errors()
         return len(times) < fault.times or time.monotonic() < times[0] + fault.for_ms / 1000
 
-    def next_fault(self, node: int, asked: Message) -> Fault | None:
+    def next_fault(self, node: int, asked: Message, can_strike: Callable[[Fault], bool] = lambda fault: not fault.damage) -> Fault | None:
         """Notes and returns the fault that a request gets."""
         version = asked.version
         asks_for_id = asked.slug == "join-group" and version >= 4 and not asked.body["MemberId"]
@@ -64,7 +65,7 @@ class Injector:
         for index, (fault, times) in enumerate(zip(self.case.faults, self.times)):
             lacks_topic = asked.slug == "metadata" and fault.error and asked.body["Topics"] == []
             if asked.slug == fault.api and version >= fault.since_version and not lacks_topic and self.is_live(fault, times, node):
-                if fault.node not in (None, node):
+                if fault.node not in (None, node) or not can_strike(fault):
                     continue
                 self.passed[index] += 1
                 if self.case.steps and self.passed[index] <= fault.skip:
@@ -73,6 +74,15 @@ class Injector:
                 self.nodes.setdefault(index, node)
                 return fault
         return None
+
+    def damage(self, node: int, asked: Message, answer: Message) -> bytes:
+        """The content of a response as the client gets it."""
+
+        def result(fault: Fault) -> bytes | None:
+            return damaged(fault.damage, answer) if fault.damage else None
+
+        fault = self.next_fault(node, asked, lambda fault: result(fault) is not None)
+        return (result(fault) if fault else None) or answer.content()
 
     async def make_true(self, change: str | None, asked: Message) -> None:
         if change == "move-coordinators":

@@ -8,7 +8,7 @@ from case import TRANSACTIONS, Case
 # The name of each harm, and the kinds of symptom that claim it.
 HARMS = {
     "loses": ("lost-record", "lost-transaction"),
-    "duplicates": ("duplicate-record",),
+    "duplicates": ("duplicate-record", "repeated-batch"),
     "rereads": ("repeated-record", "read-before-commit"),
     "shares": ("two-owners",),
     "commits-aborted": ("false-abort", "commits-aborted"),

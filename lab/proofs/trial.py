@@ -6,6 +6,7 @@ import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
+import damage
 import harm
 from broker import TIMEOUT_MS, Broker
 from case import PRODUCERS, Case
@@ -24,6 +25,8 @@ TRANSACTION_TIMEOUT = 60
 def has_script(case: Case) -> bool:
     # No script makes an application send these.
     if {case.api, *(fault.api for fault in case.faults)} & {"leave-group", "offset-for-leader-epoch"}:
+        return False
+    if any(fault.part or fault.damage not in (None, *damage.KINDS) for fault in case.faults):
         return False
     # kio cannot write a code that has no name.
     return case.event in (*CHANGES, *SHAPES, "", "empty") and not any(isinstance(fault.error, int) for fault in case.faults)
@@ -48,6 +51,7 @@ class Trial:
             self.cluster.nodes.remove(3)
         self.seen = Seen()
         self.cluster.fault = self.fault = Injector(case, self.cluster, self.seen)
+        self.cluster.damage = self.fault.damage
         self.partitions = 1 if case.event == "idle-member" else 2
         self.ends: dict[int, int] = {}
         self.written = 0

@@ -49,13 +49,14 @@ def make(shards: dict[str, Shard], night: date, folder: Path = FOLDER, site: Pat
     bundled = {shard.variables["NAME"] for shard in nightly}
     results = [run.report for run in pinned.values()] + accepted_bundles(ROOT / "submitted", bundled)
     interop = [folder / shard.name / "interop/interop.jsonl" for shard in ended if shard.name.startswith("interop-")]
+    interop = [file for file in interop if file.is_file()]
     made, matrix = {}, None
     if results:
         dates = {pinned[one.name].peer: one.date for one in endings if one.name in pinned and one.name.startswith("judge-")}
-        matrix = publish_matrix(results, dates, site)
+        matrix = publish_matrix(results, interop, dates, site)
         made["protocol", "The protocol explorer"] = (site / "protocol/index.html").is_file()
-    if rows := [file for file in interop if file.is_file()]:
-        made["interop", "Clients against brokers"] = merges(rows, site / "interop")
+    if interop:
+        made["interop", "Clients against brokers"] = merges(interop, site / "interop")
     links = {f"{part}/index.html": title for (part, title), is_made in made.items() if is_made}
     folder.mkdir(parents=True, exist_ok=True)
     for place in site, folder:
@@ -105,11 +106,11 @@ def about_release(shard: Shard, judged: list[runs.Run], folder: Path) -> list[re
     return releases.compare(newest, latest) + releases.unknown_versions(latest.peer, folder / shard.name / "offered") + skipped
 
 
-def publish_matrix(results: list[Path], dates: dict[str, str], site: Path) -> str | None:
+def publish_matrix(results: list[Path], interop: list[Path], dates: dict[str, str], site: Path) -> str | None:
     """Returns the page of the matrix, and puts the files beside it into the site."""
     with tempfile.TemporaryDirectory() as private:
         report = Path(private, "matrix")
-        if not merges(results, report):
+        if not merges(results, report, *(f"--interop={file}" for file in interop)):
             return None
         succeeds("layout", "--all", "--out", site / "protocol", "--report", report)
         (site / "matrix").mkdir()
@@ -135,9 +136,9 @@ def evidence_of(matrix: str) -> set[str]:
     return set(re.findall(r'href="(evidence/[^"/]+)"', "".join([matrix, *parts])))
 
 
-def merges(files: list[Path], out: Path) -> bool:
+def merges(files: list[Path], out: Path, *options: str) -> bool:
     """The exit code is also about the results, so the page decides."""
-    succeeds("report", "merge", "--any-cases", "--out", out, *files)
+    succeeds("report", "merge", "--any-cases", "--out", out, *options, *files)
     if not (out / "index.html").is_file():
         print(f"error: {out.name} is missing from the site", file=sys.stderr)
     return (out / "index.html").is_file()

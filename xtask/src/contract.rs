@@ -7,7 +7,9 @@ mod trials;
 
 use std::path::PathBuf;
 
-use kafka_conform::cmd::CommandResult;
+use contract::Trials;
+use kafka_conform::cmd::{CommandResult, Exit};
+use serde_json::json;
 
 /// Learn what Apache Kafka answers, and try each deviation from that on real clients
 #[derive(clap::Args)]
@@ -25,6 +27,8 @@ enum Task {
         recordings: Vec<PathBuf>,
     },
     Try(trials::Args),
+    /// Print each deviation that a conformant broker may show, as a line of JSON. tools/pairs draws from them
+    Freedoms,
 }
 
 /// Runs the command.
@@ -32,5 +36,10 @@ pub fn run(args: Args) -> CommandResult {
     match args.task {
         Task::Learn { recordings } => learn::run(&recordings),
         Task::Try(args) => trials::run(&args),
+        Task::Freedoms => {
+            let lines = Trials::bundled().freedoms().map(|deviation| format!("{}\n", json!(deviation)));
+            base::output::print(&String::from_iter(lines))?;
+            Ok(Exit::Expected)
+        }
     }
 }

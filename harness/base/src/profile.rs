@@ -110,7 +110,7 @@ pub struct Profile {
     needs_pid: bool,
     /// For each API, or each message of a codec: the versions at one of which a check must pass.
     #[serde(default)]
-    versions: BTreeMap<String, String>,
+    pub versions: BTreeMap<String, String>,
     /// The workload, if it has checks of `stress`.
     pub load: Option<Load>,
     #[serde(skip)]

@@ -41,7 +41,7 @@ pub use self::results::Results;
 pub use self::story::{Operation, Period, Story, Timeline};
 pub use self::symptom::{Contradiction, Race, Stall, Symptom, When};
 pub(crate) use self::underlying::Underlying;
-pub use self::unlike::Unlike;
+pub use self::unlike::{Offers, Unlike};
 use crate::format::Format;
 use crate::secrets::Secrets;
 use serde::{Deserialize, Serialize};
@@ -181,6 +181,9 @@ pub struct Peer {
     /// The course of its `stress` run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeline: Option<Timeline>,
+    /// What a broker has said about itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offers: Option<Offers>,
 }
 
 impl Peer {
@@ -210,6 +213,7 @@ impl Peer {
             required: false,
             options: Vec::new(),
             timeline: None,
+            offers: None,
         }
     }
 }

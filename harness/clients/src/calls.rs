@@ -311,7 +311,7 @@ impl ClientCase {
             sasl: self.sasl.clone(),
             tls: self.tls,
             replies: self.replies.clone(),
-            showing: None,
+            ..Script::default()
         }
     }
 }

@@ -14,6 +14,7 @@ pub struct Deviation {
     /// As in a [`Place`](crate::Place).
     pub field: String,
     /// The error beside it, or 0. For an error code, the one error that Apache Kafka gives in its place.
+    #[serde(default)]
     pub error: i16,
     /// What the broker gives.
     pub class: Class,

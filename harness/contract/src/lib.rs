@@ -3,7 +3,7 @@
 //!
 //! [`Exchange`] yields each [`Place`] of a response with its value. [`Answers`] has the classes of values that Apache Kafka
 //! gives there, and [`Codes`] its errors at each step of a case. Any other [`Class`] is a [`Deviation`], which [`Trials`] may forbid.
-//! [`Showing`] puts deviations into responses.
+//! [`Showing`] puts deviations into responses, and a [`Dialect`] has those of one broker with its versions and limits.
 
 mod answers;
 mod batches;
@@ -11,6 +11,7 @@ mod choice;
 mod class;
 mod codes;
 mod deviation;
+mod dialect;
 mod learn;
 mod notes;
 mod place;
@@ -27,6 +28,7 @@ pub use choice::Choice;
 pub use class::Class;
 pub use codes::Codes;
 pub use deviation::{Deviation, Found};
+pub use dialect::{Dialect, LIMITS};
 pub use learn::Learner;
 pub use notes::choices;
 pub use place::{Exchange, Place, with_exchange};

@@ -22,6 +22,10 @@ pub(crate) struct Notes {
     pub untried: Vec<Note>,
     #[serde(default)]
     pub overruled: Vec<Note>,
+    #[serde(default)]
+    pub forbidden: Vec<Note>,
+    #[serde(default)]
+    pub harmful: Vec<Note>,
     any_error: Vec<i16>,
     alike_errors: Vec<Vec<i16>>,
     choice: Vec<Choice>,
@@ -80,6 +84,16 @@ impl Notes {
     /// Whether a trial would be unfair or unsafe.
     pub fn is_untried(&self, deviation: &Deviation) -> bool {
         self.untried.iter().any(|note| note.covers(deviation))
+    }
+
+    /// Whether it is no freedom of a broker, although the clients of the trials cope.
+    pub fn is_forbidden(&self, deviation: &Deviation) -> bool {
+        deviation.error == 0 && self.forbidden.iter().any(|note| note.covers(deviation))
+    }
+
+    /// Who suffers from it, although that client has coped in the trials.
+    pub fn harm(&self, deviation: &Deviation) -> Option<&str> {
+        self.harmful.iter().find(|note| note.covers(deviation)).map(|note| &*note.why)
     }
 
     /// Why a broker may deviate so, although a client has suffered in a trial.

@@ -25,6 +25,11 @@ impl Showing {
         Showing { wanted: wanted.into_iter().collect(), met: Mutex::default() }
     }
 
+    /// Whether it can show a deviation without a made-up value, and without harm to the client's machine.
+    pub fn can_show(deviation: &Deviation) -> bool {
+        NOTES.has_one_value(deviation) && Answers::bundled().is_worth_a_trial(deviation)
+    }
+
     /// Changes the frame of a response.
     pub fn change(&self, request: &[u8], response: &mut Vec<u8>) {
         let changed = with_exchange(request, response, |exchange, layout, frame| {

@@ -297,7 +297,11 @@ fn each_note_and_each_trial_is_about_a_field() {
     for [request, response] in filled_exchanges(responses.map(|spec| spec.api_name())) {
         walk(&request, &response, &mut |place, _| _ = fields.insert(place.field.to_owned()));
     }
-    for glob in NOTES.free.iter().chain(&NOTES.untried).chain(&NOTES.overruled).flat_map(|note| &note.fields) {
+    for glob in [&NOTES.free, &NOTES.untried, &NOTES.overruled, &NOTES.harmful, &NOTES.forbidden]
+        .into_iter()
+        .flatten()
+        .flat_map(|note| &note.fields)
+    {
         assert!(fields.iter().any(|field| matches(glob, field)), "{glob}");
     }
     for (deviation, ..) in Trials::bundled().fates() {

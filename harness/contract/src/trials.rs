@@ -38,6 +38,13 @@ pub enum Harm {
     Severe,
 }
 
+impl Harm {
+    /// What one client does, such as `stalls`.
+    pub fn verb(self) -> &'static str {
+        HARMS.iter().find(|(harm, ..)| *harm == self).map_or("", |(_, _, [verb, _])| verb)
+    }
+}
+
 /// The word of each harm in the file, and what one client or several do.
 const HARMS: [(Harm, &str, [&str; 2]); 4] = [
     (Harm::WrongData, "wrong-data", ["gets records or offsets wrong", "get records or offsets wrong"]),
@@ -133,8 +140,22 @@ impl Trials {
             .flat_map(|(deviation, fates)| fates.iter().map(move |(client, fate)| (deviation, &**client, fate)))
     }
 
+    /// The deviations that clients have met, and that a conformant broker may show. Each client has to cope with them.
+    pub fn freedoms(&self) -> impl Iterator<Item = &Deviation> {
+        let is_allowed = |one: &&Deviation| matches!(self.ruling(one), Ruling::May(_) | Ruling::MayWithHarm(_));
+        self.0.keys().filter(|one| NOTES.has_one_value(one) && !NOTES.is_forbidden(one)).filter(is_allowed)
+    }
+
+    /// What became of a client that met a deviation, unless the trial had to make up a value.
+    pub fn fate(&self, deviation: &Deviation, client: &str) -> Option<&Fate> {
+        self.0.get(deviation).filter(|_| NOTES.has_one_value(deviation))?.get(client)
+    }
+
     /// The ruling on a deviation.
     pub fn ruling(&self, deviation: &Deviation) -> Ruling {
+        if let Some(who) = NOTES.harm(deviation) {
+            return Ruling::MustNot(who.to_owned());
+        }
         let chosen = choices().iter().find(|choice| choice.covers(deviation)).map(|choice| choice.why.clone());
         let Some(fates) = self.0.get(deviation).filter(|fates| !fates.is_empty()) else {
             return chosen.map_or(Ruling::Untried, Ruling::May);

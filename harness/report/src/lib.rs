@@ -51,6 +51,15 @@ const OF_CERTIFICATE: [&str; 2] = [certificate::JSON, certificate::PAGE];
 /// When each peer of a merged run was judged, by its role and name.
 pub type Dates = BTreeMap<String, String>;
 
+/// What a merged report knows beside its rows.
+#[derive(Default)]
+pub struct Merged {
+    /// When each peer was judged.
+    pub dates: Dates,
+    /// For a client and a broker: whether it could write, read and commit in `interop`.
+    pub pairs: BTreeMap<(String, String), bool>,
+}
+
 /// Renders a page.
 type Page<'p> = Box<dyn FnOnce() -> String + Send + 'p>;
 
@@ -64,7 +73,7 @@ type Lines<'l> = Box<dyn Iterator<Item = String> + 'l>;
 ///
 /// Each page is replaced atomically, and only after all have been written. An error names the file and a remedy.
 pub fn write(out: &Path, results: &Results, cases: &BTreeMap<String, CaseInfo>) -> io::Result<()> {
-    write_with(out, (&results.shared(), &Repeats::default()), cases, &Dates::new()).map(drop)
+    write_with(out, (&results.shared(), &Repeats::default()), cases, &Merged::default()).map(drop)
 }
 
 /// Like [`write`], for results that come from a file, and of which `repeats` has a part. Returns the result of the run.
@@ -72,14 +81,14 @@ pub fn write_with(
     out: &Path,
     (results, repeats): (&Results, &Repeats),
     cases: &BTreeMap<String, CaseInfo>,
-    dates: &Dates,
+    merged: &Merged,
 ) -> io::Result<success::Success> {
     let results = results.sorted();
     let outcomes = repeats.with(&results);
     let summary = Summary::with(&results, outcomes.iter().copied());
     files::check_report(out).and_then(|()| fs::create_dir_all(out)).map_err(|error| explain(out, error))?;
     let (issued, success) = (certificate::Issued::of(&summary), summary.success.clone());
-    let pages = pages(&summary, cases, dates, issued.as_ref(), &success);
+    let pages = pages(&summary, cases, merged, issued.as_ref(), &success);
     let pages = std::thread::scope(|scope| {
         pages
             .map(|page| scope.spawn(page))
@@ -119,7 +128,7 @@ pub fn replace_junit(out: &Path, results: &Results, cases: &BTreeMap<String, Cas
 fn pages<'p>(
     summary: &'p Summary,
     cases: &'p BTreeMap<String, CaseInfo>,
-    dates: &'p Dates,
+    merged: &'p Merged,
     issued: Option<&'p certificate::Issued>,
     success: &'p success::Success,
 ) -> [Page<'p>; 5] {
@@ -127,7 +136,7 @@ fn pages<'p>(
         Box::new(|| summary.to_json()),
         Box::new(|| markdown::render(summary, cases)),
         Box::new(|| junit::render(summary, cases)),
-        Box::new(|| html::render_dated(summary, cases, dates)),
+        Box::new(|| html::render_merged(summary, cases, merged)),
         Box::new(move || issued.map_or_else(|| success.badge(), certificate::Issued::badge)),
     ]
 }
@@ -177,7 +186,7 @@ mod tests {
 
         let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         write(folders[0].path(), &whole, &BTreeMap::new()).unwrap();
-        write_with(folders[1].path(), (&counted, &repeats), &BTreeMap::new(), &Dates::new()).unwrap();
+        write_with(folders[1].path(), (&counted, &repeats), &BTreeMap::new(), &Merged::default()).unwrap();
         for name in PAGES.into_iter().chain([ROWS]) {
             let [all, of_counted] =
                 folders.each_ref().map(|folder| fs::read_to_string(folder.path().join(name)).unwrap());

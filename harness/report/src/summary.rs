@@ -2,6 +2,7 @@
 
 pub mod areas;
 pub(crate) mod cells;
+pub(crate) mod clients;
 pub(crate) mod kip569;
 pub mod matrix;
 pub(crate) mod partitioners;
@@ -54,6 +55,8 @@ pub struct PeerSummary<'a> {
     pub findings: Vec<Finding<'a>>,
     /// Where a broker answers otherwise than Apache Kafka.
     pub(crate) unlike_kafka: Vec<unlike::Line<'a>>,
+    /// What becomes of each bundled client on a broker.
+    pub(crate) forecasts: Vec<clients::Forecast>,
     /// The profiles that the run asked for.
     pub claimed: Option<Claimed<'a>>,
     /// Its standings in the newest edition, if the run asked for no profile.
@@ -79,7 +82,8 @@ impl<'a> PeerSummary<'a> {
         let unclaimed = if claimed.is_none() { profiles::unclaimed(&row, [Edition::latest()]) } else { Vec::new() };
         let claimed = claimed.and_then(Result::ok);
         let score = claimed.as_ref().and_then(|claimed| Score::of(&Vec::from_iter(claimed.demanded()), &findings));
-        PeerSummary { unlike_kafka: unlike::lines(&row), row, findings, claimed, unclaimed, score, success }
+        let (unlike_kafka, forecasts) = (unlike::lines(&row), clients::forecasts(&row, &findings));
+        PeerSummary { unlike_kafka, forecasts, row, findings, claimed, unclaimed, score, success }
     }
 
     /// The standings that reports show. A run of `certify` has only those that it asked for, unless it came as a checked bundle.

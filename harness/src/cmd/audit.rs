@@ -81,7 +81,7 @@ pub(super) fn audit(file: &Path) -> Result<Audit, Failure> {
         return Err(Failure::usage(format!("{name}: {}", visible_line(&why.to_string()))));
     }
     let ignored = bundle::pages(&archive).map_err(refused)?;
-    let own_cases = super::selection::cases_like(&["none/".to_owned()], &[])?.sha256.clone();
+    let own_cases = super::selection::no_cases()?.sha256.clone();
     let has_same_rules = stated.run.cases_sha256 == own_cases && stated.run.suite == env!("CARGO_PKG_VERSION");
     let is_strict = has_same_rules || !stated.run.profiles.is_empty();
     let has_transcripts = releases::has_lasting_transcripts(&stated.run) && !stated.outcomes.is_empty();

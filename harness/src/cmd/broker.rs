@@ -1,5 +1,6 @@
 //! `broker`: a small Kafka broker for other projects' tests.
 
+use super::like::Like;
 use super::{CommandResult, Failure};
 use crate::tester::fake_broker::{Script, play};
 use base::{files, output};
@@ -15,6 +16,7 @@ use std::path::{Path, PathBuf};
   kafka-conform broker --listen 9092 --topic orders
   kafka-conform broker --cap DescribeConfigs=0-1 --cap Fetch=4-11
   kafka-conform broker --script throttled.json
+  kafka-conform broker --like acme.zip
 
 A script has the format of `broker` in a client case (see docs/maintainers/write-cases.md):
   { \"topics\": [\"orders\"], \"replies\": [
@@ -34,6 +36,8 @@ pub struct Args {
     /// A JSON script that overrides the broker's responses
     #[arg(long, value_name = "FILE")]
     script: Option<PathBuf>,
+    #[command(flatten)]
+    like: Like,
 }
 
 fn cap(text: &str) -> Result<(String, String), &'static str> {
@@ -45,6 +49,7 @@ fn cap(text: &str) -> Result<(String, String), &'static str> {
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     let mut script = args.script.as_deref().map_or(Ok(Script::default()), read)?;
+    script.like = args.like.dialect()?;
     script.caps.extend(args.cap);
     script.topics.extend(args.topic);
     script.check().map_err(Failure::usage)?;

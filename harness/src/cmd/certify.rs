@@ -1,6 +1,7 @@
 //! `certify`: judges one codec, client or broker, be it the user's own or a bundled one.
 
 use super::job::{self, Bundled, JobArgs, OwnAdapter, OwnBroker, OwnerArgs, TermArgs};
+use super::like::Like;
 use super::side::{is_address, named};
 use super::{Adapters, CommandResult};
 use base::output;
@@ -11,6 +12,7 @@ use base::rows::Role;
 #[command(after_help = "Examples:
   kafka-conform certify codec -- ./my-adapter
   kafka-conform certify client -- python3 my_adapter.py
+  kafka-conform certify client --like acme.zip -- python3 my_adapter.py
   kafka-conform certify broker 127.0.0.1:9092
   kafka-conform certify broker 127.0.0.1:9092 --allow-writes --allow-hostile
   kafka-conform certify broker 127.0.0.1:9092 --allow-writes --profile core --name acme --broker-version 1.0
@@ -20,7 +22,7 @@ use base::rows::Role;
   kafka-conform certify codec kafka-protocol --case codec/alter-configs-request/v2/smallest
 
 A broker gets a sample of the cases in other settings, such as large batches; --case 'broker/**' runs all.
-Your client gets a covering sample of the sessions; --case 'client/**' runs all.
+Your client gets each profile, and a sample of the other sessions; --case 'client/**' runs all.
 A peer from `peers list` gets the same cases as in `matrix --peer`, and its known deviations apply. If you select one of
 its checks, the bytes are printed too.
 Only a run with --profile gives a certificate (see docs/certify.md).
@@ -41,7 +43,7 @@ enum What {
     /// Judge a bundled codec, or yours in every message that its adapter declares
     Codec(AdapterArgs),
     /// Judge a bundled client, or yours through its adapter
-    Client(AdapterArgs),
+    Client(ClientArgs),
     /// Judge a bundled broker, or the one at HOST:PORT
     Broker(Box<BrokerArgs>),
 }
@@ -64,6 +66,16 @@ struct AdapterArgs {
 }
 
 #[derive(clap::Args)]
+// Nobody could judge such a run again, and it certifies nothing.
+#[command(mut_arg("like", |like| like.conflicts_with_all(["profile", "bundle", "record"])))]
+struct ClientArgs {
+    #[command(flatten)]
+    adapter: AdapterArgs,
+    #[command(flatten)]
+    like: Like,
+}
+
+#[derive(clap::Args)]
 struct BrokerArgs {
     /// A broker from `peers list`, or the address of a running one. Of a list with commas, the first node that is up is judged
     #[arg(value_name = "NAME|HOST:PORT")]
@@ -79,7 +91,7 @@ struct BrokerArgs {
 /// Runs the command for `verify --run`.
 pub(super) fn run_sample(mut args: Args) -> CommandResult {
     match &mut args.what {
-        What::Codec(args) | What::Client(args) => args.terms.is_sample = true,
+        What::Codec(args) | What::Client(ClientArgs { adapter: args, .. }) => args.terms.is_sample = true,
         What::Broker(args) => args.terms.is_sample = true,
     }
     run(args)
@@ -89,7 +101,10 @@ pub(super) fn run_sample(mut args: Args) -> CommandResult {
 pub fn run(Args { adapters, what }: Args) -> CommandResult {
     match what {
         What::Codec(args) => adapter(args, Role::Codec, &adapters),
-        What::Client(args) => adapter(args, Role::Client, &adapters),
+        What::Client(ClientArgs { adapter: mut args, like }) => {
+            args.terms.like = like.like;
+            adapter(args, Role::Client, &adapters)
+        }
         What::Broker(args) => broker(*args, &adapters),
     }
 }

@@ -11,6 +11,7 @@ use show::text::{counted, visible};
 
 use super::ending::Ending;
 use super::fuzz_peer::{self, Fuzzed};
+use super::like::Like;
 use super::{CommandResult, Failure};
 use base::interrupt::{self, interrupted};
 use base::output;
@@ -20,6 +21,7 @@ use base::rows::{Role, Verdict};
 use base::secrets::Secrets;
 use clients::sessions::search::{Finding, Search, Totals};
 use clients::sessions::{Abilities, warm_up};
+use contract::Dialect;
 use report::render::failure;
 
 /// Options of `fuzz client`.
@@ -28,7 +30,7 @@ pub struct Args {
     #[command(flatten)]
     common: fuzz_peer::Args,
     /// Fuzz only this. By default, responses get a fifth of the time, and sessions the rest. With --api or --inputs, the
-    /// default is responses
+    /// default is responses. With --like, it is sessions
     #[arg(long, value_name = "WHAT")]
     only: Option<Part>,
     /// Write a case file for each finding in sessions to this folder, for `certify --vectors`
@@ -37,6 +39,8 @@ pub struct Args {
     /// Run up to N sessions at once, each in a process of its own [default: 6 for each core, up to 24]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=64))]
     jobs: Option<u8>,
+    #[command(flatten)]
+    like: Like,
 }
 
 #[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
@@ -48,13 +52,17 @@ enum Part {
 /// Runs the command.
 pub fn run(args: &Args) -> CommandResult {
     let common = &args.common;
-    if args.only == Some(Part::Sessions) && common.message.is_some() {
+    let only = args.only.or(args.like.like.as_ref().map(|_| Part::Sessions));
+    if args.like.like.is_some() && (only == Some(Part::Responses) || common.message.is_some()) {
+        return Err(Failure::usage("--like applies to sessions, so it goes with neither --only responses nor --api"));
+    } else if only == Some(Part::Sessions) && common.message.is_some() {
         return Err(Failure::usage("--api selects responses, so it does not go with --only sessions"));
     }
     let is_narrowed = common.message.is_some() || common.inputs.is_some();
-    if args.only.map_or(is_narrowed, |only| only == Part::Responses) {
+    if only.map_or(is_narrowed, |only| only == Part::Responses) {
         return fuzz_peer::run(common, Role::Client);
     }
+    let vendor = args.like.dialect()?;
     if args.out.exists() && !args.out.is_dir() {
         return Err(Failure::usage(format!("--out {}: it is a file; give a folder", args.out.display())));
     }
@@ -65,15 +73,15 @@ pub fn run(args: &Args) -> CommandResult {
     let (features, name) = (first.features().clone(), first.handshake().peer.clone());
     first.stop();
     let (mut ending, mut time) = (Ending::default(), Duration::from_secs(common.seconds));
-    if args.only.is_none() && features.is_empty() {
+    if only.is_none() && features.is_empty() {
         output::tell(
             "note: with sessions in its adapter, the fuzzer would also search those (see docs/session-protocol.md)",
         );
         return fuzz_peer::run(common, Role::Client);
-    } else if args.only.is_none() && fuzz_peer::fuzz_if_able(common, &peer, time / 5, &mut ending)? {
+    } else if only.is_none() && fuzz_peer::fuzz_if_able(common, &peer, time / 5, &mut ending)? {
         time -= time / 5;
     }
-    search(args, &peer, (&name, Abilities { features, ..Abilities::default() }), time, &mut ending)?;
+    search(args, &peer, (&name, Abilities { features, ..Abilities::default() }), vendor, time, &mut ending)?;
     ending.exit()
 }
 
@@ -81,6 +89,7 @@ fn search(
     args: &Args,
     peer: &Fuzzed,
     (name, abilities): (&str, Abilities),
+    vendor: Dialect,
     time: Duration,
     ending: &mut Ending,
 ) -> anyhow::Result<()> {
@@ -94,6 +103,7 @@ fn search(
         ending.stop("the adapter declares neither `producer` nor `consumer` in `sessions`".to_owned());
         return Ok(());
     };
+    let search = search.imitating(vendor);
     let bar = base::progress::counting(ProgressBar::new_spinner(), "sessions");
     bar.set_style(ProgressStyle::with_template("{elapsed} {pos} sessions").expect("the template is valid"));
     let verdicts = Mutex::new(Vec::new());

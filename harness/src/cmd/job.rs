@@ -100,6 +100,7 @@ pub(super) fn run(args: JobArgs, terms: TermArgs, roles: &[Role], subject: &mut 
     }
     let mut job = Job { select, details, terms, cases, selected, lacking: Vec::new() };
     let plan = subject.prepare(&mut job)?;
+    job.imitate()?;
     let selected = std::mem::take(&mut job.selected);
     let (folder, mut results) =
         recording::recorded(&job.cases, &plan, selected, &job.select, |session| subject.judge(&job, session))?;
@@ -120,7 +121,20 @@ impl Job {
     }
 
     fn has_all_cases(&self) -> bool {
-        self.select.has_all_cases() && self.terms.claim.is_none()
+        self.select.has_all_cases() && self.terms.claim.is_none() && self.terms.args.like.is_none()
+    }
+
+    /// Applies `--like` to the cases.
+    fn imitate(&mut self) -> Result<(), Failure> {
+        let Some(path) = &self.terms.args.like else { return Ok(()) };
+        let dialect = super::like::read(path)?;
+        output::tell("single calls keep their scripted answers, and run only at the versions that it offers");
+        for head in self.cases.clients.iter().map(|case| &case.head) {
+            let lacking = head.versions.iter().filter(|version| !dialect.cap(&head.api).contains(*version));
+            lacking.for_each(|version| _ = self.selected.remove(&head.id(version)));
+        }
+        self.cases.imitate(&dialect);
+        Ok(())
     }
 
     fn plan(&self, jobs: usize) -> Plan {
@@ -129,6 +143,10 @@ impl Job {
 
     /// Applies the profiles, the file of known deviations and the baseline.
     fn apply_terms(&self, results: &mut Results) {
+        if let Some(path) = &self.terms.args.like {
+            let option = format!("--like {}", base::shell::quote(&path.to_string_lossy()));
+            results.peers.iter_mut().for_each(|peer| peer.options.insert(0, option.clone()));
+        }
         if let Some(claim) = &self.terms.claim {
             results.run.profiles.clone_from(&claim.words);
             results.outcomes.retain(|outcome| !claim.has_no_use_for(outcome));

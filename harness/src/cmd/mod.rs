@@ -36,6 +36,7 @@ mod job;
 pub mod keystore;
 mod last_screen;
 pub mod layout;
+mod like;
 pub mod list;
 mod load;
 pub mod matrix;

@@ -10,11 +10,12 @@ use base::peer::{Manifest, is_severe, manifests};
 use base::rows::{Repeats, Results};
 use base::writer::{self, Kind};
 use base::{files, output};
-use report::Dates;
 use report::render::history::{self, Past};
 use report::summary::Summary;
 use report::summary::success::Success;
+use report::{Dates, Merged};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::fs;
@@ -48,6 +49,9 @@ enum What {
         /// Also merge runs whose cases differ, such as those of several nights
         #[arg(long)]
         any_cases: bool,
+        /// Mark in the table of clients by brokers what this `interop` run has confirmed; repeatable
+        #[arg(long, value_name = "DIR")]
+        interop: Vec<PathBuf>,
         /// The results.jsonl or interop.jsonl files, the folders of their reports, or bundles
         #[arg(required = true)]
         files: Vec<PathBuf>,
@@ -87,8 +91,8 @@ enum What {
 }
 
 /// Writes the report, and prints its result.
-fn write(out: &Path, inputs: &[PathBuf], mut results: Results, mut repeats: Repeats, dates: &Dates) -> CommandResult {
-    let success = super::saved_run::render(out, inputs, (&mut results, &mut repeats), dates)?;
+fn write(out: &Path, inputs: &[PathBuf], mut results: Results, mut repeats: Repeats, merged: &Merged) -> CommandResult {
+    let success = super::saved_run::render(out, inputs, (&mut results, &mut repeats), merged)?;
     tell_changes(&results);
     let text = format!("result: {success}\nreport: {}\n", out.join("index.html").display());
     output::result(&text, || json!({ "result": success, "report": out.display().to_string() }))?;
@@ -106,6 +110,20 @@ fn dates_of(runs: &[Results]) -> Dates {
         }
     }
     dates
+}
+
+/// Whether each client of these `interop` runs has worked on its broker.
+fn pairs_of(runs: &[PathBuf]) -> Result<BTreeMap<(String, String), bool>, Failure> {
+    let mut pairs = BTreeMap::new();
+    for run in runs {
+        let wrong = |what: &dyn std::fmt::Display| Failure::usage(format!("--interop {}: {what}", run.display()));
+        let rows =
+            page::rows_of(run).ok_or_else(|| wrong(&"give the folder of an `interop` run, or its interop.jsonl"))?;
+        for pair in page::read(&rows).map_err(|error| wrong(&error))? {
+            pairs.extend(pair.works().map(|works| ((pair.client, pair.broker), works)));
+        }
+    }
+    Ok(pairs)
 }
 
 fn success_of(results: &Results, repeats: &Repeats) -> Success {
@@ -170,7 +188,7 @@ pub fn run(args: Args) -> CommandResult {
                 None => Ok(Exit::Expected),
             }
         }
-        What::Merge { out, any_cases, files } => {
+        What::Merge { out, any_cases, interop, files } => {
             if let Some(files) = files.iter().map(|file| page::rows_of(file)).collect::<Option<Vec<_>>>() {
                 report::folder::begin(&out, &files)?;
                 page::merge(&out, &files)?;
@@ -188,8 +206,8 @@ pub fn run(args: Args) -> CommandResult {
             if any_cases && runs.iter().any(|one| one.run.cases_sha256 != runs[0].run.cases_sha256) {
                 runs.iter_mut().for_each(|one| "of several builds".clone_into(&mut one.run.cases_sha256));
             }
-            let dates = dates_of(&runs);
-            write(&out, &files, report::merge(runs).map_err(Failure::usage)?, repeats, &dates)
+            let merged = Merged { dates: dates_of(&runs), pairs: pairs_of(&interop)? };
+            write(&out, &files, report::merge(runs).map_err(Failure::usage)?, repeats, &merged)
         }
         What::History { out, folders } => {
             let runs = past(&out, folders)?;
@@ -254,7 +272,7 @@ pub fn run(args: Args) -> CommandResult {
         }
         What::Render { out, file } => {
             let mut repeats = Repeats::default();
-            write(&out, std::slice::from_ref(&file), load_for_pages(&file, &mut repeats)?, repeats, &Dates::new())
+            write(&out, std::slice::from_ref(&file), load_for_pages(&file, &mut repeats)?, repeats, &Merged::default())
         }
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn keep_quick(cases: &Catalogue, has_written: bool, selected: &mut BT
     Ok(())
 }
 
-/// Leaves a client the covering sample of the sessions. Those of known deviations stay, so that their counts hold.
+/// Leaves a client each profile, and the covering sample of the other sessions. Those of known deviations stay, so that their counts hold.
 /// Sessions with traffic depend on timing, so no entry counts them.
 pub(super) fn keep_covering(
     cases: &Catalogue,
@@ -43,15 +43,15 @@ pub(super) fn keep_covering(
     selected: &mut BTreeSet<String>,
 ) -> Result<(), Failure> {
     let known = globs(&Vec::from_iter(known.iter().flat_map(|entry| entry.cases.clone())))?;
-    let before = selected.len();
+    let (of_profiles, before) = (BTreeSet::from_iter(Edition::latest().ids(Role::Client)), selected.len());
     for (case, version) in sessions::outside_of_sample(cases.sessions()).into_iter().flat_map(SessionCase::checks) {
         let id = case.head.id(version);
-        if case.has_traffic() || !known.matches(&id) {
+        if !of_profiles.contains(&*id) && (case.has_traffic() || !known.matches(&id)) {
             selected.remove(&id);
         }
     }
     if selected.len() < before {
-        output::tell("the client gets a covering sample of the sessions; --case 'client/**' runs all");
+        output::tell("the client gets each profile, and a sample of the other sessions; --case 'client/**' runs all");
     }
     Ok(())
 }
@@ -59,6 +59,16 @@ pub(super) fn keep_covering(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_covering_sample_has_each_check_of_each_profile() {
+        let cases = Catalogue::shared();
+        let all =
+            BTreeSet::from_iter(cases.sessions().flat_map(SessionCase::checks).map(|(case, at)| case.head.id(at)));
+        let mut selected = all.clone();
+        assert!(keep_covering(cases, &[], &mut selected).is_ok() && selected.len() < all.len());
+        assert_eq!(Edition::latest().ids(Role::Client).find(|id| all.contains(*id) && !selected.contains(*id)), None);
+    }
 
     #[test]
     fn the_quick_sample_has_core_and_each_version_of_the_two_config_apis() {

@@ -9,7 +9,7 @@ use base::stored::{editions, ids, releases};
 use report::bundle::certificate;
 use report::bundle::{self, Archive};
 use report::summary::success::Success;
-use report::{Dates, ROWS};
+use report::{Merged, ROWS};
 use std::fs::File;
 use std::io::{BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -78,12 +78,12 @@ pub(super) fn render(
     out: &Path,
     inputs: &[PathBuf],
     (results, repeats): (&mut Results, &mut Repeats),
-    dates: &Dates,
+    merged: &Merged,
 ) -> Result<Success, Failure> {
     let cases = cases_of(results)?;
     ids::add_aspects(results.outcomes.iter_mut().chain(&mut repeats.shared), &cases.inputs());
     // The writer would otherwise sort a copy.
     results.sort();
     report::folder::begin(out, inputs)?;
-    Ok(report::write_with(out, (results, repeats), &infos_of(results, &cases), dates)?)
+    Ok(report::write_with(out, (results, repeats), &infos_of(results, &cases), merged)?)
 }

@@ -27,10 +27,15 @@ pub fn cases_like(patterns: &[String], outside: &[PathBuf]) -> Result<Catalogue,
     loaded(Catalogue::select(&Selection { outside: outside.to_vec(), ..Selection::like(patterns) }), outside)
 }
 
+/// Returns a catalogue that has only the hash of the cases.
+pub fn no_cases() -> Result<Catalogue, Failure> {
+    cases_like(&["none/".to_owned()], &[])
+}
+
 /// Loads the bundled cases that a run used. The result may include other cases too.
 pub fn cases_of(results: &Results) -> Result<Catalogue, Failure> {
     let patterns: BTreeSet<String> = results.outcomes.iter().map(|outcome| pattern_for(&outcome.case)).collect();
-    if patterns.is_empty() { bundled_cases() } else { cases_like(&Vec::from_iter(patterns), &[]) }
+    if patterns.is_empty() { no_cases() } else { cases_like(&Vec::from_iter(patterns), &[]) }
 }
 
 /// Returns the description of each case. If the case has changed since the run, the description says so.

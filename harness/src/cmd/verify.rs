@@ -18,7 +18,7 @@ use report::render::terminal;
 use report::summary::Summary;
 use report::summary::profiles::Claimed;
 use report::summary::success;
-use report::{Dates, words};
+use report::{Merged, words};
 use show::text::{counted, visible_line};
 use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
@@ -137,7 +137,7 @@ pub fn run(args: Args) -> CommandResult {
 
 /// Writes the pages into `out`. Returns the lines that name them.
 fn render(audit: &Audit, out: &Path) -> Result<String, Failure> {
-    saved_run::render(out, &[], (&mut audit.for_pages()?, &mut Repeats::default()), &Dates::new())?;
+    saved_run::render(out, &[], (&mut audit.for_pages()?, &mut Repeats::default()), &Merged::default())?;
     let pages =
         [("report", "index.html"), ("certificate", certificate::PAGE)].map(|(what, name)| (what, out.join(name)));
     let written = pages.iter().filter(|(_, page)| page.is_file());

@@ -81,12 +81,17 @@ pub fn rows_of(path: &Path) -> Option<PathBuf> {
     (path.file_name()? == ROWS && path.is_file()).then_some(path)
 }
 
+/// Reads an `interop.jsonl`.
+pub fn read(path: &Path) -> io::Result<Vec<Pair>> {
+    let lines = BufReader::new(std::fs::File::open(path)?).lines();
+    lines.map(|line| base::format::from_json(&line?).map_err(io::Error::other)).collect()
+}
+
 /// Merges several runs into one page and copies their captures. If a pair occurs twice, the last file wins.
 pub fn merge(out: &Path, files: &[PathBuf]) -> io::Result<()> {
     let mut pairs: Vec<Pair> = Vec::new();
     for path in files {
-        for line in BufReader::new(std::fs::File::open(path)?).lines() {
-            let pair: Pair = base::format::from_json(&line?).map_err(io::Error::other)?;
+        for pair in read(path)? {
             for name in pair.scenarios.iter().filter_map(|tried| Path::new(tried.capture.as_ref()?).file_name()) {
                 writer::write(&out.join(name), Kind::Capture, std::fs::read(path.with_file_name(name))?)?;
             }

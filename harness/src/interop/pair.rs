@@ -36,7 +36,22 @@ pub struct Pair {
     pub remarks: BTreeSet<String>,
 }
 
+/// The scenarios of the tasks that a broker's report predicts.
+const BASIC: [&str; 4] = ["write-records", "write-idempotently", "read-records", "go-on-in-a-group"];
+
 impl Pair {
+    /// Whether the client could write, read and commit, as far as it has those tasks. `None` if that was not tried.
+    pub(crate) fn works(&self) -> Option<bool> {
+        let results =
+            Vec::from_iter(self.scenarios.iter().filter(|one| BASIC.contains(&&*one.id)).map(|one| &one.came));
+        if results.iter().any(|came| matches!(came, ScenarioResult::Fails(_))) {
+            return Some(false);
+        }
+        let is_whole =
+            results.len() == BASIC.len() && !results.iter().any(|came| matches!(came, ScenarioResult::NotRun(_)));
+        (is_whole && results.iter().any(|came| **came == ScenarioResult::Works)).then_some(true)
+    }
+
     /// The row as files have it: with stand-ins for what belongs to the user.
     pub(crate) fn shared(self) -> Pair {
         let hidden = |text: String| private::text(&text);

@@ -21,19 +21,19 @@ use base::parallel::{in_parts, locked};
 use base::peer::{self, PeerVersion, time_limit};
 use base::rows::attempts::races::Races;
 use base::rows::attempts::{self, Attempt, Ran, RepeatTime};
-use base::rows::{Class, Done, Outcome, Peer, Role};
+use base::rows::{Class, Done, Offers, Outcome, Peer, Role};
 use base::secrets::Secrets;
 use brokers::run::lease::Lease;
 use brokers::run::{LiveBroker, Settings, Target, USED_TOPICS, forecast};
 use brokers::transcript::{Facts, Transcript};
 use brokers::{Case, Consent};
-use codec::ApiVersion;
+use codec::{ApiKey, ApiVersion, MessageKind, VersionRange};
 use indicatif::ProgressBar;
 use messages::owned::{DeleteTopicsRequest, Request as _};
 use show::text::counted;
 use std::cell::RefCell;
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
@@ -123,6 +123,7 @@ pub(super) struct Schedule<'s> {
     secrets: Mutex<Secrets>,
     /// What the broker advertised at first.
     facts: OnceLock<Facts>,
+    limits: OnceLock<BTreeMap<String, i64>>,
     formats: Formats<'s>,
     deaths: Deaths<'s>,
     races: Mutex<Races>,
@@ -141,6 +142,7 @@ impl<'s> Schedule<'s> {
             serial,
             secrets: Mutex::default(),
             facts: OnceLock::new(),
+            limits: OnceLock::new(),
             formats: Formats::default(),
             deaths: Deaths::default(),
             races: Mutex::default(),
@@ -254,7 +256,17 @@ impl<'s> Schedule<'s> {
         self.finish();
         let unrestored = left.unrestored.is_some();
         let why = left.unrestored.or(crashed).or(given_up).or(left.lost);
-        Ok(Peer { why, unrestored, ..Peer::that_ran(self.peer.clone(), Role::Broker) })
+        Ok(Peer { why, unrestored, offers: self.offers(), ..Peer::that_ran(self.peer.clone(), Role::Broker) })
+    }
+
+    /// What the broker has said about itself so far.
+    pub fn offers(&self) -> Option<Offers> {
+        let of_api = |(key, (lowest, highest)): (&i16, &(i16, i16))| {
+            let spec = self.session.protocol.api_by_key(ApiKey(*key), MessageKind::Request)?;
+            Some((spec.api_name().to_owned(), VersionRange::new(ApiVersion(*lowest), ApiVersion(*highest)).to_string()))
+        };
+        let versions = self.facts.get()?.advertised.iter().filter_map(of_api).collect();
+        Some(Offers { versions, limits: self.limits.get().cloned().unwrap_or_default() })
     }
 
     /// Says how long the run takes, how many topics it needs, and which rights are missing.
@@ -451,6 +463,7 @@ impl<'s> Schedule<'s> {
 
     fn record(&self, broker: &LiveBroker, check: &Check<'s>, outcome: Outcome, attempts: Vec<Attempt>) {
         self.notices.after(&outcome.case, broker).iter().for_each(|line| self.session.warn(line));
+        broker.known_limits().into_iter().for_each(|limits| _ = self.limits.set(limits));
         let mut secrets = locked(&self.secrets);
         let transcripts = check.transcripts.take();
         let finished = Finished { case: check.case, facts: broker.facts().clone(), outcome, attempts, transcripts };

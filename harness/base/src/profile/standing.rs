@@ -380,12 +380,13 @@ mod tests {
 
     fn judged<T>(peer: &Peer, name: &str, change: impl Fn(&mut Outcome) -> bool, ask: fn(&Standing) -> T) -> T {
         let (profile, _) = Claim::parse(peer.role, &[name.to_owned()]).unwrap().profiles[0];
+        let row = json!({ "peer": "p@1", "role": peer.role, "message": "", "api": "", "version": 0, "case": "",
+            "op": "exchange", "level": "must", "verdict": "pass", "class": null, "severity": null, "elapsed_ms": 0 });
+        let passed: Outcome = serde_json::from_value(row).unwrap();
         let outcome = |check: &Check| {
-            let version: i16 = check.id.split('/').nth(2).unwrap()[1..].parse().unwrap();
-            let row = json!({ "peer": "p@1", "role": peer.role, "message": "", "api": check.id.split('/').nth(1),
-                "version": version, "case": check.id, "op": "exchange", "level": "must", "verdict": "pass", "class": null,
-                "severity": null, "elapsed_ms": 0 });
-            serde_json::from_value(row).unwrap()
+            let mut parts = check.id.split('/').skip(1);
+            let (api, version) = (parts.next().unwrap().to_owned(), parts.next().unwrap()[1..].parse().unwrap());
+            Outcome { api, version, case: check.id.clone(), ..passed.clone() }
         };
         let mut outcomes: Vec<Outcome> = profile.checks().iter().map(outcome).collect();
         outcomes.retain_mut(|outcome| change(outcome));

@@ -149,6 +149,7 @@ kinds! {
     // Producers
     LostRecord "the producer acknowledges a record that the broker does not have",
     DuplicateRecord "an idempotent producer writes a record twice",
+    RepeatedBatch "the producer writes a batch again that the broker has acknowledged",
     ReorderedRecords "an idempotent producer writes its records out of order",
     WrongPartition "the producer writes a record to another partition than the application chose",
     WrongOffset "the producer reports an offset at which the broker has another record, or none",

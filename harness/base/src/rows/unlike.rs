@@ -1,4 +1,6 @@
-//! A value that is not of the kind that Apache Kafka gives in its place.
+//! How a broker is unlike Apache Kafka: in the kind of a value, in its versions and in its limits.
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -13,4 +15,13 @@ pub struct Unlike {
     pub got: String,
     /// The classes of Apache Kafka's values.
     pub kafka: Vec<String>,
+}
+
+/// The key `offers` of a broker's row. See docs/formats.md.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Offers {
+    /// The versions that it advertises, such as `4-11`, by API.
+    pub versions: BTreeMap<String, String>,
+    /// The configs that limit what a client may send, as far as the run has read them.
+    pub limits: BTreeMap<String, i64>,
 }

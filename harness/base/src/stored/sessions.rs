@@ -60,7 +60,8 @@ fn has_order(fault: &Json, after: Option<usize>, is_at_same_node: bool) -> bool 
 
 /// One fault in the first form, if it has no field that came later.
 fn fields(fault: &Json) -> Option<Json> {
-    let has_later_field = !fault["node"].is_null() || !fault["afterwards"].is_null() || fault["meanwhile"] != json!([]);
+    let has_later_field =
+        ["node", "afterwards", "part"].iter().any(|key| !fault[key].is_null()) || fault["meanwhile"] != json!([]);
     let is_late = fault["delay_ms"] == LATE_ERROR;
     let has_usual_delay = fault["delay_ms"].as_u64() == (fault["effect"] == "late").then_some(LATE_RESPONSE);
     let kept = ["api", "effect", "is_applied", "lasts", "since", "skip", "change"];

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::ops::Range;
 use std::sync::Mutex;
 
 use rustix::io::{FdFlags, fcntl_setfd};
@@ -10,31 +11,70 @@ use rustix::net;
 
 use crate::parallel::locked;
 
-/// How many ports [`listen_anew`] avoids. Linux chooses among 7,000 or more.
-const REMEMBERED: usize = 3000;
-/// How often it tries. A system with fewer ports then has to repeat one.
-const ATTEMPTS: usize = 50;
+/// The ports of the suite's own servers. They lie below those that Linux and macOS give to any program that asks for one.
+const RANGE: Range<u16> = 20_000..32_700;
+/// A process leases so many ports at a time, and keeps them until it ends. It holds the lease by listening on the first.
+const BLOCK: u16 = 50;
+/// How many other ports a process uses before it returns to one, unless it can lease no more.
+const RESTING: usize = 1_500;
 
-/// Listens on a port that no recent call has had. A client of an earlier case may still connect to its old address, and its
-/// requests would count for the client of this case.
-pub fn listen_anew() -> io::Result<TcpListener> {
-    static RECENT: Mutex<VecDeque<u16>> = Mutex::new(VecDeque::new());
-    let mut recent = locked(&RECENT);
-    // They stay open until the end, so that the system offers other ports.
-    let mut rejected = Vec::new();
+static POOL: Mutex<Pool> = Mutex::new(Pool { leases: Vec::new(), unused: Vec::new(), resting: VecDeque::new() });
+
+struct Pool {
+    leases: Vec<TcpListener>,
+    unused: Vec<u16>,
+    /// The port that has rested longest comes first.
+    resting: VecDeque<u16>,
+}
+
+impl Pool {
+    /// Leases one more block, if any is free. The search starts at random, so that the next run gets other ports.
+    fn grow(&mut self) -> io::Result<()> {
+        let mut firsts = Vec::from_iter(RANGE.step_by(BLOCK.into()));
+        let start = getrandom::u32()? as usize % firsts.len();
+        firsts.rotate_left(start);
+        if let Some((first, lease)) = firsts.into_iter().find_map(|first| Some((first, listen(first).ok()?))) {
+            self.leases.push(lease);
+            // People's own clients look for a broker at ports such as 29092.
+            self.unused.extend((first + 1..first + BLOCK).filter(|port| !(90..100).contains(&(port % 1_000))));
+        }
+        Ok(())
+    }
+
+    fn take(&mut self) -> io::Result<u16> {
+        if self.unused.is_empty() && self.resting.len() < RESTING {
+            self.grow()?;
+        }
+        self.unused.pop().or_else(|| self.resting.pop_front()).ok_or_else(|| {
+            let what = format!("other processes use the ports from {} to {}", RANGE.start, RANGE.end - 1);
+            io::Error::new(io::ErrorKind::AddrInUse, what)
+        })
+    }
+}
+
+/// A port that no other server of any run gets while this exists, even if nothing listens there.
+#[derive(Debug)]
+pub struct Port(u16);
+
+impl Drop for Port {
+    fn drop(&mut self) {
+        locked(&POOL).resting.push_back(self.0);
+    }
+}
+
+fn listen(port: u16) -> io::Result<TcpListener> {
+    TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+}
+
+/// Listens on a port that neither another run nor a recent server of this one has had. A client of an earlier case may still
+/// connect to its old address, and its requests would count for the client of this case.
+pub fn listen_anew() -> io::Result<(TcpListener, Port)> {
     loop {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        let port = listener.local_addr()?.port();
-        if recent.contains(&port) && rejected.len() < ATTEMPTS {
-            rejected.push(listener);
-            continue;
+        let port = locked(&POOL).take()?;
+        match listen(port) {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
+            listener => return Ok((listener?, Port(port))),
         }
-        rejected.into_iter().for_each(close);
-        if recent.len() == REMEMBERED {
-            recent.pop_front();
-        }
-        recent.push_back(port);
-        return Ok(listener);
     }
 }
 
@@ -58,7 +98,7 @@ pub struct Reserved {
 /// It is not enough to bind it without listening: macOS hands a new connection to such a socket, which drops it in silence.
 /// A socket that is connected gets only the packets of its own connection, on every system.
 pub fn refusing(port: u16) -> io::Result<Reserved> {
-    let listener = listen_anew()?;
+    let listener = listen(0)?;
     let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
     fcntl_setfd(&socket, FdFlags::CLOEXEC)?;
     // A port that had a listener still has its connections.
@@ -80,26 +120,34 @@ pub fn refusing(port: u16) -> io::Result<Reserved> {
 mod tests {
     use super::*;
 
+    fn stopped() -> Port {
+        let (listener, port) = listen_anew().unwrap();
+        close(listener);
+        port
+    }
+
     #[test]
     fn a_new_listener_gets_no_port_of_an_earlier_one() {
-        let ports = (0..1000).map(|_| listen_anew().unwrap().local_addr().unwrap().port());
-        assert_eq!(std::collections::BTreeSet::from_iter(ports).len(), 1000);
+        assert_eq!(std::collections::BTreeSet::from_iter((0..1000).map(|_| stopped().0)).len(), 1000);
+    }
+
+    #[test]
+    fn two_runs_share_no_port_although_nothing_listens_there() {
+        let mut pools = [(); 2].map(|()| Pool { leases: Vec::new(), unused: Vec::new(), resting: VecDeque::new() });
+        let ports = (0..1500).map(|turn| pools[turn % 2].take().unwrap());
+        assert_eq!(std::collections::BTreeSet::from_iter(ports).len(), 1500);
     }
 
     #[test]
     fn a_reserved_port_refuses_and_has_no_socket_without_a_peer() {
-        let stopped = listen_anew().unwrap();
-        let port = stopped.local_addr().unwrap().port();
-        close(stopped);
-        for port in [0, port] {
-            let reserved = refusing(port).unwrap();
-            assert!(port == 0 || reserved.address.port() == port);
-            assert_eq!(TcpStream::connect(reserved.address).unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
-            // Linux would refuse without this.
-            assert_eq!(reserved._ends[1].peer_addr().unwrap(), reserved.address);
-            let other = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None).unwrap();
-            assert_eq!(net::bind(&other, &reserved.address), Err(rustix::io::Errno::ADDRINUSE));
-        }
+        let port = stopped();
+        let reserved = refusing(port.0).unwrap();
+        assert_eq!(reserved.address.port(), port.0);
+        assert_eq!(TcpStream::connect(reserved.address).unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
+        // Linux would refuse without this.
+        assert_eq!(reserved._ends[1].peer_addr().unwrap(), reserved.address);
+        let other = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None).unwrap();
+        assert_eq!(net::bind(&other, &reserved.address), Err(rustix::io::Errno::ADDRINUSE));
     }
 
     #[cfg(target_os = "linux")]

@@ -269,6 +269,10 @@ impl Probes {
         self.configs.get_or_init(read)
     }
 
+    pub fn known_configs(&self) -> Option<&BTreeMap<String, String>> {
+        self.configs.get()
+    }
+
     /// Only a refusal is kept, because the owner may write at any time.
     pub fn check_no_owner_records(&self, check: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
         match self.owner_records.get() {

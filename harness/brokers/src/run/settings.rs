@@ -68,6 +68,13 @@ impl LiveBroker<'_> {
         self.quirks.probes.configs(|| read().unwrap_or_default()).get(name)
     }
 
+    /// The limits that a client would meet, if a case has already needed the broker's configs.
+    pub fn known_limits(&self) -> Option<BTreeMap<String, i64>> {
+        let configs = self.quirks.probes.known_configs().filter(|configs| !configs.is_empty())?;
+        let value = |(name, _): &(&str, i64)| Some(((*name).to_owned(), configs.get(*name)?.parse().ok()?));
+        Some(contract::LIMITS.iter().filter_map(value).collect())
+    }
+
     /// The broker's limits for requests of these APIs, by config name.
     pub(super) fn limits<'a>(&self, apis: impl Iterator<Item = &'a str>) -> BTreeMap<String, i64> {
         let names = apis.flat_map(limits_of).flat_map(|limit| limit.min.iter().chain([&limit.max]));

@@ -169,7 +169,9 @@ impl<'s> Connection<'s> {
     /// Records a request and answers it.
     fn handle(&mut self, request: Vec<u8>) -> Result<(), Close> {
         let shared = self.shared;
-        if self.stage.takes_bare_token() {
+        if self.origin.number < shared.state().vanished {
+            return Ok(());
+        } else if self.stage.takes_bare_token() {
             let mut answer = self.stage.hear_token(&shared.sasl, &request[4..]).ok_or(Close::Login)?;
             shared.hooks().for_each(|hook| hook.token(&mut answer));
             return self.write(&answer, None);
@@ -208,8 +210,9 @@ impl<'s> Connection<'s> {
             }
             _ => Err(Rejected::Lacks.into()),
         };
-        if let (Some(showing), Ok(Some(frames))) = (&shared.script.showing, &mut frames) {
-            showing.change(&request, &mut frames.answer);
+        if let Ok(Some(frames)) = &mut frames {
+            shared.script.showing.iter().for_each(|showing| showing.change(&request, &mut frames.answer));
+            shared.hooks().for_each(|hook| hook.damage(&call, &request, &mut frames.answer));
         }
         let reply = shared.hooks().find_map(|hook| hook.delivery(&call)).or(reply).unwrap_or_default();
         let response = frames.iter().flatten().next().filter(|_| !reply.close).map(|frames| &*frames.answer);

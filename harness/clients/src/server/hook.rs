@@ -54,6 +54,9 @@ pub trait Hook: Debug + Sync + RefUnwindSafe {
     /// Changes the frame of a response that no reply describes. An empty frame closes the connection.
     fn frame(&self, key: ApiKey, request: &[u8], frame: &mut Vec<u8>) {}
 
+    /// Changes the frame of any response as a bad network or disk would.
+    fn damage(&self, call: &Call, request: &[u8], frame: &mut Vec<u8>) {}
+
     /// Sees the frames of a request and of the response that is about to be sent.
     fn exchanged(&self, call: &Call, connection: usize, request: &[u8], response: Option<&[u8]>) {}
 

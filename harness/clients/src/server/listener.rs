@@ -21,7 +21,7 @@ use super::tls::{CLIENT, Certificate};
 use base::output;
 use base::parallel::locked;
 use base::socket::unless_closed;
-use base::wire::port::{Reserved, close, listen_anew, refusing};
+use base::wire::port::{Port, Reserved, close, listen_anew, refusing};
 
 /// The maximum number of concurrent connections in a client case.
 const CONNECTION_LIMIT: usize = 64;
@@ -37,6 +37,8 @@ pub struct Server {
     acceptors: Vec<(SocketAddr, JoinHandle<()>)>,
     /// Holds the ports of nodes that are down, so that nothing else can listen on them.
     reserved: Vec<Reserved>,
+    /// Each port that it has leased.
+    ports: Vec<Port>,
 }
 
 impl Server {
@@ -92,7 +94,7 @@ impl Server {
     /// Moves a node from its first address to a new port, and closes its connections.
     pub(crate) fn readdress(&mut self, node: i32) -> io::Result<()> {
         let old = self.shared.addresses[&node];
-        let new = self.listen(node, listen_anew()?, self.shared.script.stage())?;
+        let new = self.listen_anew(node, self.shared.script.stage())?;
         let mut state = self.shared.state();
         state.model.set_address(node, new);
         state.given_up.push(old);
@@ -112,23 +114,28 @@ impl Server {
     }
 
     fn bind(protocol: &'static Protocol, script: Script, mut port: u16, purpose: Purpose) -> io::Result<Server> {
-        let (mut addresses, mut listeners, mut reserved) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let (mut addresses, mut listeners) = (BTreeMap::new(), Vec::new());
+        let (mut reserved, mut ports) = (Vec::new(), Vec::new());
         for node in script.all_nodes() {
-            if script.down.contains(&node) {
-                let taken = refusing(0)?;
-                addresses.insert(node, taken.address);
-                reserved.push(taken);
+            let is_down = script.down.contains(&node);
+            let listener = if is_down || port == 0 {
+                let (listener, leased) = listen_anew()?;
+                ports.push(leased);
+                listener
             } else {
-                let listener = match std::mem::take(&mut port) {
-                    0 => listen_anew()?,
-                    port => TcpListener::bind((Ipv4Addr::LOCALHOST, port))?,
-                };
-                addresses.insert(node, listener.local_addr()?);
+                TcpListener::bind((Ipv4Addr::LOCALHOST, std::mem::take(&mut port)))?
+            };
+            let address = listener.local_addr()?;
+            addresses.insert(node, address);
+            if is_down {
+                close(listener);
+                reserved.push(refusing(address.port())?);
+            } else {
                 listeners.push((node, listener));
             }
         }
         let shared = Arc::new(Shared::new(protocol, script, addresses, purpose));
-        let mut server = Server { shared, acceptors: Vec::new(), reserved };
+        let mut server = Server { shared, acceptors: Vec::new(), reserved, ports };
         for (node, listener) in listeners {
             server.listen(node, listener, server.shared.script.stage())?;
         }
@@ -137,7 +144,13 @@ impl Server {
 
     /// Gives the first node another listener, which requires a login (`Stranger`) or a client certificate (`Tls`).
     pub fn add_listener(&mut self, stage: Stage) -> io::Result<SocketAddr> {
-        self.listen(self.shared.script.up()[0], listen_anew()?, stage)
+        self.listen_anew(self.shared.script.up()[0], stage)
+    }
+
+    fn listen_anew(&mut self, node: i32, stage: Stage) -> io::Result<SocketAddr> {
+        let (listener, port) = listen_anew()?;
+        self.ports.push(port);
+        self.listen(node, listener, stage)
     }
 
     fn listen(&mut self, node: i32, listener: TcpListener, stage: Stage) -> io::Result<SocketAddr> {

@@ -1,9 +1,10 @@
 //! What a server has at its start, and how it departs from the usual responses.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use codec::{MessageKind, Protocol, VersionRange};
+use contract::{Deviation, Dialect, Showing};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -33,7 +34,9 @@ pub struct Script {
     /// Overrides for the default responses. The first one that matches a request is used.
     pub replies: Vec<Reply>,
     /// The deviations from Apache Kafka that each response shows.
-    pub showing: Option<std::sync::Arc<contract::Showing>>,
+    pub showing: Option<Arc<Showing>>,
+    /// Its values of [`contract::LIMITS`], if they are not the defaults.
+    pub limits: BTreeMap<String, i64>,
 }
 
 impl Script {
@@ -42,6 +45,17 @@ impl Script {
         let requests = protocol.messages().filter(|spec| spec.kind == MessageKind::Request);
         let caps = requests.filter_map(|spec| Some((spec.api_key?.0, spec.valid_versions))).collect();
         Script { caps, topics: vec!["t".to_owned()], ..Script::default() }
+    }
+
+    /// Returns the script of a server that has this dialect.
+    pub fn speaking(mut self, dialect: &Dialect) -> Script {
+        for (key, range) in &mut self.caps {
+            let spec = definitions::bundled().api_by_key(codec::ApiKey(*key), MessageKind::Request);
+            *range = spec.map_or(*range, |spec| range.intersect(dialect.cap(spec.api_name())));
+        }
+        let deviations = Some(&dialect.deviations).filter(|all| !all.is_empty());
+        let showing = deviations.map(|all| Arc::new(Showing::of(all.iter().cloned())));
+        Script { showing, limits: dialect.limits.clone(), ..self }
     }
 
     pub(super) fn all_nodes(&self) -> BTreeSet<i32> {
@@ -70,6 +84,11 @@ pub struct ScriptFile {
     pub topics: Vec<String>,
     /// Replies that replace the model's responses. The first one that matches a request is used.
     pub replies: Vec<Reply>,
+    /// The vendor that it imitates. `caps` overrides the versions.
+    #[serde(skip)]
+    pub like: Dialect,
+    limits: BTreeMap<String, i64>,
+    deviations: BTreeSet<Deviation>,
     nodes: BTreeSet<i32>,
     down: BTreeSet<i32>,
     records: BTreeMap<i64, Vec<Json>>,
@@ -95,8 +114,9 @@ impl ScriptFile {
             let spec = definitions::bundled().api(api, MessageKind::Request);
             spec.and_then(|spec| spec.api_key).with_context(|| format!("there is no API {api:?}"))
         };
-        let mut script = Script {
-            showing: None,
+        let own = Dialect { limits: self.limits.clone(), deviations: self.deviations.clone(), ..Dialect::default() };
+        own.check()?;
+        let script = Script {
             caps: model::versions(),
             topics: self.topics.clone(),
             nodes: self.nodes.clone(),
@@ -105,7 +125,9 @@ impl ScriptFile {
             sasl: self.sasl.clone(),
             tls: self.tls,
             replies: self.replies.clone(),
+            ..Script::default()
         };
+        let mut script = script.speaking(&self.like.and(&own));
         for (api, range) in &self.caps {
             let range = range.parse().map_err(|error| anyhow!("invalid versions of {api}: {error}"));
             script.caps.insert(key(api)?.0, range?);

@@ -47,6 +47,8 @@ pub(super) struct State {
     pub stop: bool,
     /// How many connections were accepted.
     pub connections: usize,
+    /// How many of those have vanished. They stay open, and nothing that arrives there has an effect.
+    pub vanished: usize,
     /// How many requests have arrived.
     pub requests: u64,
     /// The open connections, kept so that they can be closed on shutdown.
@@ -64,6 +66,9 @@ impl State {
     pub fn disconnect_if_due(&mut self) {
         if std::mem::take(&mut self.model.is_disconnecting) {
             self.sockets.values().for_each(|socket| _ = socket.shutdown(Shutdown::Both));
+        }
+        if std::mem::take(&mut self.model.is_losing_connections) {
+            self.vanished = self.connections;
         }
         if std::mem::take(&mut self.model.is_going_down) {
             // A connection wakes the acceptor.
@@ -88,6 +93,7 @@ impl Shared {
         // 1,000 is Apache Kafka's default. A client case has no fetch sessions, so that each request stands for itself.
         model.session_slots = if is_case { 0 } else { 1000 };
         (model.caps, model.sasl) = (script.caps.clone(), Some(sasl.clone()));
+        model.set_limits(&script.limits);
         if let Some(records) = &script.records {
             let partitions = records.keys().last().map_or(1, |last| usize::try_from(*last).map_or(1, |last| last + 1));
             script.topics.iter().for_each(|topic| model.add_topic(topic, model.spread(0..partitions, usize::MAX)));
@@ -106,6 +112,7 @@ impl Shared {
                 model,
                 stop: false,
                 connections: 0,
+                vanished: 0,
                 requests: 0,
                 sockets: BTreeMap::new(),
                 given_up: Vec::new(),

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use codec::ErrorCode;
 use serde::Deserialize;
 
+use super::part::Part;
 use super::plan::Due;
 use super::works::Work;
 use crate::server::model::Change;
@@ -19,6 +20,7 @@ pub const UNASSIGNED: ErrorCode = ErrorCode(999);
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Table {
+    parts: BTreeMap<Part, Vec<String>>,
     request: Vec<Request>,
 }
 
@@ -67,12 +69,19 @@ fn by_name<'de, D: serde::Deserializer<'de>>(from: D) -> Result<ErrorCode, D::Er
     named(&name).ok_or_else(|| serde::de::Error::custom(format!("there is no error {name}")))
 }
 
+static TABLE: LazyLock<Table> = LazyLock::new(|| {
+    let table: Table = toml::from_str(bundled::text(FILE)).expect("a test reads the table");
+    Table { request: table.request.into_iter().map(Request::with_unexpected_errors).collect(), ..table }
+});
+
 pub fn table() -> &'static [Request] {
-    static TABLE: LazyLock<Vec<Request>> = LazyLock::new(|| {
-        let table: Table = toml::from_str(bundled::text(FILE)).expect("a test reads the table");
-        table.request.into_iter().map(Request::with_unexpected_errors).collect()
-    });
-    &TABLE
+    &TABLE.request
+}
+
+/// The part of a request that an error is about, unless that is all of it.
+pub fn part_of(code: ErrorCode) -> Option<Part> {
+    let lists = |names: &[String]| names.iter().any(|name| Some(&**name) == code.name());
+    TABLE.parts.iter().find(|(_, names)| lists(names)).map(|(part, _)| *part)
 }
 
 pub fn find(api: &str) -> Option<&'static Request> {

@@ -6,8 +6,11 @@ use codec::ErrorCode;
 use messages::owned::{MetadataRequest, Request as _};
 use serde::Serialize;
 
+use super::damage::Damage;
+use super::part::Part;
 use super::step::Step;
 use crate::server::model::Change;
+use base::rows::word;
 
 /// Longer than several polls, and shorter than any client's timeout.
 pub const LATE_MS: u64 = 1_200;
@@ -25,6 +28,7 @@ pub enum Effect {
     Close,
     /// The request waits before the cluster applies it, and the node reads no further one from that connection.
     Queued,
+    Damage(Damage),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -75,6 +79,8 @@ pub struct Fault {
     pub node: Option<i32>,
     /// What the application does at the first injection, as soon as its current call has returned.
     pub meanwhile: Vec<Step>,
+    /// The only part of the request that gets the error.
+    pub part: Option<Part>,
 }
 
 impl Fault {
@@ -84,7 +90,7 @@ impl Fault {
             api: api.to_owned(),
             effect,
             delay_ms: is_late.then_some(LATE_MS),
-            is_applied: is_late || effect == Effect::Queued,
+            is_applied: is_late || matches!(effect, Effect::Queued | Effect::Damage(_)),
             lasts: Lasts::Once,
             since: 0,
             skip: 0,
@@ -95,6 +101,7 @@ impl Fault {
             is_optional: false,
             node: None,
             meanwhile: Vec::new(),
+            part: None,
         }
     }
 
@@ -115,8 +122,12 @@ impl Fault {
         if let Effect::Error(code) = self.effect { Some(ErrorCode(code)) } else { None }
     }
 
+    pub fn damage(&self) -> Option<Damage> {
+        if let Effect::Damage(damage) = self.effect { Some(damage) } else { None }
+    }
+
     pub fn is_slow(&self) -> bool {
-        matches!(self.effect, Effect::Never | Effect::Close)
+        matches!(self.effect, Effect::Never | Effect::Close | Effect::Damage(_))
             || self.api == MetadataRequest::API
             || self.change.is_some()
             || self.delay_ms > Some(LATE_MS)
@@ -124,7 +135,11 @@ impl Fault {
 
     pub fn describe(&self) -> String {
         let effect = match self.effect {
+            Effect::Error(code) if let Some(part) = self.part => {
+                format!("gets {} for one {}", error_name(code), word(part))
+            }
             Effect::Error(code) => format!("gets {}", error_name(code)),
+            Effect::Damage(damage) => return format!("{} gets a response {}", self.api, damage.told()),
             Effect::Late => "is answered".to_owned(),
             Effect::Queued => return format!("{} waits in a queue, and the node stops reading", self.api),
             Effect::Never => "gets no response".to_owned(),

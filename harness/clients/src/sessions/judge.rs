@@ -15,10 +15,11 @@ mod tests;
 use codec::ApiVersion;
 use messages::owned::{ApiVersionsRequest, OffsetCommitRequest, Request as _};
 
+use super::damage::Damage;
 use super::fault::{Fault, Lasts};
 use super::plan::{Due, Plan, Step};
 use super::record::{Event, Ran, Record};
-use super::{SessionCase, offers, partitioner, transactions};
+use super::{SessionCase, dialects, offers, partitioner, transactions};
 use crate::server::model::Change;
 use base::judge::Judgement;
 use base::peer::session::NoValue;
@@ -89,6 +90,10 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
             let why = format!("the client needs newer versions than Apache Kafka {release} has");
             Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) }
         }
+        (Err(_), _) if let Some(api) = declined_api(plan, ran) => {
+            let why = format!("the client needs a newer version of {api} than the broker has");
+            Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) }
+        }
         (Err(wrong), _) if needs_cluster(ran, wrong.at) => {
             let why = "a call needs the cluster, so the application does not get to close during the outage";
             Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::Unsupported, why) }
@@ -112,6 +117,10 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
             let why = format!("the client sends no {} request that this fault applies to", fault.api);
             Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::Unsupported, why) }
         }
+        (Ok(()), _) if plan.is_about_deviation && ran.shown.is_empty() => {
+            let why = "the client gets no response that this deviation applies to";
+            Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::Unsupported, why) }
+        }
         (Ok(()), _) => {
             let logs = ran.logs.last().filter(|_| plan.steps.contains(&Step::SendKeys));
             Judgement { got: logs.map(|logs| partitioner::profile(logs)), ..Judgement::pass() }
@@ -119,18 +128,26 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
     }
 }
 
-/// Names the first request whose version the release of the case does not have.
+/// Names the first request whose version the release or the dialect of the case does not have.
 fn unoffered(plan: &Plan, ran: &Ran) -> Option<String> {
-    let offer = offers::find(plan.release.as_deref()?)?;
+    let offer = plan.release.as_deref().and_then(offers::find);
     ran.events.iter().find_map(|event| match event {
         // A client has to ask before it can know.
         Event::Request { api, version, .. } if api != ApiVersionsRequest::API => {
-            let (offered, release) = (offer.of(api), offer.release);
-            let told = || format!("it sends {api} v{version}, and Apache Kafka {release} has the versions {offered}");
+            let offered = offer.map_or_else(|| plan.dialect.cap(api), |offer| offer.of(api));
+            let broker = || offer.map_or("the broker".to_owned(), |offer| format!("Apache Kafka {}", offer.release));
+            let told = || format!("it sends {api} v{version}, and {} has the versions {offered}", broker());
             (!offered.contains(ApiVersion(*version))).then(told)
         }
         _ => None,
     })
+}
+
+/// The API at which the client stops and says so, if the dialect of the case has cut off some of its versions.
+fn declined_api(plan: &Plan, ran: &Ran) -> Option<&'static str> {
+    let unsent = dialects::requests(plan).into_iter().find(|api| !ran.versions.contains_key(*api))?;
+    let is_honest = ran.events.iter().any(Event::is_report) && unoffered(plan, ran).is_none();
+    (is_honest && plan.dialect.caps.contains_key(unsent)).then_some(unsent)
 }
 
 /// The release of the case, if the client stops short of its last request because that release is too old for it.
@@ -152,7 +169,9 @@ fn needs_cluster(ran: &Ran, at: usize) -> bool {
 
 fn check_data(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     produced::check(plan, ran)?;
-    consumed::check(plan, ran)?;
+    if !plan.has_fault(|fault| fault.damage().is_some_and(Damage::changes_records)) {
+        consumed::check(plan, ran)?;
+    }
     rebalances::check_owners(ran)
 }
 
@@ -199,7 +218,8 @@ fn progress(plan: &Plan, ran: &Ran, strike: Option<usize>) -> Result<(), Wrong> 
     let (events, seconds) = (&ran.events, PATIENCE.as_secs());
     let trouble = strike.or_else(|| events.iter().position(|event| matches!(event, Event::Changed(_))));
     let report = trouble.and_then(|from| Some(from + events[from..].iter().position(Event::is_report)?));
-    let lasts = plan.has_fault(|fault| fault.lasts == Lasts::UntilReported);
+    // Damage has no error that the client could hide, so there a stall is judged as any other.
+    let lasts = plan.has_fault(|fault| fault.lasts == Lasts::UntilReported) && !plan.has_damage();
     let is_stall =
         |event: &Event| matches!(event, Event::Stalled(_) | Event::Call { failure: Some(NoValue::Lost(_)), .. });
     if let (Some(strike), None) = (strike, report)

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail, ensure};
 use codec::Protocol;
+use messages::owned::{FetchRequest, Request as _};
 use serde_json::{Value as Json, json};
 
+use super::damage::Damage;
 use super::fault::{Effect, Fault, Lasts};
 use super::plan::{Plan, Step, Who};
-use super::{PREFIX, SessionCase, errors, offers, versions};
+use super::{PREFIX, SessionCase, errors, offers, partial, versions};
 use crate::server::model::Change;
 use base::case::cite;
 use base::case::file::{LONGEST_MS, Wrong};
@@ -57,6 +59,7 @@ pub fn check(protocol: &Protocol, case: &SessionCase) -> Vec<Wrong> {
     let mut note = |place: String, checked: Checked| wrong.extend(checked.err().map(|what| (place, what.to_string())));
     note(String::new(), check_head(protocol, case));
     note(String::new(), check_cluster(plan));
+    note("dialect".to_owned(), check_dialect(plan));
     for (key, value) in &plan.settings {
         note(format!("settings.{key}"), check_setting(plan, key, value));
     }
@@ -114,6 +117,11 @@ fn check_cluster(plan: &Plan) -> Checked {
     plan.work_ms.into_iter().chain(plan.login.and_then(|login| login.lifetime_ms)).try_for_each(check_time)
 }
 
+fn check_dialect(plan: &Plan) -> Checked {
+    ensure!(!plan.is_about_deviation || !plan.dialect.deviations.is_empty(), "needs_deviation needs a deviation here");
+    plan.dialect.check()
+}
+
 fn check_setting(plan: &Plan, key: &str, value: &Json) -> Checked {
     match key {
         _ if OF_WORK.contains(&key) => {
@@ -150,6 +158,11 @@ fn check_fault(index: usize, fault: &Fault) -> Checked {
     ensure!(index > 0 || !fault.is_optional, "the first fault cannot be optional");
     ensure!(fault.lasts != Lasts::Times(0), "times must be at least 1");
     ensure!(fault.node.is_none_or(|node| NODES.contains(&node)), "the cluster has no node {}", fault.node.unwrap_or(0));
+    ensure!(fault.part.is_none() || fault.error().is_some(), "part needs an error");
+    ensure!(fault.part.is_none_or(|part| partial::has(&fault.api, part)), "{} has no such part", fault.api);
+    let is_of_batch = fault.damage().is_some_and(|damage| Damage::OF_BATCHES.contains(&damage));
+    ensure!(!is_of_batch || fault.api == FetchRequest::API, "only a Fetch response has batches");
+    ensure!(fault.damage().is_none() || fault.change.is_none(), "damage brings no change: use afterwards");
     let of_faults = [
         MoveLeaders,
         MoveCoordinators,
@@ -201,9 +214,9 @@ fn check_traffic_fault(plan: &Plan, fault: &Fault) -> Checked {
 
 fn check_steps(plan: &Plan) -> Checked {
     ensure!(plan.steps.iter().any(|step| matches!(step, Step::Open(_) | Step::Join(_))), "no step opens a client");
-    let replaces_log = |step: &Step| {
-        use Change::{DeleteBefore, Recreate, Truncate};
-        matches!(step, Step::Overtake(_) | Step::Change(Recreate | Truncate(_) | DeleteBefore(_)))
+    let replaces_log = |step: &Step| match step {
+        Step::Change(change) => change.removes_records(),
+        step => matches!(step, Step::Overtake(_)),
     };
     let has_topics = plan.uses(Feature::Topics);
     ensure!(!has_topics || !plan.steps.iter().any(replaces_log), "removing records needs a session with one topic");

@@ -64,15 +64,22 @@ mod backoffs;
 mod batches;
 mod calls;
 mod changes;
+mod damage;
+mod dialects;
 mod errors;
 mod fault;
 mod faults;
+mod freedoms;
 mod hash;
 mod judge;
+mod lasting;
 mod lint;
+mod meetings;
 mod offers;
 mod orders;
 mod outages;
+mod part;
+mod partial;
 mod partitioner;
 mod plan;
 mod reading;
@@ -99,6 +106,7 @@ pub mod written;
 
 use std::sync::LazyLock;
 
+use cases::kebab;
 use codec::{ApiVersion, Protocol, VersionRange};
 
 pub use self::errors::FILE;
@@ -111,6 +119,7 @@ pub use self::warm_up::warm_up;
 pub use self::written::{is_session, load};
 use crate::server::model;
 use base::case::file::Head;
+use base::pattern::Patterns;
 use base::peer::session::Feature;
 use base::rows::{Basis, Level, Origin, Role};
 
@@ -177,7 +186,12 @@ fn joined(first: &str, second: &str) -> String {
 
 impl SessionCase {
     fn new(head: Head, plan: Plan) -> SessionCase {
-        SessionCase { head: Head { sends: hash::of(&plan), ..head }, plan, only_transactions: None, family: None }
+        SessionCase { head, plan, only_transactions: None, family: None }
+    }
+
+    /// The last step in making a case, and the slowest.
+    fn hashed(self) -> SessionCase {
+        SessionCase { head: Head { sends: hash::of(&self.plan), ..self.head }, ..self }
     }
 
     /// The case at each of its versions.
@@ -206,6 +220,11 @@ impl SessionCase {
 
     fn of_family(self, family: &str) -> SessionCase {
         SessionCase { family: Some(family.to_owned()), ..self }
+    }
+
+    /// Gives it a family of its own, so that the covering sample has it.
+    fn always(self) -> SessionCase {
+        SessionCase { family: Some(self.head.slug.clone()), ..self }
     }
 
     /// `None` keeps the library's default.
@@ -245,7 +264,24 @@ pub fn all() -> &'static [SessionCase] {
     &ALL
 }
 
+/// At least the generated cases whose ids match.
+pub fn like(patterns: &Patterns) -> &'static [SessionCase] {
+    let may_match = |request: &errors::Request| patterns.may_match(&format!("client/{}/", kebab(&request.api)));
+    if patterns.takes_all("client/") {
+        return all();
+    } else if !patterns.may_match("client/") || !errors::table().iter().any(may_match) {
+        return &[];
+    }
+    let matches = |case: &SessionCase| case.checks().any(|(_, version)| patterns.matches(&case.head.id(version)));
+    // A command selects its cases once, and needs them until it exits.
+    Vec::from_iter(unhashed(definitions::bundled()).into_iter().filter(matches).map(SessionCase::hashed)).leak()
+}
+
 pub fn generate(protocol: &Protocol) -> Vec<SessionCase> {
+    unhashed(protocol).into_iter().map(SessionCase::hashed).collect()
+}
+
+fn unhashed(protocol: &Protocol) -> Vec<SessionCase> {
     let all = [
         works::cases(),
         faults::cases(),
@@ -261,8 +297,14 @@ pub fn generate(protocol: &Protocol) -> Vec<SessionCase> {
         outages::cases(),
         releases::cases(),
         reading::cases(),
+        partial::cases(),
+        meetings::cases(),
+        lasting::cases(),
+        dialects::cases(),
     ];
-    let mut all = Vec::from_iter(all.into_iter().flatten().flat_map(transactions::in_each_version));
+    let all = Vec::from_iter(all.into_iter().flatten());
+    let freedoms = freedoms::cases(&all);
+    let mut all = Vec::from_iter(all.into_iter().chain(freedoms).flat_map(transactions::in_each_version));
     let later = Vec::from_iter(all.iter().filter_map(|case| versions::at_later_versions(protocol, case)));
     all.extend(later);
     all

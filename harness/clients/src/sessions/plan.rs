@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use contract::Dialect;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
@@ -57,6 +58,12 @@ pub struct Plan {
     /// The release of Apache Kafka whose versions the cluster offers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
+    /// How the cluster differs from Apache Kafka.
+    #[serde(skip_serializing_if = "Dialect::is_plain")]
+    pub dialect: Dialect,
+    /// Whether the case counts only for a client that meets one of those deviations.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_about_deviation: bool,
 }
 
 fn is_one(count: &usize) -> bool {
@@ -172,6 +179,10 @@ impl Plan {
 
     pub fn has_fault(&self, is_it: impl Fn(&Fault) -> bool) -> bool {
         self.faults.iter().any(is_it)
+    }
+
+    pub fn has_damage(&self) -> bool {
+        self.has_fault(|fault| fault.damage().is_some())
     }
 
     /// The API of a fault, by the index that a recording has.

@@ -1,7 +1,9 @@
 //! What happened in a session case, at the client and in the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
+use contract::Deviation;
 use serde::{Deserialize, Serialize};
 
 use super::plan::{Lookup, Who};
@@ -39,6 +41,9 @@ pub struct Ran {
     pub times: Vec<u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exchanges: Vec<Exchange>,
+    /// The deviations that the cluster has shown.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub shown: BTreeSet<Deviation>,
     /// The index of the first event of each step. Only a search needs it.
     #[serde(skip)]
     pub steps: Vec<usize>,
@@ -164,6 +169,8 @@ pub enum Event {
     Corrupt {
         node: i32,
     },
+    /// The offsets, in each partition, that a response acknowledges beside an error about another one.
+    Accepted(Vec<Range<i64>>),
 }
 
 impl Event {
@@ -247,6 +254,12 @@ impl Event {
             }
             Event::Group { .. } => "the group is changing".to_owned(),
             Event::Corrupt { node } => format!("node {node} gets a batch that does not decode"),
+            Event::Accepted(ranges) => {
+                let written = ranges.iter().enumerate().filter(|(_, range)| !range.is_empty());
+                let told =
+                    written.map(|(partition, range)| format!("{partition}@{} to {}", range.start, range.end - 1));
+                format!("the response acknowledges {}", listed(told))
+            }
             Event::Left { offsets, .. } => format!("consumer: close returns, and the group's offsets are {offsets:?}"),
         }
     }

@@ -14,7 +14,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use codec::{ApiVersion, MessageKind, VersionRange};
-use contract::Showing;
 use messages::owned::{EndTxnRequest, FetchRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest, Request as _};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value as Json, json};
@@ -26,7 +25,7 @@ use super::plan::{HEARTBEAT_MS, Plan, Step, Traffic, Who};
 use super::record::{Event, Offsets, Ran, Record, abridge};
 use super::transactions::NEW_END;
 use super::watch::Watch;
-use super::{SessionCase, offers};
+use super::{SessionCase, dialects, offers};
 use crate::calls::judge::masked;
 use crate::server::model::login::{PASSWORD, Sasl, USER};
 use crate::server::model::{self, Change, GroupState, Stored};
@@ -148,11 +147,11 @@ struct Player<'p> {
 pub(super) struct Manner {
     pub is_patient: bool,
     pub usual_patience: Duration,
-    /// The deviations from Apache Kafka that the cluster shows.
-    pub showing: Option<Arc<Showing>>,
+    /// Whether the record gets the deviations that the cluster could have shown, if it shows none.
+    pub surveys: bool,
 }
 
-const USUAL: Manner = Manner { is_patient: false, usual_patience: PATIENCE, showing: None };
+const USUAL: Manner = Manner { is_patient: false, usual_patience: PATIENCE, surveys: false };
 
 pub fn run(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask) -> Record {
     play(case, version, abilities, ask, USUAL)
@@ -166,14 +165,15 @@ pub fn run_patiently(case: &SessionCase, version: ApiVersion, abilities: &Abilit
 
 pub(super) fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilities, ask: Ask, manner: Manner) -> Record {
     static NUMBER: AtomicU64 = AtomicU64::new(0);
-    if let Some(why) = abilities.lacks(case) {
+    if let Some(why) = abilities.lacks(case).or_else(|| dialects::lack(case, version)) {
         return Record::Unasked(Verdict::Unsupported, why);
     }
     let (plan, name) =
         (&case.plan, format!("session-{}-{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed)));
     let watch = Arc::new(Watch::new(&name, plan));
-    let server = match Server::hooked(Script { showing: manner.showing, ..script(case, version, &name) }, watch.clone())
-    {
+    let script = script(case, version, &name).speaking(&plan.dialect);
+    let showing = script.showing.clone().or_else(|| manner.surveys.then(Arc::default));
+    let server = match Server::hooked(Script { showing: showing.clone(), ..script }, watch.clone()) {
         Ok(server) => server,
         Err(error) => return Record::Unasked(Verdict::HarnessError, format!("the cluster did not start: {error}")),
     };
@@ -181,8 +181,8 @@ pub(super) fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilitie
         model.heartbeat_ms = HEARTBEAT_MS;
         model.transaction_version = if plan.has_new_transactions { 2 } else { 1 };
         model.has_racks = plan.uses(Feature::Rack);
-        // A fetch in a session need not name a partition, and would escape an error that lasts.
-        if plan.has_fault(|fault| !matches!(fault.lasts, Lasts::Once | Lasts::Times(_))) {
+        // A fetch in a session need not name a partition, and would escape an error that lasts or is about that partition.
+        if plan.has_fault(|fault| !matches!(fault.lasts, Lasts::Once | Lasts::Times(_)) || fault.part.is_some()) {
             model.session_slots = 0;
         }
         (1..plan.topics).for_each(|_| model.undergo(&name, Change::AddTopic));
@@ -244,6 +244,7 @@ pub(super) fn play(case: &SessionCase, version: ApiVersion, abilities: &Abilitie
         stuck: player.stuck,
         times: std::mem::take(&mut seen.times),
         exchanges: std::mem::take(&mut seen.exchanges),
+        shown: showing.map(|showing| showing.met()).unwrap_or_default(),
         steps,
     })
 }
@@ -373,7 +374,7 @@ impl Player<'_> {
             }
             Change::Leaderless(partition) => _ = self.leaderless.insert(partition),
             Change::Elect => self.leaderless.clear(),
-            Change::Recreate | Change::Truncate(_) | Change::DeleteBefore(_) => {
+            _ if change.removes_records() => {
                 self.keep_logs();
                 self.reached.clear();
             }

@@ -3,10 +3,13 @@
 use std::time::{Duration, Instant};
 
 use super::fault::{Effect, Fault, Lasts, SPELL};
-use crate::server::model::{AnyRequest, Call, can_refuse};
+use crate::server::model::Call;
 
 /// How long after a fault the request may come that gets it again.
 const ECHO: Duration = Duration::from_millis(200);
+
+/// Whether a request or its response has what a fault needs.
+type CanStrike<'c> = &'c dyn Fn(&Fault) -> bool;
 
 #[derive(Debug, Default)]
 pub struct Schedule {
@@ -89,14 +92,14 @@ impl Schedule {
     }
 
     /// Returns the first fault that is due for a request. `is_reported` says that the client has reported an error.
-    pub fn inject(&mut self, call: &Call, request: &dyn AnyRequest, is_reported: bool) -> Option<Injection> {
+    pub fn inject(&mut self, call: &Call, can_strike: CanStrike, is_reported: bool) -> Option<Injection> {
         if !self.is_armed {
             return None;
         }
         for index in 0..self.entries.len() {
             if self.entries[index].is_over(is_reported)
                 || !self.has_turn(index, call)
-                || !self.fits(index, call, request)
+                || !self.fits(index, call, can_strike)
             {
                 continue;
             }
@@ -133,14 +136,14 @@ impl Schedule {
     }
 
     /// Whether a broker could answer the request with this fault, and its retry with the fault that waits for that.
-    fn fits(&self, index: usize, call: &Call, request: &dyn AnyRequest) -> bool {
+    fn fits(&self, index: usize, call: &Call, can_strike: CanStrike) -> bool {
         let fault = &self.entries[index].fault;
         let is_of_retry =
             |later: &&Fault| later.after == Some(index) && later.is_at_same_node && later.api == fault.api;
-        let faults = self.entries.iter().map(|entry| &entry.fault).filter(is_of_retry).chain([fault]);
+        let mut faults = self.entries.iter().map(|entry| &entry.fault).filter(is_of_retry).chain([fault]);
         call.api == fault.api
             && call.version.0 >= fault.since
             && fault.node.is_none_or(|node| node == call.node)
-            && faults.filter_map(Fault::error).all(|code| can_refuse(request, code))
+            && faults.all(can_strike)
     }
 }

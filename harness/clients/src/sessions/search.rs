@@ -25,6 +25,7 @@ use std::sync::Mutex;
 use std::time::Instant;
 
 use codec::ApiVersion;
+use contract::Dialect;
 use messages::owned::{MetadataRequest, Request as _};
 
 use self::draw::Drawer;
@@ -48,6 +49,7 @@ const MOST_ALIKE: usize = 3;
 /// Several workers share one search, each with an adapter of its own.
 pub struct Search<'s> {
     abilities: Abilities,
+    vendor: Dialect,
     peer: &'s str,
     /// How many workers may examine suspects at a time.
     examiners: usize,
@@ -139,7 +141,13 @@ impl<'s> Search<'s> {
     ) -> Option<Search<'s>> {
         let drawer = Drawer::new(&abilities.features, seed)?;
         let state = State { drawer, waiting: vec![], examined: vec![], found: vec![], totals: Totals::default() };
-        Some(Search { abilities, peer, examiners: workers.div_ceil(2), is_over, state: Mutex::new(state) })
+        let (vendor, examiners) = (Dialect::default(), workers.div_ceil(2));
+        Some(Search { abilities, vendor, peer, examiners, is_over, state: Mutex::new(state) })
+    }
+
+    /// Lets the cluster of each session imitate a vendor. The case of a finding keeps that.
+    pub fn imitating(self, vendor: Dialect) -> Search<'s> {
+        Search { vendor, ..self }
     }
 
     /// Runs one new session.
@@ -250,7 +258,8 @@ impl<'s> Search<'s> {
         (0..times).take_while(|_| !(self.is_over)()).map(move |_| self.attempt(plan.clone(), false, ask).0)
     }
 
-    fn attempt(&self, plan: Plan, is_patient: bool, ask: Ask) -> (Trial, Record) {
+    fn attempt(&self, mut plan: Plan, is_patient: bool, ask: Ask) -> (Trial, Record) {
+        plan.imitate(&self.vendor);
         let about = About::new(MetadataRequest::API, "guide:network");
         let slug = format!("found-{}", &hash::of(&plan)[..8]);
         let case = plan.work.case(&about, (&slug, " under traffic, in an order of events that a search found"), plan);

@@ -124,6 +124,12 @@ fn plan((_, _, read_committed, add): Kind) -> Plan {
     if read_committed { plan.needing(Feature::ReadCommitted) } else { plan }
 }
 
+/// A session whose responses have both kinds of markers, and several aborted transactions.
+pub(super) fn with_transactions() -> Plan {
+    let kind: Kind = ("", "", true, |log| [false, true, false, false].into_iter().for_each(|end| log.transaction(end)));
+    Plan { is_about_version: false, ..plan(kind) }
+}
+
 pub fn cases() -> Vec<SessionCase> {
     let case = |slug: &str, what: &str, plan| {
         let cite = if slug.starts_with("magic") { "guide:message-format" } else { "guide:record-batch" };

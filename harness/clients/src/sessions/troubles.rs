@@ -3,15 +3,16 @@
 use codec::ErrorCode;
 use messages::owned::{LeaveGroupRequest, Request as _};
 
+use super::damage::Damage;
 use super::errors::{Request, Row, UNASSIGNED};
 use super::fault::{Effect, Fault, Lasts, error_name};
 use super::plan::{Due, Plan};
 use super::works::Work;
 use super::{About, SessionCase};
-use base::rows::Level;
+use base::rows::{Level, word};
 
 /// The client's timeout where a response never comes. The defaults of 30 s and more would take too long.
-const REQUEST_TIMEOUT_MS: u64 = 2_000;
+pub const REQUEST_TIMEOUT_MS: u64 = 2_000;
 
 #[derive(Clone)]
 pub struct Trouble {
@@ -59,7 +60,7 @@ impl Trouble {
 
 pub fn with_faults(plan: Plan, faults: Vec<Fault>, due: Due) -> Plan {
     let plan = Plan { faults, due, ..plan };
-    if plan.has_fault(|fault| fault.effect == Effect::Never) {
+    if plan.has_fault(|fault| fault.effect == Effect::Never) || plan.has_damage() {
         plan.with("request_timeout_ms", REQUEST_TIMEOUT_MS)
     } else {
         plan
@@ -85,6 +86,20 @@ pub fn of_network(request: &'static Request, work: Work) -> impl Iterator<Item =
         faults: vec![Fault { is_applied, ..Fault::new(api, effect) }],
         due,
     })
+}
+
+/// A damaged response, once or until the client reports it.
+pub fn of_damage(request: &'static Request, damage: Damage, lasts: Lasts) -> Trouble {
+    let (api, is_once) = (&*request.api, lasts == Lasts::Once);
+    let (length, how_many) = if is_once { ("", "one") } else { ("-lasting", "each") };
+    Trouble {
+        request,
+        row: None,
+        slug: format!("damaged-{}{length}", word(damage)),
+        when: format!("{} {how_many} {api} request gets a response {}", deed(Due::Either), damage.told()),
+        faults: vec![Fault { lasts, ..Fault::new(api, Effect::Damage(damage)) }],
+        due: Due::Either,
+    }
 }
 
 /// Each error, once and lastingly, at each moment at which Apache Kafka can return it.

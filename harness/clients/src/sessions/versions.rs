@@ -18,6 +18,7 @@ pub fn at_later_versions(protocol: &Protocol, case: &SessionCase) -> Option<Sess
     // Only transaction version 2 has the later versions of EndTxn.
     if first == newest
         || case.plan.release.is_some()
+        || !case.plan.dialect.caps.is_empty()
         || case.head.api == EndTxnRequest::API && !case.plan.has_new_transactions
     {
         return None;

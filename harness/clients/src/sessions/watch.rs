@@ -11,11 +11,12 @@ use messages::owned::{
 };
 use records::{Budget, OwnedBatch};
 
-use super::fault::Effect;
+use super::fault::{Effect, Fault};
+use super::part::{Part, Split};
 use super::plan::{Plan, Step};
 use super::record::{Event, Exchange};
 use super::schedule::{Injection, Schedule};
-use crate::server::model::{AnyRequest, AnyResponse, Call, Model};
+use crate::server::model::{AnyRequest, AnyResponse, Call, Model, can_refuse};
 use crate::server::{Hook, Reply};
 use base::parallel::locked;
 
@@ -70,6 +71,22 @@ impl Seen {
         self.times.push(self.started.get_or_insert_with(Instant::now).elapsed().as_millis() as u64);
     }
 
+    /// Returns whether the request had no fault so far.
+    fn note_injection(&mut self, injection: &Injection, call: &Call, body: Option<String>) -> bool {
+        if self.injected.insert(call.number, injection.clone()).is_some() {
+            return false;
+        }
+        let fault = &injection.fault;
+        let struck = Event::Struck { node: call.node, fault: injection.index, what: fault.describe(), body };
+        if injection.is_first {
+            self.note(struck);
+        } else {
+            self.note_if_few(struck);
+        }
+        self.meanwhile.extend(&fault.meanwhile);
+        true
+    }
+
     /// Returns the index of the event if it is noted.
     fn note_if_few(&mut self, event: Event) -> Option<usize> {
         self.noted += 1;
@@ -109,8 +126,13 @@ impl Watch {
         if let Some(due) = seen.due.get(&call.number) {
             return due.clone();
         }
+        let can_strike = |fault: &Fault| {
+            fault.damage().is_none()
+                && fault.error().is_none_or(|code| can_refuse(request, code))
+                && fault.part.is_none_or(|part| part.split(call, request).is_some())
+        };
         let injection = match seen.injected.get(&call.number) {
-            None if !asks_for_id(call, request) => seen.schedule.inject(call, request, seen.is_reported),
+            None if !asks_for_id(call, request) => seen.schedule.inject(call, &can_strike, seen.is_reported),
             earlier => earlier.cloned(),
         };
         if self.has_traffic {
@@ -131,36 +153,46 @@ impl Watch {
         request: &dyn AnyRequest,
     ) -> Box<dyn AnyResponse> {
         let (fault, code) = (&injection.fault, injection.fault.error());
-        let applied = fault.is_applied.then(|| request.respond(model, call));
-        let response = match (code, applied) {
-            (None, Some(response)) => response,
-            // Without a code, the client never sees the refusal.
-            (code, _) => model
-                .refuse(call, request, code.unwrap_or(ErrorCode::UNKNOWN_SERVER_ERROR))
-                .unwrap_or_else(|| request.respond(model, call)),
+        let whole = |model: &mut Model, call: &mut Call, request: &dyn AnyRequest| {
+            match (code, fault.is_applied.then(|| request.respond(model, call))) {
+                (None, Some(response)) => response,
+                // Without a code, the client never sees the refusal.
+                (code, _) => model
+                    .refuse(call, request, code.unwrap_or(ErrorCode::UNKNOWN_SERVER_ERROR))
+                    .unwrap_or_else(|| request.respond(model, call)),
+            }
+        };
+        let response = match fault.part.and_then(|part| Some((part, part.split(call, request)?))) {
+            Some((part, Split { part: struck, rest })) => {
+                let (served, refused) = (self.serve_rest(model, call, &*rest), whole(model, call, &*struck));
+                Part::join(part, call, &*refused, &*served).unwrap_or(served)
+            }
+            None => whole(model, call, request),
         };
         let body = code.and_then(|_| response.bytes(call.version).ok()).map(|body| codec::hex(&body));
         self.begin(injection, model, call, body);
         response
     }
 
+    /// Answers the part of a request that gets no error, and notes what that has written.
+    fn serve_rest(&self, model: &mut Model, call: &mut Call, rest: &dyn AnyRequest) -> Box<dyn AnyResponse> {
+        let ends = |model: &mut Model| Vec::from_iter(model.all_logs(&self.name).map(|log| log.end));
+        let (before, response, after) = (ends(model), rest.respond(model, call), ends(model));
+        if before != after {
+            self.seen().note(Event::Accepted(before.into_iter().zip(after).map(|(from, to)| from..to).collect()));
+        }
+        response
+    }
+
     /// Notes a fault and lets its change happen, once for each request.
     fn begin(&self, injection: &Injection, model: &mut Model, call: &Call, body: Option<String>) {
-        let (mut seen, fault) = (self.seen(), &injection.fault);
-        if seen.injected.insert(call.number, injection.clone()).is_some() {
-            return;
-        }
-        let struck = Event::Struck { node: call.node, fault: injection.index, what: fault.describe(), body };
-        if injection.is_first {
-            seen.note(struck);
-        } else {
-            seen.note_if_few(struck);
-        }
-        if let Some(change) = fault.change {
+        let mut seen = self.seen();
+        if seen.note_injection(injection, call, body)
+            && let Some(change) = injection.fault.change
+        {
             model.undergo(&self.name, change);
             seen.note(Event::Changed(change));
         }
-        seen.meanwhile.extend(&fault.meanwhile);
     }
 }
 
@@ -195,6 +227,18 @@ impl Hook for Watch {
             call.waits = call.waits.min(if self.seen().is_closing { LAST_FETCH_WAIT } else { FETCH_WAIT });
         }
         Some(response)
+    }
+
+    fn damage(&self, call: &Call, request: &[u8], frame: &mut Vec<u8>) {
+        let seen = &mut *self.seen();
+        let damaged = |fault: &Fault| fault.damage()?.apply(request, frame);
+        if !seen.injected.contains_key(&call.number)
+            && let Some(injection) = seen.schedule.inject(call, &|fault| damaged(fault).is_some(), seen.is_reported)
+            && let Some(damaged) = damaged(&injection.fault)
+        {
+            seen.note_injection(&injection, call, None);
+            *frame = damaged;
+        }
     }
 
     fn delivery(&self, call: &Call) -> Option<Reply> {

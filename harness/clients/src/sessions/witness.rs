@@ -1,12 +1,12 @@
 //! Sessions in which a client meets deviations from Apache Kafka, and shows whether it suffers from them.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
-use contract::{Deviation, Harm, Showing};
+use contract::{Deviation, Harm};
 
 use super::fault::Effect;
+use super::record::Record;
 use super::run::{Abilities, Manner, play};
 use super::{SessionCase, judge};
 use base::peer::session::{Ask, Feature};
@@ -37,13 +37,17 @@ pub enum End {
 
 /// The plain sessions without a fault, and one for each error of each request.
 pub fn all() -> Vec<Witness> {
+    among(super::all()).map(Witness).collect()
+}
+
+pub(super) fn among(cases: &[SessionCase]) -> impl Iterator<Item = &SessionCase> {
     let mut errors = BTreeSet::new();
-    let is_witness = |case: &&SessionCase| {
+    let is_witness = move |case: &&SessionCase| {
         let plan = &case.plan;
         let is_plain =
             plan.traffic.is_none() && plan.release.is_none() && plan.login.is_none() && !plan.has_old_format();
         // A ruling binds each broker, so it must not rest on reads from followers, which few offer.
-        let is_plain = is_plain && !plan.uses(Feature::Rack);
+        let is_plain = is_plain && !plan.uses(Feature::Rack) && case.family.is_none() && plan.dialect.is_plain();
         let is_new = match &plan.faults[..] {
             _ if !is_plain || case.head.level != Level::Must => false,
             [] => true,
@@ -52,7 +56,7 @@ pub fn all() -> Vec<Witness> {
         };
         is_new && case.head.versions.highest().is_some()
     };
-    super::all().iter().filter(is_witness).map(Witness).collect()
+    cases.iter().filter(is_witness)
 }
 
 impl Witness {
@@ -72,12 +76,12 @@ impl Witness {
 
     /// Plays the session on a cluster that shows these deviations. A call may take as long as `patience`.
     pub fn meet(self, deviations: &[Deviation], patience: Duration, abilities: &Abilities, ask: Ask) -> Testimony {
-        let showing = Arc::new(Showing::of(deviations.iter().cloned()));
-        let manner = Manner { is_patient: false, usual_patience: patience, showing: Some(showing.clone()) };
+        let manner = Manner { is_patient: false, usual_patience: patience, surveys: true };
         // The client may choose any version.
         let mut case = self.0.clone();
-        case.plan.is_about_version = false;
-        let judgement = judge(&case, self.version(), &play(&case, self.version(), abilities, ask, manner));
+        (case.plan.is_about_version, case.plan.dialect.deviations) = (false, deviations.iter().cloned().collect());
+        let record = play(&case, self.version(), abilities, ask, manner);
+        let judgement = judge(&case, self.version(), &record);
         let suffers = |harm| End::Suffers(harm, judgement.detail.clone().unwrap_or_default());
         let end = match judgement.class {
             _ if judgement.symptom().is_some_and(|symptom| MANNERS.contains(&symptom.kind)) => End::Works,
@@ -88,6 +92,6 @@ impl Witness {
             None if judgement.verdict == Verdict::Pass => End::Works,
             None => End::Unclear,
         };
-        Testimony { met: showing.met(), end }
+        Testimony { met: if let Record::Ran(ran) = record { ran.shown } else { BTreeSet::new() }, end }
     }
 }

@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use codec::{ErrorCode, Protocol};
+use contract::Dialect;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value as Json, json};
 
+use super::damage::Damage;
 use super::fault::{Effect, Fault, Lasts};
+use super::part::Part;
 use super::plan::{Due, Login, Plan, Step, Traffic};
 use super::works::Work;
 use super::{HARM, SessionCase, errors, faults, lint, troubles};
@@ -35,6 +38,10 @@ struct WrittenPlan {
     partitions: Option<i32>,
     traffic: Option<Traffic>,
     release: Option<String>,
+    #[serde(default)]
+    dialect: Dialect,
+    #[serde(default)]
+    needs_deviation: bool,
     committed: Option<BTreeMap<i32, i64>>,
     #[serde(default)]
     log: Vec<Json>,
@@ -89,6 +96,10 @@ pub struct WrittenFault {
     node: Option<i32>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     meanwhile: Vec<Step>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    part: Option<Part>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    damage: Option<Damage>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -125,7 +136,7 @@ pub fn read(file: &str, api: &str, json: &Json) -> Result<SessionCase, Wrong> {
     let plan = at("", WrittenPlan::deserialize(Json::Object(json)))?.into_plan()?;
     let of_plan = || Origin::Session { work: plan.work.named().0.into(), trouble: head.slug.as_str().into() };
     let origin = if head.origin.is_bundled() { of_plan() } else { Origin::Own };
-    Ok(SessionCase::new(Head { origin, ..head }, plan))
+    Ok(SessionCase::new(Head { origin, ..head }, plan).hashed())
 }
 
 /// Reads each element of a list, so that an error has its index.
@@ -154,6 +165,8 @@ impl WrittenPlan {
             topics: self.topics.unwrap_or(usual.topics),
             traffic: self.traffic.or(runs.then(Traffic::default)),
             release: self.release,
+            dialect: self.dialect,
+            is_about_deviation: self.needs_deviation,
             login: self.login.or(usual.login),
             work_ms: self.work_ms,
             has_new_transactions: self.transaction_version == Some(2),
@@ -178,6 +191,10 @@ impl TryFrom<WrittenFault> for Fault {
 
     fn try_from(written: WrittenFault) -> anyhow::Result<Fault> {
         let effect = match (&written.error, written.close, written.silent, written.delay_ms) {
+            (None, false, false, None) if let Some(damage) = written.damage.filter(|_| !written.queued) => {
+                Effect::Damage(damage)
+            }
+            _ if written.damage.is_some() => anyhow::bail!("damage goes with no other fault"),
             (None, false, false, delay) if written.queued && delay.is_some() != written.for_ms.is_some() => {
                 Effect::Queued
             }
@@ -189,7 +206,9 @@ impl TryFrom<WrittenFault> for Fault {
             (None, false, true, None) => Effect::Never,
             (None, false, false, Some(_)) => Effect::Late,
             _ => {
-                anyhow::bail!("set one of error, close, silent and delay_ms. An error or a close may also have a delay")
+                anyhow::bail!(
+                    "set one of error, close, silent, damage and delay_ms. An error or a close may also have a delay"
+                )
             }
         };
         let lasts = match (written.times, written.for_ms, written.until_reported) {
@@ -213,6 +232,7 @@ impl TryFrom<WrittenFault> for Fault {
             is_optional: written.optional,
             node: written.node,
             meanwhile: written.meanwhile,
+            part: written.part,
             ..usual
         })
     }
@@ -238,7 +258,7 @@ impl From<&Fault> for WrittenFault {
             silent: fault.effect == Effect::Never,
             queued: fault.effect == Effect::Queued,
             delay_ms: fault.delay_ms,
-            applied: fault.is_applied && fault.effect != Effect::Queued,
+            applied: fault.is_applied && !matches!(fault.effect, Effect::Queued | Effect::Damage(_)),
             times: if let Lasts::Times(times) = fault.lasts { Some(times) } else { None },
             for_ms: if let Lasts::Millis(time) = fault.lasts { Some(time) } else { None },
             until_reported: fault.lasts == Lasts::UntilReported,
@@ -251,6 +271,8 @@ impl From<&Fault> for WrittenFault {
             optional: fault.is_optional,
             node: fault.node,
             meanwhile: fault.meanwhile.clone(),
+            part: fault.part,
+            damage: fault.damage(),
         }
     }
 }
@@ -270,6 +292,8 @@ impl SessionCase {
             topics: (plan.topics != usual.topics).then_some(plan.topics),
             traffic: plan.traffic,
             release: plan.release,
+            dialect: plan.dialect,
+            needs_deviation: plan.is_about_deviation,
             partitions: (plan.partitions != usual.partitions).then_some(plan.partitions),
             committed: (plan.committed != usual.committed).then_some(plan.committed),
             breaks: (plan.breaks != usual.breaks).then_some(plan.breaks),
@@ -381,6 +405,17 @@ mod tests {
             (json!({ "steps": [open, { "volume": { "records": 20_000 } }] }), "steps[1]: a volume is"),
             (json!({ "steps": [open, { "change": { "outage": 60_001 } }] }), "steps[1]: a time must be at most"),
             (json!({ "settings": { "end_events": 1 } }), "must be true or false"),
+            (json!({ "dialect": { "caps": { "Fetc": "4" } } }), "dialect: there is no API"),
+            (json!({ "dialect": { "limits": { "size": 1 } } }), "is no limit"),
+            (
+                json!({ "dialect": { "deviations": [{ "field": "Metadata.Brokers.Port", "class": "0" }] } }),
+                "cannot show",
+            ),
+            (json!({ "needs_deviation": true }), "needs a deviation"),
+            (json!({ "faults": [{ "api": "EndTxn", "error": 15, "part": "topic" }] }), "EndTxn has no such part"),
+            (json!({ "faults": [{ "api": "Produce", "close": true, "part": "topic" }] }), "part needs an error"),
+            (json!({ "faults": [{ "api": "EndTxn", "damage": "magic" }] }), "only a Fetch response"),
+            (json!({ "faults": [{ "api": "EndTxn", "damage": "size", "close": true }] }), "damage goes with no"),
             (json!({ "topics": 0 }), "topics must be"),
             (json!({ "traffic": { "records": 0 } }), "traffic.records must be"),
             (json!({ "traffic": { "records": 100, "bytes": 1_000_000 } }), "traffic is at most"),

@@ -15,6 +15,7 @@ use self::context::Context;
 use crate::NON_AFFILIATION;
 use crate::findings::Finding;
 use crate::summary::cells::Offered;
+use crate::summary::clients;
 use crate::summary::profiles::{self, Claimed};
 use crate::summary::score::{self, Score};
 use crate::summary::selection;
@@ -118,6 +119,7 @@ impl Product {
 pub struct Issued<'a> {
     pub certificate: Certificate,
     claimed: &'a Claimed<'a>,
+    forecasts: &'a [clients::Forecast],
 }
 
 impl<'a> Issued<'a> {
@@ -150,7 +152,7 @@ impl<'a> Issued<'a> {
             options: selection::deciding(row.run),
             notes,
         };
-        Some(Issued { certificate, claimed })
+        Some(Issued { certificate, claimed, forecasts: &row.forecasts })
     }
 
     /// Whether the run has each check of this profile, with any verdict.
@@ -179,6 +181,7 @@ impl<'a> Issued<'a> {
         }
         let Product { name, version } = &certificate.product;
         let page = Page {
+            forecast: clients::lines(self.forecasts),
             certificate,
             context: &certificate.context,
             heading: certificate.context.title.clone().unwrap_or_else(|| format!("{name} {version}")),
@@ -247,6 +250,7 @@ struct Page<'c> {
     heading: String,
     role: String,
     conformant: Vec<&'c str>,
+    forecast: Vec<clients::Line<'c>>,
     lines: Vec<(&'c Entry, Line)>,
     versions: BTreeMap<&'c str, String>,
     notes: [&'static str; 2],

@@ -21,7 +21,7 @@ use show::text::counted;
 use show::text::listed;
 
 /// The tasks without which a client is of no use.
-const BASIC: [&str; 4] = ["write", "write idempotently", "read", "read in a group"];
+pub(crate) const BASIC: [&str; 4] = ["write", "write idempotently", "read", "read in a group"];
 /// Most readers look for these first.
 const COMMON: [&str; 3] = ["Java client", "librdkafka", "franz-go"];
 /// How many clients a sentence names.
@@ -46,13 +46,24 @@ static CLIENTS: LazyLock<BTreeMap<String, Client>> = LazyLock::new(|| {
 /// A client that cannot use one API of a broker.
 #[derive(Serialize)]
 pub(crate) struct ShutOut {
-    client: &'static str,
-    api: &'static str,
+    pub client: &'static str,
+    pub api: &'static str,
     speaks: &'static [i16],
-    cannot: Vec<&'static str>,
+    pub cannot: Vec<&'static str>,
     /// Whether the broker has no version of the API at all.
     #[serde(skip)]
-    lacks_api: bool,
+    pub lacks_api: bool,
+}
+
+/// A task, and the clients that a bug keeps from it.
+pub(crate) type Lockout = (&'static str, Vec<&'static str>);
+
+/// The task that comes before all others.
+const CONNECT: &str = "connect";
+
+/// Each bundled client, as `name@version`.
+pub(crate) fn clients() -> impl Iterator<Item = &'static str> {
+    CLIENTS.keys().map(String::as_str)
 }
 
 /// Uses only the versions that the run showed the broker to lack, so a run of some cases may name fewer clients.
@@ -98,6 +109,19 @@ pub fn sentences(row: &Row) -> Vec<String> {
 
 /// Names the clients that a bug keeps from connecting, writing or reading with their defaults. `all` has the broker's outcomes.
 pub(crate) fn locked_out(bug: &[&Outcome], all: &[&Outcome]) -> Option<String> {
+    let (task, clients) = lockouts(bug, all)?.into_iter().next()?;
+    Some(match task {
+        CONNECT => format!("Each connection of {} starts with this request.", products(&clients)),
+        _ => format!("{} cannot {task}.", products(&clients)),
+    })
+}
+
+/// The most basic task comes first.
+pub(crate) fn lockouts(bug: &[&Outcome], all: &[&Outcome]) -> Option<Vec<Lockout>> {
+    let those = |task, is_meant: &dyn Fn(&Client) -> bool| {
+        let clients = Vec::from_iter(CLIENTS.iter().filter(|(_, client)| is_meant(client)).map(|(name, _)| &**name));
+        (!clients.is_empty()).then_some((task, clients))
+    };
     let one = bug[0];
     let way = Way::of(one).filter(|_| one.level == Level::Must && one.class.is_some() && one.race().is_none())?;
     let api = one.failed_api();
@@ -123,25 +147,25 @@ pub(crate) fn locked_out(bug: &[&Outcome], all: &[&Outcome]) -> Option<String> {
         let newer =
             bug.iter().filter(is_newer).map(|outcome| outcome.version).min().filter(|_| !matches!(way, Way::Error(_)));
         let fails = |version: &i16| versions.contains(version) || newer.is_some_and(|first| *version >= first);
-        let clients = products(|client| client.opens_with.get(api).is_some_and(fails))?;
-        return Some(format!("Each connection of {clients} starts with this request."));
+        return Some(vec![those(CONNECT, &|client| client.opens_with.get(api).is_some_and(fails))?]);
     }
     let sends_it = |client: &Client| {
         let chosen = client.speaks.get(api).and_then(|own| own.iter().rfind(|version| offered.contains(**version)));
         chosen.is_some_and(|version| versions.contains(version))
     };
-    BASIC.into_iter().find_map(|task| {
+    let of_task = |task| {
         let needs_it = |client: &Client| client.needs.get(task).is_some_and(|apis| apis.iter().any(|one| one == api));
-        Some(format!("{} cannot {task}.", products(|client| sends_it(client) && needs_it(client))?))
-    })
+        those(task, &|client| sends_it(client) && needs_it(client))
+    };
+    Some(BASIC.into_iter().filter_map(of_task).collect())
 }
 
-/// Lists some clients by the names of their products. One has its version if another of its releases is not among them.
-fn products(is_meant: impl Fn(&Client) -> bool) -> Option<String> {
+/// Names some clients by their products, the common ones first. One has its version if another of its releases is not among them.
+pub(crate) fn product_names(meant: &[&str]) -> Vec<String> {
     let mut releases: BTreeMap<&str, Vec<(&str, bool)>> = BTreeMap::new();
-    for (peer, client) in CLIENTS.iter() {
+    for peer in clients() {
         let (name, version) = base::pattern::name_and_version(peer);
-        releases.entry(names::product(name).unwrap_or(name)).or_default().push((version, is_meant(client)));
+        releases.entry(names::product(name).unwrap_or(name)).or_default().push((version, meant.contains(&peer)));
     }
     let mut named = Vec::new();
     for (product, releases) in releases {
@@ -153,10 +177,15 @@ fn products(is_meant: impl Fn(&Client) -> bool) -> Option<String> {
         );
     }
     named.sort();
-    let mut names = Vec::from_iter(named.into_iter().map(|(_, name)| name));
+    named.into_iter().map(|(_, name)| name).collect()
+}
+
+/// The same for a short sentence.
+fn products(meant: &[&str]) -> String {
+    let mut names = product_names(meant);
     if names.len() > NAMED {
         let more = names.split_off(NAMED - 1).len();
         names.push(counted(more, "other client"));
     }
-    (!names.is_empty()).then(|| listed(&Vec::from_iter(names.iter().map(String::as_str)), "and"))
+    listed(&Vec::from_iter(names.iter().map(String::as_str)), "and")
 }

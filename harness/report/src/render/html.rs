@@ -6,6 +6,7 @@
 //! link. The text of a case appears once per deviating peer. It names no case of a severe fault that is not reported.
 
 mod cards;
+mod clients;
 mod configs;
 mod evident;
 mod grid;
@@ -31,7 +32,7 @@ use crate::summary::matrix::{Column, Counts};
 use crate::summary::success::Success;
 use crate::summary::{PeerSummary, RoleSummary, Summary};
 use crate::words::{self, deviates, id_text, plural, sign, word};
-use crate::{Dates, NON_AFFILIATION};
+use crate::{Dates, Merged, NON_AFFILIATION};
 use base::case::expect::Path;
 use base::case::input::Input;
 use base::peer::{is_withheld, public_class};
@@ -55,11 +56,12 @@ const PEERS_IN_FULL: usize = 20;
 
 /// The text of `index.html`.
 pub fn render(summary: &Summary, cases: &BTreeMap<String, CaseInfo>) -> String {
-    render_dated(summary, cases, &Dates::new())
+    render_merged(summary, cases, &Merged::default())
 }
 
 /// Like [`render`], for a merged run.
-pub(crate) fn render_dated(summary: &Summary, cases: &BTreeMap<String, CaseInfo>, dates: &Dates) -> String {
+pub(crate) fn render_merged(summary: &Summary, cases: &BTreeMap<String, CaseInfo>, merged: &Merged) -> String {
+    let Merged { dates, pairs } = merged;
     let evident = Evident::of(summary);
     let (ran, not_run) = summary.ran_and_not_run();
     let outcomes = summary.rows().flat_map(|row| row.outcomes());
@@ -79,6 +81,10 @@ pub(crate) fn render_dated(summary: &Summary, cases: &BTreeMap<String, CaseInfo>
         started: summary.run.started.as_deref().filter(|_| dates.is_empty()),
         spec: specification(summary, &evident),
         product,
+        forecast: only.map(|row| crate::summary::clients::lines(&row.forecasts)).unwrap_or_default(),
+        clients: clients::Table::of(summary, |client, broker| {
+            pairs.get(&(client.to_owned(), broker.to_owned())).copied()
+        }),
         configs: configs::of(summary),
         level: word(summary.run.level),
         non_affiliation: NON_AFFILIATION,
@@ -129,6 +135,8 @@ struct Page<'a> {
     spec: Option<String>,
     /// The verdict and the findings, if there is only one peer.
     product: Option<Product>,
+    forecast: Vec<crate::summary::clients::Line<'a>>,
+    clients: Option<clients::Table>,
     configs: Option<configs::Table<'a>>,
     level: String,
     non_affiliation: &'a str,

@@ -107,6 +107,8 @@ impl Summary<'_> {
             unlike_kafka: &'a [crate::summary::unlike::Line<'a>],
             #[serde(skip_serializing_if = "Vec::is_empty")]
             clients_shut_out: Vec<shut_out::ShutOut>,
+            #[serde(skip_serializing_if = "<[_]>::is_empty")]
+            clients: &'a [crate::summary::clients::Forecast],
             #[serde(skip_serializing_if = "BTreeMap::is_empty")]
             profiles: BTreeMap<String, Conformance>,
             #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -144,6 +146,7 @@ impl Summary<'_> {
                 result: &row.success,
                 verdict: crate::summary::verdict::sentence(row),
                 clients_shut_out: shut_out::of(row),
+                clients: &row.forecasts,
                 apis,
             }
         }

@@ -19,6 +19,9 @@ pub(in crate::cmd) struct TermArgs {
     /// Whether `verify` repeats some cases of a bundle. Its user needs no verdict on them, and no next step.
     #[arg(skip)]
     pub is_sample: bool,
+    /// The report of the broker that the server imitates for a client.
+    #[arg(skip)]
+    pub like: Option<PathBuf>,
     /// Run the checks of this profile, and exit with 0 only if the peer is conformant; repeatable. Each role has `core`.
     /// `all` demands `core` and whatever else the peer offers. NAME@EDITION chooses an edition (see docs/profiles.md)
     #[arg(long, value_name = "NAME", value_delimiter = ',')]

@@ -11,8 +11,9 @@ use crate::wire::port;
 
 const NAMES: [&str; 6] = ["port", "port2", "port3", "sasl_port", "scram_port", "tls_port"];
 
-/// Below the ports that Linux and macOS give to outgoing connections. One of those could take the port of a killed node.
-const RANGE: Range<u16> = 12_000..27_000;
+/// Below the ports of the suite's own servers, and those that Linux and macOS give to outgoing connections. One of those
+/// could take the port of a killed node.
+const RANGE: Range<u16> = 12_000..20_000;
 
 /// Listens on a random free port of [`RANGE`].
 fn take_port() -> io::Result<TcpListener> {

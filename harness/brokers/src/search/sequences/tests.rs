@@ -1,3 +1,5 @@
+use std::sync::LazyLock;
+
 use messages::owned::{
     CreateAclsRequest, DeleteAclsRequest, FetchRequest, JoinGroupRequest, MetadataRequest, ProduceRequest,
     ShareAcknowledgeRequest,
@@ -8,6 +10,8 @@ use super::view::Names;
 use super::*;
 use crate::Consent;
 use crate::search::difference::in_views;
+
+static SAMPLES: LazyLock<Vec<Sequence>> = LazyLock::new(|| samples(definitions::bundled(), 1500).collect());
 
 /// Each value of a body that is no struct and no array, after its field.
 fn leaves<'j>(field: &'j str, json: &'j Json) -> Vec<(&'j str, &'j Json)> {
@@ -22,7 +26,7 @@ fn leaves<'j>(field: &'j str, json: &'j Json) -> Vec<(&'j str, &'j Json)> {
 fn sequences_name_only_their_own_resources() {
     let protocol = definitions::bundled();
     let common = Common::all(protocol);
-    for sequence in samples(protocol, 1500) {
+    for sequence in &*SAMPLES {
         for one in sequence.moves.iter().chain(&sequence.cleanup(protocol, &common)) {
             let spec = protocol.api(one.api, codec::MessageKind::Request).unwrap();
             let fields = spec.fields.iter().chain(spec.structs.values().flat_map(|inner| &inner.fields));
@@ -46,7 +50,7 @@ fn sequences_name_only_their_own_resources() {
 
 #[test]
 fn joins_vary_within_their_bounds() {
-    let all = Vec::from_iter(samples(definitions::bundled(), 1500));
+    let all = &*SAMPLES;
     let joins = all.iter().flat_map(|sequence| &sequence.moves).filter(|one| one.api == JoinGroupRequest::API);
     let varied = Vec::from_iter(joins.filter(|one| one.oddity.contains("Protocols")).map(|one| &one.body["Protocols"]));
     assert!(
@@ -68,7 +72,7 @@ fn without_the_consent_no_batch_is_broken() {
 
 #[test]
 fn sequences_reach_each_protocol_the_guest_and_each_config() {
-    let all = Vec::from_iter(samples(definitions::bundled(), 1500));
+    let all = &*SAMPLES;
     let moves = || all.iter().flat_map(|sequence| &sequence.moves);
     assert!(all.iter().any(|sequence| sequence.sends(JoinGroupRequest::API) && sequence.sends(ConsumerGroupHeartbeatRequest::API)));
     assert!(moves().any(|one| one.api == ShareAcknowledgeRequest::API && one.is_of_guest));
@@ -81,7 +85,7 @@ fn sequences_reach_each_protocol_the_guest_and_each_config() {
 
 #[test]
 fn sequences_have_the_shapes_of_real_traffic() {
-    let all = Vec::from_iter(samples(definitions::bundled(), 300));
+    let all = &SAMPLES[..300];
     let partitions = |one: &Move, topics: &str, list: &str| one.body[topics][0][list].as_array().map_or(0, Vec::len);
     let fills = |sequence: &&Sequence| {
         sequence.moves.iter().take(3).any(|one| partitions(one, "TopicData", "PartitionData") > 1)

@@ -106,6 +106,10 @@ impl Model {
         self.may(call, if kind == TRANSACTION { access::TRANSACTION } else { access::GROUP }, key)
     }
 
+    fn cluster_id(&self) -> String {
+        if self.predecessors == 0 { CLUSTER.to_owned() } else { format!("{CLUSTER}-{}", self.predecessors + 1) }
+    }
+
     fn rack(&self, node: i32) -> Option<String> {
         self.has_racks.then(|| format!("rack-{node}"))
     }
@@ -158,7 +162,7 @@ impl Model {
         let brokers = self.addresses.keys().map(|node| self.broker(*node)).collect();
         let mut answer = MetadataResponse {
             brokers,
-            cluster_id: Some(CLUSTER.into()),
+            cluster_id: Some(self.cluster_id()),
             controller_id: self.up[0],
             topics,
             ..default()
@@ -182,7 +186,7 @@ impl Model {
             let MetadataResponseBroker { node_id, host, port, rack } = self.broker(*node);
             DescribeClusterBroker { broker_id: node_id, host, port, rack, is_fenced: false }
         });
-        let (cluster_id, controller_id) = (CLUSTER.into(), self.up[0]);
+        let (cluster_id, controller_id) = (self.cluster_id(), self.up[0]);
         let mut response =
             DescribeClusterResponse { cluster_id, controller_id, brokers: brokers.collect(), ..default() };
         if request.include_cluster_authorized_operations {
@@ -271,7 +275,7 @@ impl Model {
             _ if call.version.0 >= 3 && !is_named => Err(ErrorCode::INVALID_REQUEST),
             (None, -1) => Ok(()),
             (None, _) | (_, -1) => Err(ErrorCode::INVALID_REQUEST),
-            expected => require(expected == (Some(CLUSTER), call.node), ErrorCode::REBOOTSTRAP_REQUIRED),
+            expected => require(expected == (Some(&*self.cluster_id()), call.node), ErrorCode::REBOOTSTRAP_REQUIRED),
         };
         if let Err(error_code) = done {
             return ApiVersionsResponse { error_code, ..default() };

@@ -67,6 +67,17 @@ pub enum Change {
     /// Likewise, until `StartAll`.
     StopAll,
     StartAll,
+    /// The connections that are open get no further response, and nothing tells the client.
+    LoseConnections,
+    /// Another cluster is at the same addresses. It has the same topics with other ids, and no records, groups or producers.
+    ReplaceCluster,
+}
+
+impl Change {
+    /// Whether the topic has lost records afterwards.
+    pub fn removes_records(self) -> bool {
+        matches!(self, Change::Recreate | Change::ReplaceCluster | Change::Truncate(_) | Change::DeleteBefore(_))
+    }
 }
 
 /// What tells an orderly rebalance from another.
@@ -168,6 +179,12 @@ impl Model {
             Change::Outage(millis) => self.restart_after(name, Duration::from_millis(millis)),
             Change::StopAll => self.restart_after(name, FOR_GOOD),
             Change::StartAll => self.restart_after(name, Duration::ZERO),
+            Change::LoseConnections => self.is_losing_connections = true,
+            Change::ReplaceCluster => {
+                self.undergo(name, Change::Recreate);
+                (self.groups, self.transactions, self.sessions) = Default::default();
+                (self.predecessors, self.is_disconnecting) = (self.predecessors + 1, true);
+            }
         }
     }
 

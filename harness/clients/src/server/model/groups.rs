@@ -171,7 +171,8 @@ impl Model {
         if id.is_empty() {
             return Ok(refusal(ErrorCode::INVALID_GROUP_ID));
         }
-        if !(6_000..=1_800_000).contains(&asked.session_timeout_ms) {
+        let timeouts = self.limit("group.min.session.timeout.ms")..=self.limit("group.max.session.timeout.ms");
+        if !timeouts.contains(&asked.session_timeout_ms.into()) {
             return Ok(refusal(ErrorCode::INVALID_SESSION_TIMEOUT));
         }
         self.coordinates(call, cluster::GROUP, id)?;

@@ -156,11 +156,17 @@ pub trait Api: Request {
 /// A request of any [`Api`].
 pub trait AnyRequest: Any {
     fn respond(&self, model: &mut Model, call: &mut Call) -> Box<dyn AnyResponse>;
+
+    fn body(&self, version: ApiVersion) -> Result<Vec<u8>, EncodeErrorKind>;
 }
 
 impl<R: Api> AnyRequest for R {
     fn respond(&self, model: &mut Model, call: &mut Call) -> Box<dyn AnyResponse> {
         Box::new(self.answer(model, call))
+    }
+
+    fn body(&self, version: ApiVersion) -> Result<Vec<u8>, EncodeErrorKind> {
+        self.encode(version)
     }
 }
 
@@ -286,6 +292,12 @@ pub struct Model {
     pub has_ended: bool,
     /// Whether the server has yet to close all connections.
     pub is_disconnecting: bool,
+    /// Whether it has yet to stop serving them.
+    pub is_losing_connections: bool,
+    /// How many clusters were at these addresses before this one.
+    predecessors: usize,
+    /// The values of [`contract::LIMITS`] that are not the defaults.
+    limits: BTreeMap<String, i64>,
     /// When the last outage of the whole cluster ends.
     down_until: Option<Instant>,
     /// Whether the server has yet to tell its listeners of that outage.
@@ -307,6 +319,19 @@ impl Model {
             transaction_version: 2,
             ..default()
         }
+    }
+
+    pub fn set_limits(&mut self, limits: &BTreeMap<String, i64>) {
+        self.limits = limits.clone();
+        // Topics inherit this one.
+        let largest = limits.get_key_value("message.max.bytes").map(|(name, size)| (name.clone(), size.to_string()));
+        self.settings.entry((catalog::BROKER, String::new())).or_default().extend(largest);
+    }
+
+    /// The value of one of [`contract::LIMITS`].
+    fn limit(&self, name: &str) -> i64 {
+        let usual = || contract::LIMITS.iter().find(|(own, _)| *own == name).map(|(_, value)| value);
+        *self.limits.get(name).or_else(usual).expect("the model asks only for limits")
     }
 
     /// Applies the timeouts that have passed.

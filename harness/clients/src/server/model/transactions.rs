@@ -9,8 +9,6 @@ use messages::owned::{add_partitions_to_txn_response::*, describe_transactions_r
 use super::cluster::TRANSACTION;
 use super::{Call, Done, Model, Place, access, default, each, grouped, millis, require};
 
-/// The longest that a transaction may stay open, in milliseconds.
-const LONGEST_MS: i32 = 900_000;
 /// The last epoch that a producer gets. The one after it is kept for the markers that fence it.
 const LAST_EPOCH: i16 = i16::MAX - 1;
 const NO_PRODUCER: Producer = (-1, -1);
@@ -93,7 +91,8 @@ impl Model {
         let Some(name) = &asked.transactional_id else { return Ok(issue(&mut self.producers)) };
         let timeout_ms = asked.transaction_timeout_ms;
         self.serves_transaction(call, name)?;
-        require((1..=LONGEST_MS).contains(&timeout_ms), ErrorCode::INVALID_TRANSACTION_TIMEOUT)?;
+        let timeouts = 1..=self.limit("transaction.max.timeout.ms");
+        require(timeouts.contains(&timeout_ms.into()), ErrorCode::INVALID_TRANSACTION_TIMEOUT)?;
         if !self.transactions.contains_key(name) {
             let (id, epoch) = issue(&mut self.producers);
             self.transactions.insert(name.clone(), Transaction { id, epoch, timeout_ms, ..default() });

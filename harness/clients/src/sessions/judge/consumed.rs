@@ -46,7 +46,7 @@ struct Reader<'r> {
     log: usize,
     places: BTreeMap<i32, Place>,
     members: BTreeMap<Who, Member>,
-    /// Whether the client has told its application of an error since the log was replaced.
+    /// Whether the client has told its application of an error since the log was replaced or damaged.
     is_warned: bool,
     /// The index of the current event.
     at: usize,
@@ -69,7 +69,7 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     // Whether the last commit succeeded, and whether the fault struck it.
     let (mut commit, mut is_struck) = (None, false);
     for (at, event) in ran.events.iter().enumerate() {
-        reader.is_warned |= reader.log > 0 && event.is_report();
+        reader.is_warned |= (reader.log > 0 || plan.has_damage()) && event.is_report();
         reader.at = at;
         match event {
             Event::Moved(only, next) => (0..plan.partitions * plan.topics as i32)
@@ -77,7 +77,7 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
                 .for_each(|at| {
                     reader.places.insert(at, Place { next: *next, ..Place::default() });
                 }),
-            Event::Changed(Change::Recreate) => reader.cut(0),
+            Event::Changed(Change::Recreate | Change::ReplaceCluster) => reader.cut(0),
             Event::Changed(Change::Truncate(offset)) => reader.cut(*offset),
             Event::Changed(Change::DeleteBefore(_)) => reader.log += 1,
             Event::Call { who, op, .. } if op == "open" && plan.traffic.is_some() => {

@@ -49,7 +49,9 @@ fn check_retries(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
 
 fn check_pause(ran: &Ran) -> Result<(), Wrong> {
     let from_pause = ran.events.iter().enumerate().skip_while(|(_, event)| !event.is_done("pause"));
-    for (at, event) in from_pause.take_while(|(_, event)| !event.is_done("resume")) {
+    // A member asks for its offsets when it gets partitions, and a pause need not outlast their return.
+    let ends_pause = |event: &Event| event.is_done("resume") || matches!(event, Event::Asked(_));
+    for (at, event) in from_pause.take_while(|(_, event)| !ends_pause(event)) {
         if let Event::Polled(_, polled) = event
             && let Some(record) = polled.records.iter().find(|record| record.partition == 0)
         {

@@ -1,6 +1,7 @@
 //! Compares what a producer told its application with the log.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::Wrong;
 use crate::server::model::{Change, Standing, Stored};
@@ -33,6 +34,12 @@ impl Written<'_> {
     /// Whether a copy lies below one of the two ends of its partition.
     fn is_below(&self, ends: &[End], end: fn(&End) -> i64) -> bool {
         self.copies.iter().any(|((_, partition), copy)| ends.get(*partition as usize).map(end) > Some(copy.offset))
+    }
+
+    /// Whether it has a copy at these offsets, and a later one.
+    fn is_repeated_after(&self, partition: i32, offsets: &Range<i64>) -> bool {
+        let is_there = |((_, of), copy): &((usize, i32), &Stored)| *of == partition && offsets.contains(&copy.offset);
+        self.copies.first().is_some_and(is_there) && self.copies.len() > 1
     }
 
     fn told(&self) -> String {
@@ -91,7 +98,7 @@ fn ends_after(ran: &Ran, at: usize) -> Option<&[End]> {
 pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     let (mut records, mut flushed, mut transactions) = (Vec::new(), 0, Vec::<Transaction>::new());
     let mut offsets: Vec<&Offsets> = Vec::new();
-    let mut is_evicted = false;
+    let (mut is_evicted, mut accepted) = (false, Vec::new());
     let all_copies = copies(ran);
     for (at, event) in ran.events.iter().enumerate() {
         match (event, transactions.last_mut()) {
@@ -121,6 +128,7 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
             }
             (Event::Changed(Change::Evict), _) => is_evicted = plan.uses(Feature::MemberOffsets),
             (Event::Committed(all), _) => offsets.push(all),
+            (Event::Accepted(ranges), _) => accepted.extend((0..).zip(ranges)),
             (Event::Corrupt { .. }, _) => return Err(Wrong::new(Class::WrongValue, Kind::CorruptBatch, at)),
             _ => {}
         }
@@ -131,6 +139,9 @@ pub(super) fn check(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
         let is_once = is_idempotent || record.copies.iter().any(|(_, copy)| copy.is_idempotent);
         let wrong = |(class, what): (Class, Kind)| Wrong::new(class, what, record.at).about(record.told());
         check_record(record, is_once).map_err(wrong)?;
+        if accepted.iter().any(|(partition, offsets)| record.is_repeated_after(*partition, offsets)) {
+            return Err(wrong((Class::WrongValue, Kind::RepeatedBatch)));
+        }
         if record.is_acknowledged()
             && ends_after(ran, record.at).is_some_and(|ends| !record.is_below(ends, |end| end.written))
         {

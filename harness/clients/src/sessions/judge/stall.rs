@@ -40,8 +40,9 @@ pub(super) fn symptom(plan: &Plan, ran: &Ran, at: usize, what: &str) -> Symptom 
 
 /// The symptom of a client that the longer try has shown to be stuck.
 pub(super) fn for_good(plan: &Plan, ran: &Ran, at: usize, what: &str) -> Symptom {
+    let how = if plan.has_damage() { "in silence after a damaged response" } else { "on a healthy cluster" };
     Symptom {
-        text: Some(format!("stuck for {} s on a healthy cluster: {what}", STUCK.as_secs())),
+        text: Some(format!("stuck for {} s {how}: {what}", STUCK.as_secs())),
         stall: Some(Stall { stuck: true, ..last_requests(plan, ran, at) }),
         ..symptom(plan, ran, at, what)
     }

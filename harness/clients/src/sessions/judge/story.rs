@@ -30,7 +30,7 @@ pub(super) fn of(plan: &Plan, ran: &Ran, wrong: &Wrong) -> (Vec<String>, Vec<Fra
     let fault = fault.unwrap_or(lines.len().saturating_sub(AFTER));
     let is_near =
         |index: usize| (fault.saturating_sub(BEFORE)..fault + AFTER).contains(&index) || index + LAST >= lines.len();
-    let (mut told, mut frames) = (vec![conditions(plan)], Vec::new());
+    let (mut told, mut frames) = (vec![conditions(plan, ran)], Vec::new());
     for (index, line) in lines.iter().enumerate() {
         if !is_near(index) {
             told.push("...".to_owned());
@@ -88,12 +88,15 @@ fn frames_of(exchange: &Exchange, note: &str) -> Vec<Frame> {
 }
 
 /// What somebody needs to know to repeat the finding on a real cluster.
-fn conditions(plan: &Plan) -> String {
+fn conditions(plan: &Plan, ran: &Ran) -> String {
     let mut parts = vec![format!("3 nodes, {}", show::text::counted(plan.partitions as usize, "partition"))];
     if plan.topics > 1 {
         parts[0] += &format!(" in each of {} topics, numbered through", plan.topics);
     }
     parts.extend(plan.release.iter().map(|release| format!("they offer the versions of Apache Kafka {release}")));
+    parts.extend(plan.dialect.caps.iter().map(|(api, versions)| format!("{api}={versions}")));
+    parts.extend(plan.dialect.limits.iter().map(|(name, value)| format!("{name}={value}")));
+    parts.extend(ran.shown.iter().map(ToString::to_string));
     let flowing =
         plan.traffic.filter(|_| plan.steps.iter().any(|step| matches!(step, Step::Run(_) | Step::AwaitFaults)));
     parts.extend(flowing.map(|traffic| format!("each partition gets {} records every 100 ms", traffic.records)));

@@ -6,6 +6,7 @@ use codec::ApiVersion;
 use serde_json::Value as Json;
 
 use super::{Over, Player};
+use crate::sessions::damage::Damage;
 use crate::sessions::fault::{Effect, Fault, Lasts};
 use crate::sessions::record::Event;
 use base::peer::Answer;
@@ -39,8 +40,12 @@ impl Player<'_> {
     /// Whether this is the second try, and nothing in the cluster holds the client up any longer.
     fn waits_longer(&self) -> bool {
         let is_reported = self.watch.seen().is_reported;
-        let lasts =
-            |fault: &Fault| fault.effect == Effect::Never || fault.lasts == Lasts::UntilReported && !is_reported;
+        let lasts = |fault: &Fault| match fault.effect {
+            // The client waits for bytes that never come, until a timeout of its own.
+            Effect::Never | Effect::Damage(Damage::Size) => true,
+            Effect::Damage(_) => false,
+            _ => fault.lasts == Lasts::UntilReported && !is_reported,
+        };
         let is_healthy = self.leaderless.is_empty() && !self.plan.has_fault(lasts) && !self.has_closed_member();
         self.is_patient && is_healthy && !self.server.is_down() && !self.may_have_ended()
     }

@@ -1,0 +1,134 @@
+//! Each thing that an application does meets each event, and each state in which its client waits.
+
+// An id ends with `ACTION-meets-SITUATION`. An action has two halves, and the situation begins between them:
+//
+// - `flush`, `finish`, `close`: A producer has records. It then flushes, closes in an orderly way, or closes at once.
+// - `commit`, `abort`: A transaction ends without a flush.
+// - `pause`: A consumer pauses a partition that gets records, and resumes it later.
+// - `seek`, `position`, `close`: A consumer has records waiting, and then makes this call.
+//
+// Each situation ends by itself:
+//
+// - `new-leaders`, `new-coordinators`, `lost-node`, `disconnect`, `restart`, `grown-topic`: The cluster changes.
+// - `rebalance`, `eviction`, `newcomer`: The group rebalances or drops the member, or a second one joins and leaves.
+// - `backoff`, `slow-response`: The client's writes or reads get a retriable error for 1.5 s, or one is answered late.
+// - `linger`: The producer would wait 4 s for more records.
+
+use codec::ErrorCode;
+use messages::owned::{FetchRequest, ProduceRequest, Request as _};
+
+use super::changes::watchful;
+use super::fault::{Effect, Fault, Lasts};
+use super::plan::Step::{self, Change as Undergo, *};
+use super::plan::{Lookup, Plan, Who};
+use super::works::{ABORT, COMMIT, Work};
+use super::{About, SessionCase};
+use crate::server::model::Change::*;
+use base::peer::session::Feature;
+
+/// Longer than a client takes to close, and shorter than the suite waits for that.
+const LINGER_MS: u64 = 4_000;
+
+struct Action {
+    name: &'static str,
+    before: Vec<Step>,
+    after: Vec<Step>,
+}
+
+struct Situation {
+    name: &'static str,
+    told: &'static str,
+    /// It has only what the situation needs.
+    plan: Plan,
+}
+
+fn actions(work: Work) -> Vec<Action> {
+    let action =
+        |name, before: &[Step], after: &[&[Step]]| Action { name, before: before.to_vec(), after: after.concat() };
+    let (going_on, consumer) = (&*work.going_on(), Who::Consumer);
+    if work.has_transactions() {
+        let end = |name, transaction| action(name, &[], &[&[TransactUnflushed(transaction), Transact(COMMIT)]]);
+        return vec![end("commit", COMMIT), end("abort", ABORT)];
+    } else if work.is_producer() {
+        return vec![
+            action("flush", &[Send], &[&[Send, Flush]]),
+            action("finish", &[Send], &[&[Send, Finish]]),
+            action("close", &[Send], &[&[Send, Pause(100)], &work.restart(), &[Send, Flush]]),
+        ];
+    }
+    // A member can resume only a partition that it has.
+    let wait = if work.is_member() { Stay(0) } else { Linger(300) };
+    let pause = action("pause", &[SetPaused(true), Append, Drain], &[&[wait, SetPaused(false)], going_on]);
+    if work.is_member() {
+        // The closed member may have failed to leave, and its successor is not to wait for its timeout.
+        let restart = [Close(consumer), Undergo(Evict), Join(consumer)];
+        return vec![pause, action("close", &[Append], &[&restart, going_on])];
+    }
+    vec![
+        pause,
+        action("seek", &[Append], &[&[Seek(1), Drain], going_on]),
+        action("position", &[Append], &[&[LookUp(Lookup::Position)], going_on]),
+        action("close", &[Append], &[&work.restart(), going_on]),
+    ]
+}
+
+fn situations(work: Work, api: &str) -> Vec<Situation> {
+    let with = |steps: &[Step]| Plan { steps: steps.to_vec(), ..work.blank() };
+    let change = |name, told, change| Situation { name, told, plan: with(&[Undergo(change)]) };
+    let waits = |name, told, fault| {
+        let steps: &[Step] = if work.is_producer() { &[Arm] } else { &[Arm, Append, AwaitFaults] };
+        Situation { name, told, plan: Plan { faults: vec![fault], ..with(steps) } }
+    };
+    let mut all = vec![
+        change("new-leaders", "the leaders move", MoveLeaders),
+        change("lost-node", "a node stops", StopNode),
+        change("disconnect", "all connections close", Disconnect),
+        change("restart", "the whole cluster restarts", Outage(1_000)),
+        waits("slow-response", "a response is late", Fault::new(api, Effect::Late)),
+    ];
+    let code = if work.is_producer() { ErrorCode::NOT_ENOUGH_REPLICAS } else { ErrorCode::OFFSET_NOT_AVAILABLE };
+    all.push(waits(
+        "backoff",
+        "it waits to retry",
+        Fault { lasts: Lasts::SPELL, ..Fault::new(api, Effect::Error(code.0)) },
+    ));
+    if work.is_member() || work.has_transactions() {
+        all.push(change("new-coordinators", "the coordinators move", MoveCoordinators));
+    }
+    if work.is_member() {
+        let visit = [Join(Who::Second), Stay(0), Close(Who::Second)];
+        all.extend([
+            change("rebalance", "its group rebalances", Rebalance),
+            change("eviction", "its group drops it", Evict),
+            Situation { name: "newcomer", told: "a second member joins and leaves", plan: with(&visit) },
+            Situation {
+                name: "grown-topic",
+                told: "its topic grows",
+                plan: watchful(with(&[Undergo(Grow), Linger(2_500)])),
+            },
+        ]);
+    }
+    if work.is_producer() {
+        let plan = with(&[Pause(300)]).needing(Feature::Linger).with("linger_ms", LINGER_MS);
+        all.push(Situation { name: "linger", told: "it lingers for more records", plan });
+    }
+    all
+}
+
+pub fn cases() -> Vec<SessionCase> {
+    let mut cases = Vec::new();
+    for work in [Work::Producer, Work::Idempotent, Work::Commit, Work::Consumer, Work::Group, Work::NewMember] {
+        let api = if work.is_producer() { ProduceRequest::API } else { FetchRequest::API };
+        for Situation { name, told, plan } in situations(work, api) {
+            for action in actions(work) {
+                let steps = [&*work.start(), &action.before, &plan.steps, &action.after].concat();
+                let mut plan = Plan { steps, ..plan.clone() };
+                plan.needs.extend(plan.used_features());
+                let slug = format!("{}-meets-{name}", action.name);
+                let when = format!(", and keeps the promise of the call \"{}\" while {told}", action.name);
+                cases.push(work.case(&About::new(api, "guide:network"), (&slug, &when), plan).always());
+            }
+        }
+    }
+    cases
+}

@@ -87,8 +87,8 @@ def event_of(case: dict[str, Any], steps: list[Step]) -> str:
     """Names what happens beside the faults. `trial.py` and `traffic.py` have the scripts."""
     if "traffic" in case:
         return "traffic"
-    if "dialect" in case:
-        return "dialect"
+    if any(one["error"] or not one["class"].lstrip("-").isdigit() for one in case.get("dialect", {}).get("deviations", [])):
+        return "deviation"
     if "release" in case:
         return "release"
     names = [name for name, _ in steps]
@@ -161,6 +161,10 @@ class Case:
     harm: str | None = None
     # Only a case with traffic is followed step by step.
     steps: tuple[Step, ...] = ()
+    # The highest version of some APIs, as ids spell them.
+    caps: tuple[tuple[str, int], ...] = ()
+    # The number that each response has in some fields, such as `JoinGroup.ThrottleTimeMs`.
+    deviations: tuple[tuple[str, int], ...] = ()
 
     @staticmethod
     def load(case_id: str) -> "Case":
@@ -168,6 +172,7 @@ class Case:
         case = check["case"]
         steps = list(map(named, case["steps"]))
         faults = tuple(map(fault_of, case.get("faults", [])))
+        dialect, event = case.get("dialect", {}), event_of(case, steps)
         starts_armed = next(name for name, _ in steps if name in ("arm", "open", "join")) == "arm"
         return Case(
             case_id, slug_of(check["api"]), check["version"], case["work"], case.get("transaction_version", 1),
@@ -177,7 +182,9 @@ class Case:
             is_quiet=case.get("quiet", False),
             # An application's first round takes the place of the requests that a fault skips.
             is_armed_at_start=starts_armed and not any(fault.skip for fault in faults),
-            event=event_of(case, steps),
+            event=event,
+            caps=tuple((slug_of(api), int(versions.split("-")[-1])) for api, versions in dialect.get("caps", {}).items()),
+            deviations=tuple((one["field"], int(one["class"])) for one in dialect.get("deviations", []) if not event),
             steps=tuple(map(frozen, case["steps"])) if "traffic" in case else (),
         )
 

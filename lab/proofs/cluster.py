@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import struct
+import sys
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
@@ -27,6 +28,15 @@ NEAREST = 1
 def change(struct: Struct, **fields: Any) -> None:
     """Sets those of the fields that the struct has in its version."""
     struct.update({name: value for name, value in fields.items() if name in struct})
+
+
+def deviate(struct: Struct, path: list[str], number: int) -> None:
+    """Sets the field at the end of a path through lists."""
+    first, *rest = path
+    if not rest:
+        change(struct, **{first: number})
+    for inner in struct.get(first) or [] if rest else []:
+        deviate(inner, rest, number)
 
 
 async def refuse(asked: Message, forward: Forward, code: ErrorCode, is_applied: bool = False) -> Message:
@@ -151,10 +161,14 @@ class Cluster:
             raise
         is_astray = request.slug in OF_COORDINATORS + OF_TRANSACTIONS and node != self.coordinator
         response = await (refuse(request, forward, ErrorCode.not_coordinator) if is_astray else self.fault(node, request, forward))
+        for field, number in self.case.deviations:
+            api, *path = field.split(".")
+            if messages.slug_of(api) == response.slug:
+                deviate(response.body, path, number)
         return self.damage(node, request, response)
 
     def highest(self, key: int) -> int:
-        highest = kio_schemas.versions(key)[-1]
+        highest = min(kio_schemas.versions(key)[-1], dict(self.case.caps).get(SLUGS[key], sys.maxsize))
         return min(highest, self.case.version) if SLUGS[key] == self.case.api else highest
 
     async def adjust_request(self, asked: Message) -> None:

@@ -43,6 +43,7 @@ mod options;
 mod overwriting;
 mod owner;
 mod pages;
+mod pairs;
 mod privacy;
 mod profiles;
 mod promises;

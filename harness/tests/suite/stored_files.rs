@@ -178,6 +178,13 @@ fn a_bundle_of_format_14_has_only_data() {
 }
 
 #[test]
+fn results_of_format_16_have_what_a_broker_offers() {
+    let results = Results::from_jsonl(read(format!("{RELEASES}/format-16/results.jsonl")).as_bytes()).unwrap();
+    let offers = results.peers[0].offers.as_ref().unwrap();
+    assert_eq!((&*offers.versions["Metadata"], offers.limits["message.max.bytes"]), ("1-9", 300_000));
+}
+
+#[test]
 fn results_of_format_15_have_the_values_that_are_unlike_apache_kafkas() {
     let results = Results::from_jsonl(read(format!("{RELEASES}/format-15/results.jsonl")).as_bytes()).unwrap();
     let unlike = Vec::from_iter(results.outcomes.iter().flat_map(|outcome| &outcome.unlike_kafka));

@@ -52,9 +52,9 @@ impl Damage {
         }
     }
 
-    /// Whether the records still look right to a client that checks no checksum, although they are others.
-    pub fn changes_records(self) -> bool {
-        matches!(self, Damage::BatchOffset | Damage::Record)
+    /// Whether it can mislead a correct client about the records, or about its position.
+    pub fn misleads(self) -> bool {
+        matches!(self, Damage::BatchOffset | Damage::BatchEpoch | Damage::Record)
     }
 
     /// Whether a client that gets it again and again can tell that something is wrong.

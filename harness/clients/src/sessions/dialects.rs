@@ -120,3 +120,27 @@ pub fn cases() -> Vec<SessionCase> {
     }
     cases.into_values().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_pair_of_highest_versions_is_in_one_table() {
+        let cases = cases();
+        for work in [Work::Idempotent, Work::Group] {
+            let tables =
+                Vec::from_iter(cases.iter().filter(|case| case.plan.work == work).map(|case| &case.plan.dialect));
+            let end = |table: &Dialect, api: &str| Some(table.caps.get(api)?.highest()?.0);
+            let ends = ends(work);
+            for (index, (one, of_one)) in ends.iter().enumerate() {
+                for (other, of_other) in &ends[..index] {
+                    let met = std::collections::BTreeSet::from_iter(
+                        tables.iter().map(|table| (end(table, one), end(table, other))),
+                    );
+                    assert_eq!(met.len(), of_one.len() * of_other.len(), "{one} and {other}");
+                }
+            }
+        }
+    }
+}

@@ -7,16 +7,17 @@
 use std::collections::BTreeMap;
 
 use cases::kebab;
-use codec::{ApiVersion, ErrorCode, VersionRange};
+use codec::ErrorCode;
 use contract::{Deviation, Trials};
 use messages::owned::{FetchRequest, MetadataRequest, OffsetForLeaderEpochRequest, Request as _};
 
+use super::fault::Lasts;
 use super::plan::Plan;
-use super::plan::Step::Change as Undergo;
+use super::plan::Step::{Change as Undergo, Drain, Flush, Linger, Pause, Settle};
 use super::works::Work;
-use super::{About, SessionCase, errors, shapes, witness};
+use super::{About, SessionCase, errors, shapes};
 use crate::server::model::Change;
-use base::rows::Origin;
+use base::rows::{Level, Origin};
 
 /// The sessions in which an error comes without a fault, by their trouble.
 const NATURAL: [(&str, ErrorCode, &str); 2] = [
@@ -53,16 +54,35 @@ fn case(deviation: &Deviation, mut plan: Plan) -> SessionCase {
     let (work, api) = (plan.work, deviation.api());
     let requires = format!("{} {} if {deviation}, as a broker may answer.", work.named().1, work.goal());
     let mut case = About::new(api, "guide:network").case(("freedom", &slug(deviation)), requires, plan);
-    let version = ApiVersion(errors::request(api).version);
-    case.head.versions = VersionRange::new(version, version);
     case.only_transactions = Some(1);
     case.of_family(&format!("{} {} {}", deviation.field, deviation.class, deviation.error == 0))
+}
+
+/// The brokers and the leaders of a response may come from two sources, of which one lags.
+fn of_unlisted_leader(work: Work) -> SessionCase {
+    let (mut plan, wait) = (work.around(&[], &[]), if work.is_producer() { Pause(1_500) } else { Linger(1_500) });
+    let first_wait = plan.steps.iter().position(|step| matches!(step, Flush | Drain | Settle)).unwrap_or_default();
+    plan.steps.splice(first_wait..first_wait, [wait, Undergo(Change::Unlist(None))]);
+    plan.steps.insert(0, Undergo(Change::Unlist(Some(2))));
+    let about = About::new(MetadataRequest::API, "MetadataResponse.Brokers.NodeId");
+    let told = ("leader-unlisted", " if Metadata at first names a leader that is not among its brokers");
+    work.case(&about, told, plan).always()
+}
+
+/// Whether a session has at most one fault, and nothing else that is unusual.
+fn is_plain(case: &SessionCase) -> bool {
+    let is_brief = match &case.plan.faults[..] {
+        [] => true,
+        [only] => matches!(only.lasts, Lasts::Once | Lasts::UntilReported),
+        _ => false,
+    };
+    is_brief && case.family.is_none() && case.only_transactions != Some(2) && case.head.level == Level::Must
 }
 
 /// `others` has the sessions with errors.
 pub fn cases(others: &[SessionCase]) -> Vec<SessionCase> {
     let mut by_error = BTreeMap::new();
-    for case in witness::among(others).filter(|case| case.only_transactions != Some(2)) {
+    for case in others.iter().filter(|case| is_plain(case)) {
         let Origin::Session { trouble, .. } = &case.head.origin else { continue };
         let natural = NATURAL.iter().filter(|(.., own)| *own == &**trouble && !case.plan.work.is_producer());
         let injected = case.plan.faults.iter().filter_map(|fault| Some((&*fault.api, fault.error()?)));
@@ -74,5 +94,6 @@ pub fn cases(others: &[SessionCase]) -> Vec<SessionCase> {
         0 => calm_plan(deviation),
         error => by_error.get(&(deviation.api(), error)).map(|plan| Plan::clone(plan)),
     };
-    Trials::bundled().freedoms().filter_map(|deviation| Some(case(deviation, plan_of(deviation)?))).collect()
+    let of_table = Trials::bundled().freedoms().filter_map(|deviation| Some(case(deviation, plan_of(deviation)?)));
+    of_table.chain([Work::Idempotent, Work::Consumer, Work::Group].map(of_unlisted_leader)).collect()
 }

@@ -169,7 +169,7 @@ fn needs_cluster(ran: &Ran, at: usize) -> bool {
 
 fn check_data(plan: &Plan, ran: &Ran) -> Result<(), Wrong> {
     produced::check(plan, ran)?;
-    if !plan.has_fault(|fault| fault.damage().is_some_and(Damage::changes_records)) {
+    if !plan.has_fault(|fault| fault.damage().is_some_and(Damage::misleads)) {
         consumed::check(plan, ran)?;
     }
     rebalances::check_owners(ran)

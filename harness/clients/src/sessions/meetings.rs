@@ -4,7 +4,7 @@
 //
 // - `flush`, `finish`, `close`: A producer has records. It then flushes, closes in an orderly way, or closes at once.
 // - `commit`, `abort`: A transaction ends without a flush.
-// - `pause`: A consumer pauses a partition that gets records, and resumes it later.
+// - `pause`: A consumer pauses a partition that gets records, and resumes it later. With `-alone`, it has no other.
 // - `seek`, `position`, `close`: A consumer has records waiting, and then makes this call.
 //
 // Each situation ends by itself:
@@ -126,7 +126,15 @@ pub fn cases() -> Vec<SessionCase> {
                 plan.needs.extend(plan.used_features());
                 let slug = format!("{}-meets-{name}", action.name);
                 let when = format!(", and keeps the promise of the call \"{}\" while {told}", action.name);
-                cases.push(work.case(&About::new(api, "guide:network"), (&slug, &when), plan).always());
+                let case = work.case(&About::new(api, "guide:network"), (&slug, &when), plan).always();
+                // A consumer that has nothing left to fetch takes other paths.
+                if work.is_member() && case.plan.uses(Feature::Pause) {
+                    cases.push(
+                        case.varied("alone", "no other partition", Plan { partitions: 1, ..case.plan.clone() })
+                            .always(),
+                    );
+                }
+                cases.push(case);
             }
         }
     }

@@ -100,3 +100,41 @@ impl Part {
         Some(Box::new(Joined(write(&layout, &whole)?)))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use codec::ErrorCode;
+    use messages::owned::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+    use messages::owned::{ListOffsetsRequest, ListOffsetsResponse, Message as _, Request as _};
+
+    use super::*;
+    use crate::server::model::Model;
+
+    /// Asks for these partitions of each topic. Returns each result, or `None` if the request has only that part.
+    fn results(part: Part, topics: &[&str], partitions: i32) -> Option<String> {
+        let partition = |partition_index| ListOffsetsPartition { partition_index, ..Default::default() };
+        let partitions = Vec::from_iter((0..partitions).map(partition));
+        let topic = |name: &&str| ListOffsetsTopic { name: (*name).to_owned(), partitions: partitions.clone() };
+        let request = ListOffsetsRequest { topics: topics.iter().map(topic).collect(), ..Default::default() };
+        let call = &mut Call::new(ListOffsetsRequest::API, ListOffsetsRequest::KEY, ApiVersion(7), 1);
+        let split = part.split(call, &request)?;
+        let mut answer =
+            |request: &dyn AnyRequest, code| Model::default().refuse(call, request, ErrorCode(code)).unwrap();
+        let (struck, rest) = (answer(&*split.part, 6), answer(&*split.rest, 0));
+        let body = part.join(call, &*struck, &*rest).unwrap().bytes(call.version).unwrap();
+        let mut told = String::new();
+        for topic in ListOffsetsResponse::decode(call.version, &body).unwrap().topics {
+            told += &topic.name;
+            told.extend(topic.partitions.iter().map(|one| format!(" {}={} ", one.partition_index, one.error_code.0)));
+        }
+        Some(told)
+    }
+
+    #[test]
+    fn only_the_part_in_the_middle_gets_the_error_and_keeps_its_place() {
+        assert_eq!(results(Part::Partition, &["a", "b"], 3).unwrap(), "a 0=0  1=6  2=0 b 0=0  1=0  2=0 ");
+        assert_eq!(results(Part::Partition, &["a"], 2).unwrap(), "a 0=0  1=6 ");
+        assert_eq!(results(Part::Topic, &["a", "b", "c"], 1).unwrap(), "a 0=0 b 0=6 c 0=0 ");
+        assert_eq!((results(Part::Topic, &["a"], 3), results(Part::Partition, &["a", "b"], 1)), (None, None));
+    }
+}

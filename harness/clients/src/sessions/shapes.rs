@@ -124,9 +124,16 @@ fn plan((_, _, read_committed, add): Kind) -> Plan {
     if read_committed { plan.needing(Feature::ReadCommitted) } else { plan }
 }
 
-/// A session whose responses have both kinds of markers, and several aborted transactions.
+/// A session whose responses have both kinds of markers, and aborted transactions of one producer and of several.
 pub(super) fn with_transactions() -> Plan {
-    let kind: Kind = ("", "", true, |log| [false, true, false, false].into_iter().for_each(|end| log.transaction(end)));
+    let kind: Kind = ("", "", true, |log| {
+        let producer = log.producer();
+        for commits in [false, true, false] {
+            log.plain(producer.clone());
+            log.marker(producer.clone(), Some(commits));
+        }
+        log.transaction(false);
+    });
     Plan { is_about_version: false, ..plan(kind) }
 }
 

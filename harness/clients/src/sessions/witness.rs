@@ -37,12 +37,8 @@ pub enum End {
 
 /// The plain sessions without a fault, and one for each error of each request.
 pub fn all() -> Vec<Witness> {
-    among(super::all()).map(Witness).collect()
-}
-
-pub(super) fn among(cases: &[SessionCase]) -> impl Iterator<Item = &SessionCase> {
     let mut errors = BTreeSet::new();
-    let is_witness = move |case: &&SessionCase| {
+    let is_witness = |case: &&SessionCase| {
         let plan = &case.plan;
         let is_plain =
             plan.traffic.is_none() && plan.release.is_none() && plan.login.is_none() && !plan.has_old_format();
@@ -56,7 +52,7 @@ pub(super) fn among(cases: &[SessionCase]) -> impl Iterator<Item = &SessionCase>
         };
         is_new && case.head.versions.highest().is_some()
     };
-    cases.iter().filter(is_witness)
+    super::all().iter().filter(is_witness).map(Witness).collect()
 }
 
 impl Witness {

@@ -159,7 +159,8 @@ impl Model {
         {
             topic.topic_authorized_operations = TOPIC_OPERATIONS;
         }
-        let brokers = self.addresses.keys().map(|node| self.broker(*node)).collect();
+        let listed = self.addresses.keys().filter(|node| Some(**node) != self.unlisted);
+        let brokers = listed.map(|node| self.broker(*node)).collect();
         let mut answer = MetadataResponse {
             brokers,
             cluster_id: Some(self.cluster_id()),

@@ -71,6 +71,8 @@ pub enum Change {
     LoseConnections,
     /// Another cluster is at the same addresses. It has the same topics with other ids, and no records, groups or producers.
     ReplaceCluster,
+    /// Metadata leaves this node out of its brokers, and still names it as a leader. `None` ends that.
+    Unlist(Option<i32>),
 }
 
 impl Change {
@@ -179,6 +181,7 @@ impl Model {
             Change::Outage(millis) => self.restart_after(name, Duration::from_millis(millis)),
             Change::StopAll => self.restart_after(name, FOR_GOOD),
             Change::StartAll => self.restart_after(name, Duration::ZERO),
+            Change::Unlist(node) => self.unlisted = node,
             Change::LoseConnections => self.is_losing_connections = true,
             Change::ReplaceCluster => {
                 self.undergo(name, Change::Recreate);

@@ -294,6 +294,8 @@ pub struct Model {
     pub is_disconnecting: bool,
     /// Whether it has yet to stop serving them.
     pub is_losing_connections: bool,
+    /// The node that Metadata leaves out.
+    unlisted: Option<i32>,
     /// How many clusters were at these addresses before this one.
     predecessors: usize,
     /// The values of [`contract::LIMITS`] that are not the defaults.

@@ -231,3 +231,48 @@ fn another_member_may_commit_less_if_the_group_rebalanced_after_the_first_fetch(
     assert_eq!(commits_less([&fetch, &asked]), None);
     assert!(commits_less([&asked, &fetch]).unwrap().contains("a commit that the coordinator does not have"));
 }
+
+#[test]
+fn a_batch_that_a_response_has_acknowledged_is_not_written_again() {
+    let id = "client/produce/v13/session-producer-one-partition-not-enough-replicas";
+    let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
+    let detail = |accepted: Json| {
+        let log = [3, 4]
+            .map(|offset| json!({ "offset": offset, "value": "a", "is_idempotent": false, "standing": "committed" }));
+        let events = [
+            send(),
+            json!({ "accepted": accepted }),
+            json!({ "struck": { "node": 1, "what": "" } }),
+            json!({ "flushed": [{}] }),
+        ];
+        let record = json!({ "ran": { "events": events, "logs": [[log]], "versions": {} } });
+        judge(case, version, &serde_json::from_value(record).unwrap()).detail
+    };
+    assert!(detail(json!([{ "start": 3, "end": 4 }])).unwrap().contains("writes a batch again"));
+    // Its own partition got the error, perhaps after the write.
+    assert_eq!(detail(json!([{ "start": 3, "end": 3 }, { "start": 3, "end": 4 }])), None);
+}
+
+#[test]
+fn a_client_may_refuse_old_versions_but_not_in_silence_or_at_another_api() {
+    let detail = |id: &str, last: Json| {
+        let id = format!("client/api-versions/v4/session-idempotent-with-{id}");
+        let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
+        let record =
+            json!({ "ran": { "events": [last], "logs": [], "versions": { "Metadata": 1, "InitProducerId": 0 } } });
+        judge(case, version, &serde_json::from_value(record).unwrap()).detail.unwrap()
+    };
+    let refusal = json!({ "flushed": [{ "error": "too old" }] });
+    assert!(detail("produce-up-to-3", refusal.clone()).contains("needs a newer version of Produce"));
+    assert!(detail("metadata-up-to-1", refusal).contains("gives up in send"));
+    assert!(!detail("produce-up-to-3", json!({ "stalled": "flush does not return" })).contains("needs a newer"));
+}
+
+#[test]
+fn a_freedom_counts_only_for_a_client_that_meets_it() {
+    assert!(
+        detail("produce/v13/session-freedom-throttle-time-ms-is-minus-1", &[])
+            .unwrap()
+            .contains("gets no response that")
+    );
+}

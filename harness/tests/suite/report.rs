@@ -25,6 +25,7 @@ fn peer(name: &str, role: Role, language: &str) -> Peer {
         named: false,
         required: false,
         timeline: None,
+        offers: None,
         options: Vec::new(),
     }
 }

@@ -75,6 +75,8 @@ class Cluster:
         self.is_dropped = False
         # Under traffic the relay counts the leader epochs, and further topics may appear.
         self.has_traffic, self.topics = False, [name]
+        # The node that Metadata leaves out of its brokers.
+        self.unlisted: int | None = None
         # Replaces the leader epoch of the broker.
         self.epoch: int | None = None
         self.fault: Callable[[int, Message, Forward], Awaitable[Message]] = lambda node, asked, forward: forward(asked)
@@ -190,7 +192,7 @@ class Cluster:
                 change(result, **self.address(self.coordinator))
         elif api == "metadata":
             nodes = list(self.nodes)
-            change(body, Brokers=[self.address(one) for one in nodes], ControllerId=nodes[-1])
+            change(body, Brokers=[self.address(one) for one in nodes if one != self.unlisted], ControllerId=nodes[-1])
             for one in (one for topic in body["Topics"] for one in topic["Partitions"]):
                 change(one, LeaderId=self.leaders[one["PartitionIndex"]], ReplicaNodes=list(self.relays), IsrNodes=nodes)
                 change(one, OfflineReplicas=list(self.relays.keys() - nodes))

@@ -18,6 +18,8 @@ from symptom import Seen, Symptom
 # How long a trial waits for progress. It is above the usual timeout of 30 s, so a client that is only slow shows as such.
 LIMIT = 35
 LONG_LIMIT = 65
+# How long Metadata leaves out a node, from the first request on.
+UNLISTED = 3
 # The default of most clients.
 TRANSACTION_TIMEOUT = 60
 
@@ -29,7 +31,7 @@ def has_script(case: Case) -> bool:
     if any(fault.part or fault.damage not in (None, *damage.KINDS) for fault in case.faults):
         return False
     # kio cannot write a code that has no name.
-    return case.event in (*CHANGES, *SHAPES, "", "empty") and not any(isinstance(fault.error, int) for fault in case.faults)
+    return case.event in (*CHANGES, *SHAPES, "", "empty", "unlist-at-start") and not any(isinstance(fault.error, int) for fault in case.faults)
 
 
 def needs_replica(case: Case) -> bool:
@@ -100,9 +102,12 @@ class Trial:
             await self.elect_replica()
         elif self.case.event == "leaderless-at-start":
             self.cluster.leaders[1] = -1
+        elif self.case.event == "unlist-at-start":
+            self.cluster.unlisted = 2
         await self.append(self.cluster.leader)
         await self.held.enter_async_context(self.seen.watching(self.command, self.settings))
         await self.until(lambda: bool(self.cluster.requests))
+        asyncio.get_running_loop().call_later(UNLISTED, setattr, self.cluster, "unlisted", None)
         # The start of a process is no stall.
         self.seen.longest_wait = 0
         await self.progress()

@@ -50,7 +50,7 @@ fn each_drawn_or_shrunk_session_is_a_valid_case_file() {
             let case = plan.work.case(&About::new("Metadata", "guide:network"), ("found", ""), plan);
             let read = written::read("", "Metadata", &case.to_json()).unwrap();
             assert_eq!(lint::check(definitions::bundled(), &read), [], "{}", case.to_json());
-            assert_eq!(read.head.sends, case.head.sends, "{}", case.to_json());
+            assert_eq!(read.head.sends, hash::of(&case.plan), "{}", case.to_json());
         }
     }
 }

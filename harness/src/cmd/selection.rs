@@ -90,6 +90,7 @@ pub fn case_id(text: &str) -> Result<String, Infallible> {
 pub fn pattern_for(id: &str) -> String {
     match CheckId::parse(id) {
         Some(check) if check.role == Role::Broker && ledger::has(check) => check.to_string(),
+        Some(check) if check.role == Role::Client => format!("client/{:.100}/*", check.subject),
         Some(check) => format!("{}/{:.100}/", check.role.name(), check.subject),
         None => "none/".to_owned(),
     }

@@ -12,7 +12,7 @@
 // - `new-leaders`, `new-coordinators`, `lost-node`, `disconnect`, `restart`, `grown-topic`: The cluster changes.
 // - `rebalance`, `eviction`, `newcomer`: The group rebalances or drops the member, or a second one joins and leaves.
 // - `backoff`, `slow-response`: The client's writes or reads get a retriable error for 1.5 s, or one is answered late.
-// - `linger`: The producer would wait 4 s for more records.
+// - `linger`, `long-linger`: The producer would wait 4 s or 30 s for more records.
 
 use codec::ErrorCode;
 use messages::owned::{FetchRequest, ProduceRequest, Request as _};
@@ -25,9 +25,12 @@ use super::works::{ABORT, COMMIT, Work};
 use super::{About, SessionCase};
 use crate::server::model::Change::*;
 use base::peer::session::Feature;
+use base::rows::Level;
 
 /// Longer than a client takes to close, and shorter than the suite waits for that.
 const LINGER_MS: u64 = 4_000;
+/// Longer than the suite waits.
+const LONG_LINGER_MS: u64 = 30_000;
 
 struct Action {
     name: &'static str,
@@ -115,8 +118,16 @@ fn situations(work: Work, api: &str) -> Vec<Situation> {
     all
 }
 
+/// Only the close can send these records in time. No source says that it must not wait, so this is a `should`.
+fn of_long_linger(work: Work) -> SessionCase {
+    let plan = Plan { steps: vec![Open(Who::Producer), Send, Pause(300), Finish], ..work.blank() };
+    let plan = plan.needing(Feature::Finish).needing(Feature::Linger).with("linger_ms", LONG_LINGER_MS);
+    let told = ("finish-meets-long-linger", ", and does not wait for the end of a long linger in its orderly close");
+    work.case(&About::new(ProduceRequest::API, "guide:network"), told, plan).always().at_level(Level::Should)
+}
+
 pub fn cases() -> Vec<SessionCase> {
-    let mut cases = Vec::new();
+    let mut cases = Vec::from([Work::Producer, Work::Idempotent].map(of_long_linger));
     for work in [Work::Producer, Work::Idempotent, Work::Commit, Work::Consumer, Work::Group, Work::NewMember] {
         let api = if work.is_producer() { ProduceRequest::API } else { FetchRequest::API };
         for Situation { name, told, plan } in situations(work, api) {

@@ -1,6 +1,6 @@
 //! Errors that strike one partition or one topic of a request, while the others succeed.
 
-// In `one-partition-ERROR` and `one-topic-ERROR`, each node leads three partitions: of one topic, or one of each of
+// In `one-partition-gets-CODE` and `one-topic-gets-CODE`, each node leads three partitions: of one topic, or one of each of
 // three topics. The first request with several gets the error for the one in the middle. A client that sends only one
 // in each request is `unsupported`.
 
@@ -9,7 +9,6 @@ use messages::owned::{
     Request as _,
 };
 
-use super::fault::Fault;
 use super::part::Part;
 use super::plan::Plan;
 use super::troubles::{self, Trouble};
@@ -33,11 +32,11 @@ pub fn has(api: &str, part: Part) -> bool {
 }
 
 fn case(work: Work, mut trouble: Trouble) -> Option<SessionCase> {
-    let Fault { api, part, .. } = &trouble.faults[0];
-    let part = part.or(errors::part_of(trouble.faults[0].error()?)).filter(|part| has(api, *part))?;
+    let (api, code) = (&trouble.faults[0].api, trouble.faults[0].error()?);
+    let part = errors::part_of(code).filter(|part| has(api, *part))?;
     let family = format!("{api} with an error in one {}, after which the client has to {:?}", word(part), trouble.due);
     trouble.faults[0].part = Some(part);
-    trouble.slug = format!("one-{}-{}", word(part), trouble.slug);
+    trouble.slug = format!("one-{}-gets-{}", word(part), code.0);
     trouble.when = format!("{} for one {} of several", trouble.when, word(part));
     let mut case = faults::at_work(work, trouble).of_family(&family);
     case.plan = match part {

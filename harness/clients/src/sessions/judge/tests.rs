@@ -234,7 +234,7 @@ fn another_member_may_commit_less_if_the_group_rebalanced_after_the_first_fetch(
 
 #[test]
 fn a_batch_that_a_response_has_acknowledged_is_not_written_again() {
-    let id = "client/produce/v13/session-producer-one-partition-not-enough-replicas";
+    let id = "client/produce/v13/session-producer-one-partition-gets-19";
     let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
     let detail = |accepted: Json| {
         let log = [3, 4]

@@ -13,7 +13,7 @@ use base::rows::{Offers, Outcome, Results, Role, Verdict};
 use clients::server::model;
 
 /// How many items a line of the screen names.
-const NAMED: usize = 8;
+const NAMED: usize = 4;
 
 #[derive(clap::Args)]
 pub(super) struct Like {

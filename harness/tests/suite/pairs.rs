@@ -45,7 +45,7 @@ fn a_report_says_which_clients_suffer_and_is_enough_to_imitate_its_broker() {
     assert_eq!(why("kafka-admin-client@4.4.0"), "cannot write: Metadata ends at v9, and Produce ends at v13");
     assert_eq!(why("kadm@1.20.0"), "has no known obstacle, but the run lacks checks of core");
     let page = std::fs::read_to_string(folder.path().join("acme/index.html")).unwrap();
-    assert!(page.contains("Which clients work on it") && page.contains("Cannot write: Metadata ends at v9"));
+    assert!(page.contains("Which clients work on it") && page.contains("cannot write: Metadata ends at v9"));
 
     let mut imitation = Command::new(binary());
     imitation.args(["broker", "--like", "acme"]).current_dir(&folder).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -216,7 +216,9 @@ fn a_certificate_of_core_rests_on_its_load_too_and_lists_only_what_concerns_it()
     // The definition has these versions, and the cases also send 6 and 127.
     assert_eq!(certificate["profiles"][0]["versions"]["ApiVersions"], "0-5");
     assert!(read("certificate.html").contains("ApiVersions 0-5;") && !read("matrix.md").contains(",127"));
-    assert!(read("certificate.html").contains("Works.</strong> Java client; librdkafka; franz-go; "));
+    assert!(
+        ["Java client; librdkafka; franz-go; ", ">works<"].iter().all(|part| read("certificate.html").contains(part))
+    );
     assert!(certificate["errata"].to_string().contains("requests overlap"), "{certificate}");
     let (code, said) = verify_file(folder.path().join("b.zip"), "core");
     assert!(code == 0 && said.contains("b.zip is unchanged") && said.contains("--profile core: met"), "{said}");

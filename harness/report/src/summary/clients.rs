@@ -81,7 +81,7 @@ type Obstacle = (&'static str, String);
 fn of_versions(row: &Row) -> impl Iterator<Item = Obstacle> {
     shut_out::of(row).into_iter().filter_map(|one| {
         let tasks = Vec::from_iter(BASIC.into_iter().filter(|task| one.cannot.contains(task)));
-        let why = if one.lacks_api { "the broker lacks" } else { "they share no version of" };
+        let why = if one.lacks_api { "the broker lacks" } else { "it speaks none of the broker's versions of" };
         (!tasks.is_empty()).then(|| (one.client, format!("cannot {}: {why} {}", listed(&tasks, "or"), one.api)))
     })
 }
@@ -168,11 +168,4 @@ pub fn lines(forecasts: &[Forecast]) -> Vec<Line<'_>> {
         clients: shut_out::product_names(&clients).join("; "),
     };
     alike.into_iter().map(line).collect()
-}
-
-impl Line<'_> {
-    /// Its `why` as the start of a sentence.
-    pub fn heading(&self) -> String {
-        self.why[..1].to_uppercase() + &self.why[1..]
-    }
 }

@@ -94,6 +94,8 @@ def event_of(case: dict[str, Any], steps: list[Step]) -> str:
     names = [name for name, _ in steps]
     # The script of a change also ends it.
     changes = {named(change)[0] for name, change in steps if name == "change"} - {"elect", "catch-up"}
+    if changes and "transact-unflushed" in names:
+        return "a change in an unflushed end"
     if changes:
         return " and ".join(sorted(changes)) + ("-at-start" if names.index("change") < names.index("open") else "")
     if log := case.get("log"):

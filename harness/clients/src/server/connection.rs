@@ -13,7 +13,7 @@ use messages::owned::{Message as _, Request as _, RequestHeader};
 use serde_json::{Map, Value as Json};
 
 use super::bootstrap::{Bootstrap, stand_in};
-use super::model::{self, Call, Rejected, login::Stage};
+use super::model::{self, Call, Rejected, Stale, login::Stage};
 use super::record::{Changed, Record, Request, ServedRequest, VALUES_LIMIT, decode_request};
 use super::reply::{Answering, Frames, Reply};
 use super::script::Script;
@@ -169,7 +169,7 @@ impl<'s> Connection<'s> {
     /// Records a request and answers it.
     fn handle(&mut self, request: Vec<u8>) -> Result<(), Close> {
         let shared = self.shared;
-        if self.origin.number < shared.state().vanished {
+        if shared.state().staleness(self.origin.number) == Some(Stale::Silent) {
             return Ok(());
         } else if self.stage.takes_bare_token() {
             let mut answer = self.stage.hear_token(&shared.sasl, &request[4..]).ok_or(Close::Login)?;
@@ -249,6 +249,7 @@ impl<'s> Connection<'s> {
         let mut state = self.shared.state();
         state.requests += 1;
         (call.number, call.stage, call.is_guest) = (state.requests, self.stage.clone(), self.stage.is_guest());
+        call.is_retired = state.staleness(self.origin.number) == Some(Stale::Retired);
         let reply = self.shared.hooks().find_map(|hook| hook.reply(&mut state.model, call));
         call.arrived = Some(state.model.clock.now());
         if reply.is_some() {

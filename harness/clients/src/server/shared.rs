@@ -9,7 +9,7 @@ use codec::Protocol;
 
 use super::hook::Hook;
 use super::model::login::{MECHANISMS, Sasl};
-use super::model::{Addresses, AnyRequest, AnyResponse, Call, Model};
+use super::model::{Addresses, AnyRequest, AnyResponse, Call, Model, Stale};
 use super::record::Record;
 use super::script::{Replies, Script};
 use base::parallel::locked;
@@ -47,8 +47,8 @@ pub(super) struct State {
     pub stop: bool,
     /// How many connections were accepted.
     pub connections: usize,
-    /// How many of those have vanished. They stay open, and nothing that arrives there has an effect.
-    pub vanished: usize,
+    /// How many of those are stale, and in which way.
+    stale: Option<(usize, Stale)>,
     /// How many requests have arrived.
     pub requests: u64,
     /// The open connections, kept so that they can be closed on shutdown.
@@ -67,13 +67,18 @@ impl State {
         if std::mem::take(&mut self.model.is_disconnecting) {
             self.sockets.values().for_each(|socket| _ = socket.shutdown(Shutdown::Both));
         }
-        if std::mem::take(&mut self.model.is_losing_connections) {
-            self.vanished = self.connections;
+        if let Some(stale) = self.model.stale.take() {
+            self.stale = Some((self.connections, stale));
         }
         if std::mem::take(&mut self.model.is_going_down) {
             // A connection wakes the acceptor.
             self.model.node_addresses().for_each(|own| _ = TcpStream::connect_timeout(own, Duration::from_secs(1)));
         }
+    }
+
+    /// What has become of the connection with this number, unless it still leads to the cluster.
+    pub fn staleness(&self, connection: usize) -> Option<Stale> {
+        self.stale.filter(|(count, _)| connection < *count).map(|(_, stale)| stale)
     }
 
     /// Closes the connections that were made to one address.
@@ -112,7 +117,7 @@ impl Shared {
                 model,
                 stop: false,
                 connections: 0,
-                vanished: 0,
+                stale: None,
                 requests: 0,
                 sockets: BTreeMap::new(),
                 given_up: Vec::new(),

@@ -5,6 +5,7 @@
 // - `connections-vanish`: The open connections are idle, and then get no further response. New ones work.
 // - `another-cluster`: After an outage, another cluster is at the same addresses. Its topics have the same names, other
 //   ids, lower leader epochs, and no records. The client may report that and stop.
+// - `cluster-retired`: The open connections lead to a cluster that only asks for a new bootstrap. New ones work.
 // - `gone-in-finish`: The cluster is gone for good when the application closes its producer in an orderly way.
 
 use messages::owned::{FetchRequest, MetadataRequest, ProduceRequest, Request as _};
@@ -18,8 +19,11 @@ use super::settings::MOVED;
 use super::troubles::{self, REQUEST_TIMEOUT_MS};
 use super::works::Work;
 use super::{About, SessionCase, errors, faults};
-use crate::server::model::Change::{LoseConnections, MoveLeaders, ReplaceCluster, StartAll, StopAll};
+use crate::server::model::Change::{
+    LoseConnections, MoveLeaders, ReplaceCluster, RetireConnections, StartAll, StopAll,
+};
 use base::peer::session::Feature;
+use base::rows::Level;
 
 fn of_damage() -> Vec<SessionCase> {
     let mut cases = Vec::new();
@@ -55,6 +59,16 @@ fn of_another_cluster(work: Work) -> SessionCase {
     work.case(&About::new(MetadataRequest::API, "guide:partitioning-and-bootstrapping"), told, plan)
 }
 
+/// An application may turn that recovery off, so this is a `should`. Only version 13 of Metadata can ask for it.
+fn of_retired_cluster(work: Work) -> SessionCase {
+    let plan = Plan { due: Due::Either, is_about_version: true, ..work.around(&[], &[Undergo(RetireConnections)]) };
+    let told = (
+        "cluster-retired",
+        ", or reports an error, if its connections lead to a cluster that asks for a new bootstrap",
+    );
+    work.case(&About::new(MetadataRequest::API, "KIP-1102"), told, plan).at_level(Level::Should)
+}
+
 fn of_last_close(work: Work) -> SessionCase {
     let steps = [work.start(), vec![Undergo(StopAll), Send, Finish]].concat();
     let plan = Plan { steps, due: Due::Either, ..work.blank() }.needing(Feature::Finish);
@@ -68,5 +82,6 @@ pub fn cases() -> Vec<SessionCase> {
     let vanish = [Work::Producer].into_iter().chain(MOVED).map(of_lost_connections);
     let replaced = [Work::Producer, Work::Idempotent, Work::Consumer, Work::Group].map(of_another_cluster);
     let closes = [Work::Producer, Work::Idempotent].map(of_last_close);
-    vanish.chain(replaced).chain(closes).map(SessionCase::always).chain(of_damage()).collect()
+    let retired = [Work::Producer, Work::Consumer].map(of_retired_cluster);
+    vanish.chain(replaced).chain(retired).chain(closes).map(SessionCase::always).chain(of_damage()).collect()
 }

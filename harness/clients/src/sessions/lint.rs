@@ -67,7 +67,8 @@ pub fn check(protocol: &Protocol, case: &SessionCase) -> Vec<Wrong> {
         note(format!("faults[{index}]"), check_fault(index, fault).and_then(|()| check_traffic_fault(plan, fault)));
     }
     let partitions = plan.partitions.saturating_mul(plan.topics.min(MOST_TOPICS) as i32);
-    let mut walk = Walk { plan, partitions, open: [].into(), reading: [].into(), stopped: 0, records: 0 };
+    let mut walk =
+        Walk { plan, partitions, open: [].into(), reading: [].into(), stopped: 0, records: 0, has_backlog: false };
     match plan.steps.iter().enumerate().find_map(|(index, step)| Some((index, walk.take(*step).err()?))) {
         Some((index, what)) => note(format!("steps[{index}]"), Err(what)),
         None => note("steps".to_owned(), check_steps(plan)),
@@ -245,6 +246,7 @@ struct Walk<'p> {
     reading: BTreeSet<Who>,
     stopped: i32,
     records: usize,
+    has_backlog: bool,
 }
 
 impl Walk<'_> {
@@ -281,6 +283,14 @@ impl Walk<'_> {
                 ensure!(has_transactions, "this work has no transactions");
                 ensure!(!transaction.has_offsets || self.partitions > 1, "offsets need two partitions");
                 self.need_open(Who::Producer)
+            }
+            Backlog => {
+                let is_first = !std::mem::replace(&mut self.has_backlog, true);
+                ensure!(
+                    is_first && self.partitions <= 2,
+                    "a session has at most one backlog, in at most two partitions"
+                );
+                self.need_reader(Who::Consumer)
             }
             Append | AppendOpen => self.append(1),
             Overtake(age_ms) => {

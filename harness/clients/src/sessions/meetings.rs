@@ -12,6 +12,7 @@
 // - `new-leaders`, `new-coordinators`, `lost-node`, `disconnect`, `restart`, `grown-topic`: The cluster changes.
 // - `rebalance`, `eviction`, `newcomer`: The group rebalances or drops the member, or a second one joins and leaves.
 // - `backoff`, `slow-response`: The client's writes or reads get a retriable error for 1.5 s, or one is answered late.
+// - `backlog`: Before the action begins, the consumer has fetched more records than one poll returns.
 // - `linger`, `long-linger`: The producer would wait 4 s or 30 s for more records.
 
 use codec::ErrorCode;
@@ -75,7 +76,8 @@ fn actions(work: Work) -> Vec<Action> {
     ]
 }
 
-fn situations(work: Work, api: &str) -> Vec<Situation> {
+fn situations(work: Work) -> Vec<Situation> {
+    let api = main_api(work);
     let with = |steps: &[Step]| Plan { steps: steps.to_vec(), ..work.blank() };
     let change = |name, told, change| Situation { name, told, plan: with(&[Undergo(change)]) };
     let waits = |name, told, fault| {
@@ -118,6 +120,23 @@ fn situations(work: Work, api: &str) -> Vec<Situation> {
     all
 }
 
+/// The client holds records that it has fetched, and has returned only a part of them.
+fn of_backlog(work: Work, action: Action) -> SessionCase {
+    let plan = Plan { steps: [work.start(), vec![Backlog], action.before, action.after].concat(), ..work.blank() };
+    meeting(work, action.name, Situation { name: "backlog", told: "it holds more records than one poll returns", plan })
+}
+
+/// The plan of the situation has all steps.
+fn meeting(work: Work, action: &str, Situation { name, told, mut plan }: Situation) -> SessionCase {
+    plan.needs.extend(plan.used_features());
+    let when = format!(", and keeps the promise of the call \"{action}\" while {told}");
+    work.case(&About::new(main_api(work), "guide:network"), (&format!("{action}-meets-{name}"), &when), plan).always()
+}
+
+fn main_api(work: Work) -> &'static str {
+    if work.is_producer() { ProduceRequest::API } else { FetchRequest::API }
+}
+
 /// Only the close can send these records in time. No source says that it must not wait, so this is a `should`.
 fn of_long_linger(work: Work) -> SessionCase {
     let plan = Plan { steps: vec![Open(Who::Producer), Send, Pause(300), Finish], ..work.blank() };
@@ -129,15 +148,13 @@ fn of_long_linger(work: Work) -> SessionCase {
 pub fn cases() -> Vec<SessionCase> {
     let mut cases = Vec::from([Work::Producer, Work::Idempotent].map(of_long_linger));
     for work in [Work::Producer, Work::Idempotent, Work::Commit, Work::Consumer, Work::Group, Work::NewMember] {
-        let api = if work.is_producer() { ProduceRequest::API } else { FetchRequest::API };
-        for Situation { name, told, plan } in situations(work, api) {
+        // A new consumer would return the backlog again, and so count as one that never ends.
+        let with_backlog = actions(work).into_iter().filter(|action| !work.is_producer() && action.name != "close");
+        cases.extend(with_backlog.map(|action| of_backlog(work, action)));
+        for Situation { name, told, plan } in situations(work) {
             for action in actions(work) {
                 let steps = [&*work.start(), &action.before, &plan.steps, &action.after].concat();
-                let mut plan = Plan { steps, ..plan.clone() };
-                plan.needs.extend(plan.used_features());
-                let slug = format!("{}-meets-{name}", action.name);
-                let when = format!(", and keeps the promise of the call \"{}\" while {told}", action.name);
-                let case = work.case(&About::new(api, "guide:network"), (&slug, &when), plan).always();
+                let case = meeting(work, action.name, Situation { name, told, plan: Plan { steps, ..plan.clone() } });
                 // A consumer that has nothing left to fetch takes other paths.
                 if work.is_member() && case.plan.uses(Feature::Pause) {
                     cases.push(

@@ -299,6 +299,7 @@ impl Player<'_> {
             Step::Assign(offset) => self.assign(offset)?,
             Step::Subscribe(who) => self.subscribe(who)?,
             Step::Seek(offset) => self.seek(offset)?,
+            Step::Backlog => self.begin_backlog()?,
             Step::Drain => self.drain()?,
             Step::Settle => self.settle()?,
             Step::Share => self.share()?,

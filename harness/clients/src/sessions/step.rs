@@ -94,6 +94,8 @@ pub enum Step {
     Begin,
     /// No further request gets a fault.
     Disarm,
+    /// The suite appends more than one poll returns, and the consumer polls until it has begun with that in partition 0.
+    Backlog,
 }
 
 /// The records that each partition gets in one round.

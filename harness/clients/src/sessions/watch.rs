@@ -219,6 +219,9 @@ impl Hook for Watch {
     }
 
     fn answer(&self, model: &mut Model, call: &mut Call, request: &dyn AnyRequest) -> Option<Box<dyn AnyResponse>> {
+        if call.is_retired {
+            return model.refuse_as_retired(call, request);
+        }
         let response = match self.injection(call, request) {
             Some(injection) => self.inject(&injection, model, call, request),
             None => request.respond(model, call),

@@ -69,10 +69,19 @@ pub enum Change {
     StartAll,
     /// The connections that are open get no further response, and nothing tells the client.
     LoseConnections,
+    /// The connections that are open lead to a cluster that has been retired, as after a switch of a load balancer (KIP-1102).
+    RetireConnections,
     /// Another cluster is at the same addresses. It has the same topics with other ids, and no records, groups or producers.
     ReplaceCluster,
     /// Metadata leaves this node out of its brokers, and still names it as a leader. `None` ends that.
     Unlist(Option<i32>),
+}
+
+/// What becomes of a connection that stays open, although it no longer leads to the cluster.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Stale {
+    Silent,
+    Retired,
 }
 
 impl Change {
@@ -182,7 +191,8 @@ impl Model {
             Change::StopAll => self.restart_after(name, FOR_GOOD),
             Change::StartAll => self.restart_after(name, Duration::ZERO),
             Change::Unlist(node) => self.unlisted = node,
-            Change::LoseConnections => self.is_losing_connections = true,
+            Change::LoseConnections => self.stale = Some(Stale::Silent),
+            Change::RetireConnections => self.stale = Some(Stale::Retired),
             Change::ReplaceCluster => {
                 self.undergo(name, Change::Recreate);
                 (self.groups, self.transactions, self.sessions) = Default::default();

@@ -33,7 +33,7 @@ use messages::owned::*;
 
 pub(crate) use access::has_unknown_code;
 pub use cluster::{Move, TOPIC_OPERATIONS};
-pub use events::{Change, GroupState, topic_name};
+pub use events::{Change, GroupState, Stale, topic_name};
 pub use log::{Log, Standing, Stored};
 pub use refusals::can_refuse;
 
@@ -198,6 +198,8 @@ pub struct Call {
     pub stage: login::Stage,
     /// Whether ACLs apply.
     pub is_guest: bool,
+    /// Whether its connection leads to a retired cluster.
+    pub is_retired: bool,
     /// How long after its arrival the request may wait for a better response, such as one with new records.
     pub waits: Duration,
     /// Whether the request gets no response.
@@ -218,6 +220,7 @@ impl Call {
             client,
             stage,
             is_guest: false,
+            is_retired: false,
             waits,
             is_silent: false,
         }
@@ -292,8 +295,8 @@ pub struct Model {
     pub has_ended: bool,
     /// Whether the server has yet to close all connections.
     pub is_disconnecting: bool,
-    /// Whether it has yet to stop serving them.
-    pub is_losing_connections: bool,
+    /// What it has yet to make of them otherwise.
+    pub stale: Option<Stale>,
     /// The node that Metadata leaves out.
     unlisted: Option<i32>,
     /// How many clusters were at these addresses before this one.

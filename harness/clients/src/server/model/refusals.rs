@@ -100,6 +100,16 @@ impl Model {
         None
     }
 
+    /// The answer of a retired cluster, which leads nothing and sends its clients back to their bootstrap servers.
+    pub fn refuse_as_retired(&mut self, call: &mut Call, request: &dyn AnyRequest) -> Option<Box<dyn AnyResponse>> {
+        let code = match call.key {
+            MetadataRequest::KEY => ErrorCode::REBOOTSTRAP_REQUIRED,
+            ProduceRequest::KEY | FetchRequest::KEY | ListOffsetsRequest::KEY => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+            _ => return None,
+        };
+        self.refuse(call, request, code)
+    }
+
     fn refuse_fetch(&mut self, call: &mut Call, asked: &FetchRequest, error_code: ErrorCode) -> FetchResponse {
         if OF_FETCH_SESSIONS.contains(&error_code) {
             return FetchResponse { error_code, ..default() };

@@ -22,6 +22,8 @@ const BUSY_POLL_MS: u64 = 10;
 const IDLE_POLL_MS: u64 = 100;
 /// No case without traffic has so many records, so a client that returns more repeats them.
 const MOST_RECORDS: usize = 2_000;
+/// The size of a backlog in each partition. The Java client and kafka-python return 500 records in a poll.
+const BACKLOG: usize = 520;
 /// Under traffic, it may also return each record so many times.
 const MOST_REPEATS: usize = 10;
 
@@ -132,6 +134,18 @@ impl Player<'_> {
                 self.reveal_skip()?;
                 return Err(over);
             }
+            self.poll()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn begin_backlog(&mut self) -> Result<(), Over> {
+        let (started, before) = (Instant::now(), self.last_offsets().get(&0).copied());
+        let usual = std::mem::replace(&mut self.volume.records, BACKLOG);
+        self.append();
+        self.volume.records = usual;
+        while self.reached.get(&0).copied() <= before {
+            self.check_time(started, Kind::RecordsStall)?;
             self.poll()?;
         }
         Ok(())

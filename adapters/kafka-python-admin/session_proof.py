@@ -1,6 +1,6 @@
-"""Shows faults of kafka-python's KafkaProducer without the suite. A scripted broker prints what it gets.
+"""Shows faults of kafka-python's producer and consumer without the suite. A scripted broker prints what it gets.
 
-`session_proof.py FAULT`, where FAULT is `aborted-offset` for release 3, or `written` or `expired` for release 2.
+`session_proof.py FAULT`, where FAULT is `aborted-offset` or `backlog` for release 3, or `written` or `expired` for release 2.
 """
 
 from __future__ import annotations
@@ -10,11 +10,12 @@ import pathlib
 import sys
 import time
 
-from kafka import KafkaProducer, OffsetAndMetadata, TopicPartition
+from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.errors import KafkaError
+from kafka.record import MemoryRecordsBuilder
 
 sys.path.append(str(pathlib.Path(__file__).parents[1] / "python-client"))
-from scripted_broker import PRODUCE, TXN_OFFSET_COMMIT, Broker, Log, Request, of_topic, pack
+from scripted_broker import FETCH, PRODUCE, TXN_OFFSET_COMMIT, Broker, Log, Request, of_topic, pack
 
 UNKNOWN_SERVER_ERROR, REQUEST_TIMED_OUT, GROUP_AUTHORIZATION_FAILED = -1, 7, 30
 IS_CONTROL = "PROOF_CONTROL" in os.environ
@@ -91,5 +92,42 @@ def send_two(producer: KafkaProducer, log: Log) -> None:
     print(f"{', '.join(told)}; the partition has {log.values}")
 
 
-FAULTS = {"aborted-offset": aborted_offset, "written": written, "expired": lambda: timed_out(0 if IS_CONTROL else 5)}
+def backlog() -> None:
+    """Two partitions have ten records each. The application pauses one after a poll has returned four, and reads the other."""
+    builder = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=1000)
+    for _ in range(10):
+        builder.append(timestamp=0, key=None, value=b"v")
+    builder.close()
+
+    def fetch(request: Request) -> bytes:
+        time.sleep(0.05)
+        request.numbers("iiiib")
+        results = []
+        for _ in request.partitions():
+            partition, offset, _, _ = request.numbers("iqqi")
+            batch = bytes(builder.buffer()) if offset < 10 else b""
+            results.append(pack("ihqqqii", partition, 0, 10, 10, 0, 0, len(batch)) + batch)
+        return pack("i", 0) + of_topic(results)
+
+    def read() -> int:
+        return sum(len(records) for _ in range(10) for records in consumer.poll(timeout_ms=300).values())
+
+    consumer = KafkaConsumer(bootstrap_servers=Broker({FETCH: fetch}).address, max_poll_records=4)
+    consumer.assign([TopicPartition("t", partition) for partition in range(2)])
+    for partition in consumer.assignment():
+        consumer.seek(partition, 0)
+    [(begun, first)] = consumer.poll(timeout_ms=10_000).items()
+    if not IS_CONTROL:
+        consumer.pause(begun)
+    count = len(first) + read()
+    consumer.resume(begun)
+    print(f"the consumer returns {count + read()} of 20 records")
+
+
+FAULTS = {
+    "aborted-offset": aborted_offset,
+    "backlog": backlog,
+    "written": written,
+    "expired": lambda: timed_out(0 if IS_CONTROL else 5),
+}
 FAULTS[sys.argv[1]]()

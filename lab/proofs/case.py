@@ -3,7 +3,7 @@
 import functools
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from kit.messages import slug_of
 from kit.suite import Binary, SuiteError
@@ -65,6 +65,14 @@ class Fault:
     damage: str | None = None
 
 
+class Deviation(NamedTuple):
+    """A number in a field such as `JoinGroup.ThrottleTimeMs`, in each response with this error code."""
+
+    field: str
+    error: int
+    number: int
+
+
 def named(step: str | dict[str, Any]) -> Step:
     """A step or a change is its name, or an object with that one key."""
     return (step, None) if isinstance(step, str) else next(iter(step.items()))
@@ -87,8 +95,10 @@ def event_of(case: dict[str, Any], steps: list[Step]) -> str:
     """Names what happens beside the faults. `trial.py` and `traffic.py` have the scripts."""
     if "traffic" in case:
         return "traffic"
-    if any(one["error"] or not one["class"].lstrip("-").isdigit() for one in case.get("dialect", {}).get("deviations", [])):
-        return "deviation"
+    for one in case.get("dialect", {}).get("deviations", []):
+        if not one["class"].lstrip("-").isdigit():
+            # Apache Kafka itself lists nested transactions out of order.
+            return "log-nested-aborts" if one["field"].endswith("AbortedTransactions.IsSorted") else "deviation"
     if "release" in case:
         return "release"
     names = [name for name, _ in steps]
@@ -165,8 +175,7 @@ class Case:
     steps: tuple[Step, ...] = ()
     # The highest version of some APIs, as ids spell them.
     caps: tuple[tuple[str, int], ...] = ()
-    # The number that each response has in some fields, such as `JoinGroup.ThrottleTimeMs`.
-    deviations: tuple[tuple[str, int], ...] = ()
+    deviations: tuple[Deviation, ...] = ()
 
     @staticmethod
     def load(case_id: str) -> "Case":
@@ -186,7 +195,10 @@ class Case:
             is_armed_at_start=starts_armed and not any(fault.skip for fault in faults),
             event=event,
             caps=tuple((slug_of(api), int(versions.split("-")[-1])) for api, versions in dialect.get("caps", {}).items()),
-            deviations=tuple((one["field"], int(one["class"])) for one in dialect.get("deviations", []) if not event),
+            deviations=tuple(
+                Deviation(one["field"], one["error"], int(one["class"]))
+                for one in dialect.get("deviations", []) if one["class"].lstrip("-").isdigit()
+            ),
             steps=tuple(map(frozen, case["steps"])) if "traffic" in case else (),
         )
 

@@ -22,7 +22,7 @@ APPLICATIONS = {
     "kafka-python-admin": ("with_kafka_python.py", PRODUCERS + CLASSIC),
     "kafkajs-admin": ("kafkajs.mjs", PRODUCERS + CLASSIC),
     "librdkafka": ("librdkafka.c", ("producer", "idempotent", "commit", "abort", *CONSUMERS)),
-    "platformatic-kafka-admin": ("platformatic.mjs", ("commit", "abort", *CONSUMERS, *COPIERS)),
+    "platformatic-kafka-admin": ("platformatic.mjs", ("producer", "commit", "abort", *CONSUMERS, *COPIERS)),
     "sarama-admin": ("go/sarama-admin.go", CLASSIC),
 }
 # The variables that not every application reads.

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
 from broker import HOST, Broker, results
-from case import Case
+from case import Case, Deviation
 from kio.schema.errors import ErrorCode
 from kit import kio_schemas, messages, relay
 from kit.messages import API_VERSIONS, Message, Struct
@@ -30,13 +30,36 @@ def change(struct: Struct, **fields: Any) -> None:
     struct.update({name: value for name, value in fields.items() if name in struct})
 
 
-def deviate(struct: Struct, path: list[str], number: int) -> None:
-    """Sets the field at the end of a path through lists."""
-    first, *rest = path
-    if not rest:
-        change(struct, **{first: number})
-    for inner in struct.get(first) or [] if rest else []:
-        deviate(inner, rest, number)
+def owners(struct: Struct, path: list[str]) -> Iterator[Struct]:
+    """The structs at the end of a path through lists."""
+    if not path:
+        yield struct
+    for inner in struct.get(path[0]) or [] if path else []:
+        yield from owners(inner, path[1:])
+
+
+def deviate(response: Message, deviation: Deviation) -> None:
+    api, *path, name = deviation.field.split(".")
+    codes = {one.get("ErrorCode") for one in (response.body, *results(response.body))}
+    if messages.slug_of(api) == response.slug and (not deviation.error or deviation.error in codes):
+        for owner in owners(response.body, path):
+            if name != "ErrorCode" or owner.get(name) == deviation.error:
+                change(owner, **{name: deviation.number})
+
+
+def written_partitions(asked: Message) -> list[Struct]:
+    return list(owners(asked.body, ["TopicData", "PartitionData"]))
+
+
+async def refuse_last_partition(asked: Message, forward: Forward, code: ErrorCode) -> Message:
+    """The broker rejects a partition of a Produce request that has no records, and writes the others."""
+    struck = written_partitions(asked)[-1]
+    change(struck, Records=b"")
+    answer = await forward(asked)
+    for result in results(answer.body):
+        if result["Index"] == struck["Index"]:
+            change(result, ErrorCode=code, ErrorMessage=None)
+    return answer
 
 
 async def refuse(asked: Message, forward: Forward, code: ErrorCode, is_applied: bool = False) -> Message:
@@ -77,6 +100,8 @@ class Cluster:
         self.has_traffic, self.topics = False, [name]
         # The node that Metadata leaves out of its brokers.
         self.unlisted: int | None = None
+        # The connections from before these times get no further response, or lead to a retired cluster.
+        self.lost_at = self.retired_at = 0.0
         # Replaces the leader epoch of the broker.
         self.epoch: int | None = None
         self.fault: Callable[[int, Message, Forward], Awaitable[Message]] = lambda node, asked, forward: forward(asked)
@@ -148,6 +173,8 @@ class Cluster:
             self.adjust_response(node, response.slug, response.body)
             return response
 
+        if relay.ACCEPTED.get() < self.lost_at:
+            await asyncio.Event().wait()
         key, version = messages.key_and_version(content)
         self.requests.append(SLUGS[key])
         if version > self.highest(key):
@@ -161,13 +188,21 @@ class Cluster:
             # The broker closes the connection if the request is malformed. If it answers, the relay is at fault.
             await send(content)
             raise
-        is_astray = request.slug in OF_COORDINATORS + OF_TRANSACTIONS and node != self.coordinator
-        response = await (refuse(request, forward, ErrorCode.not_coordinator) if is_astray else self.fault(node, request, forward))
-        for field, number in self.case.deviations:
-            api, *path = field.split(".")
-            if messages.slug_of(api) == response.slug:
-                deviate(response.body, path, number)
+        code = self.refusal(node, request)
+        response = await (refuse(request, forward, code) if code else self.fault(node, request, forward))
+        for deviation in self.case.deviations:
+            deviate(response, deviation)
         return self.damage(node, request, response)
+
+    def refusal(self, node: int, asked: Message) -> ErrorCode | None:
+        """The error for a request that has come to the wrong place."""
+        is_retired = relay.ACCEPTED.get() < self.retired_at
+        if is_retired and asked.slug == "metadata":
+            return ErrorCode.rebootstrap_required
+        if is_retired and asked.slug in OF_LEADERS:
+            return ErrorCode.not_leader_or_follower
+        is_astray = asked.slug in OF_COORDINATORS + OF_TRANSACTIONS and node != self.coordinator
+        return ErrorCode.not_coordinator if is_astray else None
 
     def highest(self, key: int) -> int:
         highest = min(kio_schemas.versions(key)[-1], dict(self.case.caps).get(SLUGS[key], sys.maxsize))

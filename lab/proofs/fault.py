@@ -5,7 +5,7 @@ import time
 from collections.abc import Awaitable, Callable
 
 from case import Case, Fault
-from cluster import Cluster, Forward, refuse
+from cluster import Cluster, Forward, refuse, refuse_last_partition, written_partitions
 from damage import damaged
 from kio.schema.errors import ErrorCode
 from kit.messages import Message
@@ -65,7 +65,7 @@ class Injector:
         for index, (fault, times) in enumerate(zip(self.case.faults, self.times)):
             lacks_topic = asked.slug == "metadata" and fault.error and asked.body["Topics"] == []
             if asked.slug == fault.api and version >= fault.since_version and not lacks_topic and self.is_live(fault, times, node):
-                if fault.node not in (None, node) or not can_strike(fault):
+                if fault.node not in (None, node) or not can_strike(fault) or fault.part and len(written_partitions(asked)) < 2:
                     continue
                 self.passed[index] += 1
                 if self.case.steps and self.passed[index] <= fault.skip:
@@ -156,7 +156,8 @@ class Injector:
             await self.pause_at_expiry()
         await self.make_true(fault.change, asked)
         if fault.error:
-            answer = await refuse(asked, forward, ErrorCode[str(fault.error).lower()], fault.applied)
+            code = ErrorCode[str(fault.error).lower()]
+            answer = await (refuse_last_partition(asked, forward, code) if fault.part else refuse(asked, forward, code, fault.applied))
             await asyncio.sleep(delay)
             self.is_answered.set()
             return answer

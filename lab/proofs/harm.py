@@ -4,12 +4,14 @@ from collections import Counter
 from collections.abc import Iterator
 
 from case import TRANSACTIONS, Case
+from logs import ABORTED
 
 # The name of each harm, and the kinds of symptom that claim it.
 HARMS = {
     "loses": ("lost-record", "lost-transaction"),
     "duplicates": ("duplicate-record", "repeated-batch"),
     "rereads": ("repeated-record", "read-before-commit"),
+    "reads-aborted": ("aborted-read",),
     "shares": ("two-owners",),
     "commits-aborted": ("false-abort", "commits-aborted"),
 }
@@ -24,6 +26,8 @@ def of_consumer(lines: list[str]) -> Iterator[tuple[str, str]]:
     for line, count in Counter(lines).items():
         if line.startswith("record ") and count > 1:
             yield "rereads", f"it prints `{line}` {count} times"
+        if line == f"record 0 {ABORTED}":
+            yield "reads-aborted", f"it prints `{line}`"
 
 
 def of_members(members: list[list[str]], given: dict[int, int], generations: dict[str, int]) -> Iterator[tuple[str, str]]:

@@ -62,7 +62,8 @@
 #
 # - Not every case has a script. There is none for `error-999`, for calls other than `unflushed-end`, or for settings
 #   other than `rack` and `slow-polls`. With traffic, there is none for a client that closes. There is none for full
-#   batches or a release's versions. An application cannot see retries without backoff, or an abort that returns early.
+#   batches or a release's versions, and of partial errors only for one partition of Produce.
+#   An application cannot see retries without backoff, or an abort that returns early.
 # - A finding that ends with "before the fault of this case" was not caused by the fault in its id. For kafka-python,
 #   that is usually a poll that ends during a rebalance: see adapters/kafka-python-admin/group_proof.py.
 
@@ -95,7 +96,7 @@ BROKER = f"apache-kafka@{manifests.newest()}"
 SIDE_BY_SIDE = 14
 # Some findings need a race.
 ATTEMPTS = 3
-KINDS = ("stuck", "stalls", "gives-up", *HARMS)
+KINDS = ("stuck", "stalls", "gives-up", "exits", *HARMS)
 Commands = dict[str, list[str]]
 
 

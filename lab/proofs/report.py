@@ -56,6 +56,8 @@ def named(kind: str, peer: str, case: str) -> Claim:
         return replace(stuck(peer, case), kind="no-answer")
     if kind == "gives-up":
         return Claim(peer, Case.load(case), "too-strict")
+    if kind == "exits":
+        return Claim(peer, Case.load(case), "exit")
     return Claim(peer, replace(Case.load(case), harm=kind), kind)
 
 

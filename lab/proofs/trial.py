@@ -28,7 +28,9 @@ def has_script(case: Case) -> bool:
     # No script makes an application send these.
     if {case.api, *(fault.api for fault in case.faults)} & {"leave-group", "offset-for-leader-epoch"}:
         return False
-    if any(fault.part or fault.damage not in (None, *damage.KINDS) for fault in case.faults):
+    if any(fault.damage not in (None, *damage.KINDS) for fault in case.faults):
+        return False
+    if any(fault.part and (fault.api, fault.part) != ("produce", "partition") for fault in case.faults):
         return False
     # kio cannot write a code that has no name.
     return case.event in (*CHANGES, *SHAPES, "", "empty", "unlist-at-start") and not any(isinstance(fault.error, int) for fault in case.faults)
@@ -51,6 +53,8 @@ class Trial:
         if case.has_fetch_under_way:
             # KafkaJS also sends heartbeats for a node without partitions, which would hide the race.
             self.cluster.nodes.remove(3)
+        if any(fault.part for fault in case.faults):
+            self.cluster.leaders = [1, 1]
         self.seen = Seen()
         self.cluster.fault = self.fault = Injector(case, self.cluster, self.seen)
         self.cluster.damage = self.fault.damage
@@ -198,6 +202,12 @@ class Trial:
         await asyncio.sleep(0.1)
         self.cluster.stop(1)
 
+    async def lose_connections(self) -> None:
+        self.cluster.lost_at = time.monotonic()
+
+    async def retire_connections(self) -> None:
+        self.cluster.retired_at = time.monotonic()
+
     async def readdress(self) -> None:
         for node in 1, 2:
             await self.cluster.listen(node)
@@ -247,6 +257,8 @@ CHANGES: dict[str, Callable[[Trial], Awaitable[None]]] = {
     "stop-node": Trial.stop_node,
     "fall-behind": Trial.fall_behind,
     "drop-replica": Trial.drop_replica,
+    "lose-connections": Trial.lose_connections,
+    "retire-connections": Trial.retire_connections,
     "readdress": Trial.readdress,
     "grow": Trial.grow,
     "recreate": Trial.recreate,

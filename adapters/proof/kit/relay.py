@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 import itertools
 import threading
+import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from contextvars import ContextVar
@@ -28,6 +29,8 @@ class Forward(Protocol):
 Hook = Callable[[bytes, Forward], Awaitable[bytes]]
 # In a hook: how many requests of its connection have no response yet, with its own.
 IN_FLIGHT: ContextVar[int] = ContextVar("in_flight")
+# In a hook: when its connection was accepted, by `time.monotonic`.
+ACCEPTED: ContextVar[float] = ContextVar("accepted")
 
 
 class ClosedByBroker(ConnectionError):
@@ -124,6 +127,7 @@ class Link:
         self.in_flight = 0
 
     async def run(self) -> None:
+        ACCEPTED.set(time.monotonic())
         try:
             async with self.tasks:
                 # A broker that is down, or that closes idle connections, must show before the first request.

@@ -18,6 +18,11 @@ const transact = () => {
   return rounds(() => producer.beginTransaction(), (transaction, messages) => transaction.send({ messages }))
 }
 
+const produce = () => {
+  const producer = new Producer({ ...shared, acks: -1 })
+  return rounds(() => producer, (_, messages) => producer.send({ messages }))
+}
+
 // The library can only consume in a group.
 const consume = async () => {
   const classic = { sessionTimeout: 6000, rebalanceTimeout: 6000, heartbeatInterval: 300 }
@@ -35,4 +40,4 @@ const consume = async () => {
   }
 }
 
-await (isTransactional ? tries('open', transact) : tries('poll', consume))
+await (isTransactional || WORK === 'producer' ? tries('open', isTransactional ? transact : produce) : tries('poll', consume))

@@ -21,6 +21,7 @@ use messages::owned::{
 use super::plan::Plan;
 use super::works::Work;
 use super::{About, SessionCase, errors};
+use crate::server::model;
 use base::peer::session::Feature;
 use base::profile::Edition;
 use base::rows::Role;
@@ -96,9 +97,11 @@ fn case(work: Work, ends: impl Iterator<Item = (&'static str, Option<i16>)>) -> 
         _ => format!("with-versions-{:08x}", crc32fast::hash(listed.as_bytes())),
     };
     let mut plan = work.around(&[], &[]);
-    let cap = |(api, end): (&str, i16)| (api.to_owned(), VersionRange::new(ApiVersion(0), ApiVersion(end)));
+    let cap = |(api, end): (&str, i16)| {
+        (api.to_owned(), model::versions_of(api).intersect(VersionRange::new(ApiVersion(0), ApiVersion(end))))
+    };
     plan.dialect.caps.extend(ends.into_iter().map(cap));
-    let when = format!(" on a broker whose versions end at {listed}");
+    let when = format!(" if the broker's versions end at {listed}");
     Some(work.case(&About::new(ApiVersionsRequest::API, "KIP-35"), (&slug, &when), plan))
 }
 

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use cases::kebab;
 use codec::ErrorCode;
-use contract::{Deviation, Trials};
+use contract::{Class, Deviation, Trials};
 use messages::owned::{FetchRequest, MetadataRequest, OffsetForLeaderEpochRequest, Request as _};
 
-use super::fault::Lasts;
+use super::fault::{Effect, Fault, Lasts};
 use super::plan::Plan;
 use super::plan::Step::{Change as Undergo, Drain, Flush, Linger, Pause, Settle};
 use super::works::Work;
@@ -51,11 +51,25 @@ fn slug(deviation: &Deviation) -> String {
 
 fn case(deviation: &Deviation, mut plan: Plan) -> SessionCase {
     (plan.dialect.deviations, plan.is_about_deviation) = ([deviation.clone()].into(), true);
+    // A producer may then start again at sequence 0, which a broker that remembers it would take for a repeat.
+    if deviation.is_of_code() && deviation.class == Class::Exactly(ErrorCode::UNKNOWN_PRODUCER_ID.0.into()) {
+        plan.faults.iter_mut().for_each(|fault| fault.change = Some(Change::ForgetProducers));
+    }
     let (work, api) = (plan.work, deviation.api());
     let requires = format!("{} {} if {deviation}, as a broker may answer.", work.named().1, work.goal());
     let mut case = About::new(api, "guide:network").case(("freedom", &slug(deviation)), requires, plan);
     case.only_transactions = Some(1);
     case.of_family(&format!("{} {} {}", deviation.field, deviation.class, deviation.error == 0))
+}
+
+/// The fault as the client sees it, if the case is about another code in place of its error.
+pub fn as_shown(fault: &Fault, about: Option<&Deviation>) -> Fault {
+    let replaces =
+        |one: &&Deviation| one.is_of_code() && one.api() == fault.api && fault.error() == Some(ErrorCode(one.error));
+    match about.filter(replaces).map(|one| one.class) {
+        Some(Class::Exactly(code)) => Fault { effect: Effect::Error(code as i16), ..fault.clone() },
+        _ => fault.clone(),
+    }
 }
 
 /// The brokers and the leaders of a response may come from two sources, of which one lags.
@@ -96,4 +110,18 @@ pub fn cases(others: &[SessionCase]) -> Vec<SessionCase> {
     };
     let of_table = Trials::bundled().freedoms().filter_map(|deviation| Some(case(deviation, plan_of(deviation)?)));
     of_table.chain([Work::Idempotent, Work::Consumer, Work::Group].map(of_unlisted_leader)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_that_calls_a_producer_unknown_has_forgotten_it_and_the_story_has_that_code() {
+        let slug = "session-freedom-responses-partition-responses-error-code-is-59-for-45";
+        let plan = &super::super::all().iter().find(|case| case.head.slug == slug).unwrap().plan;
+        assert_eq!(plan.faults[0].change, Some(Change::ForgetProducers));
+        let shown = as_shown(&plan.faults[0], plan.dialect.deviations.first());
+        assert_eq!(shown.describe(), "Produce gets UNKNOWN_PRODUCER_ID");
+    }
 }

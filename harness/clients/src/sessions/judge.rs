@@ -13,7 +13,7 @@ mod story;
 mod tests;
 
 use codec::ApiVersion;
-use messages::owned::{ApiVersionsRequest, OffsetCommitRequest, Request as _};
+use messages::owned::{ApiVersionsRequest, FindCoordinatorRequest, MetadataRequest, OffsetCommitRequest, Request as _};
 
 use super::damage::Damage;
 use super::fault::{Fault, Lasts};
@@ -75,6 +75,10 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
     } else if transactions::is_declined(plan, &ran.versions) {
         let why = "the client stays with transaction version 1";
         return Judgement { reason: Some(Reason::LacksVersion), ..Judgement::of(Verdict::Unsupported, why) };
+    } else if plan.is_about_deviation && ran.shown.is_empty() {
+        // The session without the deviation shows whatever else goes wrong.
+        let why = "the client gets no response that this deviation applies to";
+        return Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::Unsupported, why) };
     } else if let Err(wrong) = check_data(plan, ran) {
         return against(wrong);
     }
@@ -117,10 +121,6 @@ fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement
             let why = format!("the client sends no {} request that this fault applies to", fault.api);
             Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::Unsupported, why) }
         }
-        (Ok(()), _) if plan.is_about_deviation && ran.shown.is_empty() => {
-            let why = "the client gets no response that this deviation applies to";
-            Judgement { reason: Some(Reason::LacksFault), ..Judgement::of(Verdict::Unsupported, why) }
-        }
         (Ok(()), _) => {
             let logs = ran.logs.last().filter(|_| plan.steps.contains(&Step::SendKeys));
             Judgement { got: logs.map(|logs| partitioner::profile(logs)), ..Judgement::pass() }
@@ -145,9 +145,12 @@ fn unoffered(plan: &Plan, ran: &Ran) -> Option<String> {
 
 /// The API at which the client stops and says so, if the dialect of the case has cut off some of its versions.
 fn declined_api(plan: &Plan, ran: &Ran) -> Option<&'static str> {
-    let unsent = dialects::requests(plan).into_iter().find(|api| !ran.versions.contains_key(*api))?;
+    let unsent = Vec::from_iter(dialects::requests(plan).into_iter().filter(|api| !ran.versions.contains_key(*api)));
+    // A member may join its group before it asks for metadata.
+    let is_ahead =
+        unsent.first() == Some(&MetadataRequest::API) && ran.versions.contains_key(FindCoordinatorRequest::API);
     let is_honest = ran.events.iter().any(Event::is_report) && unoffered(plan, ran).is_none();
-    (is_honest && plan.dialect.caps.contains_key(unsent)).then_some(unsent)
+    unsent.into_iter().take(1 + usize::from(is_ahead)).find(|api| is_honest && plan.dialect.caps.contains_key(*api))
 }
 
 /// The release of the case, if the client stops short of its last request because that release is too old for it.

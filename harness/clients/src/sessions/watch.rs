@@ -6,12 +6,14 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use codec::ErrorCode;
+use contract::Deviation;
 use messages::owned::{
     FetchRequest, JoinGroupRequest, OffsetFetchRequest, ProduceRequest, Request as _, SaslAuthenticateRequest,
 };
 use records::{Budget, OwnedBatch};
 
 use super::fault::{Effect, Fault};
+use super::freedoms;
 use super::part::{Part, Split};
 use super::plan::{Plan, Step};
 use super::record::{Event, Exchange};
@@ -53,6 +55,8 @@ pub struct Seen {
     pub is_reported: bool,
     /// The steps that go with the faults so far, and that the application has yet to take.
     pub meanwhile: Vec<Step>,
+    /// The deviation that the case is about.
+    about: Option<Deviation>,
     /// Under traffic, the fault that is due for each request, by its number.
     due: BTreeMap<u64, Option<Injection>>,
     /// The fault of each request that got one, by its number.
@@ -77,7 +81,8 @@ impl Seen {
             return false;
         }
         let fault = &injection.fault;
-        let struck = Event::Struck { node: call.node, fault: injection.index, what: fault.describe(), body };
+        let what = freedoms::as_shown(fault, self.about.as_ref()).describe();
+        let struck = Event::Struck { node: call.node, fault: injection.index, what, body };
         if injection.is_first {
             self.note(struck);
         } else {
@@ -111,7 +116,9 @@ fn has_corrupt_batch(request: &dyn AnyRequest) -> bool {
 
 impl Watch {
     pub fn new(name: &str, plan: &Plan) -> Watch {
-        let seen = Seen { schedule: Schedule::new(&plan.faults), most_noted: plan.most_noted(), ..Seen::default() };
+        let about = plan.dialect.deviations.first().filter(|_| plan.is_about_deviation).cloned();
+        let seen =
+            Seen { about, schedule: Schedule::new(&plan.faults), most_noted: plan.most_noted(), ..Seen::default() };
         Watch { name: name.to_owned(), has_traffic: plan.traffic.is_some(), seen: Mutex::new(seen) }
     }
 

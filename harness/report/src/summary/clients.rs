@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use codec::VersionRange;
-use contract::{Deviation, Fate, Ruling, Trials};
+use contract::{Deviation, Fate, Harm, Ruling, Trials};
 use serde::{Deserialize, Serialize};
 use show::text::listed;
 
@@ -49,7 +49,14 @@ pub struct Line<'f> {
     pub clients: String,
 }
 
-/// `vectors/client-mixes.toml` explains the keys.
+/// `vectors/client-limits.toml` explains the keys.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Limits {
+    mix: Vec<Mix>,
+    freedom: Vec<Freedom>,
+}
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Mix {
@@ -58,10 +65,16 @@ struct Mix {
     harm: String,
 }
 
-static MIXES: LazyLock<Vec<Mix>> = LazyLock::new(|| {
-    let file: BTreeMap<String, Vec<Mix>> = toml::from_str(bundled::text("client-mixes.toml")).expect("a test reads it");
-    file.into_values().flatten().collect()
-});
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Freedom {
+    clients: String,
+    deviations: Vec<Deviation>,
+    harm: Harm,
+}
+
+static LIMITS: LazyLock<Limits> =
+    LazyLock::new(|| toml::from_str(bundled::text("client-limits.toml")).expect("a test reads it"));
 
 impl Outlook {
     /// The verdict whose colour it has, and its sign.
@@ -104,7 +117,7 @@ fn of_mixes(row: &Row) -> Vec<Obstacle> {
         Some(format!("{api} ends at v{end}"))
     };
     let mut obstacles = Vec::new();
-    for mix in &*MIXES {
+    for mix in &LIMITS.mix {
         let Some(ends) = mix.ends.iter().map(told).collect::<Option<Vec<_>>>() else { continue };
         let clients = shut_out::clients().filter(|client| matches(&mix.clients, client));
         obstacles.extend(clients.map(|client| (client, format!("{}: {}", mix.harm, ends.join(", and ")))));
@@ -118,16 +131,22 @@ fn in_trials(client: &str) -> &str {
     BUILT_ON.iter().find(|(own, _)| *own == name).map_or(name, |(_, library)| library)
 }
 
+/// What a client has suffered from a deviation, in the trials or in the session of that freedom.
+fn harm_to(client: &str, deviation: &Deviation) -> Option<Harm> {
+    let trials = Trials::bundled();
+    if let Some(Fate::Suffers(harm, _)) = trials.fate(deviation, in_trials(client)) {
+        return matches!(trials.ruling(deviation), Ruling::MustNot(_) | Ruling::MayWithHarm(_)).then_some(*harm);
+    }
+    let is_meant = |one: &&Freedom| one.deviations.contains(deviation) && matches(&one.clients, client);
+    LIMITS.freedom.iter().find(is_meant).map(|one| one.harm)
+}
+
 fn of_deviations(row: &Row) -> Vec<Obstacle> {
     let unlike = BTreeSet::from_iter(row.outcomes().flat_map(|outcome| &outcome.unlike_kafka));
-    let (trials, mut obstacles) = (Trials::bundled(), Vec::new());
-    let harms = |deviation: &Deviation| matches!(trials.ruling(deviation), Ruling::MustNot(_) | Ruling::MayWithHarm(_));
-    for deviation in unlike.into_iter().filter_map(Deviation::of_row).filter(harms) {
-        for client in shut_out::clients() {
-            if let Some(Fate::Suffers(harm, _)) = trials.fate(&deviation, in_trials(client)) {
-                obstacles.push((client, format!("{} when {deviation}", harm.verb())));
-            }
-        }
+    let mut obstacles = Vec::new();
+    for deviation in unlike.into_iter().filter_map(Deviation::of_row) {
+        let obstacle = |client| Some((client, format!("{} when {deviation}", harm_to(client, &deviation)?.verb())));
+        obstacles.extend(shut_out::clients().filter_map(obstacle));
     }
     obstacles
 }
@@ -168,4 +187,22 @@ pub fn lines(forecasts: &[Forecast]) -> Vec<Line<'_>> {
         clients: shut_out::product_names(&clients).join("; "),
     };
     alike.into_iter().map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_listed_freedom_is_one_and_harms_a_bundled_client_that_had_no_trial() {
+        let freedoms = BTreeSet::from_iter(Trials::bundled().freedoms());
+        for Freedom { clients, deviations, harm } in &LIMITS.freedom {
+            let client = shut_out::clients().find(|client| matches(clients, client)).expect(clients);
+            for deviation in deviations {
+                assert!(freedoms.contains(deviation), "{deviation}");
+                assert_eq!(harm_to(client, deviation), Some(*harm));
+                assert_eq!(Trials::bundled().fate(deviation, in_trials(client)), None);
+            }
+        }
+    }
 }

@@ -128,6 +128,13 @@ pub fn versions() -> BTreeMap<i16, VersionRange> {
     supported(definitions::bundled()).map(|(key, _, versions)| (key.0, versions)).collect()
 }
 
+/// The same for one API.
+pub fn versions_of(api: &str) -> VersionRange {
+    supported(definitions::bundled())
+        .find(|(_, name, _)| *name == api)
+        .map_or(VersionRange::NONE, |(.., versions)| versions)
+}
+
 fn supported(protocol: &Protocol) -> impl Iterator<Item = (ApiKey, &str, VersionRange)> {
     SUPPORTED.iter().filter_map(|&(key, lowest, highest)| {
         let spec = protocol.api_by_key(key, MessageKind::Request)?;

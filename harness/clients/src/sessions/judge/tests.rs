@@ -269,10 +269,23 @@ fn a_client_may_refuse_old_versions_but_not_in_silence_or_at_another_api() {
 }
 
 #[test]
+fn a_member_may_refuse_old_versions_before_it_has_asked_for_metadata() {
+    let detail = |id: &str| {
+        let id = format!("client/api-versions/v4/session-group-with-{id}");
+        let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
+        let events =
+            json!([{ "polled": ["consumer", { "Errors": [{ "error": "too old" }] }] }, { "stalled": "no records" }]);
+        let record = json!({ "ran": { "events": events, "logs": [], "versions": { "FindCoordinator": 0 } } });
+        judge(case, version, &serde_json::from_value(record).unwrap()).detail.unwrap()
+    };
+    assert!(detail("join-group-up-to-0").contains("needs a newer version of JoinGroup"));
+    assert!(!detail("fetch-up-to-4").contains("needs a newer"));
+}
+
+#[test]
 fn a_freedom_counts_only_for_a_client_that_meets_it() {
-    assert!(
-        detail("produce/v13/session-freedom-throttle-time-ms-is-minus-1", &[])
-            .unwrap()
-            .contains("gets no response that")
-    );
+    for events in [vec![], vec![json!({ "stalled": "flush does not return" })]] {
+        let detail = detail("produce/v13/session-freedom-throttle-time-ms-is-minus-1", &events);
+        assert!(detail.unwrap().contains("gets no response that"));
+    }
 }

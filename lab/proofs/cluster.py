@@ -181,6 +181,9 @@ class Cluster:
             if key != API_VERSIONS:
                 raise ConnectionAbortedError
             return content[4:8] + struct.pack(">hihhh", ErrorCode.unsupported_version, 1, key, 0, self.highest(key))
+        if version < kio_schemas.versions(key)[0]:
+            # Apache Kafka has dropped these versions too, and closes the connection.
+            return await send(content)
         try:
             # Apache Kafka also ignores bytes after the last field.
             request = messages.decode(kio_schemas.definition(key, version, is_request=True), version, content, ignores_rest=True)

@@ -44,10 +44,7 @@ pub(super) fn keep_covering(
 ) -> Result<(), Failure> {
     let known = globs(&Vec::from_iter(known.iter().flat_map(|entry| entry.cases.clone())))?;
     let (of_profiles, before) = (BTreeSet::from_iter(Edition::latest().ids(Role::Client)), selected.len());
-    let is_of_profile =
-        |case: &SessionCase| case.checks().any(|(_, version)| of_profiles.contains(&*case.head.id(version)));
-    let outside = sessions::outside_of_sample(cases.sessions(), is_of_profile);
-    for (case, version) in outside.into_iter().flat_map(SessionCase::checks) {
+    for (case, version) in sessions::outside_of_sample(cases.sessions()).into_iter().flat_map(SessionCase::checks) {
         let id = case.head.id(version);
         if !of_profiles.contains(&*id) && (case.has_traffic() || !known.matches(&id)) {
             selected.remove(&id);

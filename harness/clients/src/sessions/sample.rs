@@ -33,13 +33,9 @@ impl SessionCase {
 }
 
 /// Returns those of the cases that the sample leaves out. It has all that a user wrote.
-/// What a run has anyway counts first, so that the sample adds nothing that those cases cover.
-pub fn outside_of_sample<'c>(
-    cases: impl Iterator<Item = &'c SessionCase>,
-    runs_anyway: impl Fn(&SessionCase) -> bool,
-) -> Vec<&'c SessionCase> {
+pub fn outside_of_sample<'c>(cases: impl Iterator<Item = &'c SessionCase>) -> Vec<&'c SessionCase> {
     let mut cases = Vec::from_iter(cases.filter(|case| case.head.origin != Origin::Own));
-    cases.sort_by_cached_key(|case| (!runs_anyway(case), case.lot()));
+    cases.sort_by_key(|case| case.lot());
     let mut covered = BTreeSet::new();
     let mut is_in = |case: &SessionCase| {
         let before = covered.len();
@@ -57,7 +53,7 @@ mod tests {
 
     #[test]
     fn the_covering_sample_has_one_case_of_a_family_for_each_work() {
-        let left_out = outside_of_sample(all().iter(), |_| false);
+        let left_out = outside_of_sample(all().iter());
         let kind = |case: &SessionCase| Some((case.family.clone()?, case.plan.work));
         let sampled = all().iter().filter(|case| !left_out.iter().any(|other| std::ptr::eq(*other, *case)));
         let mut sampled = Vec::from_iter(sampled.filter_map(kind));
@@ -66,18 +62,8 @@ mod tests {
     }
 
     #[test]
-    fn a_case_that_runs_anyway_stands_for_its_family() {
-        let family = Vec::from_iter(all().iter().filter(|case| case.family.as_deref() == Some("backoffs")));
-        let drawn_against = outside_of_sample(family.iter().copied(), |_| false);
-        let given = drawn_against[0];
-        let left_out = outside_of_sample(family.iter().copied(), |case| std::ptr::eq(case, given));
-        assert!(!left_out.iter().any(|case| std::ptr::eq(*case, given)));
-        assert_eq!(left_out.len(), drawn_against.len());
-    }
-
-    #[test]
     fn the_covering_sample_has_each_error_of_each_request() {
-        let left_out = outside_of_sample(all().iter(), |_| false);
+        let left_out = outside_of_sample(all().iter());
         let is_in = |case: &&SessionCase| !left_out.iter().any(|other| std::ptr::eq(*other, *case));
         let errors = |case: &SessionCase| {
             Vec::from_iter(case.plan.faults.iter().map(|fault| (fault.api.clone(), fault.error())))

@@ -34,7 +34,9 @@ fn calm_plan(deviation: &Deviation) -> Option<Plan> {
     }
     let work = *request.works.iter().find(|work| **work == Work::Idempotent).unwrap_or(&request.works[0]);
     let needs_move = request.api == OffsetForLeaderEpochRequest::API || has(".NodeEndpoints");
-    Some(work.around(&[], needs_move.then_some(Undergo(Change::MoveLeaders)).as_slice()))
+    let plan = work.around(&[], needs_move.then_some(Undergo(Change::MoveLeaders)).as_slice());
+    // In version 0, a member learns its id from this field.
+    Some(Plan { is_about_version: deviation.field == "ConsumerGroupHeartbeat.MemberId", ..plan })
 }
 
 fn slug(deviation: &Deviation) -> String {

@@ -12,6 +12,7 @@ use super::control::{Control, NodeAddress, Outage};
 use super::{Launch, Manifest, PeerVersion};
 use crate::files;
 use crate::parallel::{in_parts, locked};
+use crate::wire::port::Port;
 use crate::wire::sasl::Login;
 use anyhow::{Context as _, bail};
 use rustix::process::{Signal, kill_process};
@@ -42,12 +43,14 @@ pub struct Listeners {
 }
 
 /// The processes of a broker. One process may serve several nodes.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Processes {
     all: Vec<Node>,
     /// The plaintext listener of each node.
     addresses: Vec<SocketAddr>,
     links: Arc<Links>,
+    /// They also keep the ports of a node that is down.
+    leases: Vec<Port>,
 }
 
 impl Processes {
@@ -160,7 +163,7 @@ impl Broker {
     /// Returns `None` if another process took one of its ports.
     fn try_start(peer: &PeerVersion, behind: &mut Option<Box<Broker>>) -> anyhow::Result<Option<Broker>> {
         let (nodes, count) = peer.manifest.nodes_and_processes();
-        let mut processes = Processes { all: Vec::new(), addresses: Vec::new(), links: Arc::default() };
+        let mut processes = Processes::default();
         let mut ports = Ports::find(nodes, processes.links.clone()).context("finding free ports on 127.0.0.1")?;
         processes.addresses.extend((0..nodes).map(|node| ports.address(node, "port")));
         let mut prepares = Vec::new();
@@ -169,7 +172,7 @@ impl Broker {
             processes.all.push(node);
             prepares.push(prepare);
         }
-        ports.release();
+        processes.leases = ports.release();
         let prepared = in_parts(count, |node| {
             let mut commands = prepares[node].iter().zip(&peer.manifest.prepare);
             commands.try_for_each(|(command, shown)| processes.all[node].prepare(command, &shown.join(" ")))

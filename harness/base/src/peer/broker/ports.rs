@@ -3,32 +3,12 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::ops::Range;
 use std::sync::Arc;
 
 use super::links::Links;
-use crate::wire::port;
+use crate::wire::port::{self, Port};
 
 const NAMES: [&str; 6] = ["port", "port2", "port3", "sasl_port", "scram_port", "tls_port"];
-
-/// Below the ports of the suite's own servers, and those that Linux and macOS give to outgoing connections. One of those
-/// could take the port of a killed node.
-const RANGE: Range<u16> = 12_000..20_000;
-
-/// Listens on a random free port of [`RANGE`].
-fn take_port() -> io::Result<TcpListener> {
-    for _ in 0..100 {
-        let port = RANGE.start + (getrandom::u32()? % u32::from(RANGE.end - RANGE.start)) as u16;
-        match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
-            bound => return bound,
-        }
-    }
-    Err(io::Error::new(
-        io::ErrorKind::AddrInUse,
-        format!("most ports from {} to {} are in use", RANGE.start, RANGE.end),
-    ))
-}
 
 /// Free ports for each node. Nodes are numbered from 0 here, and from 1 in a manifest.
 pub(super) struct Ports {
@@ -37,24 +17,26 @@ pub(super) struct Ports {
     relays: BTreeMap<u16, u16>,
     links: Arc<Links>,
     nodes: usize,
-    /// Keeps the ports taken, so that they differ from each other and from those of the relays.
-    held: Vec<TcpListener>,
+    /// Keeps other programs from the ports until the nodes start.
+    held: Vec<(TcpListener, Port)>,
 }
 
 impl Ports {
     pub fn find(nodes: usize, links: Arc<Links>) -> io::Result<Ports> {
         let mut found = Ports { ports: BTreeMap::new(), relays: BTreeMap::new(), links, nodes, held: Vec::new() };
         for key in (0..nodes).flat_map(|node| NAMES.map(|name| (node, name))) {
-            let listener = take_port()?;
+            let (listener, lease) = port::listen_anew()?;
             found.ports.insert(key, listener.local_addr()?.port());
-            found.held.push(listener);
+            found.held.push((listener, lease));
         }
         Ok(found)
     }
 
-    /// Lets the nodes bind their ports.
-    pub fn release(&mut self) {
-        self.held.drain(..).for_each(port::close);
+    /// Lets the nodes bind their ports. A node takes seconds for that, so only the leases keep other runs from them.
+    pub fn release(&mut self) -> Vec<Port> {
+        let (listeners, leases): (Vec<_>, _) = self.held.drain(..).unzip();
+        listeners.into_iter().for_each(port::close);
+        leases
     }
 
     pub fn address(&self, node: usize, name: &'static str) -> SocketAddr {
@@ -89,9 +71,20 @@ mod tests {
     #[test]
     fn a_copy_of_a_released_port_does_not_listen() {
         let mut ports = Ports::find(1, Arc::default()).unwrap();
-        let copy = ports.held[0].try_clone().unwrap();
+        let copy = ports.held[0].0.try_clone().unwrap();
         ports.release();
         assert!(!rustix::net::sockopt::socket_acceptconn(&copy).unwrap());
+    }
+
+    #[test]
+    fn brokers_that_have_not_bound_their_ports_yet_share_none() {
+        let start = |_| {
+            let mut ports = Ports::find(3, Arc::default()).unwrap();
+            (ports.release(), ports.ports)
+        };
+        let starting = Vec::from_iter((0..20).map(start));
+        let distinct = std::collections::BTreeSet::from_iter(starting.iter().flat_map(|(_, ports)| ports.values()));
+        assert_eq!(distinct.len(), 20 * 18);
     }
 
     #[test]

@@ -46,7 +46,12 @@ fn of_damage() -> Vec<SessionCase> {
 
 fn of_lost_connections(work: Work) -> SessionCase {
     let about = About::new(if work.is_producer() { ProduceRequest::API } else { FetchRequest::API }, "guide:network");
-    let plan = work.around(&[], &[Pause(600), Undergo(LoseConnections)]).with("request_timeout_ms", REQUEST_TIMEOUT_MS);
+    let lost = [Pause(600), Undergo(LoseConnections)];
+    let mut plan = work.around(&[], &lost).with("request_timeout_ms", REQUEST_TIMEOUT_MS);
+    if matches!(work, Work::Producer | Work::Idempotent) {
+        // An adapter may make its sends one after the other. The timeouts of several would add up, and look like a stall.
+        plan.steps = [&work.start()[..], &lost, &[Send, Flush, Send, Flush]].concat();
+    }
     work.case(&about, ("connections-vanish", " after its idle connections have vanished in silence"), plan)
 }
 

@@ -19,7 +19,7 @@ def batch(values: list[str], offset: int = 0, attributes: int = 0, producer: int
     created, epoch = now(), min(producer, 0)
     header = {"BaseOffset": offset, "PartitionLeaderEpoch": 0, "Attributes": attributes, "LastOffsetDelta": max(len(values) - 1, 0)}
     header |= {"BaseTimestamp": created, "MaxTimestamp": created}
-    header |= {"ProducerId": producer, "ProducerEpoch": epoch, "BaseSequence": -1 if attributes & CONTROL or not values else epoch}
+    header |= {"ProducerId": producer, "ProducerEpoch": epoch, "BaseSequence": -1 if attributes & CONTROL else epoch}
     return batches.encode(header | {"Records": [{"Timestamp": created, "Key": key, "Value": value} for value in values]})
 
 

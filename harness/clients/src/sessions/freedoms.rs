@@ -4,7 +4,7 @@
 // it replaces. The cluster shows the deviation wherever a response has its place. A client that never gets such a
 // response is `unsupported`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cases::kebab;
 use codec::ErrorCode;
@@ -64,11 +64,11 @@ fn case(deviation: &Deviation, mut plan: Plan) -> SessionCase {
     case.of_family(&format!("{} {} {}", deviation.field, deviation.class, deviation.error == 0))
 }
 
-/// The fault as the client sees it, if the case is about another code in place of its error.
-pub fn as_shown(fault: &Fault, about: Option<&Deviation>) -> Fault {
+/// The fault as the client sees it, because a deviation may replace its error.
+pub fn as_shown(fault: &Fault, deviations: &BTreeSet<Deviation>) -> Fault {
     let replaces =
         |one: &&Deviation| one.is_of_code() && one.api() == fault.api && fault.error() == Some(ErrorCode(one.error));
-    match about.filter(replaces).map(|one| one.class) {
+    match deviations.iter().find(replaces).map(|one| one.class) {
         Some(Class::Exactly(code)) => Fault { effect: Effect::Error(code as i16), ..fault.clone() },
         _ => fault.clone(),
     }
@@ -123,7 +123,9 @@ mod tests {
         let slug = "session-freedom-responses-partition-responses-error-code-is-59-for-45";
         let plan = &super::super::all().iter().find(|case| case.head.slug == slug).unwrap().plan;
         assert_eq!(plan.faults[0].change, Some(Change::ForgetProducers));
-        let shown = as_shown(&plan.faults[0], plan.dialect.deviations.first());
-        assert_eq!(shown.describe(), "Produce gets UNKNOWN_PRODUCER_ID");
+        // An imitated vendor adds its own deviations.
+        let mut deviations = plan.dialect.deviations.clone();
+        deviations.insert(Deviation { field: "Fetch.ThrottleTimeMs".to_owned(), error: 0, class: Class::Exactly(-1) });
+        assert_eq!(as_shown(&plan.faults[0], &deviations).describe(), "Produce gets UNKNOWN_PRODUCER_ID");
     }
 }

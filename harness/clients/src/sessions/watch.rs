@@ -1,7 +1,7 @@
 //! The hook that injects the faults of a session case, and notes the requests.
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
@@ -55,8 +55,8 @@ pub struct Seen {
     pub is_reported: bool,
     /// The steps that go with the faults so far, and that the application has yet to take.
     pub meanwhile: Vec<Step>,
-    /// The deviation that the case is about.
-    about: Option<Deviation>,
+    /// Those of a case that is about a deviation.
+    deviations: BTreeSet<Deviation>,
     /// Under traffic, the fault that is due for each request, by its number.
     due: BTreeMap<u64, Option<Injection>>,
     /// The fault of each request that got one, by its number.
@@ -81,7 +81,7 @@ impl Seen {
             return false;
         }
         let fault = &injection.fault;
-        let what = freedoms::as_shown(fault, self.about.as_ref()).describe();
+        let what = freedoms::as_shown(fault, &self.deviations).describe();
         let struck = Event::Struck { node: call.node, fault: injection.index, what, body };
         if injection.is_first {
             self.note(struck);
@@ -116,9 +116,13 @@ fn has_corrupt_batch(request: &dyn AnyRequest) -> bool {
 
 impl Watch {
     pub fn new(name: &str, plan: &Plan) -> Watch {
-        let about = plan.dialect.deviations.first().filter(|_| plan.is_about_deviation).cloned();
-        let seen =
-            Seen { about, schedule: Schedule::new(&plan.faults), most_noted: plan.most_noted(), ..Seen::default() };
+        let deviations = if plan.is_about_deviation { plan.dialect.deviations.clone() } else { BTreeSet::new() };
+        let seen = Seen {
+            deviations,
+            schedule: Schedule::new(&plan.faults),
+            most_noted: plan.most_noted(),
+            ..Seen::default()
+        };
         Watch { name: name.to_owned(), has_traffic: plan.traffic.is_some(), seen: Mutex::new(seen) }
     }
 

@@ -91,12 +91,17 @@ def fault_of(fault: dict[str, Any]) -> Fault:
     return Fault(**fault | converted)
 
 
+def is_number(deviation: dict[str, Any]) -> bool:
+    """Other classes are words, such as `null`."""
+    return bool(deviation["class"].lstrip("-").isdigit())
+
+
 def event_of(case: dict[str, Any], steps: list[Step]) -> str:
     """Names what happens beside the faults. `trial.py` and `traffic.py` have the scripts."""
     if "traffic" in case:
         return "traffic"
     for one in case.get("dialect", {}).get("deviations", []):
-        if not one["class"].lstrip("-").isdigit():
+        if not is_number(one):
             # Apache Kafka itself lists nested transactions out of order.
             return "log-nested-aborts" if one["field"].endswith("AbortedTransactions.IsSorted") else "deviation"
     if "release" in case:
@@ -197,7 +202,7 @@ class Case:
             caps=tuple((slug_of(api), int(versions.split("-")[-1])) for api, versions in dialect.get("caps", {}).items()),
             deviations=tuple(
                 Deviation(one["field"], one["error"], int(one["class"]))
-                for one in dialect.get("deviations", []) if one["class"].lstrip("-").isdigit()
+                for one in dialect.get("deviations", []) if is_number(one)
             ),
             steps=tuple(map(frozen, case["steps"])) if "traffic" in case else (),
         )

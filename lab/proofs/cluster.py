@@ -34,7 +34,8 @@ def owners(struct: Struct, path: list[str]) -> Iterator[Struct]:
     """The structs at the end of a path through lists."""
     if not path:
         yield struct
-    for inner in struct.get(path[0]) or [] if path else []:
+        return
+    for inner in struct.get(path[0]) or []:
         yield from owners(inner, path[1:])
 
 
@@ -52,7 +53,7 @@ def written_partitions(asked: Message) -> list[Struct]:
 
 
 async def refuse_last_partition(asked: Message, forward: Forward, code: ErrorCode) -> Message:
-    """The broker rejects a partition of a Produce request that has no records, and writes the others."""
+    """Empties the last partition of a Produce request, so that the broker rejects it and writes the others."""
     struck = written_partitions(asked)[-1]
     change(struck, Records=b"")
     answer = await forward(asked)

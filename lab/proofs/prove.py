@@ -62,7 +62,7 @@
 #
 # - Not every case has a script. There is none for `error-999`, for calls other than `unflushed-end`, or for settings
 #   other than `rack` and `slow-polls`. With traffic, there is none for a client that closes. There is none for full
-#   batches or a release's versions, and of partial errors only for one partition of Produce.
+#   batches or a release's versions. A partial error has a script only if it strikes one partition of Produce.
 #   An application cannot see retries without backoff, or an abort that returns early.
 # - A finding that ends with "before the fault of this case" was not caused by the fault in its id. For kafka-python,
 #   that is usually a poll that ends during a rebalance: see adapters/kafka-python-admin/group_proof.py.

@@ -40,4 +40,6 @@ const consume = async () => {
   }
 }
 
-await (isTransactional || WORK === 'producer' ? tries('open', isTransactional ? transact : produce) : tries('poll', consume))
+if (isTransactional) await tries('open', transact)
+else if (WORK === 'producer') await tries('open', produce)
+else await tries('poll', consume)

@@ -49,7 +49,7 @@ struct Processes {
     /// The plaintext listener of each node.
     addresses: Vec<SocketAddr>,
     links: Arc<Links>,
-    /// They also keep the ports of a node that is down.
+    /// No other run gets these ports, even while a node is down.
     leases: Vec<Port>,
 }
 

@@ -11,7 +11,8 @@ use rustix::net;
 
 use crate::parallel::locked;
 
-/// The ports of the servers and the brokers that the suite starts. They lie below those that Linux and macOS give to any program that asks for one.
+/// The ports of the servers and the brokers that the suite starts.
+/// They lie below those that Linux and macOS give to any program that asks for one.
 const RANGE: Range<u16> = 20_000..32_700;
 /// A process leases so many ports at a time, and keeps them until it ends. It holds the lease by listening on the first.
 const BLOCK: u16 = 50;

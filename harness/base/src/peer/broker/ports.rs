@@ -17,7 +17,7 @@ pub(super) struct Ports {
     relays: BTreeMap<u16, u16>,
     links: Arc<Links>,
     nodes: usize,
-    /// Keeps other programs from the ports until the nodes start.
+    /// Listens on the ports until the nodes start, so that no other program takes one.
     held: Vec<(TcpListener, Port)>,
 }
 
@@ -32,7 +32,7 @@ impl Ports {
         Ok(found)
     }
 
-    /// Lets the nodes bind their ports. A node takes seconds for that, so only the leases keep other runs from them.
+    /// Lets the nodes bind their ports. That takes seconds, so the caller must keep the leases.
     pub fn release(&mut self) -> Vec<Port> {
         let (listeners, leases): (Vec<_>, _) = self.held.drain(..).unzip();
         listeners.into_iter().for_each(port::close);

@@ -253,15 +253,18 @@ fn a_batch_that_a_response_has_acknowledged_is_not_written_again() {
     assert_eq!(detail(json!([{ "start": 3, "end": 3 }, { "start": 3, "end": 4 }])), None);
 }
 
+/// The detail of a session on a table of versions, in which the client has sent only these APIs.
+fn detail_on_table(slug: &str, events: &Json, versions: &Json) -> String {
+    let id = format!("client/api-versions/v4/session-{slug}");
+    let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
+    let record = json!({ "ran": { "events": events, "logs": [], "versions": versions } });
+    judge(case, version, &serde_json::from_value(record).unwrap()).detail.unwrap()
+}
+
 #[test]
 fn a_client_may_refuse_old_versions_but_not_in_silence_or_at_another_api() {
-    let detail = |id: &str, last: Json| {
-        let id = format!("client/api-versions/v4/session-idempotent-with-{id}");
-        let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
-        let record =
-            json!({ "ran": { "events": [last], "logs": [], "versions": { "Metadata": 1, "InitProducerId": 0 } } });
-        judge(case, version, &serde_json::from_value(record).unwrap()).detail.unwrap()
-    };
+    let versions = json!({ "Metadata": 1, "InitProducerId": 0 });
+    let detail = |id: &str, last: Json| detail_on_table(&format!("idempotent-with-{id}"), &json!([last]), &versions);
     let refusal = json!({ "flushed": [{ "error": "too old" }] });
     assert!(detail("produce-up-to-3", refusal.clone()).contains("needs a newer version of Produce"));
     assert!(detail("metadata-up-to-1", refusal).contains("gives up in send"));
@@ -270,14 +273,9 @@ fn a_client_may_refuse_old_versions_but_not_in_silence_or_at_another_api() {
 
 #[test]
 fn a_member_may_refuse_old_versions_before_it_has_asked_for_metadata() {
-    let detail = |id: &str| {
-        let id = format!("client/api-versions/v4/session-group-with-{id}");
-        let (case, version) = checks().find(|(case, version)| case.head.id(*version) == id).unwrap();
-        let events =
-            json!([{ "polled": ["consumer", { "Errors": [{ "error": "too old" }] }] }, { "stalled": "no records" }]);
-        let record = json!({ "ran": { "events": events, "logs": [], "versions": { "FindCoordinator": 0 } } });
-        judge(case, version, &serde_json::from_value(record).unwrap()).detail.unwrap()
-    };
+    let events =
+        json!([{ "polled": ["consumer", { "Errors": [{ "error": "too old" }] }] }, { "stalled": "no records" }]);
+    let detail = |id: &str| detail_on_table(&format!("group-with-{id}"), &events, &json!({ "FindCoordinator": 0 }));
     assert!(detail("join-group-up-to-0").contains("needs a newer version of JoinGroup"));
     assert!(!detail("fetch-up-to-4").contains("needs a newer"));
 }

@@ -45,6 +45,7 @@ func (a Asked) Servers() []string { return strings.Split(a.Bootstrap, ",") }
 // partition has a Topic and a Partition.
 type Resource struct {
 	Name              string
+	GroupID           string
 	NumPartitions     int32
 	Count             int32
 	ReplicationFactor int16
@@ -73,6 +74,8 @@ type Result map[string]any
 func Of(r Resource) Result {
 	if r.Name != "" {
 		return Result{"Name": r.Name}
+	} else if r.GroupID != "" {
+		return Result{"GroupId": r.GroupID}
 	} else if r.Topic != "" {
 		return Result{"Topic": r.Topic, "Partition": r.Partition}
 	}
@@ -297,7 +300,7 @@ func (l Library[C]) perform(objects kept[C], a Asked) (any, error) {
 	}
 	field := map[string]string{
 		"describe_configs": "Results", "create_topics": "Topics", "list_topics": "Topics", "list_groups": "Groups",
-		"create_partitions": "Results",
+		"create_partitions": "Results", "delete_groups": "Results",
 	}[a.Op]
 	if field == "" {
 		field = "Responses"

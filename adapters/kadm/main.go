@@ -35,6 +35,7 @@ func main() {
 				},
 			},
 			"list_groups":      map[string]any{"shows": []string{"ProtocolType", "GroupState", "GroupType"}},
+			"delete_groups":    map[string]any{"shows": []string{}},
 			"list_offsets":     map[string]any{"shows": []string{"Offset", "Timestamp", "LeaderEpoch"}},
 			"describe_cluster": map[string]any{"shows": []string{"Host", "Port", "Rack"}},
 			"produce": map[string]any{
@@ -71,6 +72,10 @@ func call(c *kadm.Client, a client.Asked) ([]client.Result, error) {
 		results, err := topics(ctx, c, a)
 		return inOrder(a, results), err
 	}
+	if a.Op == "delete_groups" {
+		results, err := deleteGroups(ctx, c, a)
+		return inOrder(a, results), err
+	}
 	if a.Op == "create_partitions" {
 		results, err := createPartitions(ctx, c, a)
 		return inOrder(a, results), err
@@ -97,7 +102,7 @@ func inOrder(a client.Asked, results map[string]client.Result) []client.Result {
 	shown := make([]client.Result, len(a.Resources))
 	for i, r := range a.Resources {
 		shown[i] = client.Of(r)
-		fields, ok := results[r.Name+r.ResourceName]
+		fields, ok := results[r.Name+r.ResourceName+r.GroupID]
 		if !ok {
 			fields = client.Result{"error": "the client returned no result for this resource"}
 		}
@@ -185,6 +190,20 @@ func cluster(c *kadm.Client, a client.Asked) (client.Cluster, error) {
 
 func text(id kadm.TopicID) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+}
+
+func deleteGroups(ctx context.Context, c *kadm.Client, a client.Asked) (map[string]client.Result, error) {
+	var names []string
+	for _, r := range a.Resources {
+		names = append(names, r.GroupID)
+	}
+	shown, err := c.DeleteGroups(ctx, names...)
+	results := map[string]client.Result{}
+	for name, r := range shown {
+		results[name] = outcome(r.Err, "")
+		delete(results[name], "ErrorMessage")
+	}
+	return results, err
 }
 
 func topics(ctx context.Context, c *kadm.Client, a client.Asked) (map[string]client.Result, error) {

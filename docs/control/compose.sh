@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# For `kafka-conform stress --control`: breaks and heals the nodes of a Docker Compose project in this folder.
+# For `--control`: breaks and heals the nodes of a Docker Compose project in this folder.
 # The service of node 2 must be called kafka-2. For `isolate`, the nodes must reach each other only on the network that
 # the Compose file calls `replication`, and have another network for their clients. REPLICATION names another one.
 set -euo pipefail
@@ -17,6 +17,7 @@ is_connected() { is "{{ if index .NetworkSettings.Networks \"$network\" }}true{{
 # Healing a healthy node must succeed.
 case $action in
 kill) docker kill "$container" ;;
+stop) docker stop --timeout 60 "$container" ;;
 start) docker start "$container" ;;
 pause) docker pause "$container" ;;
 resume) if is '{{ .State.Paused }}'; then docker unpause "$container"; fi ;;

@@ -11,6 +11,7 @@ case $action in
 # Deleting the pod would send SIGTERM first, and the broker would hand over its partitions. The container ends with the
 # broker, which may end pkill too.
 kill) kubectl exec "$pod" -- pkill -KILL -f kafka.Kafka || [ $? = 137 ] ;;
+stop) kubectl exec "$pod" -- sh -c 'pkill -TERM -f "kafka[.]Kafka"; while pgrep -f "kafka[.]Kafka"; do sleep 1; done' || [ $? = 137 ] ;;
 # Kubernetes starts the container again, and the suite waits until its replicas are in sync.
 start) ;;
 pause) kubectl exec "$pod" -- pkill -STOP -f kafka.Kafka ;;

@@ -5,9 +5,11 @@ mod brokers;
 mod client_sessions;
 mod clients;
 mod crew;
+mod waits;
 
 use self::brokers::Schedule;
 pub(crate) use self::brokers::{Leeway, OVERLAP};
+use self::waits::Waits;
 use crate::catalogue::Catalogue;
 use crate::record::Recorder;
 use ::brokers::{Consent, run};
@@ -191,6 +193,18 @@ impl std::fmt::Display for Unwritten {
 
 impl std::error::Error for Unwritten {}
 
+/// Follows the run of one peer.
+pub trait Listener: Sync {
+    /// Comes before the peer's first outcome.
+    fn meet(&self, peer: &Peer);
+
+    /// Whether an outcome fails the run, whatever the others are.
+    fn fails_run(&self, outcome: &Outcome) -> bool;
+
+    /// Gets each outcome once it is final. `say` prints above the progress.
+    fn hear(&self, outcome: &Outcome, say: &dyn Fn(&str));
+}
+
 /// The inputs and shared state of a run.
 pub struct Session<'a> {
     /// Definitions.
@@ -209,6 +223,9 @@ pub struct Session<'a> {
     pub waited_for: Mutex<BTreeSet<String>>,
     /// The number of cases that run at once on a broker that the suite starts.
     pub overlap: usize,
+    /// Hears the outcomes while the run goes on.
+    pub listener: Option<&'a dyn Listener>,
+    waits: Arc<Waits>,
 }
 
 impl<'a> Session<'a> {
@@ -230,6 +247,8 @@ impl<'a> Session<'a> {
             progress,
             waited_for: Mutex::default(),
             overlap: brokers::JOBS,
+            listener: None,
+            waits: Arc::default(),
         }
     }
 
@@ -303,6 +322,25 @@ impl<'a> Session<'a> {
         (results, gathered.trouble)
     }
 
+    /// Records the final outcome of a check.
+    fn conclude(&self, outcome: Outcome) {
+        if let Some(listener) = self.listener {
+            listener
+                .hear(&outcome, &|text| self.progress.suspend(|| output::tell(show::text::visible_but_colours(text))));
+        }
+        self.recorder.outcome(outcome);
+    }
+
+    /// Whether it is already certain that an outcome fails the run.
+    fn is_failed_by(&self, outcome: &Outcome) -> bool {
+        self.listener.is_some_and(|listener| listener.fails_run(outcome))
+    }
+
+    fn meet(&self, peer: Peer) -> Peer {
+        self.listener.inspect(|listener| listener.meet(&peer));
+        peer
+    }
+
     /// Prints a progress message. `certify` prints these only on a terminal.
     fn say(&self, text: &str) {
         if !self.progress.is_hidden() || self.plan.publish {
@@ -355,9 +393,16 @@ impl<'a> Session<'a> {
         format!("{cases}; the time limit for each peer is {} (--time-limit)", time_limit::told(limit))
     }
 
-    fn spinner(&self, text: String) -> ProgressBar {
-        let bar = base::progress::spinner(&self.progress, show::text::visible_line(&text));
-        base::progress::in_lines(bar, ProgressBar::message)
+    /// The progress of `peer`. It also says what the run waits for.
+    fn spinner(&self, verb: &str, peer: &str) -> ProgressBar {
+        let (waits, name) = (self.waits.clone(), peer.to_owned());
+        let note = move || show::text::visible_line(&waits.longest(&name, Instant::now()));
+        let bar = base::progress::spinner_with(
+            &self.progress,
+            show::text::visible_line(&format!("{verb} {peer}")),
+            note.clone(),
+        );
+        base::progress::in_lines(bar, move |bar| bar.message() + &note())
     }
 
     /// Builds a peer if needed. The error says why it cannot run.
@@ -367,7 +412,7 @@ impl<'a> Session<'a> {
             anyhow::bail!(missing);
         }
         let started = Instant::now();
-        let bar = self.spinner(format!("building {}", peer.name()));
+        let bar = self.spinner("building", &peer.name());
         if !peer.is_built() {
             self.say(&format!("building {} (once; it may take minutes)", peer.name()));
         }
@@ -382,7 +427,7 @@ impl<'a> Session<'a> {
     /// Judges a candidate on up to `cores` cores.
     fn judge(&self, candidate: &Candidate, cores: usize) {
         let started = Instant::now();
-        let bar = self.spinner(format!("judging {}", candidate.name()));
+        let bar = self.spinner("judging", &self.meet(candidate.that_ran()).peer);
         bar.set_length(self.count(candidate.role()) as u64);
         let mut offers = None;
         let judged = match candidate {
@@ -441,30 +486,30 @@ impl<'a> Session<'a> {
         launch: Launch,
         select: impl FnOnce(&mut Self, &Handshake),
     ) -> anyhow::Result<Results> {
-        let bar = self.spinner("starting the adapter".to_owned());
+        let bar = self.spinner("starting", "the adapter");
         let command = format!("-- {}", shell_words::join(&launch.command));
         let adapter = Adapter::start(launch.clone())?;
         let handshake = adapter.handshake().clone();
         adapter.stop();
-        bar.suspend(|| select(&mut self, &handshake));
-        bar.set_length(self.count(role) as u64);
-        if let Some(note) = peer::without_definition(&handshake, self.protocol) {
-            bar.suspend(|| output::tell(note));
-        }
+        bar.finish_and_clear();
+        select(&mut self, &handshake);
+        peer::without_definition(&handshake, self.protocol).into_iter().for_each(output::tell);
         let peer = PeerVersion {
             manifest: Arc::new(Manifest::of_stranger(&handshake, role)),
             version: handshake.version.clone(),
         };
         let candidate = Candidate::Manifest(peer, role);
+        let options = self.plan.options().into_iter().chain([command]).collect();
+        let row = self.meet(Peer { certified: true, options, ..candidate.that_ran() });
+        let bar = self.spinner("judging", &row.peer);
+        bar.set_length(self.count(role) as u64);
         let given_up = match role {
             Role::Codec => self.judge_codec(&candidate, launch, &bar, 1)?,
             Role::Client => self.judge_client(&candidate, launch, &bar)?,
             Role::Broker => unreachable!("a broker is reached by its address"),
         };
         bar.finish_and_clear();
-        let options = self.plan.options().into_iter().chain([command]).collect();
-        let peer = Peer { certified: true, options, ..candidate.row(Status::Ran, given_up) };
-        self.recorder.peer(peer, self.stopped());
+        self.recorder.peer(Peer { why: given_up, ..row }, self.stopped());
         let (results, trouble) = self.gathered();
         written(results, trouble)
     }
@@ -477,7 +522,7 @@ impl<'a> Session<'a> {
         consents: BTreeSet<Consent>,
         leeway: Leeway,
     ) -> anyhow::Result<Results> {
-        let bar = self.spinner(format!("judging {}", target.peer));
+        let bar = self.spinner("judging", &target.peer);
         bar.set_length(self.count(Role::Broker) as u64);
         let allowed = consents
             .iter()
@@ -485,14 +530,17 @@ impl<'a> Session<'a> {
             .chain(leeway.may_disrupt.then_some(::brokers::ANY_WRITES))
             .map(str::to_owned);
         let options = reached.into_iter().chain(self.plan.options()).chain(allowed).collect();
-        let row = Schedule::new(&self, target.peer.clone(), consents, &bar).judge_external(
-            &target,
+        let measured = leeway.replace.is_some() && target.pid.is_some();
+        let row = Peer::that_ran(target.peer.clone(), Role::Broker);
+        let row = self.meet(Peer { language: "unknown".to_owned(), certified: true, measured, options, ..row });
+        let row = Schedule::new(&self, row.peer.clone(), consents, &bar).judge_external(
+            target,
             self.plan.jobs,
             leeway,
+            row,
         )?;
         bar.finish_and_clear();
-        let peer = Peer { language: "unknown".to_owned(), certified: true, options, ..row };
-        self.recorder.peer(peer, self.stopped());
+        self.recorder.peer(row, self.stopped());
         let (results, trouble) = self.gathered();
         written(results, trouble)
     }

@@ -148,6 +148,9 @@ pub struct OperationFacts {
     /// Whether it writes or reads records. The broker stores them, and cases specify them.
     #[serde(default)]
     pub records: bool,
+    /// Whether a client first looks for a coordinator.
+    #[serde(default)]
+    pub coordinated: bool,
     /// The list in a result that every client shows.
     pub entries: Option<String>,
     /// The path of the results in a response, if it differs from the API's `results`.
@@ -169,6 +172,11 @@ impl OperationFacts {
     /// The values that identify a result or a requested item.
     pub fn identity(&self, json: &Json) -> Vec<Json> {
         self.same_by.iter().map(|field| json.get(field).cloned().unwrap_or_default()).collect()
+    }
+
+    /// Whether the broker of its cases answers other requests as a cluster would.
+    pub fn needs_model(&self) -> bool {
+        self.records || self.coordinated
     }
 
     /// Whether the operation names specific items instead of listing all.
@@ -330,7 +338,8 @@ impl ApiFacts {
         }
         let first = self.operation.as_ref().and_then(|operation| operation.same_by.first());
         let name = |thing: &Json| first.and_then(|first| thing.get(first)).cloned().unwrap_or_default();
-        let has_names = self.resources.as_ref().is_none_or(|path| path.last_field() != field);
+        let names = self.operation.as_ref().and_then(|operation| operation.names.as_ref());
+        let has_names = names.is_some_and(|path| path.last_field() == field);
         let element = |thing: &Json| match &self.operation {
             Some(operation) => operation.element(thing),
             None => thing.clone(),

@@ -22,6 +22,11 @@ pub fn interrupted() -> bool {
     INTERRUPTED.load(Ordering::Relaxed) && CLEANUPS.get() == 0
 }
 
+/// Ends the run as the first Ctrl-C does.
+pub fn end_early() {
+    INTERRUPTED.store(true, Ordering::Relaxed);
+}
+
 /// Installs the signal handlers. The first Ctrl-C, SIGTERM or SIGHUP sets [`interrupted`]. A second one exits
 /// immediately, and the supervisors then kill the child processes.
 pub fn catch_interrupts() -> io::Result<()> {

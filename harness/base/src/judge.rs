@@ -193,6 +193,7 @@ pub fn outcome_of(subject: Subject, peer: &str, judgement: Judgement, fails: Lev
         verdict => verdict,
     };
     Outcome {
+        log: Vec::new(),
         peer: peer.to_owned(),
         role,
         message,

@@ -158,12 +158,21 @@ pub fn keep_asides(report: &Path, told: bool) {
 
 /// Logs diagnostic output from a peer or a build. The output stays on this machine and is not part of the report.
 pub fn aside(whose: &str, text: &str) {
+    keep_aside(whose, text, true);
+}
+
+/// Like [`aside`], but never for the terminal.
+pub fn aside_in_file(whose: &str, text: &str) {
+    keep_aside(whose, text, false);
+}
+
+fn keep_aside(whose: &str, text: &str, may_tell: bool) {
     let [whose, text] = [whose, text.trim_end()].map(|text| Secrets::of_environment().blanked_text(text));
     if text.is_empty() {
         return;
     }
     let mut asides = locked(&ASIDES);
-    asides.count += 1;
+    asides.count += usize::from(may_tell);
     let Asides { report, file, .. } = &mut *asides;
     if let (Some(report), None) = (report, &file) {
         // Carry on if the log cannot be written, because the results are in the report.
@@ -176,6 +185,7 @@ pub fn aside(whose: &str, text: &str) {
     let lines: Vec<&str> = text.lines().collect();
     let last = lines[lines.len().saturating_sub(LINES)..].join("\n");
     match &asides.report {
+        _ if !may_tell => {}
         _ if asides.told && asides.count <= TOLD => tell(visible(&format!("{whose}; it wrote:\n{last}"))),
         Some(report) if asides.count == if asides.told { TOLD + 1 } else { 1 } => {
             let log = report.join("local/peers.log");

@@ -3,6 +3,7 @@
 mod blame;
 mod frozen;
 mod rules;
+mod stage;
 mod standing;
 
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use serde::Deserialize;
 use self::frozen::Frozen;
 pub use self::frozen::tolerate_later_invariants;
 pub use self::rules::Rule;
+pub use self::stage::Stage;
 pub use self::standing::{FEWEST_TOPICS, Standing, detail_of, is_by_choice, is_violation};
 use crate::case::bundled;
 use crate::pattern::{Globs, matches};

@@ -1,15 +1,25 @@
 //! Progress for a log or a pipe, where a bar cannot be drawn.
 
-use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
+use indicatif::{MultiProgress, ProgressBar, ProgressState, ProgressStyle};
+use std::fmt::Write;
 use std::time::Duration;
 
 const EVERY: Duration = Duration::from_secs(15);
 
 /// Adds a spinner that shows `text` and the time.
 pub fn spinner(progress: &MultiProgress, text: String) -> ProgressBar {
+    spinner_with(progress, text, String::new)
+}
+
+/// Like [`spinner`]. The `note` follows the text, and is made anew each time.
+pub fn spinner_with(
+    progress: &MultiProgress,
+    text: String,
+    note: impl Fn() -> String + Clone + Send + Sync + 'static,
+) -> ProgressBar {
     let bar = progress.add(ProgressBar::new_spinner());
-    let style = ProgressStyle::with_template("{spinner} {msg} {elapsed}");
-    bar.set_style(style.unwrap_or(ProgressStyle::default_spinner()));
+    let style = ProgressStyle::with_template("{spinner} {msg}{note} {elapsed}").expect("the template is valid");
+    bar.set_style(style.with_key("note", move |_: &ProgressState, out: &mut dyn Write| _ = out.write_str(&note())));
     bar.enable_steady_tick(Duration::from_millis(120));
     bar.set_message(text);
     bar

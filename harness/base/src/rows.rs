@@ -122,6 +122,9 @@ pub struct Run {
     /// True if the run was interrupted, so that some checks may be missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
+    /// True if `--fail-fast` made it partial.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failed_fast: bool,
     /// The profiles that `certify` was asked for, such as `core@2027.3`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub profiles: Vec<String>,
@@ -134,6 +137,11 @@ pub struct Run {
 }
 
 impl Run {
+    /// How it came to be partial, if it is. The words follow "the run".
+    pub fn early_end(&self) -> Option<&'static str> {
+        self.partial.then_some(if self.failed_fast { "ended at its first finding" } else { "was interrupted" })
+    }
+
     /// The path by which this program was invoked, quoted for a shell. It is valid in the run's working directory. Any
     /// other program is replaced by [`PROGRAM`], because results may be untrusted and people paste these commands.
     pub fn program(&self) -> String {
@@ -165,6 +173,9 @@ pub struct Peer {
     /// True if `certify` judged it. The peer or its owner then chose the name, and only the owner can start it again.
     #[serde(default)]
     pub certified: bool,
+    /// True if the suite found the process that `--start` had started.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub measured: bool,
     /// True if its manifest says that it is Apache Kafka's own broker. Such brokers decide which checks are void.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub apache: bool,
@@ -194,7 +205,7 @@ impl Peer {
 
     /// Whether the suite knew its process, as it does for each broker that it starts.
     pub fn has_pid(&self) -> bool {
-        !self.certified || self.options.iter().any(|option| option.starts_with("--pid "))
+        !self.certified || self.measured || self.options.iter().any(|option| option.starts_with("--pid "))
     }
 
     /// A peer that ran, and of which nothing else is known.
@@ -208,6 +219,7 @@ impl Peer {
             unrestored: false,
             internal: false,
             certified: false,
+            measured: false,
             apache: false,
             named: false,
             required: false,
@@ -467,6 +479,9 @@ pub struct Outcome {
     /// ACL.
     #[serde(flatten, with = "blocked_by")]
     pub blocked_by: Option<i16>,
+    /// The end of the log of a broker that has died. It may have paths and secrets, so only the screen shows it.
+    #[serde(skip)]
+    pub log: Vec<String>,
     /// How long the peer took, in milliseconds: the only field in which two runs of one commit differ.
     pub elapsed_ms: u64,
 }
@@ -551,7 +566,8 @@ impl Outcome {
         let frames = frames
             .map(|frame| Frame { bytes: secrets.blanked(frame.bytes), note: text(frame.note), ..frame })
             .collect();
-        Outcome { at, want, got, detail: self.detail.map(text), first, frames, ..self }
+        let log = self.log.into_iter().map(text).collect();
+        Outcome { at, want, got, detail: self.detail.map(text), first, frames, log, ..self }
     }
 
     /// Limits each piece of evidence to `most` bytes, and also returns its estimated memory use. Longer evidence

@@ -59,6 +59,16 @@ pub fn listens(pid: i32, port: u16) -> Option<bool> {
     on_linux!(has_socket(pid, &Process::myself().ok()?, Some(port), TcpState::Listen))
 }
 
+/// The process that listens on `port`, among a process and its descendants.
+pub fn listener_below(pid: i32, port: u16) -> Option<i32> {
+    on_linux!({
+        let children = || Process::new(pid).and_then(|process| process.tasks()).into_iter().flatten().flatten();
+        let below = || children().flat_map(|thread| thread.children().unwrap_or_default());
+        let own = (listens(pid, port) == Some(true)).then_some(pid);
+        own.or_else(|| below().find_map(|child| listener_below(child.cast_signed(), port)))
+    })
+}
+
 /// Whether a process listens on any port, also inside a container. `None` if we may not look.
 pub fn is_server(pid: i32) -> Option<bool> {
     on_linux!(has_socket(pid, &Process::new(pid).ok()?, None, TcpState::Listen))

@@ -158,7 +158,12 @@ impl Case {
 
     /// Whether the case kills a node, so that no other case can run beside it.
     pub fn kills(&self) -> bool {
-        self.steps.iter().any(|step| step.before.and_then(Upset::victim).is_some())
+        self.steps.iter().any(|step| step.before.and_then(Upset::outage).is_some())
+    }
+
+    /// Whether it is about what a broker keeps when it starts again.
+    pub fn restarts(&self) -> bool {
+        self.steps.iter().any(|step| step.before.is_some_and(Upset::restarts))
     }
 
     /// Whether the case needs that no user has a quota, which other cases give to their scratch users.
@@ -173,7 +178,7 @@ impl Case {
     pub(crate) fn nodes(&self) -> usize {
         let has_third =
             || self.uses("$bystander") || self.steps.iter().any(|step| step.to == Some(Recipient::Bystander));
-        self.cluster.map_or(1, |_| if self.kills() || has_third() { 3 } else { 2 })
+        self.cluster.map_or(1, |_| if self.kills() && !self.restarts() || has_third() { 3 } else { 2 })
     }
 
     /// The SASL tokens that the case sends.

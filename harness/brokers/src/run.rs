@@ -82,7 +82,7 @@ use base::api;
 use base::driver::{self, Driver, Node, Route, timeout_for};
 use base::interrupt::Cleanup;
 use base::judge::outcome_of;
-use base::peer::control::Control;
+use base::peer::control::{Control, LastWords};
 use base::peer::time_limit::Urgency;
 use base::peer::{Broker, Login, PeerVersion};
 use base::rows::{BROKER_GONE, Class, Done, Level, Op, Outcome, Verdict, with_retries};
@@ -131,7 +131,7 @@ impl Target {
         Target {
             release: peer.release(),
             access: broker.listeners().clone().into(),
-            pid: Some(broker.pid()),
+            pid: broker.pid(),
             control: Some(broker.control()),
             ..Target::new(vec![broker.address()], peer.name())
         }
@@ -477,7 +477,14 @@ impl<'p> LiveBroker<'p> {
             keep(Done::new(&id, Op::Exchange, sends, elapsed, lost, &kept));
         }
         let subject = case.head.subject(self.protocol, version, Op::Exchange);
-        (outcome_of(subject, &self.target.peer, judgement, self.settings.level, elapsed), lost)
+        let outcome = outcome_of(subject, &self.target.peer, judgement, self.settings.level, elapsed);
+        let last_words = (outcome.class == Some(Class::Crash)).then(|| self.last_words()).flatten();
+        (Outcome { log: last_words.map(LastWords::lines).unwrap_or_default(), ..outcome }, lost)
+    }
+
+    /// What the broker has left, if the suite started it and it has exited.
+    fn last_words(&self) -> Option<LastWords> {
+        self.target.control.as_ref()?.last_words()
     }
 
     /// The TLS and login settings of its connections.

@@ -103,8 +103,9 @@ impl Traffic {
     }
 
     pub(crate) fn review(&self, protocol: &Protocol, case: &Case, early: &[Early]) -> Review {
-        // Another node may be behind the one that has acknowledged a write.
-        let scope = if self.is_partial || case.cluster.is_some() { Scope::Part } else { Scope::Whole };
+        // Another node may be behind the one that has acknowledged a write. A restart has its own steps.
+        let scope =
+            if self.is_partial || case.cluster.is_some() || case.restarts() { Scope::Part } else { Scope::Whole };
         let mut events = Vec::new();
         for (number, exchange) in self.exchanges.iter().enumerate() {
             events.push((exchange.sent_us, false, number));

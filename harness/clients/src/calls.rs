@@ -262,8 +262,8 @@ impl ClientCase {
     /// The versions that the broker advertises at one version of the case, by API.
     fn advertised(&self, protocol: &Protocol, version: ApiVersion) -> BTreeMap<String, VersionRange> {
         let mut advertised = advertised_always(protocol, self.operation.name, self.operation.api);
-        if self.operation.facts.records {
-            // Clients call many other APIs before they produce or fetch, and each client calls different ones.
+        if self.operation.facts.needs_model() {
+            // Clients call many other APIs first, and each client calls different ones.
             advertised.extend(model::advertised(protocol));
         }
         // For bootstrap and login APIs, a client picks the highest version that it supports.
@@ -307,7 +307,7 @@ impl ClientCase {
             topics: self.operation.resources().iter().filter_map(topic).chain(self.topics.clone()).collect(),
             nodes: self.nodes.clone(),
             down: self.down.clone(),
-            records: self.operation.facts.records.then(|| self.records.clone()),
+            records: self.operation.facts.needs_model().then(|| self.records.clone()),
             sasl: self.sasl.clone(),
             tls: self.tls,
             replies: self.replies.clone(),

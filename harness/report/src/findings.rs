@@ -8,6 +8,7 @@ pub(crate) mod diagnosis;
 pub(crate) mod exchanges;
 pub(crate) mod gist;
 pub(crate) mod harm;
+pub(crate) mod missing;
 pub(crate) mod shut_out;
 pub(crate) mod title;
 pub(crate) mod values;
@@ -17,12 +18,13 @@ pub(crate) mod wording;
 use std::collections::HashMap;
 
 use crate::findings::harm::Harm;
+use crate::findings::missing::Missing;
 use crate::summary::matrix::Row;
 use crate::words::rank;
 use base::case::input::Input;
 use base::peer::{is_severe, is_withheld};
-use base::profile::Rule;
-use base::rows::{Class, Outcome, Rate, Verdict, kept};
+use base::profile::{Rule, Stage};
+use base::rows::{Class, Outcome, Rate, Role, Verdict, kept};
 use show::text::{counted, visible_line};
 
 /// How much of a finding's sentence is shown, in bytes.
@@ -37,6 +39,17 @@ pub struct Finding<'a> {
     pub cause: String,
     /// The outcomes, from the one that shows the cause most plainly. Those that only differ come last.
     pub outcomes: Vec<&'a Outcome>,
+    /// Set if these checks could not run, because the broker lacks their API.
+    pub(crate) missing: Option<Missing>,
+}
+
+/// All findings of a peer. A missing API that fails the run comes first, and any other follows the new faults.
+pub(crate) fn of<'a>(row: &Row<'a>) -> Vec<Finding<'a>> {
+    let (mut findings, missing) = (among(row.outcomes()), missing::of(row));
+    let at =
+        if missing.iter().any(Finding::is_new) { 0 } else { findings.iter().take_while(|one| one.is_new()).count() };
+    findings.splice(at..at, missing);
+    findings
 }
 
 /// A peer's findings, worst first: new faults, other faults, checks that could not be judged, then the rest. In each group a
@@ -53,12 +66,16 @@ pub fn among<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<Finding<'a>
             // Different bugs can end in the same way.
             cause += &format!(", as in {}", one.case.rsplit('/').next().unwrap_or_default());
         }
-        findings.push(Finding { cause, outcomes });
+        findings.push(Finding { cause, outcomes, missing: None });
     }
     findings.sort_by_cached_key(|finding| {
         let (one, bug) = (finding.one(), &finding.outcomes[..]);
         let group = (!finding.is_new(), if finding.is_fault() { 0 } else { rank(one.verdict) });
-        let harm = (shut_out::locked_out(bug, &all).is_none(), Harm::of(bug), one.invalid_input().is_some());
+        let harm = (
+            shut_out::lockouts(bug, &all).is_none_or(|tasks| tasks.is_empty()),
+            Harm::of(bug),
+            one.invalid_input().is_some(),
+        );
         let is_doubtful = harm.1 >= Harm::Stall && Rate::over(bug).is_some_and(|rate| rate.unconfirmed);
         // Among equals the simpler one stays in front, because it may cause the other.
         (group, is_doubtful, one.level, harm)
@@ -103,7 +120,8 @@ pub fn listed<'f, 'a>(findings: &'f [Finding<'a>], most: usize) -> Vec<&'f Findi
 /// A peer's overall verdict: the verdict of its worst finding, if it has any.
 pub fn worst(row: &Row, findings: &[Finding]) -> Verdict {
     let judged = || row.outcomes().any(|outcome| matches!(outcome.verdict, Verdict::Pass | Verdict::Variant));
-    match findings.first() {
+    match findings.iter().find(|finding| finding.is_new() || !finding.is_missing()) {
+        Some(finding) if finding.is_missing() => Verdict::Fail,
         Some(finding) => finding.one().verdict,
         None if !row.ran() => Verdict::NotRun,
         None if judged() => Verdict::Pass,
@@ -123,9 +141,22 @@ impl<'a> Finding<'a> {
         diagnosis::rule(&self.outcomes).filter(|_| !is_withheld(self.one()) && self.one().class.is_some())
     }
 
-    /// Whether the peer breaks a rule that others rely on. Known deviations count too.
+    /// The stage in which a broker has to mend it. That of a severe fault would lead to its cases.
+    pub(crate) fn stage(&self) -> Option<Stage> {
+        let one = Some(self.one()).filter(|one| one.role == Role::Broker && !is_withheld(one))?;
+        let rule = self.rule();
+        (!one.is_of_load() || rule.is_some()).then(|| Stage::of(one.failed_api(), rule))
+    }
+
+    /// Whether it is about an API that the broker lacks.
+    pub fn is_missing(&self) -> bool {
+        self.missing.is_some()
+    }
+
+    /// Whether the peer breaks a rule that others rely on, or lacks an API that they need. Known deviations count too.
     pub fn is_fault(&self) -> bool {
-        matches!(self.outcomes[0].verdict, Verdict::Fail | Verdict::Known | Verdict::UnexpectedPass)
+        self.is_missing()
+            || matches!(self.outcomes[0].verdict, Verdict::Fail | Verdict::Known | Verdict::UnexpectedPass)
     }
 
     /// Whether its checks violate a binding rule in this run. Unlike [`Finding::is_fault`], an unexpected pass does not count.
@@ -145,7 +176,7 @@ impl<'a> Finding<'a> {
 
     /// Whether it fails the run.
     pub(super) fn is_new(&self) -> bool {
-        self.outcomes.iter().any(|outcome| outcome.is_new_failure())
+        self.missing.is_some_and(|missing| missing.is_demanded) || self.outcomes.iter().any(|one| one.is_new_failure())
     }
 
     /// The kind of invalid input, if the finding needs some.
@@ -155,6 +186,7 @@ impl<'a> Finding<'a> {
 
     fn standing(&self) -> &'static str {
         match self.outcomes[0].verdict {
+            _ if self.is_missing() => "missing API",
             _ if self.is_in_baseline() => "baseline fault",
             Verdict::Fail => "fault",
             Verdict::Known => "known fault",
@@ -175,6 +207,9 @@ impl<'a> Finding<'a> {
     pub(super) fn label(&self) -> String {
         let one = self.one();
         let mut kind = self.standing().to_owned();
+        if self.is_missing() {
+            return kind;
+        }
         match Harm::of(&self.outcomes) {
             _ if one.class == Some(Class::Panic) => kind += ", panic or exception",
             harm @ (Harm::Crash | Harm::Stall) => kind += &format!(", {}", harm.name()),
@@ -190,7 +225,8 @@ impl<'a> Finding<'a> {
 
     /// What went wrong, on one line of limited length.
     pub fn title(&self) -> String {
-        let title = kept(visible_line(&title::of(&self.outcomes)), SENTENCE);
+        let title = self.missing.map_or_else(|| title::of(&self.outcomes), Missing::title);
+        let title = kept(visible_line(&title), SENTENCE);
         // An ellipsis marks a cut, and stays.
         title.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&title).to_owned()
     }
@@ -217,6 +253,8 @@ impl<'a> Finding<'a> {
     /// What the product's users can do about it.
     pub(super) fn advice(&self) -> Option<String> {
         let is_general = self.one().class.is_some_and(|class| class.severity() == 1 || class == Class::WrongBytes);
-        advice::advice(self.one()).filter(|_| is_general || title::is_about_its_case(&self.outcomes))
+        advice::advice(self.one())
+            .filter(|_| !self.is_missing())
+            .filter(|_| is_general || title::is_about_its_case(&self.outcomes))
     }
 }

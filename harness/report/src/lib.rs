@@ -133,7 +133,7 @@ fn pages<'p>(
     success: &'p success::Success,
 ) -> [Page<'p>; 5] {
     [
-        Box::new(|| summary.to_json()),
+        Box::new(|| summary.to_json(cases)),
         Box::new(|| markdown::render(summary, cases)),
         Box::new(|| junit::render(summary, cases)),
         Box::new(|| html::render_merged(summary, cases, merged)),

@@ -9,6 +9,7 @@ pub mod html;
 pub mod issues;
 pub(crate) mod json;
 pub mod junit;
+pub mod live;
 pub mod markdown;
 pub(crate) mod table;
 pub mod terminal;

@@ -10,6 +10,7 @@ pub mod profiles;
 pub(crate) mod ranking;
 pub(crate) mod score;
 pub mod selection;
+pub(crate) mod stages;
 pub(crate) mod state;
 pub mod success;
 pub(crate) mod unlike;
@@ -77,7 +78,7 @@ impl<'a> Deref for PeerSummary<'a> {
 
 impl<'a> PeerSummary<'a> {
     fn of(row: Row<'a>) -> PeerSummary<'a> {
-        let (findings, claimed) = (findings::among(row.outcomes()), Claimed::of(&row));
+        let (findings, claimed) = (findings::of(&row), Claimed::of(&row));
         let success = success::of_peer(&row, &findings, claimed.as_ref());
         let unclaimed = if claimed.is_none() { profiles::unclaimed(&row, [Edition::latest()]) } else { Vec::new() };
         let claimed = claimed.and_then(Result::ok);

@@ -13,6 +13,7 @@ use base::rows::Role;
   kafka-conform certify codec -- ./my-adapter
   kafka-conform certify client -- python3 my_adapter.py
   kafka-conform certify client --like acme.zip -- python3 my_adapter.py
+  kafka-conform certify broker --start './broker --port {port} --data {dir}' --allow-writes --profile core --fail-fast
   kafka-conform certify broker 127.0.0.1:9092
   kafka-conform certify broker 127.0.0.1:9092 --allow-writes --allow-hostile
   kafka-conform certify broker 127.0.0.1:9092 --allow-writes --profile core --name acme --broker-version 1.0
@@ -44,7 +45,7 @@ enum What {
     Codec(AdapterArgs),
     /// Judge a bundled client, or yours through its adapter
     Client(ClientArgs),
-    /// Judge a bundled broker, or the one at HOST:PORT
+    /// Judge a bundled broker, the one at HOST:PORT, or the one that --start starts
     Broker(Box<BrokerArgs>),
 }
 
@@ -78,8 +79,8 @@ struct ClientArgs {
 #[derive(clap::Args)]
 struct BrokerArgs {
     /// A broker from `peers list`, or the address of a running one. Of a list with commas, the first node that is up is judged
-    #[arg(value_name = "NAME|HOST:PORT")]
-    broker: String,
+    #[arg(value_name = "NAME|HOST:PORT", required_unless_present = "start", conflicts_with = "start")]
+    broker: Option<String>,
     #[command(flatten)]
     job: JobArgs,
     #[command(flatten)]
@@ -120,10 +121,10 @@ fn adapter(args: AdapterArgs, role: Role, adapters: &Adapters) -> CommandResult 
 }
 
 fn broker(BrokerArgs { broker, job, terms, owner }: BrokerArgs, adapters: &Adapters) -> CommandResult {
-    if is_address(&broker) {
+    let Some(name) = broker.as_ref().filter(|broker| !is_address(broker)) else {
         return job::run(job, terms, &[Role::Broker], &mut OwnBroker::at(broker, owner)?);
-    }
-    let peer = named(&broker, Role::Broker, adapters)?;
+    };
+    let peer = named(name, Role::Broker, adapters)?;
     owner.warn_unused_on_bundled();
     job::run(job, terms, &[Role::Broker], &mut Bundled::only(peer, owner.jobs.map(usize::from)))
 }

@@ -6,7 +6,8 @@ use super::access::AccessArgs;
 use super::ending::{Ending, tell};
 use super::select::{Select, select_cases};
 use super::selection::loaded;
-use super::side::{Side, side};
+use super::side::{OWN, Side, is_address, own_or_named};
+use super::start::Start;
 use super::{Adapters, CommandResult, Failure};
 use crate::catalogue::{Catalogue, Sample, Selection};
 use crate::record::{self, Line};
@@ -18,7 +19,7 @@ use brokers::judge::Judge;
 use brokers::message::Request;
 use brokers::releases::{self, Change};
 use brokers::run::lease::Lease;
-use brokers::run::{LiveBroker, Settings, new_run_id};
+use brokers::run::{LiveBroker, Options, Settings, new_run_id};
 use brokers::search::difference::{Difference, Found, advertised, in_case, of_versions};
 use brokers::search::pair::{Pair, persistent};
 use brokers::transcript::{Facts, Transcript};
@@ -62,8 +63,11 @@ pub struct Args {
     #[arg(value_name = "NAME|HOST:PORT|DIR")]
     one: String,
     /// The second broker
-    #[arg(value_name = "NAME|HOST:PORT|DIR")]
+    #[arg(value_name = "NAME|HOST:PORT|DIR", required_unless_present = "start", conflicts_with = "start")]
+    #[arg(default_value = OWN, hide_default_value = true)]
     other: String,
+    #[command(flatten)]
+    start: Start,
     /// The number of requests to generate. They change nothing on a broker
     #[arg(long = "inputs", value_name = "N", default_value_t = 1000)]
     generated: u64,
@@ -90,7 +94,16 @@ pub struct Args {
     access: AccessArgs,
 }
 
+/// Whether an argument stands for a running broker of the user.
+fn is_users(name: &str) -> bool {
+    name == OWN || is_address(name) && !Path::new(name).is_dir()
+}
+
 impl Args {
+    fn side(&self, name: &str, options: &Options) -> Result<Side, Failure> {
+        own_or_named(&self.start, (name != OWN || !self.start.is_given()).then_some(name), options, &self.adapters)
+    }
+
     /// `is_ours` says that the suite started every live broker, so that it needs no consent to write.
     fn settings(&self, is_ours: bool) -> Settings {
         let mut consents = BTreeSet::from([Consent::Describe]);
@@ -127,16 +140,13 @@ pub fn run(args: Args) -> CommandResult {
                 folder.display()
             )));
         }
-        if let Some(address) =
-            [&args.one, &args.other].into_iter().find(|name| name.contains(':') && !args.allow_writes)
-        {
+        if let Some(address) = [&args.one, &args.other].into_iter().find(|name| is_users(name) && !args.allow_writes) {
             return Err(Failure::usage(format!(
                 "sequences write to {address}: add --allow-writes, and use a test broker"
             )));
         }
     }
-    let is_address = |name: &&String| name.contains(':') && !Path::new(name).is_dir();
-    args.access.warn_unused([&args.one, &args.other].iter().any(is_address), &[]);
+    args.access.warn_unused([&args.one, &args.other].iter().any(|name| is_users(name)), &[]);
     if folders.iter().any(|folder| folder.is_dir()) {
         super::options::warn_unused(![0, 1000].contains(&args.generated), "--inputs", "with a recorded run");
         return compare_with_record(&args, &cases.brokers, &selected);
@@ -144,7 +154,7 @@ pub fn run(args: Args) -> CommandResult {
     interrupt::catch_interrupts()?;
     let options = args.access.options()?;
     args.sequences.into_iter().for_each(sequences::keep_files_in_memory);
-    let mut sides = [side(&args.one, &options, &args.adapters)?, side(&args.other, &options, &args.adapters)?];
+    let mut sides = [args.side(&args.one, &options)?, args.side(&args.other, &options)?];
     let is_ours = sides.iter().all(|side| side.started.is_some());
     if !is_ours {
         // Scratch topic names must be the same on both brokers, but differ between runs.
@@ -451,7 +461,7 @@ fn compare_with_record(args: &Args, cases: &[Case], selected: &BTreeSet<String>)
     let [one, other] = given.map(Path::new).map(|folder| folder.is_dir().then(|| Kept::read(folder)).transpose());
     let records = [one?, other?];
     interrupt::catch_interrupts()?;
-    let start = |at: usize| side(given[at], &args.access.options()?, &args.adapters);
+    let start = |at: usize| args.side(given[at], &args.access.options()?);
     let side = records.iter().position(Option::is_none).map(start).transpose()?;
     let open = |side: &Side| Lease::open_node(side.target.clone(), args.settings(side.started.is_some()), &tell);
     let lease = side.as_ref().map(open).transpose()?;

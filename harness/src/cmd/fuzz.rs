@@ -2,7 +2,8 @@
 
 use super::access::AccessArgs;
 use super::ending::{Ending, tell};
-use super::side::side;
+use super::side::{is_address, own_or_named};
+use super::start::Start;
 use super::{Adapters, CommandResult, Failure, fuzz_client, fuzz_peer};
 use base::interrupt::{self, interrupted};
 use base::output;
@@ -59,8 +60,10 @@ enum What {
 Exit codes: 0 nothing found; 1 at least one fault; 2 usage error; 3 the broker did not run, or the run is incomplete.")]
 struct BrokerArgs {
     /// A broker from `peers list`, or the address of a running broker
-    #[arg(value_name = "NAME|HOST:PORT")]
-    broker: String,
+    #[arg(value_name = "NAME|HOST:PORT", required_unless_present = "start", conflicts_with = "start")]
+    broker: Option<String>,
+    #[command(flatten)]
+    start: Start,
     /// Allow malformed requests to a broker that the suite did not start. It may crash, so make sure that nobody
     /// depends on it
     #[arg(long)]
@@ -70,7 +73,7 @@ struct BrokerArgs {
     #[arg(long)]
     allow_any_writes: bool,
     /// The process id of a broker that the suite did not start, to monitor its memory use
-    #[arg(long, value_name = "PID")]
+    #[arg(long, value_name = "PID", conflicts_with = "start")]
     pid: Option<u32>,
     /// Stop after N seconds
     #[arg(long, value_name = "N", default_value_t = 60)]
@@ -102,13 +105,13 @@ pub fn run(args: Args) -> CommandResult {
 
 fn run_broker(args: BrokerArgs) -> CommandResult {
     interrupt::catch_interrupts()?;
-    let is_external = args.broker.contains(':');
+    let is_external = args.broker.as_deref().is_none_or(is_address);
     args.access.warn_unused(is_external, &["--guest"]);
     super::options::warn_unused(args.pid.is_some() && !is_external, "--pid", "on a broker that the suite starts");
     let is_invisible = args.pid.is_some_and(|pid| !std::path::Path::new(&format!("/proc/{pid}/status")).exists());
     super::options::warn_unused(is_invisible && is_external, "--pid", "because no such process is visible in /proc");
     let options = args.access.options()?;
-    let mut side = side(&args.broker, &options, &args.adapters)?;
+    let mut side = own_or_named(&args.start, args.broker.as_deref(), &options, &args.adapters)?;
     let is_ours = side.started.is_some();
     if !is_ours && !args.allow_hostile {
         return Err(Failure::usage(

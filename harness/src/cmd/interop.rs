@@ -2,7 +2,8 @@
 
 use super::access::AccessArgs;
 use super::ending::{Ending, tell};
-use super::side::{Side, side};
+use super::side::{OWN, Side, own_or_named};
+use super::start::Start;
 use super::{Adapters, CommandResult, Failure};
 use crate::interop::page::{self, Pair, SUITE};
 use crate::interop::schedule::{column, with_applications};
@@ -40,6 +41,8 @@ pub struct Args {
     /// listed brokers
     #[arg(long = "broker", value_name = "NAME|GLOB|HOST:PORT")]
     brokers: Vec<String>,
+    #[command(flatten)]
+    start: Start,
     /// A scenario, by name or glob; repeatable. Defaults to all scenarios
     #[arg(long = "scenario", value_name = "NAME|GLOB")]
     scenarios: Vec<String>,
@@ -72,8 +75,9 @@ pub fn run(mut args: Args) -> CommandResult {
         true => (selected(in_role(&all, Role::Client), &args.clients)?, Vec::new()),
         false => (Vec::new(), selected(peer::applications(&args.adapters.outside)?, &args.applications)?),
     };
-    let (addresses, names): (Vec<String>, Vec<String>) =
+    let (mut addresses, names): (Vec<String>, Vec<String>) =
         args.brokers.iter().cloned().partition(|broker| broker.contains(':'));
+    addresses.extend(args.start.is_given().then(|| OWN.to_owned()));
     if !addresses.is_empty() && !args.allow_writes {
         return Err(Failure::usage(format!("the scenarios write to {}: add --allow-writes", addresses[0])));
     }
@@ -107,6 +111,7 @@ pub fn run(mut args: Args) -> CommandResult {
     let mut pairs: Vec<Pair> = Vec::new();
     let bar = &base::progress::counting(indicatif::ProgressBar::hidden(), "scenarios tried with a client");
     let mut ending = Ending::default();
+    let side = |name: &str| own_or_named(&args.start, (name != OWN).then_some(name), &options, &args.adapters);
     for name in &brokers {
         let peer = known.iter().find(|peer| peer.name() == *name);
         let lasts = peer.and_then(|peer| peer.manifest.cases_per_start).unwrap_or(usize::MAX);
@@ -115,7 +120,7 @@ pub fn run(mut args: Args) -> CommandResult {
             vec![Pair { client: SUITE.to_owned(), broker: name.clone(), not_run: Some(why), ..Pair::default() }]
         };
         if !applications.is_empty() && !interrupted() {
-            let ran = side(name, &options, &args.adapters).and_then(|side| {
+            let ran = side(name).and_then(|side| {
                 leasing(side, peer, &mut ending, |side| {
                     let count = show::text::counted(applications.len(), "application");
                     tell(&format!("{name}: {count}, which take up to two minutes each"));
@@ -130,7 +135,7 @@ pub fn run(mut args: Args) -> CommandResult {
             pairs.retain(|pair| (pair.client.as_str(), &pair.broker) != (SUITE, name));
             pairs.extend(match interrupted() {
                 true => not_run("the run was interrupted".to_owned()),
-                false => side(name, &options, &args.adapters)
+                false => side(name)
                     .and_then(|side| {
                         leasing(side, peer, &mut ending, |side| {
                             Ok(column(name, peer, (&side.target, &mut side.started), some, &scenarios, &args.out, bar)?)

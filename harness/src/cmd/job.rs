@@ -3,18 +3,20 @@
 mod adapter;
 mod broker;
 mod bundled;
+mod herald;
 mod known_file;
 mod recording;
 mod terms;
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
 
 pub(super) use self::adapter::OwnAdapter;
 pub(super) use self::broker::{OwnBroker, OwnerArgs};
 pub(super) use self::bundled::Bundled;
+use self::herald::Herald;
 pub(super) use self::terms::TermArgs;
 use self::terms::Terms;
 use super::baseline::{compare_with, decide_alone};
@@ -28,7 +30,7 @@ use crate::catalogue::Catalogue;
 use crate::codecs::Vector;
 use crate::session::{Plan, Session};
 use base::pattern::name_and_version;
-use base::peer::mark_entries;
+use base::peer::{Known, mark_entries};
 use base::profile::tolerate_later_invariants;
 use base::rows::{Peer, Results, Role, Status};
 use base::{api, output};
@@ -53,6 +55,11 @@ pub(super) trait Subject {
     /// Whether it says itself which cases apply to it, so that all of its role have to be loaded.
     fn declares_its_cases(&self) -> bool {
         false
+    }
+
+    /// The known deviations of its manifest. `None` if it is no single peer that its owner watches.
+    fn known(&self) -> Option<&[Known]> {
+        Some(&[])
     }
 
     /// Fits the job to the peers, and rejects what is wrong before anything starts.
@@ -102,10 +109,18 @@ pub(super) fn run(args: JobArgs, terms: TermArgs, roles: &[Role], subject: &mut 
     let plan = subject.prepare(&mut job)?;
     job.imitate()?;
     let selected = std::mem::take(&mut job.selected);
-    let (folder, mut results) =
-        recording::recorded(&job.cases, &plan, selected, &job.select, |session| subject.judge(&job, session))?;
+    let known = subject.known().filter(|_| !job.terms.args.is_sample);
+    let herald = known.map(|known| Herald::new(&job, plan.row(&job.cases, true), selected.len(), known)).transpose()?;
+    let (folder, mut results) = recording::recorded(&job.cases, &plan, selected, &job.select, |mut session| {
+        session.listener = herald.as_ref().map(|herald| herald as _);
+        subject.judge(&job, session)
+    })?;
+    let told = herald.map(Herald::into_told);
+    results.run.failed_fast = results.run.partial && told.as_ref().is_some_and(|told| told.has_ended);
     subject.complete(&mut job, &mut results, &folder)?;
+    job.name_terms(&mut results);
     job.apply_terms(&mut results);
+    told.iter().try_for_each(|told| told.complete(&results, &job.cases))?;
     job.end(results, &folder)
 }
 
@@ -141,14 +156,18 @@ impl Job {
         Plan { all_cases: self.has_all_cases(), ..self.select.plan(jobs, false) }
     }
 
+    /// Notes the profiles, and the options that a command needs to repeat a check.
+    fn name_terms(&self, results: &mut Results) {
+        let option = |name: &str, path: &PathBuf| format!("{name} {}", base::shell::quote(&path.to_string_lossy()));
+        let like = self.terms.args.like.iter().map(|path| option("--like", path));
+        let options = Vec::from_iter(like.chain(self.select.vectors.iter().map(|path| option("--vectors", path))));
+        results.peers.iter_mut().for_each(|peer| _ = peer.options.splice(0..0, options.clone()));
+        results.run.profiles = self.terms.claim.iter().flat_map(|claim| claim.words.clone()).collect();
+    }
+
     /// Applies the profiles, the file of known deviations and the baseline.
     fn apply_terms(&self, results: &mut Results) {
-        if let Some(path) = &self.terms.args.like {
-            let option = format!("--like {}", base::shell::quote(&path.to_string_lossy()));
-            results.peers.iter_mut().for_each(|peer| peer.options.insert(0, option.clone()));
-        }
         if let Some(claim) = &self.terms.claim {
-            results.run.profiles.clone_from(&claim.words);
             results.outcomes.retain(|outcome| !claim.has_no_use_for(outcome));
             tolerate_later_invariants(results, &results.run.clone());
         }

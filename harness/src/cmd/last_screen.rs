@@ -32,7 +32,7 @@ pub(super) fn show(
     let body = private::revealed(&terminal::body(results, summary, &infos, details.depth()));
     output::print(&format!("{body}report: {}\n", folder.join("index.html").display()))?;
     if output::is_json() {
-        let mut json: serde_json::Value = serde_json::from_str(&summary.to_json())?;
+        let mut json: serde_json::Value = serde_json::from_str(&summary.to_json(&infos))?;
         json["report"] = folder.display().to_string().into();
         output::json(&json)?;
     }

@@ -147,7 +147,9 @@ fn run(
 /// The arguments of `stress` that repeat the workload.
 fn repeat(peer: &Peer, load: Load) -> Vec<String> {
     let is_of_cases = |option: &str| {
-        ["--allow-", "--pid ", "--max-topics ", "--vectors "].iter().any(|start| option.starts_with(start))
+        ["--allow-", "--control ", "--pid ", "--max-topics ", "--vectors "]
+            .iter()
+            .any(|start| option.starts_with(start))
     };
     let bundled = (!peer.certified).then_some(&peer.peer);
     let reached = bundled.into_iter().chain(peer.options.iter().filter(|option| !is_of_cases(option))).cloned();

@@ -56,6 +56,7 @@ pub mod select;
 pub mod selection;
 mod short_help;
 mod side;
+mod start;
 mod stress;
 mod submitted;
 pub mod vectors;

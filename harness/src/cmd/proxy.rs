@@ -2,7 +2,8 @@
 
 use super::access::AccessArgs;
 use super::ending::Ending;
-use super::side::{Side, is_address, side};
+use super::side::{OWN, Side, is_address, own_or_named};
+use super::start::Start;
 use super::{Adapters, CommandResult, Failure};
 use crate::proxy::text::{about, lines, name};
 use crate::proxy::{Event, Proxy, Remark, What, raise_file_limit};
@@ -49,8 +50,10 @@ login or its broker, or cannot listen or write its output."
 )]
 pub struct Args {
     /// A broker from `peers list`, or the addresses of a running one, with commas
-    #[arg(long, value_name = "NAME|HOST:PORT")]
-    upstream: String,
+    #[arg(long, value_name = "NAME|HOST:PORT", required_unless_present = "start", conflicts_with = "start")]
+    upstream: Option<String>,
+    #[command(flatten)]
+    start: Start,
     /// The address to listen on; port 0 picks a free port
     #[arg(long, value_name = "[IP:]PORT", default_value = "127.0.0.1:0", value_parser = super::options::listen)]
     listen: SocketAddr,
@@ -74,8 +77,10 @@ const QUEUE: usize = 8;
 /// Runs the command.
 pub fn run(args: Args) -> CommandResult {
     args.output.apply();
-    args.access.warn_unused(is_address(&args.upstream), &["--guest", "--prefix"]);
-    let Side { target, started } = side(&args.upstream, &args.access.options()?, &args.adapters)?;
+    args.access.warn_unused(args.upstream.as_deref().is_none_or(is_address), &["--guest", "--prefix"]);
+    let Side { target, started, running: _running } =
+        own_or_named(&args.start, args.upstream.as_deref(), &args.access.options()?, &args.adapters)?;
+    let upstream = args.upstream.as_deref().unwrap_or(OWN);
     let (address, access) = (target.addresses[0], target.access);
     let (host, port) = (target.host.unwrap_or_else(|| address.ip().to_string()), address.port());
     if !access.is_open() {
@@ -84,9 +89,7 @@ pub fn run(args: Args) -> CommandResult {
                 "the proxy would lend your login to the network: give --listen a loopback address",
             ));
         }
-        access
-            .tunnel(definitions::bundled(), &host, port)
-            .map_err(|error| anyhow::anyhow!("{}: {error}", args.upstream))?;
+        access.tunnel(definitions::bundled(), &host, port).map_err(|error| anyhow::anyhow!("{upstream}: {error}"))?;
     }
     let unwritable = |error: std::io::Error| anyhow::Error::new(error).context("cannot write the capture");
     args.pcap.iter().try_for_each(|path| writer::claim(path, Kind::Capture)).map_err(unwritable)?;

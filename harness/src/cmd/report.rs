@@ -153,7 +153,7 @@ fn past(page: &Path, folders: Vec<PathBuf>) -> Result<Vec<Past>, Failure> {
         } else {
             let mut repeats = Repeats::default();
             let results = load_verdicts(&folder, &mut repeats)?;
-            Summary::with(&results, repeats.with(&results).into_iter()).to_json()
+            Summary::with(&results, repeats.with(&results).into_iter()).to_json(&Default::default())
         };
         let mut past: Past = base::format::from_json(&text).map_err(|error| cannot(&path, &error))?;
         let folder = folder.canonicalize().map_err(|error| cannot(&folder, &error))?;

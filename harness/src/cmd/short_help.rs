@@ -12,7 +12,7 @@ const COMMANDS: &[(&str, &str, &str)] = &[
     ("broker", "*", "--listen 9092 --topic orders"),
     (
         "certify broker",
-        "allow-writes profile bundle name broker-version config baseline case out",
+        "start allow-writes profile fail-fast bundle name broker-version config baseline case out",
         "127.0.0.1:9092 --allow-writes --profile core",
     ),
     ("certify client", "profile bundle baseline case out trace", "-- python3 my_client.py"),

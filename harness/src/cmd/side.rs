@@ -1,6 +1,7 @@
 //! Finds the peer that an argument names.
 
 use super::access::resolved;
+use super::start::{Running, Start};
 use super::{Adapters, Failure, globs};
 use crate::session::Candidate;
 use base::output;
@@ -12,6 +13,34 @@ use brokers::run::{Access, Options, Target, new_run_id};
 pub(super) struct Side {
     pub target: Target,
     pub started: Option<peer::Broker>,
+    /// The process of `--start`. It is still the user's broker, and needs the user's consent.
+    pub running: Option<Running>,
+}
+
+impl Side {
+    /// Whether a process that the suite started has exited by itself.
+    pub fn has_exited(&self) -> bool {
+        self.started.as_ref().is_some_and(peer::Broker::has_exited)
+            || self.running.as_ref().is_some_and(Running::has_exited)
+    }
+}
+
+/// How messages call the broker of `--start`.
+pub(super) const OWN: &str = "your broker";
+
+/// Runs the command of `--start`, if no broker is named.
+pub(super) fn own_or_named(
+    start: &Start,
+    name: Option<&str>,
+    options: &Options,
+    adapters: &Adapters,
+) -> Result<Side, Failure> {
+    if let Some(name) = name {
+        return side(name, options, adapters);
+    }
+    let running = start.run()?.expect("the arguments have a broker or --start");
+    let Side { target, .. } = side(&running.address(), options, adapters)?;
+    Ok(Side { target: running.lead(Target { peer: OWN.to_owned(), ..target }), started: None, running: Some(running) })
 }
 
 /// Whether an argument is `HOST:PORT`, and no name of a bundled broker.
@@ -20,17 +49,17 @@ pub(super) fn is_address(text: &str) -> bool {
 }
 
 /// Starts a broker from its manifest, or resolves the address of a running broker.
-pub(super) fn side(text: &str, options: &Options, adapters: &Adapters) -> Result<Side, Failure> {
+fn side(text: &str, options: &Options, adapters: &Adapters) -> Result<Side, Failure> {
     if is_address(text) {
         let (host, addresses) = resolved(text)?;
         let access = Access::new(options.clone(), &host).map_err(Failure::usage)?;
         let target = Target { host: Some(host), access, run_id: Some(new_run_id()), ..Target::new(addresses, text) };
-        return Ok(Side { target, started: None });
+        return Ok(Side { target, started: None, running: None });
     }
     let peer = &built(text, Role::Broker, adapters)?;
     let started = peer::Broker::start(peer)?;
     let target = Target { peer: text.to_owned(), ..Target::of_started(&started, peer) };
-    Ok(Side { target, started: Some(started) })
+    Ok(Side { target, started: Some(started), running: None })
 }
 
 /// Finds the one peer in a role that `text` names.

@@ -14,7 +14,8 @@ use super::ending::Ending;
 use super::last_screen::finish;
 use super::select::Select;
 use super::selection::cases_like;
-use super::side::{Side, built, is_address, side};
+use super::side::{OWN, Side, built, is_address, own_or_named};
+use super::start::Start;
 use super::{Adapters, CommandResult, Exit, Failure};
 use crate::catalogue::Catalogue;
 use crate::interop;
@@ -60,8 +61,10 @@ Examples:
 Exit codes: 0 no anomaly; 1 an anomaly; 2 usage error; 3 the run is incomplete, or the broker did not run.")]
 pub struct Args {
     /// A broker from `peers list`, or the addresses of a running one, with commas
-    #[arg(value_name = "NAME|HOST:PORT", required_unless_present_any = ["client", "command"])]
+    #[arg(value_name = "NAME|HOST:PORT", required_unless_present_any = ["client", "command", "start"], conflicts_with = "start")]
     broker: Option<String>,
+    #[command(flatten)]
+    start: Start,
     /// Judge this client from `peers list`
     #[arg(long, value_name = "NAME", conflicts_with_all = ["command", "acks", "old_transactions"])]
     client: Option<String>,
@@ -87,7 +90,7 @@ pub struct Args {
     #[arg(long)]
     allow_node_faults: bool,
     /// A command that breaks and heals your nodes. It gets an action, and a node's id, host and port (docs/stress.md)
-    #[arg(long, value_name = "COMMAND", requires = "allow_node_faults")]
+    #[arg(long, value_name = "COMMAND", requires = "allow_node_faults", conflicts_with = "start")]
     control: Option<String>,
     /// Run only this work, with commas. Producers always run
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
@@ -158,11 +161,15 @@ fn config(text: &str) -> anyhow::Result<(String, String)> {
 impl Args {
     /// The broker in messages.
     fn broker(&self) -> &str {
-        self.broker.as_deref().unwrap_or("the suite's server")
+        self.broker.as_deref().unwrap_or(if self.start.is_given() { OWN } else { "the suite's server" })
     }
 
     fn is_external(&self) -> bool {
-        is_address(self.broker())
+        self.start.is_given() || is_address(self.broker())
+    }
+
+    fn uses_own_server(&self) -> bool {
+        self.broker.is_none() && !self.start.is_given()
     }
 
     /// Rejects what is wrong whatever the broker is like.
@@ -195,7 +202,8 @@ impl Args {
     /// The faults that can strike this broker.
     fn faults(&self, side: &Side, entry: &Entry) -> Result<BTreeSet<Fault>, Failure> {
         let of_own = BTreeSet::from_iter(Fault::OF_NETWORK.into_iter().chain([Fault::Move]));
-        let mut chosen = if self.broker.is_none() && self.faults.is_empty() { of_own.clone() } else { BTreeSet::new() };
+        let mut chosen =
+            if self.uses_own_server() && self.faults.is_empty() { of_own.clone() } else { BTreeSet::new() };
         for (Faults { meant, .. }, fault) in
             self.faults.iter().flat_map(|faults| faults.meant.iter().map(move |fault| (faults, *fault)))
         {
@@ -258,7 +266,8 @@ impl Args {
     }
 
     fn reached(&self) -> Vec<String> {
-        self.broker.iter().map(|broker| shell_words::quote(broker).into_owned()).chain(self.access.repeated()).collect()
+        let broker = self.broker.iter().map(|broker| shell_words::quote(broker).into_owned());
+        broker.chain(self.start.option()).chain(self.access.repeated()).collect()
     }
 
     /// Builds and meets the real client, if there is one.
@@ -338,10 +347,12 @@ pub fn run(args: Args) -> CommandResult {
         indicatif::ProgressBar::message,
     );
     let (client, of_client) = bar.suspend(|| args.client())?.unzip();
-    let own = args.broker.is_none().then(own::start).transpose().context("the suite's server did not start")?;
+    let own = args.uses_own_server().then(own::start).transpose().context("the suite's server did not start")?;
     let mut side = match &own {
-        Some(server) => Side { target: Target::new(vec![server.address()], args.broker()), started: None },
-        None => bar.suspend(|| side(args.broker(), &options, &args.adapters))?,
+        Some(server) => {
+            Side { target: Target::new(vec![server.address()], args.broker()), started: None, running: None }
+        }
+        None => bar.suspend(|| own_or_named(&args.start, args.broker.as_deref(), &options, &args.adapters))?,
     };
     side.target.control = control.map(|control| Arc::new(control) as _).or(side.target.control);
     let tell = |line: &str| bar.suspend(|| super::ending::tell(line));
@@ -362,7 +373,7 @@ pub fn run(args: Args) -> CommandResult {
         faults,
         folder: &folder,
         own: own.as_ref(),
-        has_exited: &|| side.started.as_ref().is_some_and(Broker::has_exited),
+        has_exited: &|| side.has_exited(),
     };
     let topics = plan.settings.topics();
     let ran = plan.run(select.plan(1, false).row(&cases, true), peer, args.repeated(), &bar);

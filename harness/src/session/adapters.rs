@@ -102,7 +102,7 @@ impl Session<'_> {
                     done.set_outcome(&outcome);
                     self.recorder.case(Role::Codec, peer, done);
                 }
-                self.recorder.outcome(outcome);
+                self.conclude(outcome);
                 decoded = decoded.or(Some(seen));
             }
         }

@@ -2,16 +2,21 @@
 //!
 //! Cases that touch only their own topics and groups run in parallel first. A case that does not pass there runs again
 //! alone, because another case may have disturbed it. Both attempts count. All other cases run alone.
+//! The plainest checks come first, in the order of the specification.
 
 mod deaths;
+mod external;
 mod finished;
+mod first_fault;
 mod formats;
 mod notices;
 mod overlap;
 mod topics;
 
 use self::deaths::Deaths;
+pub(crate) use self::external::Leeway;
 use self::finished::{Finished, LateJudge};
+use self::first_fault::FirstFault;
 use self::formats::Formats;
 use self::notices::Notices;
 pub(crate) use self::overlap::OVERLAP;
@@ -19,24 +24,21 @@ use self::topics::Budget;
 use super::{Session, others_go_on, show_case};
 use base::parallel::{in_parts, locked};
 use base::peer::{self, PeerVersion, time_limit};
+use base::profile::{Edition, Rule, Stage};
 use base::rows::attempts::races::Races;
 use base::rows::attempts::{self, Attempt, Ran, RepeatTime};
-use base::rows::{Class, Done, Offers, Outcome, Peer, Role};
+use base::rows::{Class, Done, Offers, Origin, Outcome, Role};
 use base::secrets::Secrets;
-use brokers::run::lease::Lease;
-use brokers::run::{LiveBroker, Settings, Target, USED_TOPICS, forecast};
+use brokers::run::{LiveBroker, Settings, Target};
 use brokers::transcript::{Facts, Transcript};
 use brokers::{Case, Consent};
 use codec::{ApiKey, ApiVersion, MessageKind, VersionRange};
 use indicatif::ProgressBar;
-use messages::owned::{DeleteTopicsRequest, Request as _};
-use show::text::counted;
 use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
 /// The maximum number of starts for a broker that keeps crashing.
 const STARTS: usize = 200;
@@ -49,6 +51,8 @@ const PARALLEL: [Consent; 2] = [Consent::Describe, Consent::Writes];
 pub(super) struct Check<'c> {
     case: &'c Case,
     version: ApiVersion,
+    /// Its place in the parallel phase.
+    number: usize,
     /// Its attempt in the parallel phase, if it had one.
     parallel: Option<Attempt>,
     /// The number of the broker's death during that attempt.
@@ -60,15 +64,6 @@ pub(super) struct Check<'c> {
 }
 
 type Queue<'c> = VecDeque<Check<'c>>;
-
-/// What the owner of a broker allows, apart from the consents.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Leeway {
-    /// Whether the cases run that could harm other users.
-    pub may_disrupt: bool,
-    /// The most scratch topics at one time.
-    pub most_topics: Option<usize>,
-}
 
 /// A broker that the suite started.
 struct Started {
@@ -90,17 +85,29 @@ struct Turn<'t> {
     at_work: &'t AtomicUsize,
 }
 
+fn stage_of(case: &Case) -> Stage {
+    let id = case.head.versions.lowest().map(|version| case.head.id(version)).unwrap_or_default();
+    Stage::of(&case.head.api, case.head.origin.listed(&id).and_then(Rule::of_listed))
+}
+
 /// Returns the selected checks, least risky first, so that a broker that crashes has had the harmless ones.
-pub(super) fn checks<'c>(session: &'c Session) -> impl Iterator<Item = Check<'c>> {
-    let mut cases: Vec<&Case> = session.cases.brokers.iter().collect();
-    cases.sort_by_cached_key(|case| {
-        (case.kills(), case.is_disruptive, case.needs().last().copied(), case.is_malformed(), case.soaks())
+fn in_order<'c>(session: &'c Session) -> Queue<'c> {
+    let mut checks = Queue::from_iter(checks(session));
+    checks.make_contiguous().sort_by_cached_key(|Check { case, .. }| {
+        let risk = (case.kills(), case.is_disruptive, case.needs().last().copied(), case.is_malformed(), case.soaks());
+        (risk, stage_of(case))
     });
-    let checks = cases.into_iter().flat_map(|case| {
+    checks
+}
+
+pub(super) fn checks<'c>(session: &'c Session) -> impl Iterator<Item = Check<'c>> {
+    let cases = &session.cases.brokers;
+    let checks = cases.iter().flat_map(|case| {
         let shared = Arc::default();
         let check = move |version| Check {
             case,
             version,
+            number: 0,
             parallel: None,
             death: None,
             transcripts: RefCell::default(),
@@ -129,11 +136,12 @@ pub(super) struct Schedule<'s> {
     races: Mutex<Races>,
     repeat_time: RepeatTime,
     notices: Notices,
+    first_fault: FirstFault,
 }
 
 impl<'s> Schedule<'s> {
     pub fn new(session: &'s Session, peer: String, consents: BTreeSet<Consent>, bar: &'s ProgressBar) -> Schedule<'s> {
-        let serial = Mutex::new(checks(session).collect());
+        let serial = Mutex::new(in_order(session));
         Schedule {
             session,
             peer,
@@ -148,6 +156,7 @@ impl<'s> Schedule<'s> {
             races: Mutex::default(),
             repeat_time: RepeatTime::for_jobs(1),
             notices: Notices::default(),
+            first_fault: FirstFault::default(),
         }
     }
 
@@ -173,6 +182,7 @@ impl<'s> Schedule<'s> {
         let (mut parallel, mut running) = (self.take_parallel(false), None);
         while !parallel.is_empty() && !self.session.stopped() {
             let mut started = start(None)?;
+            self.connect(&started.target, self.session.plan.seed)?;
             let later = parallel.split_off(most.min(parallel.len()));
             let together = std::mem::replace(&mut parallel, later);
             started.cases = together.len();
@@ -209,56 +219,6 @@ impl<'s> Schedule<'s> {
         Ok(given_up.into_iter().collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().next())
     }
 
-    /// Judges a broker that somebody else runs, with up to `jobs` cases at once. Returns its row.
-    pub fn judge_external(&self, target: &Target, jobs: usize, leeway: Leeway) -> anyhow::Result<Peer> {
-        let tell = |line: &str| self.session.warn(line);
-        let lease = Lease::open_node(target.clone(), self.settings(self.session.plan.seed), &tell)?;
-        let broker = lease.broker();
-        broker.may_disrupt.set(leeway.may_disrupt);
-        broker.most_topics.set(leeway.most_topics);
-        if self.consents.contains(&Consent::Writes) {
-            self.tell_forecast(broker, jobs, leeway);
-        }
-        self.follow(broker);
-        broker.limit(self.session.time_limit(Role::Broker));
-        let mut crashed = None;
-        let needs_sample = jobs < OVERLAP && self.consents.contains(&Consent::Writes);
-        let phases = [needs_sample.then_some((true, OVERLAP)), (jobs > 1).then_some((false, jobs))];
-        for (is_sample, jobs) in phases.into_iter().flatten() {
-            let checks = self.take_parallel(is_sample);
-            if is_sample && checks.is_empty() {
-                continue;
-            }
-            let (suspects, unasked) = self.run_parallel(lease.target(), checks, jobs, leeway.most_topics);
-            locked(&self.serial).extend(unasked);
-            if !suspects.is_empty() {
-                let why = "it stopped serving while cases ran in parallel";
-                broker.abandon(why);
-                let cases = Vec::from_iter(suspects).join(",");
-                if broker.watch().failed_login().is_none() {
-                    crashed = Some(format!(
-                        "{why}. Check the network. If the broker is down, restart it and run again with --jobs 1 --case '{{{cases}}}'"
-                    ));
-                }
-                break;
-            }
-        }
-        if leeway.most_topics.is_none_or(|most| most > 2 * OVERLAP) && !broker.is_gone() {
-            let (mut serial, target) = (locked(&self.serial), lease.target());
-            let tried =
-                serial.iter_mut().filter_map(|check| Some((check.case, check.version, check.parallel.as_mut()?)));
-            let seed = |job| self.session.plan.seed.wrapping_add(1 + job as u64);
-            overlap::mark_limits(tried, |job| self.connect(target, seed(job)).ok());
-        }
-        let turn = Turn { cases: 0, most: usize::MAX, may_start: &|| false, at_work: &AtomicUsize::new(1) };
-        let given_up = self.run_serial(broker, &mut None, turn).or(broker.lack_of_room());
-        let left = lease.close();
-        self.finish();
-        let unrestored = left.unrestored.is_some();
-        let why = left.unrestored.or(crashed).or(given_up).or(left.lost);
-        Ok(Peer { why, unrestored, offers: self.offers(), ..Peer::that_ran(self.peer.clone(), Role::Broker) })
-    }
-
     /// What the broker has said about itself so far.
     pub fn offers(&self) -> Option<Offers> {
         let of_api = |(key, (lowest, highest)): (&i16, &(i16, i16))| {
@@ -267,45 +227,6 @@ impl<'s> Schedule<'s> {
         };
         let versions = self.facts.get()?.advertised.iter().filter_map(of_api).collect();
         Some(Offers { versions, limits: self.limits.get().cloned().unwrap_or_default() })
-    }
-
-    /// Says how long the run takes, how many topics it needs, and which rights are missing.
-    fn tell_forecast(&self, broker: &LiveBroker, jobs: usize, leeway: Leeway) {
-        let serial = locked(&self.serial);
-        let runs = |check: &&Check| {
-            let case = check.case;
-            let is_allowed = case.needs().is_subset(&self.consents) && (leeway.may_disrupt || !case.may_harm_others());
-            is_allowed && broker.advertised(&case.head.api).contains(check.version) != case.unadvertised
-        };
-        let cases = || serial.iter().filter(runs).map(|check| check.case);
-        let topics_of = |case: &Case| case.topics(leeway.most_topics);
-        let at_once = |case: &Case| match (self.can_run_in_parallel(case), topics_of(case)) {
-            (false, _) => 1,
-            (true, 0) => jobs,
-            (true, topics) => leeway.most_topics.map_or(jobs, |most| jobs.min(most / topics)),
-        };
-        let distance = broker.distance();
-        let time = forecast::run_time(cases().map(|case| (case, at_once(case))), distance);
-        let of_one = cases().map(topics_of).max().unwrap_or(0);
-        let of_all = jobs * (of_one + if jobs > 1 { USED_TOPICS } else { 0 });
-        let topics = leeway.most_topics.map_or(of_all, |most| most.clamp(of_one.min(of_all), of_all));
-        self.session.warn(&format!(
-            "the cases take about {} at {} ms round trips, and need up to {} at a time (--max-topics)",
-            time_limit::told(time.max(Duration::from_secs(1))),
-            distance.round_trip.as_millis(),
-            counted(topics.min(cases().map(topics_of).sum()), "topic"),
-        ));
-        let ids = serial.iter().filter(runs).map(|check| (check.case.head.id(check.version), check.case));
-        self.notices.expect(ids);
-        if of_one > 0 && broker.advertised(DeleteTopicsRequest::API).is_none() {
-            self.session.warn("the broker has no DeleteTopics, so the topics of the cases stay");
-        }
-        // Without TLS and a login there is no user to grant rights to.
-        if !broker.access().is_open() {
-            for lack in broker.missing_rights() {
-                self.session.warn(&format!("the user lacks {lack}: grant that, or the cases that need it do not run"));
-            }
-        }
     }
 
     fn can_run_in_parallel(&self, case: &Case) -> bool {
@@ -342,14 +263,33 @@ impl<'s> Schedule<'s> {
         }
         let mut sample = overlap::sample(count);
         let is_taken = |check: &Check| can(check) && (!is_sample || sample.next() == Some(true));
-        let (mut parallel, rest): (Queue, Queue) = serial.drain(..).partition(is_taken);
+        let (parallel, rest): (Queue, Queue) = serial.drain(..).partition(is_taken);
         *serial = rest;
-        // Start the cases that sleep early, so that the phase does not end with idle threads.
-        let seconds = |case: &Case| case.steps.iter().map(|step| step.after_ms).sum::<u64>() / 1000;
-        // A soak would slow the others down, or use up their quota.
-        let rank = |case: &Case| (case.soaks(), case.consent, Reverse(seconds(case)));
-        parallel.make_contiguous().sort_by_cached_key(|check| rank(check.case));
         parallel
+    }
+
+    /// Puts one check of each plain case first, stage by stage. Most faults show there.
+    fn arrange(&self, checks: &mut Queue) {
+        let advertised = |case: &Case| Some(self.facts.get()?.advertised(self.session.protocol, &case.head.api));
+        let mut newest = BTreeMap::new();
+        for Check { case, version, .. } in checks.iter() {
+            let own = (advertised(case).is_none_or(|offered| offered.contains(*version)), version.0);
+            let best = newest.entry((&case.head.api, &case.head.slug)).or_insert(own);
+            *best = own.max(*best);
+        }
+        let rank = |Check { case, version, .. }: &Check| {
+            let seconds = case.steps.iter().map(|step| step.after_ms).sum::<u64>() / 1000;
+            let is_plain =
+                matches!(case.head.origin, Origin::Bundled | Origin::Own) && case.settings.is_empty() && seconds == 0;
+            let is_first = is_plain && newest[&(&case.head.api, &case.head.slug)].1 == version.0;
+            let is_essential = is_first && Edition::latest().is_essential(&case.head.id(*version));
+            // A soak would slow the others down, or use up their quota. The cases that sleep start early, so that the phase
+            // does not end with idle threads.
+            (case.soaks(), !is_first, Reverse(seconds), stage_of(case), !is_essential)
+        };
+        let mut ranked = Vec::from_iter(std::mem::take(checks).into_iter().map(|check| (rank(&check), check)));
+        ranked.sort_by_key(|(rank, _)| *rank);
+        checks.extend(ranked.into_iter().enumerate().map(|(number, (_, check))| Check { number, ..check }));
     }
 
     /// Runs checks in parallel, and queues those that do not pass for a serial run. Returns the cases that were
@@ -357,52 +297,67 @@ impl<'s> Schedule<'s> {
     fn run_parallel(
         &self,
         target: &Target,
-        checks: Queue<'s>,
+        mut checks: Queue<'s>,
         jobs: usize,
         most_topics: Option<usize>,
     ) -> (BTreeSet<String>, Queue<'s>) {
         let phase = self.deaths.next_number();
         let budget = most_topics.map(Budget::of);
-        let (checks, suspects) = (Mutex::new(checks), Mutex::new(BTreeSet::new()));
+        self.arrange(&mut checks);
+        let (checks, suspects, retries) = (Mutex::new(checks), Mutex::new(BTreeSet::new()), Mutex::new(Vec::new()));
         let is_lost = || !locked(&suspects).is_empty();
-        let parts = in_parts(jobs, |_| {
-            let mut retries = Vec::new();
+        let suspect = |outcome: &Outcome| {
+            locked(&suspects).insert(outcome.case.replacen(&format!("/v{}/", outcome.version), "/*/", 1));
+        };
+        // Whoever writes it has the broker alone.
+        let floor = RwLock::new(());
+        // Returns whether the check may show the first fault of the run.
+        let run_next = |broker: &LiveBroker| {
+            let _shared = floor.read();
+            let goes_on = !self.session.stopped() && !is_lost() && broker.given_up().is_none();
+            let check = goes_on.then(|| pop(&checks))??;
+            let share = budget.as_ref().map(|budget| budget.take(check.case, broker));
+            let attempt = self.attempt(broker, &check, Ran::InParallel);
+            if let Some(_share) = share {
+                broker.delete_used_topics();
+            }
+            let runs_away = !attempt.outcome.verdict.is_expected() && !broker.is_external() && broker.runs_away();
+            if runs_away || broker.is_gone() || is_lost() {
+                suspect(&attempt.outcome);
+            }
+            if attempts::next(std::slice::from_ref(&attempt)).is_none()
+                || self.first_fault.explains(self.session, &attempt)
+            {
+                self.show(&attempt.outcome.case);
+                let all = vec![attempt];
+                self.record(broker, &check, attempts::settle(&all), all);
+                return Some(false);
+            }
+            self.learn_secrets(broker, &mut locked(&self.secrets));
+            let (death, is_wanted) =
+                (attempt.shares_a_death().then_some(phase), self.first_fault.wants(self.session, &attempt));
+            locked(&retries).push(Check { parallel: Some(attempt), death, ..check });
+            Some(is_wanted)
+        };
+        let jobs = jobs.min(locked(&checks).len());
+        in_parts(jobs, |_| {
             // Names depend on the seed, and a serial retry needs fresh ones.
-            let Ok(broker) = self.connect(target, !self.session.plan.seed) else { return retries };
+            let Ok(broker) = self.connect(target, !self.session.plan.seed) else { return };
             broker.most_topics.set(most_topics);
             broker.deleting_in_batches(|| {
-                while !self.session.stopped()
-                    && !is_lost()
-                    && broker.given_up().is_none()
-                    && let Some(check) = pop(&checks)
-                {
-                    let share = budget.as_ref().map(|budget| budget.take(check.case, &broker));
-                    let attempt = self.attempt(&broker, &check, Ran::InParallel);
-                    if let Some(_share) = share {
-                        broker.delete_used_topics();
-                    }
-                    let outcome = &attempt.outcome;
-                    let glob = outcome.case.replacen(&format!("/v{}/", check.version), "/*/", 1);
-                    let runs_away = !outcome.verdict.is_expected() && !broker.is_external() && broker.runs_away();
-                    if attempts::next(std::slice::from_ref(&attempt)).is_none() {
-                        show_case(self.bar, &self.peer, &outcome.case);
-                        let all = vec![attempt];
-                        self.record(&broker, &check, attempts::settle(&all), all);
-                    } else {
-                        self.learn_secrets(&broker, &mut locked(&self.secrets));
-                        let death = attempt.shares_a_death().then_some(phase);
-                        retries.push(Check { parallel: Some(attempt), death, ..check });
-                    }
-                    if runs_away || broker.is_gone() || is_lost() {
-                        locked(&suspects).insert(glob);
+                while let Some(is_wanted) = run_next(&broker) {
+                    if is_wanted {
+                        let _alone = floor.write();
+                        let fatal = (!is_lost()).then(|| self.confirm_first_fault(target, &mut locked(&retries)));
+                        fatal.flatten().inspect(suspect);
                     }
                 }
             });
             broker.leave_group();
-            retries
         });
-        let mut serial = locked(&self.serial);
-        *serial = parts.into_iter().flatten().chain(std::mem::take(&mut *serial)).collect();
+        let (mut serial, mut retries) = (locked(&self.serial), std::mem::take(&mut *locked(&retries)));
+        retries.sort_by_key(|check| check.number);
+        *serial = retries.into_iter().chain(std::mem::take(&mut *serial)).collect();
         (std::mem::take(&mut *locked(&suspects)), std::mem::take(&mut *locked(&checks)))
     }
 
@@ -417,7 +372,12 @@ impl<'s> Schedule<'s> {
             }
             let Some(check) = next.take().or_else(|| pop(&self.serial)) else { break };
             given_up = now;
-            show_case(self.bar, &self.peer, &check.case.head.id(check.version));
+            self.show(&check.case.head.id(check.version));
+            if let Some(attempt) = check.parallel.clone().filter(|one| self.first_fault.explains(self.session, one)) {
+                let all = vec![attempt];
+                self.record(broker, &check, attempts::settle(&all), all);
+                continue;
+            }
             let waits = broker.waits();
             let first = self.attempt(broker, &check, Ran::Alone);
             // An earlier case may have caused the memory growth, so start again on a fresh process.
@@ -427,26 +387,7 @@ impl<'s> Schedule<'s> {
                 *next = Some(check);
                 break;
             }
-            // The same outcome at another version rules out a transient fault.
-            let is_confirmed = !first.outcome.verdict.is_expected()
-                && locked(&check.other_version)
-                    .as_ref()
-                    .is_some_and(|seen| seen.rate().is_none() && seen.is_like(&first.outcome));
-            let mut all: Vec<Attempt> = check.parallel.iter().cloned().chain([first]).collect();
-            let mut outcome = if is_confirmed || runs_away {
-                attempts::settle(&all)
-            } else {
-                attempts::run(&mut all, &self.repeat_time, &mut |ran| self.attempt(broker, &check, ran))
-            };
-            let is_race = outcome.rate().is_some_and(|rate| !rate.unconfirmed);
-            if is_race && outcome.class == Some(Class::Closed) && !broker.is_gone() && broker.has_bad_network() {
-                for attempt in &mut all {
-                    attempt.circumstances.bad_network = attempt.outcome.class == Some(Class::Closed);
-                }
-                outcome = attempts::settle(&all);
-            }
-            locked(&check.other_version).replace(outcome.clone());
-            self.record(broker, &check, outcome, all);
+            self.conclude(broker, &check, first, runs_away);
             self.session.warn_of_waits(&self.peer, waits, broker.waits());
             if runs_away {
                 break;
@@ -455,10 +396,42 @@ impl<'s> Schedule<'s> {
         given_up
     }
 
+    /// Adds the attempts that the `first` one alone calls for, and records the outcome.
+    fn conclude(&self, broker: &LiveBroker, check: &Check<'s>, first: Attempt, is_last: bool) {
+        // The same outcome at another version rules out a transient fault.
+        let is_confirmed = !first.outcome.verdict.is_expected()
+            && locked(&check.other_version)
+                .as_ref()
+                .is_some_and(|seen| seen.rate().is_none() && seen.is_like(&first.outcome));
+        let mut all: Vec<Attempt> = check.parallel.iter().cloned().chain([first]).collect();
+        let mut outcome = if is_confirmed || is_last {
+            attempts::settle(&all)
+        } else {
+            attempts::run(&mut all, &self.repeat_time, &mut |ran| self.attempt(broker, check, ran))
+        };
+        let is_race = outcome.rate().is_some_and(|rate| !rate.unconfirmed);
+        if is_race && outcome.class == Some(Class::Closed) && !broker.is_gone() && broker.has_bad_network() {
+            for attempt in &mut all {
+                attempt.circumstances.bad_network = attempt.outcome.class == Some(Class::Closed);
+            }
+            outcome = attempts::settle(&all);
+        }
+        locked(&check.other_version).replace(outcome.clone());
+        self.first_fault.note(self.session, &outcome);
+        self.record(broker, check, outcome, all);
+    }
+
+    /// Advances the progress to this check.
+    fn show(&self, id: &str) {
+        let left = self.notices.time_left().map(|left| format!(", about {} left", time_limit::told(left)));
+        show_case(self.bar, &format!("{}{}", self.peer, left.unwrap_or_default()), id);
+    }
+
     /// Runs a check once, and adds its transcript if the run is recorded.
     fn attempt(&self, broker: &LiveBroker, check: &Check, ran: Ran) -> Attempt {
         let keep = |done| check.transcripts.borrow_mut().push(Done { in_parallel: ran == Ran::InParallel, ..done });
-        Attempt::make(ran, || broker.judge(check.case, check.version, self.session.recorder.keeps().then_some(&keep)))
+        let judge = || broker.judge(check.case, check.version, self.session.recorder.keeps().then_some(&keep));
+        self.session.waits.during(&self.peer, check.case.head.id(check.version), || Attempt::make(ran, judge))
     }
 
     fn record(&self, broker: &LiveBroker, check: &Check<'s>, outcome: Outcome, attempts: Vec<Attempt>) {
@@ -479,7 +452,7 @@ impl<'s> Schedule<'s> {
     fn write(&self, Finished { facts, outcome, attempts, transcripts, .. }: Finished, secrets: &Secrets) {
         locked(&self.races).note(&attempts, &outcome);
         self.session.recorder.exchanged(&self.peer, &facts, attempts::recorded(&attempts, transcripts));
-        self.session.recorder.outcome(outcome.without(secrets));
+        self.session.conclude(outcome.without(secrets));
     }
 
     /// Records the checks that waited for the end of the run.

@@ -193,7 +193,8 @@ impl Player<'_> {
             None => Answer::Gone("the adapter was not started".to_owned()),
         };
         let run = if wanted == Ran::Patiently { sessions::run_patiently } else { sessions::run };
-        let mut record = run(case, version, self.abilities, &mut ask);
+        let play = || run(case, version, self.abilities, &mut ask);
+        let mut record = self.run.waits.during(self.name, case.head.id(version), play);
         let elapsed = started.elapsed();
         let subject = case.head.subject(self.run.protocol, version, Op::Drive);
         let judgement = sessions::judge(case, version, &record);
@@ -211,6 +212,6 @@ impl Player<'_> {
 
     fn record(&self, check: Tried, outcome: Outcome) {
         self.run.recorder.repeated(Role::Client, self.name, attempts::recorded(&check.attempts, check.records));
-        self.run.recorder.outcome(outcome);
+        self.run.conclude(outcome);
     }
 }

@@ -111,7 +111,7 @@ impl Session<'_> {
         let mut kept = Vec::new();
         let mut judge = || {
             let started = Instant::now();
-            let (record, lost) = run();
+            let (record, lost) = self.waits.during(name, case.head.id(version), &mut *run);
             let elapsed = started.elapsed();
             if self.recorder.keeps() {
                 let (id, sends) = (case.head.id(version), case.head.sends.clone());
@@ -124,6 +124,6 @@ impl Session<'_> {
         let mut all = Vec::new();
         let outcome = attempts::run(&mut all, time, &mut |ran| Attempt::make(ran, &mut judge));
         self.recorder.repeated(Role::Client, name, attempts::recorded(&all, kept));
-        self.recorder.outcome(outcome);
+        self.conclude(outcome);
     }
 }

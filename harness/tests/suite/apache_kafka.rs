@@ -411,7 +411,7 @@ fn no_recording_has_a_token_or_a_scratch_password() {
 }
 
 pub(crate) fn stop(broker: Broker) {
-    let process = Path::new("/proc").join(broker.pid().to_string());
+    let process = Path::new("/proc").join(broker.pid().unwrap().to_string());
     assert!(broker.stop(), "SIGTERM was not enough");
     assert!(!process.exists(), "the broker's process is still there");
 }

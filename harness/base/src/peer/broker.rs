@@ -1,21 +1,23 @@
 //! Starts a broker or a cluster from its manifest with fresh data and free ports, breaks its nodes, and stops it.
 
+mod command;
 pub mod data;
 mod links;
 mod node;
 mod ports;
 
+pub use self::command::StartCommand;
 use self::links::Links;
-use self::node::{Node, answers_api_versions};
+use self::node::{Greeting, Node, greeting};
 use self::ports::Ports;
-use super::control::{Control, NodeAddress, Outage};
+use super::control::{Control, LastWords, NodeAddress, Outage};
 use super::{Launch, Manifest, PeerVersion};
-use crate::files;
-use crate::parallel::{in_parts, locked};
+use crate::parallel::in_parts;
 use crate::wire::port::Port;
 use crate::wire::sasl::Login;
+use crate::{files, output};
 use anyhow::{Context as _, bail};
-use rustix::process::{Signal, kill_process};
+use rustix::process::Signal;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -23,6 +25,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+/// How long a broker may take to start alone, and to end after its last use.
+const START_DEADLINE: Duration = Duration::from_secs(60);
 const STOP_DEADLINE: Duration = Duration::from_secs(10);
 /// Another process may take a free port before the broker binds it.
 const START_ATTEMPTS: usize = 3;
@@ -51,6 +55,8 @@ struct Processes {
     links: Arc<Links>,
     /// No other run gets these ports, even while a node is down.
     leases: Vec<Port>,
+    /// Whether a node is meant to keep its data when it starts again.
+    keep_data: bool,
 }
 
 impl Processes {
@@ -92,7 +98,12 @@ impl OfStarted {
 impl Control for OfStarted {
     fn can(&self, outage: Outage) -> bool {
         self.0.upgrade().is_some_and(|processes| {
-            processes.all.len() == processes.addresses.len() && (outage != Outage::Isolate || processes.links.exist())
+            let has_means = match outage {
+                Outage::Isolate => processes.links.exist(),
+                Outage::Stop => processes.keep_data,
+                Outage::Kill | Outage::Pause => true,
+            };
+            processes.all.len() == processes.addresses.len() && has_means
         })
     }
 
@@ -101,9 +112,15 @@ impl Control for OfStarted {
             anyhow::ensure!(!all[number].report_exit(), "node {} exited by itself", node.id);
             match outage {
                 Outage::Kill => all[number].kill(),
+                Outage::Stop => _ = all[number].stop(None),
                 Outage::Pause => all[number].signal(Signal::STOP),
                 Outage::Isolate => links.cut(number, all[number].pid().map_or(0, |pid| pid.as_raw_nonzero().get())),
             }
+            let has_ended = matches!(outage, Outage::Kill | Outage::Stop);
+            anyhow::ensure!(
+                !has_ended || greeting(all[number].address) != Greeting::Right,
+                "the broker outlives its command, as a container does: start it yourself, and give --control"
+            );
             Ok(())
         })
     }
@@ -111,8 +128,8 @@ impl Control for OfStarted {
     fn heal(&self, outage: Outage, node: &NodeAddress) -> anyhow::Result<()> {
         self.with(node, |Processes { all, links, .. }, number| {
             match outage {
-                Outage::Kill if all[number].pid().is_some() => {}
-                Outage::Kill => anyhow::ensure!(
+                Outage::Kill | Outage::Stop if all[number].pid().is_some() => {}
+                Outage::Kill | Outage::Stop => anyhow::ensure!(
                     all[number].start(&|| false)?,
                     "node {} did not restart: its port is in use",
                     node.id
@@ -122,6 +139,10 @@ impl Control for OfStarted {
             }
             Ok(())
         })
+    }
+
+    fn last_words(&self) -> Option<LastWords> {
+        self.0.upgrade()?.all.first()?.last_words()
     }
 }
 
@@ -144,7 +165,8 @@ impl Broker {
 
     /// Takes the broker behind a proxy that has crashed, if it still answers. Starting a new one takes seconds.
     pub fn take_orphan(&mut self) -> Option<Box<Broker>> {
-        self.behind.take_if(|behind| self.processes.all[0].has_exited() && answers_api_versions(behind.address()))
+        self.behind
+            .take_if(|behind| self.processes.all[0].has_exited() && greeting(behind.address()) == Greeting::Right)
     }
 
     /// Like [`Broker::start`], but a proxy uses `behind` if that is given.
@@ -172,7 +194,7 @@ impl Broker {
             processes.all.push(node);
             prepares.push(prepare);
         }
-        processes.leases = ports.release();
+        (processes.leases, processes.keep_data) = (ports.release(), peer.release().is_some());
         let prepared = in_parts(count, |node| {
             let mut commands = prepares[node].iter().zip(&peer.manifest.prepare);
             commands.try_for_each(|(command, shown)| processes.all[node].prepare(command, &shown.join(" ")))
@@ -207,9 +229,9 @@ impl Broker {
         &self.listeners
     }
 
-    /// The process id of its first node, or 0 while that is killed.
-    pub fn pid(&self) -> u32 {
-        self.processes.all[0].pid().map_or(0, |pid| pid.as_raw_nonzero().get().unsigned_abs())
+    /// The process id of its first node. `None` while that is killed, or if it runs in a container.
+    pub fn pid(&self) -> Option<u32> {
+        self.processes.all[0].server().map(|pid| pid.as_raw_nonzero().get().unsigned_abs())
     }
 
     /// Returns the means to break and heal its nodes.
@@ -229,6 +251,14 @@ impl Broker {
         Ok(())
     }
 
+    /// Ends a broker that is lost. Only the file of the peers' output gets its log, because a finding has the end of that.
+    pub fn discard(&self) {
+        for node in &self.processes.all {
+            node.last_words().inspect(|last| output::aside_in_file(&format!("{}: {}", self.name, last.how), &last.log));
+            node.stop(Some(Duration::from_secs(1)));
+        }
+    }
+
     /// Sends SIGTERM, and kills the broker after ten seconds or an interrupt. Returns true if SIGTERM stopped it. If
     /// the broker had already exited, reports the tail of its log. A cluster of several processes is killed at once,
     /// because its last nodes would wait for the others.
@@ -237,10 +267,7 @@ impl Broker {
             return false;
         }
         let ended = match &self.processes.all[..] {
-            [only] => locked(&only.process).as_mut().is_some_and(|process| {
-                let _ = kill_process(process.pid(), Signal::TERM);
-                process.wait(STOP_DEADLINE).is_some()
-            }),
+            [only] => only.stop(Some(STOP_DEADLINE)),
             _ => true,
         };
         // The proxy stops first, so that it does not lose its broker.
@@ -275,7 +302,9 @@ fn laid_out(
     let Launch { command, env, .. } = peer.launch()?;
     let prepare = peer.manifest.prepare.iter().map(|command| words(&peer.fill(command)?));
     let prepare = prepare.collect::<anyhow::Result<_>>()?;
-    let among = peer.manifest.nodes_and_processes().1.try_into()?;
+    let among: u32 = peer.manifest.nodes_and_processes().1.try_into()?;
     let name = if among > 1 { format!("node {} of {}", number + 1, peer.name()) } else { peer.name() };
-    Ok((Node { name, command: words(&command)?, env, address, among, process: None.into(), data }, prepare))
+    // The processes of a cluster start at once, and share the machine.
+    let (command, patience) = (words(&command)?, START_DEADLINE * among);
+    Ok((Node { name, command, env, address, patience, is_users: false, process: None.into(), data }, prepare))
 }

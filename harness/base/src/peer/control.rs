@@ -20,6 +20,8 @@ const COMMAND_DEADLINE: Duration = Duration::from_secs(120);
 pub enum Outage {
     /// End its process without warning.
     Kill,
+    /// Let its process end in order.
+    Stop,
     /// Freeze its process.
     Pause,
     /// Cut its links to the other nodes. Clients may still reach it.
@@ -31,6 +33,7 @@ impl Outage {
     pub fn words(self) -> [&'static str; 2] {
         match self {
             Outage::Kill => ["kill", "start"],
+            Outage::Stop => ["stop", "start"],
             Outage::Pause => ["pause", "resume"],
             Outage::Isolate => ["isolate", "rejoin"],
         }
@@ -48,6 +51,25 @@ pub struct NodeAddress {
     pub port: i32,
 }
 
+/// The end of a process that has exited by itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LastWords {
+    /// Its exit status or its signal.
+    pub how: String,
+    /// The tail of its output.
+    pub log: String,
+}
+
+impl LastWords {
+    /// The last lines of the log, and then the exit status.
+    pub fn lines(self) -> Vec<String> {
+        const LINES: usize = 12;
+        let lines = Vec::from_iter(self.log.lines().filter(|line| !line.trim().is_empty()));
+        let last = lines[lines.len().saturating_sub(LINES)..].iter().map(|line| output::cut(line));
+        last.chain([format!("({})", self.how)]).collect()
+    }
+}
+
 /// Acts on nodes.
 pub trait Control: Debug + Send + Sync + std::panic::RefUnwindSafe {
     /// Whether it can do this to one node, and leave the others alone.
@@ -61,6 +83,11 @@ pub trait Control: Debug + Send + Sync + std::panic::RefUnwindSafe {
 
     /// The command with which a person ends an outage that outlives the suite.
     fn remedy(&self, _: Outage, _: &NodeAddress) -> Option<String> {
+        None
+    }
+
+    /// What the node under test has left, if the suite sees its process and that has exited.
+    fn last_words(&self) -> Option<LastWords> {
         None
     }
 }

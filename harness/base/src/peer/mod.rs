@@ -19,7 +19,7 @@ mod tools;
 pub use crate::output::cut;
 pub use crate::wire::sasl::{Login, Renew};
 pub use adapter_check::{check_adapter, without_definition};
-pub use broker::{Broker, Listeners};
+pub use broker::{Broker, Listeners, StartCommand};
 pub use embedded::cache;
 pub use known::mark_entries;
 pub use known::{Known, Proof, cause_of, known_failure, known_of, mark_known, withhold};

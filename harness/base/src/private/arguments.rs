@@ -40,7 +40,7 @@ impl Arguments {
     /// Makes these the arguments of this process, and learns the hosts and folders in them.
     pub fn apply(self) {
         Secrets::note_arguments(&self.words);
-        HAS_USERS_BROKER.store(!self.addresses.is_empty(), Ordering::Relaxed);
+        HAS_USERS_BROKER.store(!self.addresses.is_empty() || self.options.contains_key("--start"), Ordering::Relaxed);
         let of_words =
             self.words.iter().filter_map(|word| Path::new(word.rsplit('=').next()?).parent().map(PathBuf::from));
         let is_users =

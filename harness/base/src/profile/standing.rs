@@ -74,7 +74,7 @@ impl<'o> Standing<'o> {
     }
 
     fn of(profile: &'static Profile, (run, peer): (&Run, &Peer), by_id: &ById<'o>, blame: &Blame) -> Standing<'o> {
-        let interrupted = || run.partial.then(|| "the run was interrupted".to_owned());
+        let interrupted = || run.early_end().map(|end| format!("the run {end}"));
         let mut standing = Standing {
             profile,
             absence: None,

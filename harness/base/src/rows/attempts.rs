@@ -99,7 +99,7 @@ impl Attempt {
     }
 
     /// Whether our own machine can explain its fault.
-    fn is_starved(&self) -> bool {
+    pub fn is_starved(&self) -> bool {
         let margin = if self.outcome.timed_out() { TIMEOUT_MARGIN_MS } else { TIMER_MARGIN_MS };
         let has_died = self.is_lost || matches!(self.outcome.class, Some(Class::Crash | Class::Memory));
         self.circumstances.starved_ms >= margin && !has_died

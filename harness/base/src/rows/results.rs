@@ -4,7 +4,7 @@ use super::{Named, Outcome, Peer, Row, Run};
 use std::borrow::Cow;
 
 /// A whole `results.jsonl`.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Results {
     /// The first line.
     pub run: Run,

@@ -28,6 +28,7 @@ impl Peer {
 
 impl Outcome {
     pub fn shared(mut self) -> Outcome {
+        self.log.clear();
         if let Some(symptom) = self.symptom_mut() {
             symptom.map_texts(|text| private::text(&text));
         }

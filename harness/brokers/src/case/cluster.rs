@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 use messages::owned::{FetchRequest, ListOffsetsRequest, ProduceRequest, Request as _};
 
 use base::driver::Route;
+use base::peer::control::Outage;
 
 /// The variables for the ids of three nodes. The first is the node under test.
 pub(crate) const NODES: [&str; 3] = ["leader", "follower", "bystander"];
@@ -55,16 +56,26 @@ pub enum Upset {
     KillFollower,
     /// The follower becomes the leader of the scratch topic.
     MoveLeader,
+    /// The node under test is stopped in order, and started again. It needs no cluster.
+    Restart,
+    /// The same, but it is killed.
+    Crash,
 }
 
 impl Upset {
-    /// The position in [`NODES`] of the node that it kills.
-    pub(crate) fn victim(self) -> Option<usize> {
+    /// The position in [`NODES`] of the node whose process it ends, and how.
+    pub(crate) fn outage(self) -> Option<(usize, Outage)> {
         match self {
-            Upset::KillLeader => Some(0),
-            Upset::KillFollower => Some(1),
+            Upset::KillLeader | Upset::Crash => Some((0, Outage::Kill)),
+            Upset::KillFollower => Some((1, Outage::Kill)),
+            Upset::Restart => Some((0, Outage::Stop)),
             Upset::MoveLeader => None,
         }
+    }
+
+    /// Whether the node is back before the step.
+    pub(crate) fn restarts(self) -> bool {
+        matches!(self, Upset::Restart | Upset::Crash)
     }
 }
 

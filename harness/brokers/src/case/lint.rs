@@ -81,7 +81,7 @@ impl Lint<'_> {
         if case.cluster.is_some_and(|cluster| !(1..=2).contains(&cluster.replicas)) {
             self.wrong("given.cluster.replicas", "the scratch topic has 1 or 2 replicas");
         }
-        if case.steps.iter().filter(|step| step.before.is_some()).count() > 1 {
+        if case.steps.iter().filter(|step| step.before.is_some()).count() > 1 && case.cluster.is_some() {
             self.wrong("steps", "only one step may have `before`");
         }
         if case.steps.iter().filter(|step| step.times > 1).count() > 1 {
@@ -104,7 +104,7 @@ impl Lint<'_> {
                     "a step with `hang_up` expects \"nothing\", and is the last on its connection",
                 );
             }
-            if (step.to.is_some() || step.before.is_some()) && case.cluster.is_none() {
+            if (step.to.is_some() || step.before.is_some_and(|upset| !upset.restarts())) && case.cluster.is_none() {
                 self.wrong(place.as_str(), "`to` and `before` need `given.cluster`");
             }
             if case.cluster.is_some() && (step.pipelined || step.to.is_none() && step.connection > 0) {

@@ -53,6 +53,8 @@
 // - `after`: An expired timer or a request without a response, the next requests of its client, and new work (level
 //   `must`).
 // - `overlap`: Each request that creates or changes something, on several connections at once (level `must`).
+// - `restart`: Records, offsets, sequences, producer ids, transactions and configs, after a stop and after a kill (level
+//   `must`).
 //
 // How a cell is judged:
 //
@@ -137,7 +139,7 @@ use super::Wanted;
 type Cells = fn() -> Vec<Cell>;
 
 /// Each with the name that the origin of its cells has.
-const TABLES: [(&str, Cells); 24] = [
+const TABLES: [(&str, Cells); 25] = [
     ("keys", keys::cells),
     ("levels", levels::cells),
     ("rights", rights::cells),
@@ -162,10 +164,11 @@ const TABLES: [(&str, Cells); 24] = [
     ("soaks", soaks::cells),
     ("aftermaths", aftermaths::cells),
     ("overlaps", overlaps::cells),
+    ("restarts", memory::restarts::cells),
 ];
 
 /// These vary values, time or connections themselves, so they run in no other settings.
-pub(super) const WITHOUT_SETTINGS: [&str; 4] = ["ladders", "soaks", "aftermaths", "overlaps"];
+pub(super) const WITHOUT_SETTINGS: [&str; 5] = ["ladders", "soaks", "aftermaths", "overlaps", "restarts"];
 
 /// The cells of each table that has a wanted one.
 pub(super) fn cells(wanted: &Wanted) -> impl Iterator<Item = &'static Cell> {

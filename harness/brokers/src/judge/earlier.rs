@@ -139,6 +139,7 @@ impl Unexpected<'_> {
         let case = self.judge.case;
         let writes = |step: &Step| api::named(&step.api).is_none_or(|facts| facts.access(None) != Access::Read);
         case.cluster.is_some()
+            || case.restarts()
             || case.coordinated.member
             || !case.records.is_empty()
             || self.earlier_steps().iter().any(writes)

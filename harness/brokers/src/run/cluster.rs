@@ -1,4 +1,4 @@
-//! The part of a case that involves other nodes: it reaches them, kills one, moves a leader, and heals the cluster.
+//! The part of a case that involves nodes: it reaches them, ends one, moves a leader, and heals the cluster.
 
 use std::net::ToSocketAddrs as _;
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use messages::owned::{ElectLeadersRequest, Request as _};
 use super::LiveBroker;
 use super::conversation::CaseRun;
 use crate::case::cluster::NODES;
-use crate::transcript::Stopped;
+use crate::transcript::{Presence, Stopped};
 use crate::{Recipient, Send, Step, Upset, route_of};
 use base::driver::cluster::{self, Health};
 use base::driver::{Caller, Driver, Error, Node};
@@ -64,13 +64,19 @@ impl CaseRun<'_, '_> {
     /// Returns the verdict and reason if the case needs more of a cluster than this broker offers.
     pub(super) fn lack_of_cluster(&self) -> Option<(Verdict, String)> {
         let (case, broker) = (self.case, self.broker);
+        let can = |outage| broker.target.control.as_ref().is_some_and(|control| control.can(outage));
+        if case.restarts() && !can(Outage::Stop) {
+            return Some(match broker.is_external() {
+                true => (Verdict::NotRun, "the case restarts the broker: give --start or --control".to_owned()),
+                false => (Verdict::Unsupported, "the case restarts the broker: give --start".to_owned()),
+            });
+        }
         let count = case
             .cluster
             .filter(|_| !broker.is_gone() && broker.given_up().is_none())
             .and_then(|_| broker.nodes().ok())?
             .count;
         let moves = case.steps.iter().any(|step| step.before == Some(Upset::MoveLeader));
-        let can_kill = broker.target.control.as_ref().is_some_and(|control| control.can(Outage::Kill));
         let (verdict, why) = match () {
             () if count < case.nodes() => {
                 (Verdict::Unsupported, format!("the case needs a cluster of {} nodes", case.nodes()))
@@ -78,11 +84,8 @@ impl CaseRun<'_, '_> {
             () if moves && broker.highest(ElectLeadersRequest::API).is_none() => {
                 (Verdict::Unsupported, format!("the case needs {}", ElectLeadersRequest::API))
             }
-            () if !case.kills() || can_kill => return None,
-            () if broker.is_external() => (
-                Verdict::NotRun,
-                "the case kills a node: give the cluster a manifest, or run `stress --control`".to_owned(),
-            ),
+            () if !case.kills() || can(Outage::Kill) => return None,
+            () if broker.is_external() => (Verdict::NotRun, "the case kills a node: give --control".to_owned()),
             () => (Verdict::Unsupported, "the case kills a node, but one process serves them all".to_owned()),
         };
         Some((verdict, why))
@@ -91,7 +94,7 @@ impl CaseRun<'_, '_> {
     /// Sets the variables for the ids of the nodes.
     pub(super) fn name_nodes(&mut self) -> Result<(), Stopped> {
         const LACK: &str = "the nodes of the cluster are not known";
-        if self.case.cluster.is_some() {
+        if self.case.cluster.is_some() || self.case.restarts() {
             let nodes = self.broker.nodes().map_err(|failed| Stopped::Unprepared(LACK.to_owned(), failed))?;
             if nodes.near.len() < self.case.nodes() {
                 return Err(Stopped::Unasked(Verdict::NotRun, format!("{LACK}: {}", self.broker.unmatched(nodes))));
@@ -117,17 +120,24 @@ impl CaseRun<'_, '_> {
         let (step, broker) = (&self.case.steps[index], self.broker);
         self.gather_before(index)?;
         self.await_effect_of_config(index);
-        match step.before.map(Upset::victim) {
+        match step.before.map(Upset::outage) {
             None => {}
             Some(None) => {
                 let moved = cluster::move_leader(&mut broker.driver(), &self.partition(), Instant::now() + MOVE);
                 moved.map_err(|why| anyhow!("the leader did not move: {why}"))?;
             }
-            Some(Some(victim)) => {
+            Some(Some((victim, outage))) => {
                 let control = broker.target.control.as_ref().context("the suite cannot kill its nodes")?;
                 let node = &broker.near()[victim];
                 self.killed = Some((node.clone(), Health::of(&mut broker.driver())?));
-                control.cause(Outage::Kill, node)?;
+                control.cause(outage, node)?;
+            }
+        }
+        if step.before.is_some_and(Upset::restarts) {
+            self.heal();
+            broker.why_gone().map_or(Ok(()), |why| Err(anyhow!(why)))?;
+            for connection in connections.iter_mut() {
+                *connection = broker.open(Urgency::Case)?;
             }
         }
         if step.to == Some(Recipient::Successor) {
@@ -179,7 +189,10 @@ impl CaseRun<'_, '_> {
             }
             Ok(())
         };
-        if let Err(why) = heal() {
+        if let Err(why) = broker.cleaning_up(heal) {
+            // The user's command or the port may be at fault. A process that cannot start on its own data is.
+            let has_exited = broker.target.control.as_ref().is_some_and(|control| control.last_words().is_some());
+            self.presence = self.presence.or((self.case.restarts() && !has_exited).then_some(Presence::There));
             broker.abandon(&format!(
                 "node {} did not come back after {}: {why}",
                 node.id,

@@ -120,9 +120,9 @@ impl Case {
     }
 }
 
-/// The time of a run of these checks, `at_once` of which run side by side.
-pub fn run_time<'c>(checks: impl Iterator<Item = (&'c Case, usize)>, distance: Distance) -> Duration {
-    checks.map(|(case, at_once)| WORK + case.expected_time(distance) / at_once.max(1) as u32).sum()
+/// What a check adds to the time of a run, if `at_once` of them run side by side.
+pub fn check_time(case: &Case, at_once: usize, distance: Distance) -> Duration {
+    WORK + case.expected_time(distance) / at_once.max(1) as u32
 }
 
 impl LiveBroker<'_> {

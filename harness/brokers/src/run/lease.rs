@@ -80,6 +80,14 @@ impl<'t> Lease<'t> {
         }
     }
 
+    /// Leaves a broker that is gone. The lease of its next process removes the scratch topics and groups that it still has.
+    pub fn close_for_successor(mut self) -> Left {
+        if self.hold.take().is_some() {
+            self.broker.restore_configs().inspect(|line| self.say(line));
+        }
+        self.close()
+    }
+
     fn clean_up(&mut self) {
         let Some(_hold) = self.hold.take() else { return };
         if interrupted() {

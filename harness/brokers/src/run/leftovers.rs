@@ -138,13 +138,18 @@ impl LiveBroker<'_> {
         self.cleaning_up(|| self.remove_traces_of(run))
     }
 
-    fn remove_traces_of(&self, run: &str) -> Vec<String> {
+    /// Undoes the changes whose undo the broker has not confirmed. Returns the message for those that remain.
+    pub(super) fn restore_configs(&self) -> Option<String> {
         let mut left = self.traces.journal().map(|journal| journal.unconfirmed.take()).unwrap_or_default();
         if !self.is_gone() {
             left.retain(|change| self.remains(change));
             left = self.set_back(&left);
         }
-        let mut told = Vec::from_iter((!left.is_empty()).then(|| self.not_restored(&left)));
+        (!left.is_empty()).then(|| self.not_restored(&left))
+    }
+
+    fn remove_traces_of(&self, run: &str) -> Vec<String> {
+        let mut told = Vec::from_iter(self.restore_configs());
         let names = format!("{}conform-{run}-*", self.target.access.prefix);
         if self.is_gone() {
             let what =

@@ -75,7 +75,9 @@ impl LiveBroker<'_> {
                     *has_lost_probe |= why.may_be_refusal();
                     refused += u32::from(why == Why::NoConnection(ErrorKind::ConnectionRefused));
                     closed += u32::from(matches!(why, Why::Closed | Why::NoConnection(ErrorKind::ConnectionAborted)));
-                    if attempt >= ATTEMPTS && Instant::now() + between > deadline {
+                    let has_exited =
+                        || why == Why::NoConnection(ErrorKind::ConnectionRefused) && self.last_words().is_some();
+                    if attempt >= ATTEMPTS && Instant::now() + between > deadline || has_exited() {
                         return Presence::Gone(why);
                     }
                 }

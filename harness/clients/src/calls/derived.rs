@@ -43,7 +43,7 @@ impl Baseline {
 /// Returns case files in the format of `vectors/client/`, as (name, contents). `select` filters the APIs by their names
 /// in case ids.
 pub fn files(protocol: &'static Protocol, select: impl Fn(&str) -> bool) -> Vec<(&'static str, &'static str)> {
-    let called = operations().filter(|(name, api)| operation_facts(name, api).is_some_and(|kind| !kind.records));
+    let called = operations().filter(|(name, api)| operation_facts(name, api).is_some_and(|kind| !kind.needs_model()));
     let called = called.map(|(_, api)| api).filter(|api| bootstrap().all(|first| first != *api));
     let apis = bootstrap().chain(called).map(|api| (kebab(api), api));
     let file = |(name, api): (String, &str)| {

@@ -74,13 +74,19 @@ pub fn as_shown(fault: &Fault, deviations: &BTreeSet<Deviation>) -> Fault {
     }
 }
 
-/// The brokers and the leaders of a response may come from two sources, of which one lags.
-fn of_unlisted_leader(work: Work) -> SessionCase {
+/// The brokers and the leaders of a response may come from two sources, of which one lags. Either can catch up.
+fn of_unlisted_leader(work: Work, is_replaced: bool) -> SessionCase {
     let (mut plan, wait) = (work.around(&[], &[]), if work.is_producer() { Pause(1_500) } else { Linger(1_500) });
+    let (node, cure) = if is_replaced { (1, Change::MoveLeaders) } else { (2, Change::Unlist(None)) };
     let first_wait = plan.steps.iter().position(|step| matches!(step, Flush | Drain | Settle)).unwrap_or_default();
-    plan.steps.splice(first_wait..first_wait, [wait, Undergo(Change::Unlist(None))]);
-    plan.steps.insert(0, Undergo(Change::Unlist(Some(2))));
+    plan.steps.splice(first_wait..first_wait, [wait, Undergo(cure)]);
+    plan.steps.insert(0, Undergo(Change::Unlist(Some(node))));
     let about = About::new(MetadataRequest::API, "MetadataResponse.Brokers.NodeId");
+    if is_replaced {
+        let told = ("leader-unlisted-for-good", " if Metadata never lists the first leader among its brokers");
+        // The error of another partition would make the client ask for Metadata.
+        return work.case(&about, told, Plan { partitions: 1, ..plan }).always();
+    }
     let told = ("leader-unlisted", " if Metadata at first names a leader that is not among its brokers");
     work.case(&about, told, plan).always()
 }
@@ -111,7 +117,9 @@ pub fn cases(others: &[SessionCase]) -> Vec<SessionCase> {
         error => by_error.get(&(deviation.api(), error)).map(|plan| Plan::clone(plan)),
     };
     let of_table = Trials::bundled().freedoms().filter_map(|deviation| Some(case(deviation, plan_of(deviation)?)));
-    of_table.chain([Work::Idempotent, Work::Consumer, Work::Group].map(of_unlisted_leader)).collect()
+    let listed_late = [Work::Idempotent, Work::Consumer, Work::Group].map(|work| of_unlisted_leader(work, false));
+    let replaced = [Work::Idempotent, Work::Consumer].map(|work| of_unlisted_leader(work, true));
+    of_table.chain(listed_late).chain(replaced).collect()
 }
 
 #[cfg(test)]

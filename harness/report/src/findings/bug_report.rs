@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Finding;
 use super::exchanges::{self, Line};
+use super::shut_out::Lockout;
 use super::{diagnosis, harm, shut_out, title};
 use crate::summary::matrix::Row;
 use base::peer::is_withheld;
@@ -11,15 +12,19 @@ use base::profile::Rule;
 use base::rows::{CaseInfo, Kind, Rate, Role};
 use show::text::{counted, visible_line};
 
+#[derive(Default)]
 pub(crate) struct BugReport {
     /// What the product does wrong, without a full stop.
     pub title: String,
     pub rule: Option<&'static Rule>,
     /// What an application suffers.
     pub harm: Option<String>,
+    pub lockouts: Vec<Lockout>,
     /// What a correct product does in these exchanges.
     pub expected: Option<String>,
     pub evidence: Vec<Line>,
+    /// The end of the log of a broker that has died. No file has it.
+    pub log: Vec<String>,
     /// How many further checks it explains, and how often it shows.
     pub extent: Option<String>,
     /// The command that repeats it.
@@ -31,15 +36,19 @@ impl BugReport {
         let (one, bug) = (finding.one(), &finding.outcomes[..]);
         let extent = extent(finding);
         if is_withheld(one) {
-            let title = finding.public_title();
+            return BugReport { title: finding.public_title(), extent, ..BugReport::default() };
+        }
+        let (title, repeat) = (finding.title(), Some(visible_line(&row.replay(one))));
+        if let Some(missing) = finding.missing {
+            let (lockouts, expected) = (shut_out::without(missing.api, row), Some(missing.expected()));
+            let repeat = Some(visible_line(&row.replay_api(missing.api)));
             return BugReport {
                 title,
-                rule: None,
-                harm: None,
-                expected: None,
-                evidence: Vec::new(),
-                extent,
-                repeat: None,
+                harm: shut_out::sentence(&lockouts),
+                lockouts,
+                expected,
+                repeat,
+                ..BugReport::default()
             };
         }
         let rule = finding.rule();
@@ -53,15 +62,18 @@ impl BugReport {
             Role::Client if !one.is_of_session() && diagnosis::is_widespread(bug) => rule.map(|rule| rule.says.clone()),
             _ => of_case(),
         };
-        let clients = shut_out::locked_out(bug, &Vec::from_iter(row.outcomes()));
+        let lockouts = shut_out::lockouts(bug, &Vec::from_iter(row.outcomes())).unwrap_or_default();
+        let log = bug.iter().map(|outcome| &outcome.log).find(|log| !log.is_empty());
         BugReport {
-            title: finding.title(),
+            title,
             rule,
-            harm: clients.or_else(|| harm::sentence(bug, cases)).map(|harm| visible_line(&harm)),
+            harm: shut_out::sentence(&lockouts).or_else(|| harm::sentence(bug, cases)).map(|harm| visible_line(&harm)),
+            lockouts,
             expected: expected.map(|text| visible_line(&text)),
             evidence: exchanges::of(one),
+            log: log.into_iter().flatten().map(|line| visible_line(line)).collect(),
             extent,
-            repeat: Some(visible_line(&row.replay(one))),
+            repeat,
         }
     }
 
@@ -79,6 +91,8 @@ impl BugReport {
         let mut lines = Vec::from_iter(self.harm.clone());
         lines.extend(self.expected.iter().map(|expected| format!("Expected: {expected}")));
         lines.extend(exchanges::text(&self.evidence).into_iter().map(|line| format!("  {line}")));
+        lines.extend(self.log.first().map(|_| "Its log ends with:".to_owned()));
+        lines.extend(self.log.iter().map(|line| format!("  {line}")));
         lines.extend(self.extent.clone());
         lines.extend(self.repeat.iter().map(|command| format!("Repeat: {command}")));
         lines

@@ -24,6 +24,7 @@ const WIDTH: usize = 130;
 const WRITES: [&str; 2] = [ProduceRequest::API, DeleteRecordsRequest::API];
 
 /// A request and what became of it, or one event, which has only `what`.
+#[derive(serde::Serialize)]
 pub(crate) struct Line {
     pub request: String,
     pub what: String,

@@ -107,16 +107,28 @@ pub fn sentences(row: &Row) -> Vec<String> {
     groups.into_iter().map(sentence).collect()
 }
 
-/// Names the clients that a bug keeps from connecting, writing or reading with their defaults. `all` has the broker's outcomes.
-pub(crate) fn locked_out(bug: &[&Outcome], all: &[&Outcome]) -> Option<String> {
-    let (task, clients) = lockouts(bug, all)?.into_iter().next()?;
-    Some(match task {
-        CONNECT => format!("Each connection of {} starts with this request.", products(&clients)),
-        _ => format!("{} cannot {task}.", products(&clients)),
+/// Names the clients of the most basic task.
+pub(crate) fn sentence(lockouts: &[Lockout]) -> Option<String> {
+    let (task, clients) = lockouts.first()?;
+    Some(match *task {
+        CONNECT => format!("Each connection of {} starts with this request.", products(clients)),
+        _ => format!("{} cannot {task}.", products(clients)),
     })
 }
 
-/// The most basic task comes first.
+/// What clients cannot do with their defaults, because they share no version of an API with the broker.
+pub(crate) fn without(api: &str, row: &Row) -> Vec<Lockout> {
+    let mut by_task: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    for one in of(row).into_iter().filter(|one| one.api == api) {
+        for task in one.cannot {
+            let rank = BASIC.iter().position(|basic| *basic == task).unwrap_or(BASIC.len());
+            by_task.entry((rank, task)).or_default().push(one.client);
+        }
+    }
+    by_task.into_iter().map(|((_, task), clients)| (task, clients)).collect()
+}
+
+/// What a bug keeps clients from doing with their defaults, the most basic task first. `all` has the broker's outcomes.
 pub(crate) fn lockouts(bug: &[&Outcome], all: &[&Outcome]) -> Option<Vec<Lockout>> {
     let those = |task, is_meant: &dyn Fn(&Client) -> bool| {
         let clients = Vec::from_iter(CLIENTS.iter().filter(|(_, client)| is_meant(client)).map(|(name, _)| &**name));
@@ -125,27 +137,14 @@ pub(crate) fn lockouts(bug: &[&Outcome], all: &[&Outcome]) -> Option<Vec<Lockout
     let one = bug[0];
     let way = Way::of(one).filter(|_| one.level == Level::Must && one.class.is_some() && one.race().is_none())?;
     let api = one.failed_api();
-    let is_unusable = way.is_blank() || way.is_of_framing() || matches!(way, Way::Error(_));
-    if !is_unusable {
-        return None;
-    }
     let offered = Offered::of(api, all.iter().copied().filter(|outcome| outcome.api == api));
-    let is_ordinary = |outcome: &Outcome| {
-        let is_basic = outcome.blames_helper() || Edition::latest().is_essential(&outcome.case);
-        is_basic && expected_errors(outcome).is_empty() && diagnosis::settings(outcome).is_empty()
-    };
-    let is_refuted = |version: &i16| {
-        let passes = |other: &&Outcome| other.class.is_none() && crate::summary::state::is_judged(other);
-        all.iter().any(|other| other.column() == (api, *version) && passes(other) && is_ordinary(other))
-    };
-    let failing = diagnosis::mostly_failing(bug, all).into_iter().filter(|(own, _)| *own == api);
-    let mut versions = Vec::from_iter(failing.map(|(_, version)| version).filter(|version| !is_refuted(version)));
-    versions.retain(|version| bug.iter().any(|other| other.column() == (api, *version) && is_ordinary(other)));
+    let is_unusable = way.is_blank() || way.is_of_framing() || matches!(way, Way::Error(_));
+    let versions = if is_unusable { failing_versions(api, bug, all) } else { Vec::new() };
     if api == ApiVersionsRequest::API {
         let is_newer = |outcome: &&&Outcome| outcome.is_of_case("newer-version") && !offered.contains(outcome.version);
-        // A client that gets an error can still try an older version.
-        let newer =
-            bug.iter().filter(is_newer).map(|outcome| outcome.version).min().filter(|_| !matches!(way, Way::Error(_)));
+        // A client that gets an error can still try an older version. Without one, it reads the body at its own version.
+        let is_fatal = !matches!(way, Way::Error(_)) && (is_unusable || way == Way::Accepts);
+        let newer = bug.iter().filter(is_newer).map(|outcome| outcome.version).min().filter(|_| is_fatal);
         let fails = |version: &i16| versions.contains(version) || newer.is_some_and(|first| *version >= first);
         return Some(vec![those(CONNECT, &|client| client.opens_with.get(api).is_some_and(fails))?]);
     }
@@ -158,6 +157,27 @@ pub(crate) fn lockouts(bug: &[&Outcome], all: &[&Outcome]) -> Option<Vec<Lockout
         those(task, &|client| sends_it(client) && needs_it(client))
     };
     Some(BASIC.into_iter().filter_map(of_task).collect())
+}
+
+/// Whether a check is the plainest use of its API, so that each client meets what it meets.
+fn is_plainest(outcome: &Outcome) -> bool {
+    !outcome.blames_helper() && (Edition::latest().is_essential(&outcome.case) || outcome.is_of_case("ids-differ"))
+}
+
+/// The versions of an API at which a bug fails the requests that everybody sends.
+fn failing_versions(api: &str, bug: &[&Outcome], all: &[&Outcome]) -> Vec<i16> {
+    let is_ordinary = |outcome: &&&Outcome| {
+        let is_basic = outcome.blames_helper() || is_plainest(outcome);
+        is_basic && expected_errors(outcome).is_empty() && diagnosis::settings(outcome).is_empty()
+    };
+    let is_refuted = |column| {
+        let passes = |other: &&Outcome| other.class.is_none() && crate::summary::state::is_judged(other);
+        all.iter().filter(is_ordinary).any(|other| other.column() == column && passes(other))
+    };
+    let mostly = diagnosis::mostly_failing(bug, all);
+    let shows_it = |one: &&&Outcome| one.failed_api() == api && (is_plainest(one) || mostly.contains(&one.column()));
+    let columns = bug.iter().filter(is_ordinary).filter(shows_it).map(|outcome| outcome.column());
+    columns.filter(|column| column.0 == api && !is_refuted(*column)).map(|(_, version)| version).collect()
 }
 
 /// Names some clients by their products, the common ones first. One has its version if another of its releases is not among them.

@@ -20,7 +20,7 @@ use show::text::{counted, visible, visible_line};
 pub fn render(summary: &Summary, cases: &BTreeMap<String, CaseInfo>, manifests: &[&Manifest], told: bool) -> String {
     let mut faults: Vec<(&PeerSummary, &Finding)> =
         summary.rows().flat_map(|row| row.findings.iter().map(move |finding| (row, finding))).collect();
-    faults.retain(|(_, finding)| finding.is_fault());
+    faults.retain(|(_, finding)| finding.is_fault() && !finding.is_missing());
     faults.sort_by_key(|(_, finding)| (severity(finding), Reverse(finding.outcomes.len())));
     let mut text = String::new();
     for (row, finding) in &faults {

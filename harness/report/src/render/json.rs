@@ -3,18 +3,21 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use serde_json::json;
 
 use crate::findings::Finding;
-use crate::findings::shut_out;
-use crate::summary::matrix::Counts;
-use crate::summary::profiles;
+use crate::findings::bug_report::BugReport;
+use crate::findings::{exchanges, shut_out};
+use crate::summary::matrix::{Counts, Row};
 use crate::summary::score::{self, Score};
 use crate::summary::success::Success;
 use crate::summary::{PeerSummary, Summary};
+use crate::summary::{profiles, stages};
 use crate::{names, words};
 use base::case::bundled;
-use base::profile::{Edition, Standing};
-use base::rows::{Conformance, Peer, Role, Verdict};
+use base::peer::is_withheld;
+use base::profile::{Edition, Stage, Standing};
+use base::rows::{CaseInfo, Conformance, Peer, Role, Verdict};
 use show::text;
 
 /// A peer in the words of the first page.
@@ -39,23 +42,76 @@ struct InProfile {
     score: Option<Score>,
 }
 
+/// All that the screen says about a finding. A severe one that is withheld has only the first four keys.
 #[derive(Serialize)]
-struct Found {
+struct Found<'a> {
     title: String,
     rule: Option<&'static str>,
     is_fault: bool,
     checks: usize,
+    #[serde(flatten)]
+    more: Option<More<'a>>,
 }
 
-impl Found {
-    fn of(finding: &Finding) -> Found {
+#[derive(Serialize)]
+struct More<'a> {
+    kind: String,
+    rule_text: Option<&'static str>,
+    rule_free: Option<&'static str>,
+    spec: Option<&'static str>,
+    stage: Option<String>,
+    harm: Option<String>,
+    locks_out: Vec<serde_json::Value>,
+    expected: Option<String>,
+    story: Vec<exchanges::Line>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    log: Vec<String>,
+    case: &'a str,
+    detail: Option<&'a str>,
+    extent: Option<String>,
+    repeat: Option<String>,
+}
+
+impl<'a> Found<'a> {
+    fn of(row: &Row, finding: &Finding<'a>, cases: &BTreeMap<String, CaseInfo>) -> Found<'a> {
+        let BugReport { title, rule, harm, lockouts, expected, evidence, log, extent, repeat } =
+            BugReport::of(row, finding, cases);
+        let (one, stage) = (finding.one(), finding.stage());
+        let more = More {
+            kind: finding.label(),
+            rule_text: rule.map(|rule| &*rule.says),
+            rule_free: rule.and_then(|rule| rule.free.as_deref()),
+            spec: rule.map(|rule| &*rule.place).or(stage.map(Stage::path)),
+            stage: stage.map(Stage::name),
+            harm,
+            locks_out: lockouts.iter().map(|(task, clients)| json!({ "cannot": task, "clients": clients })).collect(),
+            expected,
+            story: evidence,
+            log,
+            case: &one.case,
+            detail: one.detail.as_deref(),
+            extent,
+            repeat,
+        };
         Found {
-            title: finding.public_title(),
-            rule: finding.rule().map(|rule| &*rule.id),
-            is_fault: finding.is_violation(),
+            title,
+            rule: rule.map(|rule| &*rule.id),
+            is_fault: finding.is_violation() || finding.is_missing(),
             checks: finding.outcomes.len(),
+            more: (!is_withheld(one)).then_some(more),
         }
     }
+}
+
+/// The line of `--format json` for one finding.
+pub(super) fn line(row: &Row, finding: &Finding, cases: &BTreeMap<String, CaseInfo>) -> serde_json::Value {
+    #[derive(Serialize)]
+    #[serde(tag = "type", rename = "finding")]
+    struct Line<'a> {
+        #[serde(flatten)]
+        found: Found<'a>,
+    }
+    json!(Line { found: Found::of(row, finding, cases) })
 }
 
 impl<'a> Overview<'a> {
@@ -82,7 +138,7 @@ impl<'a> Overview<'a> {
 
 impl Summary<'_> {
     /// The text of `matrix.json`: every peer with its verdict counts for each API and version.
-    pub fn to_json(&self) -> String {
+    pub fn to_json(&self, cases: &BTreeMap<String, CaseInfo>) -> String {
         #[derive(Serialize)]
         struct Document<'a> {
             format: base::format::Format,
@@ -102,7 +158,9 @@ impl Summary<'_> {
             peer: &'a Peer,
             result: &'a Success,
             verdict: String,
-            findings: Vec<Found>,
+            findings: Vec<Found<'a>>,
+            #[serde(skip_serializing_if = "Vec::is_empty")]
+            stages: Vec<stages::Reached>,
             #[serde(skip_serializing_if = "<[_]>::is_empty")]
             unlike_kafka: &'a [crate::summary::unlike::Line<'a>],
             #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -117,7 +175,7 @@ impl Summary<'_> {
             summary: Option<Overview<'a>>,
             apis: BTreeMap<&'a str, BTreeMap<i16, BTreeMap<Verdict, usize>>>,
         }
-        fn entry<'r>(row: &'r PeerSummary) -> Entry<'r> {
+        fn entry<'r>(row: &'r PeerSummary, cases: &BTreeMap<String, CaseInfo>) -> Entry<'r> {
             let mut apis: BTreeMap<&str, BTreeMap<_, _>> = BTreeMap::new();
             for (&(api, version), outcomes) in &row.cells {
                 let counts = Counts::of(outcomes.iter().copied());
@@ -137,7 +195,8 @@ impl Summary<'_> {
             let named = |one: &Standing| (format!("{}@{}", one.profile.name, one.profile.edition), one.conformance());
             let findings = &row.findings;
             Entry {
-                findings: findings.iter().map(Found::of).collect(),
+                findings: findings.iter().map(|finding| Found::of(row, finding, cases)).collect(),
+                stages: stages::of(row, findings),
                 unlike_kafka: &row.unlike_kafka,
                 profiles: tried.map(named).collect(),
                 submitted: row.is_submitted(),
@@ -159,7 +218,7 @@ impl Summary<'_> {
             level: self.run.level,
             partial: self.run.partial,
             result: &self.success,
-            peers: self.rows().map(entry).collect(),
+            peers: self.rows().map(|row| entry(row, cases)).collect(),
             coverage: serde_json::from_str(bundled::text(bundled::COVERAGE)).ok().filter(|_| has_codecs),
         };
         text::visible_json(&serde_json::to_string_pretty(&document).expect("counts are plain data")) + "\n"

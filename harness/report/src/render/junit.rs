@@ -93,7 +93,7 @@ fn suite(row: &PeerSummary, cases: &BTreeMap<String, CaseInfo>) -> TestSuite {
 fn status(finding: &Finding, evidence: &str) -> TestCaseStatus {
     let one = finding.one();
     let mut status = match one.verdict {
-        Verdict::Fail | Verdict::UnexpectedPass | Verdict::HarnessError if !finding.is_in_baseline() => {
+        verdict if finding.is_new() || verdict == Verdict::HarnessError && !finding.is_in_baseline() => {
             let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
             status.set_type(one.class.map_or_else(|| word(one.verdict), word));
             status.set_description(clean(evidence));

@@ -44,9 +44,7 @@ pub fn render(summary: &Summary, cases: &BTreeMap<String, CaseInfo>) -> String {
     page.push('\n');
     page.extend(crate::summary::void::sentence(summary).map(|void| void + "\n\n"));
     page.extend(summary.unselected_messages().map(|note| text(&note) + "\n\n"));
-    if run.partial {
-        page += "**The run was interrupted: the remaining cases were not judged.**\n\n";
-    }
+    page.extend(run.early_end().map(|end| format!("**The run {end}: the remaining cases were not judged.**\n\n")));
     // One product's findings come before its tables.
     let findings = of_findings(summary, cases);
     let (early, late) = if ran == 1 { (&*findings, "") } else { ("", &*findings) };

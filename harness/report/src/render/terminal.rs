@@ -10,6 +10,7 @@ use crate::findings::{self, Finding};
 use crate::summary::cells::Cells;
 use crate::summary::profiles::Claimed;
 use crate::summary::score::{self, Keeping};
+use crate::summary::stages::{self, Progress};
 use crate::summary::success::State;
 use crate::summary::verdict::{self, name};
 use crate::summary::{PeerSummary, Summary};
@@ -97,6 +98,7 @@ impl Screen<'_, '_> {
         paragraphs.extend(rows.iter().filter(|_| self.depth == Depth::Details).map(|row| what_works(row)));
         paragraphs.extend(rows.iter().map(|row| self.left_open(row, rows.len() > 1)));
         paragraphs.push(self.notes(results));
+        paragraphs.extend(rows.iter().map(|row| stages_of(row)));
         let paragraphs = paragraphs.iter().map(|text| text.trim_matches('\n')).filter(|text| !text.is_empty());
         "\n".to_owned() + &String::from_iter(paragraphs.map(|text| format!("{text}\n\n")))
     }
@@ -109,7 +111,8 @@ impl Screen<'_, '_> {
         row.findings.iter().cloned().partition(|finding| {
             // One error of the suite is enough to see that the run is broken.
             let is_error = finding.one().verdict == Verdict::HarnessError && !std::mem::replace(&mut has_error, true);
-            let is_wanted = self.depth == Depth::Details || is_error || finding.outcomes.iter().any(is_new);
+            let is_news = finding.is_missing() && self.since.is_none() || finding.outcomes.iter().any(is_new);
+            let is_wanted = self.depth == Depth::Details || is_error || is_news;
             let fits = is_wanted && *room > 0;
             *room -= usize::from(fits);
             fits
@@ -120,24 +123,21 @@ impl Screen<'_, '_> {
         let one = finding.one();
         let bytes = || failure::text(one, self.cases.get(&one.case), &row.replay(one));
         let (heading, mut lines) = match one.class {
-            Some(_) => {
+            _ if one.class.is_some() || finding.is_missing() => {
                 let report = BugReport::of(row, finding, self.cases);
                 let standing = if finding.is_new() { String::new() } else { format!(" ({})", finding.label()) };
                 (report.heading() + &standing, report.lines())
             }
-            None if self.depth == Depth::Brief => {
+            _ if self.depth == Depth::Brief => {
                 (finding.sentence(), vec![format!("Repeat: {}", visible_line(&row.replay(one)))])
             }
-            None => (finding.sentence(), Vec::new()),
+            _ => (finding.sentence(), Vec::new()),
         };
-        if self.depth == Depth::Details {
+        if self.depth == Depth::Details && !finding.is_missing() {
             lines.extend(finding.advice().map(|advice| format!("For its users: {}", visible_line(&advice))));
             lines.extend(bytes().lines().map(str::to_owned));
         }
-        format!(
-            "\x1b[1m{start}{heading}\x1b[0m\n{}",
-            String::from_iter(lines.iter().map(|line| format!("   {line}\n")))
-        )
+        paragraph(&format!("{start}{heading}"), &lines)
     }
 
     /// What keeps a peer from its profiles, or else the checks that did not run, and the clients that cannot use it.
@@ -146,9 +146,14 @@ impl Screen<'_, '_> {
         let incomplete = self.summary.success.incomplete.as_deref().unwrap_or_default();
         let mut text = String::new();
         if let Some(claimed) = &row.claimed {
-            let gaps = claimed.standings.iter().flat_map(|standing| {
+            let missing = Vec::from_iter(row.findings.iter().filter_map(|finding| Some(finding.missing?.api)));
+            let is_told =
+                |gap: &String| gap.starts_with("it lacks ") && gap.split(' ').any(|word| missing.contains(&word));
+            // After --fail-fast, nearly all checks are open.
+            let gaps = claimed.standings.iter().filter(|_| !row.run.failed_fast).flat_map(|standing| {
                 profiles::gaps(standing, &BTreeSet::new())
                     .into_iter()
+                    .filter(|gap| !is_told(gap))
                     .take(most)
                     .map(|gap| (standing.profile.title(), gap))
             });
@@ -156,7 +161,7 @@ impl Screen<'_, '_> {
                 gaps.filter(|(_, gap)| !incomplete.contains(gap)).map(|(profile, gap)| format!("{profile}: {gap}\n")),
             );
             text.extend(untried_rules(row, claimed));
-        } else if row.peer.certified {
+        } else if row.peer.certified && !row.run.failed_fast {
             text += &verdict::skipped_for(row, most);
         }
         let skipped = BTreeMap::from_iter(selection::skipped(row.run).iter().filter(|_| row.peer.role == Role::Broker));
@@ -176,11 +181,29 @@ impl Screen<'_, '_> {
     fn notes(&self, results: &Results) -> String {
         let absent = self.summary.rows().filter(|row| !row.ran());
         let absent = absent.map(|row| format!("{} did not run: {}", name(row), visible_line(row.why())));
-        let interrupted =
-            results.run.partial.then(|| "The run was interrupted: the remaining cases were not judged.".to_owned());
+        let interrupted = results
+            .run
+            .early_end()
+            .filter(|_| !results.run.failed_fast)
+            .map(|end| format!("The run {end}: the remaining cases were not judged."));
         let notes = absent.chain(crate::summary::void::excused(results)).chain(self.summary.unselected_messages());
         notes.chain(interrupted).map(|note| note + "\n").collect()
     }
+}
+
+/// A finding in full.
+pub(super) fn paragraph(heading: &str, lines: &[String]) -> String {
+    format!("\x1b[1m{heading}\x1b[0m\n{}", String::from_iter(lines.iter().map(|line| format!("   {line}\n"))))
+}
+
+/// `✓ connections   ✓ topics   ✗ log   · producers`
+fn stages_of(row: &PeerSummary) -> String {
+    let told = |stage: stages::Reached| match stage.result {
+        Progress::Passed => format!("{} {}", paint(Verdict::Pass), stage.name),
+        Progress::Failed => format!("{} {}", paint(Verdict::Fail), stage.name),
+        Progress::Open => format!("· {}", stage.name),
+    };
+    Vec::from_iter(stages::of(row, &row.findings).into_iter().map(told)).join("   ")
 }
 
 /// A line for each of the next findings. After faults in full, lesser findings are only counted.

@@ -101,7 +101,7 @@ fn of_versions(row: &Row) -> impl Iterator<Item = Obstacle> {
 
 fn of_faults(row: &Row, findings: &[Finding]) -> Vec<Obstacle> {
     let (all, mut obstacles) = (Vec::from_iter(row.outcomes()), Vec::new());
-    for finding in findings.iter().filter(|finding| !finding.is_withheld()) {
+    for finding in findings.iter().filter(|finding| !finding.is_withheld() && !finding.is_missing()) {
         for (task, clients) in shut_out::lockouts(&finding.outcomes, &all).unwrap_or_default() {
             let why = format!("cannot {task}: the broker fails its {} requests", finding.one().failed_api());
             obstacles.extend(clients.into_iter().map(|client| (client, why.clone())));

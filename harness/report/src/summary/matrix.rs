@@ -60,6 +60,15 @@ impl<'a> Row<'a> {
         }
     }
 
+    /// The command that runs the checks of one API of a broker.
+    pub(crate) fn replay_api(&self, api: &str) -> String {
+        let case = format!("--case 'broker/{}/*'", cases::kebab(api));
+        match self.is_submitted() {
+            true => format!("{} certify broker {case} HOST:PORT", base::rows::PROGRAM),
+            false => words::certify(&self.run.program(), &self.peer, &case),
+        }
+    }
+
     /// Whether the peer was judged.
     pub fn ran(&self) -> bool {
         self.peer.status == Status::Ran

@@ -32,7 +32,7 @@ pub fn of_run(run: &Run, peers: &[(&Row, &[Finding], &Success)], misses_a_profil
         Some(if peers.len() == 1 { why.clone() } else { format!("{}: {why}", visible_line(&row.peer.peer)) })
     };
     let outcomes = || rows().flat_map(Row::outcomes);
-    let incomplete = of_any().or_else(|| run.partial.then(interrupted)).or_else(|| nothing_judged(outcomes()));
+    let incomplete = of_any().or_else(|| early_end(run)).or_else(|| nothing_judged(outcomes()));
     let has_failure = outcomes().any(Outcome::is_new_failure) || misses_a_profile;
     let state = decide(has_failure, incomplete.is_some(), rows().any(is_unrestored));
     let headline = match peers {
@@ -87,8 +87,8 @@ fn is_unrestored(row: &Row) -> bool {
     row.ran() && row.peer.unrestored
 }
 
-fn interrupted() -> String {
-    "the run was interrupted".to_owned()
+fn early_end(run: &Run) -> Option<String> {
+    run.early_end().map(|end| format!("the run {end}"))
 }
 
 fn why_incomplete(row: &Row) -> Option<String> {
@@ -103,7 +103,7 @@ fn why_incomplete(row: &Row) -> Option<String> {
     // Nobody else's adapter may pass by skipping checks. Some bundled peers, such as a dissector, always have gaps.
     let is_in_full = row.peer.certified || row.peer.required;
     let is_gap = |outcome: &Outcome| is_in_full && outcome.verdict == Verdict::AdapterGap;
-    let stopped = row.given_up().map(str::to_owned).or_else(|| row.run.partial.then(interrupted));
+    let stopped = row.given_up().map(str::to_owned).or_else(|| early_end(row.run));
     stopped
         .or_else(|| is_in_full.then(|| nothing_judged(row.outcomes()))?)
         .or_else(|| some("ended with a harness-error", &|outcome| outcome.verdict == Verdict::HarnessError))

@@ -37,6 +37,7 @@ pub fn name(row: &PeerSummary) -> String {
     {
         Some(address) if name == "broker" => format!("the broker at {address}"),
         Some(address) => format!("{name} at {address}"),
+        None if name == "broker" && row.peer.role == Role::Broker => "the broker".to_owned(),
         None => format!("{name} ({})", word(row.peer.role)),
     }
 }
@@ -139,8 +140,12 @@ pub fn of_run(summary: &Summary) -> String {
     text
 }
 
-/// The command that runs the failed checks of a report again, if `certify` can.
+/// The command that runs the failed checks of a report again, if `certify` can. After `--fail-fast`, that is the whole run.
 pub fn after_a_fix(row: &PeerSummary, report: &std::path::Path) -> Option<String> {
+    if row.run.failed_fast {
+        let command = words::certify(&row.run.program(), &row.peer, &profiles::options(row).unwrap_or_default());
+        return Some(format!("{}  # after a fix, goes on to the next finding", visible_line(&command)));
+    }
     let can_run =
         row.outcomes().any(|outcome| outcome.verdict == Verdict::Fail && !outcome.is_of_load() && !outcome.in_baseline);
     let option = format!("--only-failed {}", base::shell::quote(&report.to_string_lossy()));
@@ -189,6 +194,12 @@ pub fn next(row: &PeerSummary, more: Option<&str>) -> String {
     let lacks_pid =
         matches!(Claim::of_run(row.run, row.peer.role), Some(Ok(claim)) if claim.needs_pid()) && !row.peer.has_pid();
     let (command, why) = match (findings.iter().find(is_new), more) {
+        (None, _)
+            if findings.iter().any(|one| one.is_missing() && one.is_new())
+                && let Some(again) = &again =>
+        {
+            (again.clone(), "once it has the missing API")
+        }
         (Some(worst), _) => (row.replay(worst.one()), "repeats the worst finding"),
         (None, Some(option)) if let Some(again) = &again => {
             (format!("{again} {option}"), "judges more; only on a test broker")

@@ -2,18 +2,21 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::Arc;
 
 use super::{Job, Subject};
 use crate::catalogue::Catalogue;
 use crate::cmd::access::{AccessArgs, resolved};
 use crate::cmd::options::warn_unused;
+use crate::cmd::start::{Running, Start};
 use crate::cmd::{Failure, load};
 use crate::session::{Leeway, OVERLAP, Plan, Session};
 use base::peer::check_name;
+use base::peer::control::ByCommand;
 use base::profile::{Claim, FEWEST_TOPICS};
 use base::rows::{Results, Role, Verdict};
 use base::{output, system};
-use brokers::run::{Access, Target, new_run_id};
+use brokers::run::{Access, LiveBroker, Target, new_run_id};
 use brokers::{Case, Consent};
 
 /// The scratch topics that a broker on another machine gets at a time. It may have other users, and a limit.
@@ -41,7 +44,7 @@ pub(in crate::cmd) struct OwnerArgs {
     #[arg(long)]
     allow_hostile: bool,
     /// The broker's process id on this machine, to check that hostile requests do not increase its memory use
-    #[arg(long, value_name = "PID", requires = "allow_hostile")]
+    #[arg(long, value_name = "PID", requires = "allow_hostile", conflicts_with = "start")]
     pid: Option<u32>,
     /// Run N cases at once. A race shows only then, so a profile runs at least 16, and so does a sample of any large run
     /// with --allow-writes [default: 16 with --allow-writes, otherwise 1]
@@ -50,6 +53,14 @@ pub(in crate::cmd) struct OwnerArgs {
     /// Have at most N scratch topics at a time, unless one case needs more [default: 20, or no limit on a loopback address]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     max_topics: Option<u16>,
+    /// Allow the suite to stop and to kill a node with --control. That disturbs all its users
+    #[arg(long, requires = "control")]
+    allow_node_faults: bool,
+    /// A command that ends and starts your nodes, for the cases about restarts and failover (docs/stress.md)
+    #[arg(long, value_name = "COMMAND", requires = "allow_node_faults", conflicts_with = "start")]
+    control: Option<String>,
+    #[command(flatten)]
+    pub start: Start,
     #[command(flatten)]
     access: AccessArgs,
 }
@@ -62,7 +73,10 @@ impl OwnerArgs {
         let named = named.map(|(option, given, _)| format!("{option} {}", shell_words::quote(given)));
         let limits =
             [self.pid.map(|pid| format!("--pid {pid}")), self.max_topics.map(|most| format!("--max-topics {most}"))];
-        self.access.repeated().into_iter().chain(named).chain(limits.into_iter().flatten()).collect()
+        let control = self.control.iter().flat_map(|command| {
+            [format!("--control {}", shell_words::quote(command)), "--allow-node-faults".to_owned()]
+        });
+        self.access.repeated().into_iter().chain(named).chain(limits.into_iter().flatten()).chain(control).collect()
     }
 
     /// A broker that the suite starts has no owner, and its manifest describes it.
@@ -84,27 +98,47 @@ impl OwnerArgs {
 }
 
 pub(in crate::cmd) struct OwnBroker {
-    address: String,
+    /// Its address or its command, as an argument.
+    reached: String,
     args: OwnerArgs,
     target: Target,
+    /// Its process, if the suite has started it.
+    running: Option<Running>,
 }
 
 impl OwnBroker {
-    pub fn at(address: String, args: OwnerArgs) -> Result<OwnBroker, Failure> {
+    /// Without an address, `--start` is given.
+    pub fn at(address: Option<String>, args: OwnerArgs) -> Result<OwnBroker, Failure> {
         for (option, text) in [("--name", &args.name), ("--broker-version", &args.broker_version)] {
             check_name(text).map_err(|why| Failure::usage(format!("{option} {why}")))?;
         }
         if let Some(pid) = args.pid.filter(|pid| !Path::new(&format!("/proc/{pid}/status")).exists()) {
             return Err(Failure::usage(format!("--pid {pid}: no such process is visible in /proc")));
         }
-        let (host, addresses) = resolved(&address)?;
+        let reached =
+            args.start.option().unwrap_or_else(|| shell_words::quote(address.as_deref().unwrap_or_default()).into());
+        let (host, addresses) =
+            address.map_or(Ok(("127.0.0.1".to_owned(), Vec::new())), |address| resolved(&address))?;
+        let control = args.control.as_deref().map(ByCommand::new).transpose();
+        let control = control.map_err(|why| Failure::usage(format!("--control: {why}")))?.map(|own| Arc::new(own) as _);
         let access = Access::new(args.access.options()?, &host).map_err(Failure::usage)?;
         // Variants for specific Apache Kafka releases apply only to a broker named apache-kafka.
         let release = (args.name == "apache-kafka").then(|| args.broker_version.clone());
         let peer = format!("{}@{}", args.name, args.broker_version);
         let (host, run_id) = (Some(host), Some(new_run_id()));
-        let target = Target { host, release, access, pid: args.pid, run_id, ..Target::new(addresses, peer) };
-        Ok(OwnBroker { address, args, target })
+        let target = Target { host, release, access, pid: args.pid, run_id, control, ..Target::new(addresses, peer) };
+        Ok(OwnBroker { reached, args, target, running: None })
+    }
+
+    /// The target of the process that runs now.
+    fn current(&self) -> Target {
+        self.running.iter().fold(self.target.clone(), |target, running| running.lead(target))
+    }
+
+    /// Starts another process of `--start`.
+    fn replace(&self) -> anyhow::Result<Target> {
+        self.running.iter().try_for_each(Running::replace)?;
+        Ok(Target { run_id: Some(new_run_id()), ..self.current() })
     }
 }
 
@@ -129,15 +163,29 @@ impl Subject for OwnBroker {
         }
         job.terms.check_peer(Role::Broker, &args.name, &args.broker_version)?;
         warn_unused(args.max_topics.is_some() && !args.allow_writes, "--max-topics", "without --allow-writes");
+        self.running = args.start.run()?;
+        self.target = self.current();
+        if self.running.is_some() && self.target.pid.is_none() && claim.is_some_and(Claim::needs_pid) {
+            output::tell(
+                "warning: the suite cannot measure the broker's memory, because no process of --start listens on {port}",
+            );
+        }
+        if self.args.control.is_some() {
+            let broker = LiveBroker::connect(self.target.clone(), definitions::bundled(), crate::interop::settings())?;
+            let why = |why| anyhow::anyhow!("a fault of a node could cost other people's records, and {why}");
+            broker.check_no_owner_records().map_err(why)?;
+        }
         Ok(job.plan(asked.max(fewest)))
     }
 
     fn judge(&mut self, _: &Job, session: Session) -> anyhow::Result<Results> {
-        let OwnBroker { address, args, target } = self;
+        let OwnBroker { reached, args, target, running } = &*self;
         let is_remote = target.addresses.iter().any(|address| !address.ip().is_loopback());
         let most_topics = args.max_topics.map(usize::from).or(is_remote.then_some(REMOTE_TOPICS));
-        let leeway = Leeway { may_disrupt: args.allow_any_writes, most_topics };
-        let reached = std::iter::once(shell_words::quote(address).into_owned()).chain(args.described()).collect();
+        let replace = || self.replace();
+        let replace = running.is_some().then_some(&replace as _);
+        let leeway = Leeway { may_disrupt: args.allow_any_writes, most_topics, replace };
+        let reached = std::iter::once(reached.clone()).chain(args.described()).collect();
         output::tell(session.about());
         session.certify_broker(target.clone(), reached, args.consents(), leeway)
     }
@@ -146,10 +194,11 @@ impl Subject for OwnBroker {
         let (args, claim) = (&self.args, job.terms.claim.as_ref());
         job.lacking = lacking(results, &job.cases, &args.consents(), claim.is_some() && !args.allow_any_writes);
         match claim.and_then(Claim::load) {
-            Some(load) if args.allow_writes => load::add(results, load, &self.target, folder)?,
+            Some(load) if args.allow_writes => load::add(results, load, &self.current(), folder)?,
             Some(_) if job.lacking.is_empty() => job.lacking.extend(Consent::Writes.option()),
             _ => {}
         }
+        self.running = None;
         Ok(())
     }
 }

@@ -10,6 +10,7 @@ use crate::cmd::{Failure, globs, load, sample};
 use crate::session::{Candidate, OVERLAP, Plan, Session};
 use base::output;
 use base::pattern::{is_glob, name_and_version};
+use base::peer::Known;
 use base::profile::Claim;
 use base::rows::{Results, Role};
 
@@ -38,6 +39,14 @@ impl Bundled {
 }
 
 impl Subject for Bundled {
+    fn known(&self) -> Option<&[Known]> {
+        match &self.peers[..] {
+            _ if self.is_public => None,
+            [Candidate::Manifest(peer, _)] => Some(&peer.manifest.known),
+            _ => Some(&[]),
+        }
+    }
+
     fn prepare(&mut self, job: &mut Job) -> Result<Plan, Failure> {
         self.is_quick &= job.select.case.is_empty();
         if self.is_quick {

@@ -14,12 +14,12 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// Runs a session that handles Ctrl-C and appends to `results.jsonl`. Returns the report folder and the results.
-pub(super) fn recorded(
-    cases: &Catalogue,
-    plan: &Plan,
+pub(super) fn recorded<'r>(
+    cases: &'r Catalogue,
+    plan: &'r Plan,
     selected: BTreeSet<String>,
     select: &Select,
-    run: impl FnOnce(Session<'_>) -> anyhow::Result<Results>,
+    run: impl FnOnce(Session<'r>) -> anyhow::Result<Results>,
 ) -> Result<(PathBuf, Results), Failure> {
     interrupt::catch_interrupts()?;
     if let Some(taken) = select.record.as_ref().filter(|record| record.symlink_metadata().is_ok()) {
@@ -40,16 +40,7 @@ pub(super) fn recorded(
     }
     let session = Session::new(cases, plan, selected, recorder, ProgressDrawTarget::stderr());
     let error = match run(session) {
-        Ok(mut results) => {
-            // The command that reproduces a case needs these options.
-            let vectors =
-                select.vectors.iter().map(|folder| shell_words::quote(&folder.to_string_lossy()).into_owned());
-            let options: Vec<String> = vectors.map(|folder| format!("--vectors {folder}")).collect();
-            for peer in &mut results.peers {
-                peer.options.splice(0..0, options.iter().cloned());
-            }
-            return Ok((folder, results));
-        }
+        Ok(results) => return Ok((folder, results)),
         Err(error) => error,
     };
     match error.downcast::<Unwritten>() {

@@ -26,6 +26,9 @@ pub(in crate::cmd) struct TermArgs {
     /// `all` demands `core` and whatever else the peer offers. NAME@EDITION chooses an edition (see docs/profiles.md)
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     profile: Vec<String>,
+    /// End the run at its first finding. A broker gets the plainest checks first, in the order of the specification
+    #[arg(long, conflicts_with = "write_known")]
+    pub fail_fast: bool,
     /// Let --baseline alone decide the exit code
     #[arg(long, requires_all = ["profile", "baseline"])]
     pub exit_by_baseline: bool,

@@ -1,7 +1,8 @@
-//! Tells the user of a limit of the broker as soon as the run meets it.
+//! Tells the user of a limit of the broker as soon as the run meets it, and how long the run will still take.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
+use std::time::{Duration, Instant};
 
 use base::parallel::locked;
 use base::peer::time_limit;
@@ -13,29 +14,44 @@ pub(super) struct Notices(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// How many partitions each check that is still to come creates and deletes.
-    partitions: HashMap<String, u32>,
+    /// For each check that is still to come: how many partitions it creates and deletes, and its expected time.
+    to_come: HashMap<String, (u32, Duration)>,
+    began: Option<Instant>,
+    /// The expected time of the checks that are over, and of the others.
+    done: Duration,
+    left: Duration,
     has_told_quota: bool,
     has_told_room: bool,
 }
 
 impl Notices {
-    /// Notes the checks of the run, each with its id.
-    pub fn expect<'c>(&self, checks: impl Iterator<Item = (String, &'c Case)>) {
-        locked(&self.0).partitions = checks.map(|(id, case)| (id, 2 * case.partitions())).collect();
+    /// Notes the checks of the run, each with its id and its expected time.
+    pub fn expect<'c>(&self, checks: impl Iterator<Item = (String, &'c Case, Duration)>) {
+        let mut state = locked(&self.0);
+        state.to_come = checks.map(|(id, case, time)| (id, (2 * case.partitions(), time))).collect();
+        (state.began, state.left) = (Some(Instant::now()), state.to_come.values().map(|(_, time)| time).sum());
+    }
+
+    /// The rest of the expected time, at the pace of the run so far. The first few checks tell no pace.
+    pub fn time_left(&self) -> Option<Duration> {
+        let state = locked(&self.0);
+        let spent = state.began.filter(|_| !state.done.is_zero() && state.done >= state.left / 10)?.elapsed();
+        Some(spent.mul_f64(state.left.div_duration_f64(state.done)).max(Duration::from_secs(1)))
     }
 
     /// Returns what there is to say after a check.
     pub fn after(&self, id: &str, broker: &LiveBroker) -> Vec<String> {
         let (mut state, mut lines) = (locked(&self.0), Vec::new());
-        state.partitions.remove(id);
+        if let Some((_, time)) = state.to_come.remove(id) {
+            (state.done, state.left) = (state.done + time, state.left - time);
+        }
         if let Some(each) = broker.quota().time_per_partition().filter(|_| !state.has_told_quota) {
             state.has_told_quota = true;
             lines.push(format!(
                 "a quota lets the suite create or delete about {:.0} partitions a minute, so the cases take about {} more. \
                  That does not count against the time limit",
                 60.0 / each.as_secs_f64().max(0.001),
-                time_limit::told(each * state.partitions.values().sum::<u32>()),
+                time_limit::told(each * state.to_come.values().map(|(partitions, _)| partitions).sum::<u32>()),
             ));
         }
         if let Some(lack) = broker.lack_of_room().filter(|_| !state.has_told_room) {

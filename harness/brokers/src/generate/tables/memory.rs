@@ -10,6 +10,7 @@ mod logs;
 mod members;
 mod offsets;
 mod producers;
+pub(super) mod restarts;
 mod sessions;
 mod state;
 

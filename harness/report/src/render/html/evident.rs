@@ -26,7 +26,7 @@ impl<'a> Evident<'a> {
         let (mut examples, mut of_findings) = (BTreeMap::new(), Vec::new());
         for row in summary.rows() {
             let mut of_peer = Vec::new();
-            for finding in &row.findings {
+            for finding in row.findings.iter().filter(|finding| !finding.is_missing()) {
                 let example = finding.one();
                 examples.extend(finding.outcomes.iter().map(|&outcome| (std::ptr::from_ref(outcome), example)));
                 of_peer.push(example);

@@ -101,6 +101,7 @@ public final class Adapter {
         operations.putObject("list_topics").put("plain", true).put("scram-sha-256", true).put("scram-sha-512", true)
             .put("tls", true).putArray("shows").add("TopicId").add("IsInternal");
         operations.putObject("list_groups").putArray("shows");
+        operations.putObject("delete_groups").putArray("shows");
         operations.putObject("list_offsets").putArray("shows").add("Offset").add("Timestamp").add("LeaderEpoch");
         ObjectNode produce = operations.putObject("produce");
         for (String option : List.of("gzip", "snappy", "lz4", "zstd", "idempotent", "transactional", "headers", "timestamps")) {
@@ -127,7 +128,7 @@ public final class Adapter {
 
     /** The calls, and the field of the response that has their results. */
     private static final Map<String, String> RESULTS = Map.of("list_topics", "Topics", "list_groups", "Groups", "list_offsets", "Responses", "describe_configs", "Results", "alter_configs", "Responses",
-        "incremental_alter_configs", "Responses", "create_topics", "Topics", "delete_topics", "Responses", "create_partitions", "Results");
+        "incremental_alter_configs", "Responses", "create_topics", "Topics", "delete_topics", "Responses", "create_partitions", "Results", "delete_groups", "Results");
 
     private ObjectNode answer(String op, JsonNode asked) {
         if (sessions.handles(op, asked)) {
@@ -210,6 +211,21 @@ public final class Adapter {
         return '"' + text.asText().replace("\\", "\\\\").replace("\"", "\\\"") + '"';
     }
 
+    private static void deleteGroups(Admin admin, JsonNode asked, ArrayNode results) throws InterruptedException {
+        List<String> names = asked.path("resources").findValuesAsText("GroupId");
+        Map<String, KafkaFuture<Void>> futures = admin.deleteConsumerGroups(names).deletedGroups();
+        for (String name : names) {
+            ObjectNode result = results.addObject().put("GroupId", name);
+            try {
+                futures.get(name).get();
+                result.put("ErrorCode", 0);
+            } catch (ExecutionException failed) {
+                show(failed.getCause(), result);
+                result.remove("ErrorMessage");
+            }
+        }
+    }
+
     private static void call(Admin admin, String op, JsonNode asked, ObjectNode answer)
         throws ReflectiveOperationException, InterruptedException {
         ArrayNode results = JSON.createArrayNode();
@@ -222,6 +238,8 @@ public final class Adapter {
                 fail(failed.getCause(), answer);
                 return;
             }
+        } else if (op.equals("delete_groups")) {
+            deleteGroups(admin, asked, results);
         } else if (op.endsWith("_topics") || op.equals("create_partitions")) {
             topics(admin, op, asked, results);
         } else {

@@ -19,7 +19,7 @@ pub fn states() -> Vec<State> {
     vec![sequence(), epoch_in_a_log(), open_transaction(), aborted_transaction(), transactional_id()]
 }
 
-fn idempotent() -> Step {
+pub fn idempotent() -> Step {
     start().with("TransactionalId", ())
 }
 

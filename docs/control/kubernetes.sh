@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# For `kafka-conform stress --control`: breaks and heals the pods of a StatefulSet in the current namespace.
+# For `--control`: breaks and heals the pods of a StatefulSet in the current namespace.
 # The pod of node 2 must be called kafka-2. `kill` and `pause` need pkill in the image, and a broker that is not
 # process 1 (shareProcessNamespace). `isolate` needs a network plugin that enforces NetworkPolicy, also on open connections, and no
 # other policy that allows the pod's traffic.

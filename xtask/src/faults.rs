@@ -6,6 +6,7 @@ pub mod codec;
 mod hunted;
 mod legal;
 mod rare;
+mod titles;
 
 use self::codec::Found;
 use base::output;

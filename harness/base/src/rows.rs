@@ -27,7 +27,7 @@ pub use self::aspect::CaseKind;
 pub use self::aspect::{About, Aspect};
 pub use self::attempts::with_retries;
 pub use self::basis::Basis;
-pub use self::cause::{Cause, WrongField, without_amounts};
+pub use self::cause::{Cause, WrongField, field_name, segments, without_amounts};
 pub use self::check_id::CheckId;
 pub(crate) use self::circumstances::Circumstances;
 pub use self::conformance::Conformance;
@@ -659,6 +659,9 @@ pub struct CaseInfo {
     /// What justifies its level, if the case says so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub basis: Option<Basis>,
+    /// What happens before a step apart from requests, such as a pause. Steps count from 1.
+    #[serde(skip)]
+    pub events: Vec<(usize, String)>,
 }
 
 /// The record of one check.

@@ -166,6 +166,17 @@ impl Case {
         self.steps.iter().any(|step| step.before.is_some_and(Upset::restarts))
     }
 
+    /// Tells the pauses and the upsets, each with the number of the step that follows it.
+    pub fn events(&self) -> Vec<(usize, String)> {
+        /// A shorter pause only orders two requests.
+        const NOTICEABLE_MS: u64 = 500;
+        let of_step = |(number, step): (usize, &Step)| {
+            let pause = (step.after_ms >= NOTICEABLE_MS).then(|| format!("{} s pass", step.after_ms as f64 / 1000.0));
+            step.before.map(|upset| upset.told().to_owned()).into_iter().chain(pause).map(move |told| (number, told))
+        };
+        (1..).zip(&self.steps).flat_map(of_step).collect()
+    }
+
     /// Whether the case needs that no user has a quota, which other cases give to their scratch users.
     pub fn minds_other_quotas(&self) -> bool {
         const ANY_NAME: i64 = 2;

@@ -37,7 +37,7 @@ use crate::{Case, Consent, Listener, Send, Step, Variant};
 use base::api;
 use base::case::expect::{ADVERTISED, Datum, Expect, Found, Matcher, Path, map_text};
 use base::judge::Judgement;
-use base::rows::{At, Class, Kind, Level, Reason, Symptom, Verdict};
+use base::rows::{At, Class, Kind, Level, Reason, Symptom, Verdict, field_name};
 use base::secrets::Secrets;
 use base::wire::response::Breach;
 
@@ -617,6 +617,12 @@ impl Deviation {
     /// Identifies the expectation that was not met, independently of step and version.
     pub fn expectation(&self) -> String {
         format!("{:?} {:?} {}", self.class, self.path, self.want)
+    }
+
+    /// Whether it has the wrong field of a known fault, or is an unmet precondition in the API of that fault.
+    pub fn follows_from(&self, (api, field): &(String, String)) -> bool {
+        let has_field = self.path.as_deref().is_some_and(|path| field_name(path) == field);
+        self.symptom.api.as_ref() == Some(api) && (has_field || self.instead.is_some())
     }
 
     /// Whether it violates a `must` in any case.

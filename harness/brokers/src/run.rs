@@ -389,6 +389,17 @@ impl<'p> LiveBroker<'p> {
         self.target.run_id.is_some()
     }
 
+    /// Names the API and the field of each change whose lack has failed the run. The next check does not wait long for them.
+    pub fn expect_broken(&self, changes: BTreeSet<(String, String)>) {
+        let mut propagation = self.quirks.propagation.borrow_mut();
+        (propagation.broken, propagation.has_met_broken) = (changes, false.into());
+    }
+
+    /// Whether that check has needed one of them.
+    pub fn has_met_broken(&self) -> bool {
+        self.quirks.propagation.borrow().has_met_broken.get()
+    }
+
     /// The number of expected responses that timed out.
     pub fn waits(&self) -> u32 {
         self.health.waits_left.borrow().count()

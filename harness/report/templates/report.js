@@ -35,6 +35,11 @@ async function reveal() {
   turnTo(target);
   all(".target").forEach(earlier => earlier.classList.remove("target"));
   if (!target) return;
+  // A filter must not hide the target of a link.
+  if (target.closest("[hidden]")) {
+    form.reset();
+    await find();
+  }
   for (let up = target; up; up = up.parentElement) if (up.localName === "details") up.open = true;
   const isBody = target.parentElement.localName === "details";
   const isPage = "paged" in document.body.dataset && (target.matches(".peer > *") || all("nav a").some(link => link.hash === location.hash));

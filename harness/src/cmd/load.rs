@@ -110,7 +110,10 @@ fn run(
 ) -> anyhow::Result<(Option<Results>, Option<String>)> {
     let (name, seconds) = (visible_line(&peer.peer), load.seconds);
     output::tell(format_args!("{name}: writing and reading {RATE} records a second for {seconds} s, in two topics"));
-    let bar = progress::in_lines(progress::spinner(&MultiProgress::new(), "starting".to_owned()), ProgressBar::message);
+    let bar = progress::in_lines(
+        progress::spinner(&MultiProgress::new(), "preparing the topics".to_owned()),
+        ProgressBar::message,
+    );
     let target = Target { run_id: Some(new_run_id()), ..target.clone() };
     let tell = |line: &str| bar.suspend(|| output::tell(line));
     let lease = Lease::open(target.clone(), interop::settings(), &tell)?;

@@ -153,7 +153,7 @@ impl Loading<'_> {
             Ok(own) => own.or_else(|| rule.basis()),
             Err((key, what)) => return whats.push(format!("{key}: {what}")),
         };
-        let info = CaseInfo { requires: case.requires.clone(), cite: case.cite.clone(), basis };
+        let info = CaseInfo { requires: case.requires.clone(), cite: case.cite.clone(), basis, events: Vec::new() };
         self.citations(spec, versions, &rule, case.part, &info, whats);
         let authors = case.source.iter().map(String::as_str);
         whats.extend(twice(authors).map(|author| format!("source: {author:?} is listed twice")));
@@ -313,7 +313,7 @@ impl Loading<'_> {
                 version,
                 part: Part::Body,
                 level: rule.level,
-                info: CaseInfo { requires: case.requires, cite: case.cite, basis: rule.basis() },
+                info: CaseInfo { requires: case.requires, cite: case.cite, basis: rule.basis(), events: Vec::new() },
                 rule,
                 bytes: case.bytes,
                 value: case.value,

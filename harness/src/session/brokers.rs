@@ -90,6 +90,10 @@ fn stage_of(case: &Case) -> Stage {
     Stage::of(&case.head.api, case.head.origin.listed(&id).and_then(Rule::of_listed))
 }
 
+fn seconds_asleep(case: &Case) -> u64 {
+    case.steps.iter().map(|step| step.after_ms).sum::<u64>() / 1000
+}
+
 /// Returns the selected checks, least risky first, so that a broker that crashes has had the harmless ones.
 fn in_order<'c>(session: &'c Session) -> Queue<'c> {
     let mut checks = Queue::from_iter(checks(session));
@@ -278,7 +282,7 @@ impl<'s> Schedule<'s> {
             *best = own.max(*best);
         }
         let rank = |Check { case, version, .. }: &Check| {
-            let seconds = case.steps.iter().map(|step| step.after_ms).sum::<u64>() / 1000;
+            let seconds = seconds_asleep(case);
             let is_plain =
                 matches!(case.head.origin, Origin::Bundled | Origin::Own) && case.settings.is_empty() && seconds == 0;
             let is_first = is_plain && newest[&(&case.head.api, &case.head.slug)].1 == version.0;
@@ -309,13 +313,14 @@ impl<'s> Schedule<'s> {
         let suspect = |outcome: &Outcome| {
             locked(&suspects).insert(outcome.case.replacen(&format!("/v{}/", outcome.version), "/*/", 1));
         };
-        // Whoever writes it has the broker alone.
+        // Whoever writes it has the broker alone, apart from cases that mostly sleep.
         let floor = RwLock::new(());
         // Returns whether the check may show the first fault of the run.
         let run_next = |broker: &LiveBroker| {
-            let _shared = floor.read();
+            let shared = floor.read();
             let goes_on = !self.session.stopped() && !is_lost() && broker.given_up().is_none();
             let check = goes_on.then(|| pop(&checks))??;
+            let _shared = (seconds_asleep(check.case) == 0).then_some(shared);
             let share = budget.as_ref().map(|budget| budget.take(check.case, broker));
             let attempt = self.attempt(broker, &check, Ran::InParallel);
             if let Some(_share) = share {
@@ -327,6 +332,7 @@ impl<'s> Schedule<'s> {
             }
             if attempts::next(std::slice::from_ref(&attempt)).is_none()
                 || self.first_fault.explains(self.session, &attempt)
+                || broker.has_met_broken() && attempt.outcome.class.is_none()
             {
                 self.show(&attempt.outcome.case);
                 let all = vec![attempt];
@@ -336,6 +342,7 @@ impl<'s> Schedule<'s> {
             self.learn_secrets(broker, &mut locked(&self.secrets));
             let (death, is_wanted) =
                 (attempt.shares_a_death().then_some(phase), self.first_fault.wants(self.session, &attempt));
+            self.notices.expect_again(&attempt.outcome);
             locked(&retries).push(Check { parallel: Some(attempt), death, ..check });
             Some(is_wanted)
         };
@@ -430,6 +437,7 @@ impl<'s> Schedule<'s> {
     /// Runs a check once, and adds its transcript if the run is recorded.
     fn attempt(&self, broker: &LiveBroker, check: &Check, ran: Ran) -> Attempt {
         let keep = |done| check.transcripts.borrow_mut().push(Done { in_parallel: ran == Ran::InParallel, ..done });
+        broker.expect_broken(locked(&self.first_fault.broken).clone());
         let judge = || broker.judge(check.case, check.version, self.session.recorder.keeps().then_some(&keep));
         self.session.waits.during(&self.peer, check.case.head.id(check.version), || Attempt::make(ran, judge))
     }

@@ -25,7 +25,7 @@ use base::wire::security::Security;
 use brokers::Consent;
 use brokers::judge::invariants::noting_violations;
 use brokers::run::Target;
-use brokers::stress::event::{Head, Loss, Op};
+use brokers::stress::event::{Head, Loss, Op, Part};
 use brokers::stress::workload::{SUITE, Settings, Stage, Unanswered, Workload, follow_end};
 use brokers::stress::{FILE, Log};
 use clients::server::Server;
@@ -240,7 +240,8 @@ fn watch(
 ) {
     let began = Instant::now();
     let mut logged_in = began;
-    let end = || if stage.log.has_read_commit() { time } else { time.saturating_add(overtime) };
+    let has_no_group = !stage.workload.has(Part::Groups);
+    let end = || if has_no_group || stage.log.has_read_commit() { time } else { time.saturating_add(overtime) };
     while began.elapsed() < end() && !stage.has_stopped() {
         let (seconds, sent) = (began.elapsed().as_secs(), stage.log.values());
         bar.set_message(if began.elapsed() > time {

@@ -14,6 +14,8 @@ mod pairs;
 mod races;
 mod rare;
 mod records;
+#[cfg(test)]
+mod restarts;
 mod topics;
 mod transactions;
 mod valid;

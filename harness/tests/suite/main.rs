@@ -9,6 +9,7 @@ mod baselines;
 mod batches;
 mod bombs;
 mod brokers;
+mod builders;
 mod bundles;
 mod capped;
 mod capture;

@@ -224,6 +224,7 @@ fn sample() -> Results {
 
 fn cases(results: &Results) -> BTreeMap<String, CaseInfo> {
     let info = |case: &str| CaseInfo {
+        events: Vec::new(),
         requires: format!("A correct peer does what {} says.", case.rsplit('/').next().unwrap()),
         cite: vec!["DescribeConfigsResponse.Results.Configs.Documentation".into(), "KIP-569".into()],
         basis: None,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use super::titles;
 use base::profile::{Edition, is_violation};
 use base::rows::{Outcome, Role, Verdict};
 use brokers::Case;
@@ -57,7 +58,7 @@ fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String
         true => is_violation(outcome),
         false => outcome.class.is_some() || is_noted(outcome),
     };
-    Ok(outcomes.find(catches).map(|outcome| outcome.case))
+    outcomes.find(catches).as_ref().map(titles::held).transpose()
 }
 
 /// Returns the failures of a correct broker, which must be empty.

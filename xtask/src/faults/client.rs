@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use codec::{ApiVersion, Protocol};
 
+use super::titles;
 use base::judge::outcome_of;
 use base::parallel::in_parts;
 use base::pattern::Globs;
@@ -55,9 +56,7 @@ fn in_sessions(protocol: &Protocol, fault: &Fault, about: &Globs) -> anyhow::Res
         |one: &Outcome| anyhow::anyhow!("{}: {:?} {}", one.case, one.class, one.detail.as_deref().unwrap_or_default());
     let first = outcomes.first().ok_or_else(|| anyhow::anyhow!("no case targets this fault"))?;
     match fault.class {
-        Some(class) => {
-            outcomes.iter().find(|one| one.class == Some(class)).map(|one| one.case.clone()).ok_or(told(first))
-        }
+        Some(class) => titles::held(outcomes.iter().find(|one| one.class == Some(class)).ok_or(told(first))?),
         // It does not try as hard as a library, so it may differ.
         None => outcomes
             .iter()
@@ -97,7 +96,7 @@ pub fn check(cases: &Catalogue) -> anyhow::Result<Checked> {
             let outcome = judged(protocol, case, *version, &met, fault.name);
             let first = outcome.first.as_ref().and_then(|first| first.class);
             match fault.class {
-                Some(class) if outcome.class.or(first) == Some(class) => return Ok(Ok(outcome.case)),
+                Some(class) if outcome.class.or(first) == Some(class) => return titles::held(&outcome).map(Ok),
                 None if outcome.class.is_some() => return Ok(Err(format!("{}: {:?}", outcome.case, outcome.class))),
                 _ => {}
             }

@@ -1,5 +1,6 @@
 //! Checks that a case written for each fault of a codec catches it.
 
+use super::titles;
 use base::pattern::Globs;
 use base::peer::{Answer, LINE_LIMIT, Launch};
 use base::rows::{Class, Level, Outcome, Role, Verdict};
@@ -84,7 +85,7 @@ fn within(fault: &Fault, cases: &Catalogue) -> anyhow::Result<Found> {
     let (about, others): (Vec<&Vector>, Vec<&Vector>) = cases.vectors.cases.iter().partition(|case| due.is_about(case));
     let mut outcomes = about.iter().flat_map(|case| outcomes_of(case, fault.switch));
     if let Some(outcome) = outcomes.find(|outcome| due.is_it(outcome)) {
-        return Ok(Found::By(outcome.case, due.class));
+        return Ok(Found::By(titles::held(&outcome)?, due.class));
     }
     let outcomes = about.iter().chain(&others).flat_map(|case| outcomes_of(case, fault.switch));
     let mut outcomes = outcomes.filter(|outcome| outcome.class.is_some());
@@ -124,7 +125,7 @@ fn outside(fault: &Fault, cases: &Catalogue, program: &str) -> anyhow::Result<Fo
     }
     let (due, outcomes) = (Caught::new(fault)?, outcomes?);
     Ok(match outcomes.iter().find(|outcome| due.is_it(outcome)) {
-        Some(outcome) => Found::By(outcome.case.clone(), due.class),
+        Some(outcome) => Found::By(titles::held(outcome)?, due.class),
         None => Found::Nothing(outcomes.iter().find(|outcome| outcome.verdict != Verdict::Pass).map(named)),
     })
 }

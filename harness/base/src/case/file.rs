@@ -157,7 +157,12 @@ impl Head {
 
     /// Returns the description of the case for reports.
     pub fn info(&self) -> CaseInfo {
-        CaseInfo { requires: self.requires.clone(), cite: self.cite.clone(), basis: self.basis.clone() }
+        CaseInfo {
+            requires: self.requires.clone(),
+            cite: self.cite.clone(),
+            basis: self.basis.clone(),
+            events: Vec::new(),
+        }
     }
 
     /// Returns all lint errors. `about` returns how the case uses a cited message.

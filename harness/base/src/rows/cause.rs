@@ -123,7 +123,7 @@ impl fmt::Display for Symptom {
 }
 
 /// The parts of a path. A selector may have dots of its own.
-fn segments(path: &str) -> Vec<&str> {
+pub fn segments(path: &str) -> Vec<&str> {
     let mut is_in_selector = false;
     let ends_segment = |letter| {
         is_in_selector = letter == '[' || is_in_selector && letter != ']';
@@ -133,7 +133,7 @@ fn segments(path: &str) -> Vec<&str> {
 }
 
 /// The name of a field, which is the same in versions that nest it differently.
-pub(super) fn field_name(path: &str) -> &str {
+pub fn field_name(path: &str) -> &str {
     segments(path).pop().and_then(|last| last.split('[').next()).unwrap_or_default()
 }
 

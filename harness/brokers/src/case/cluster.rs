@@ -73,6 +73,16 @@ impl Upset {
         }
     }
 
+    pub(crate) fn told(self) -> &'static str {
+        match self {
+            Upset::KillLeader => "the node under test is killed",
+            Upset::KillFollower => "the follower is killed",
+            Upset::MoveLeader => "the follower becomes the leader",
+            Upset::Restart => "the broker is stopped in order, and started again",
+            Upset::Crash => "the broker is killed, and started again",
+        }
+    }
+
     /// Whether the node is back before the step.
     pub(crate) fn restarts(self) -> bool {
         matches!(self, Upset::Restart | Upset::Crash)

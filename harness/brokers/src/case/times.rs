@@ -1,4 +1,4 @@
-//! Moves the timestamps of a case to the present, for a broker that does not let a topic keep old records.
+//! Moves the timestamps of a case to the present, for a broker that does not let a topic keep old records, and for a restart.
 //!
 //! Cases state fixed timestamps of November 2023, so that each run sends the same bytes. One shift for the whole case keeps
 //! their distances.

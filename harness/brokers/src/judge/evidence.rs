@@ -96,10 +96,23 @@ pub(crate) fn masked(answer: &Answer, port: Option<u16>, secrets: &Secrets) -> V
         if (of_machine || secret || left_out) && !node.is_null() {
             let (start, end) = (node.node().start as usize + node.prefix_size(), node.node().end as usize);
             let blank = if node.octets().is_some() { b'*' } else { 0 };
-            masked[start..end].fill(blank);
+            let is_message = node.layout_field().is_some_and(|field| field.name.ends_with("ErrorMessage"));
+            match port.as_ref().filter(|_| is_message && !secret && !left_out) {
+                Some(port) => mask_places(&mut masked[start..end], port),
+                None => masked[start..end].fill(blank),
+            }
         }
     });
     secrets.blanked(masked)
+}
+
+/// Masks the paths and the addresses in a sentence. Its other words often name the cause of a fault.
+fn mask_places(sentence: &mut [u8], port: &str) {
+    for word in sentence.split_mut(|byte| *byte == b' ') {
+        if word.contains(&b'/') || word.windows(port.len()).any(|part| part == port.as_bytes()) {
+            word.fill(b'*');
+        }
+    }
 }
 
 /// Redacts the strings in an undecodable response, because any of them may be a secret. Strings that also appear in the

@@ -61,6 +61,7 @@ pub use self::like_kafka::HARMS_CLIENTS;
 pub(crate) use self::like_kafka::harm_of;
 use self::pace::Pace;
 pub(crate) use self::rules::Rule;
+pub use self::rules::is_must;
 use self::shares::Shares;
 use self::timing::Timing;
 use self::topics::Topics;

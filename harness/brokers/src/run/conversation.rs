@@ -44,7 +44,9 @@ fn variables(broker: &LiveBroker, case: &Case, version: ApiVersion) -> (Variable
     let digest = Sha256::digest(format!("{}/{id}{again}", broker.settings.seed));
     broker.last_case.replace((id, times));
     let policy = broker.policy();
-    let shift = policy.refuses_precautions.then(|| case.shift_to(chrono::Utc::now().timestamp_millis()));
+    // A broker that starts forgets each producer whose records are old.
+    let shift =
+        (policy.refuses_precautions || case.restarts()).then(|| case.shift_to(chrono::Utc::now().timestamp_millis()));
     let variables = Variables {
         prefix: broker.target.scratch_prefix(std::array::from_fn(|at| digest[at])),
         replicas: policy.replicas,

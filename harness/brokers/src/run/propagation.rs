@@ -4,7 +4,8 @@
 //! case about it would wait for the full timeout. Those waits are shortened once the fault is established. A broker that
 //! has applied changes slowly gets longer waits, because the protocol sets no limit.
 
-use std::collections::BTreeMap;
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use codec::ApiVersion;
@@ -24,6 +25,10 @@ pub(super) struct Propagation {
     /// For each change, the cases and versions that waited for it in vain since it last became visible.
     missed: BTreeMap<String, Vec<(String, ApiVersion)>>,
     never_agrees: bool,
+    /// The API and the field of each change whose lack has already failed the run.
+    pub broken: BTreeSet<(String, String)>,
+    /// Whether the current check has not waited in full, because it needs one of these.
+    pub has_met_broken: Cell<bool>,
 }
 
 impl Propagation {
@@ -33,15 +38,19 @@ impl Propagation {
         let at_other_version = missed.iter().any(|(earlier, at)| earlier == case && *at != version);
         // One other case is not enough, because it may have failed for a reason of its own.
         let in_two_cases = missed.windows(2).any(|pair| pair[0].0 != pair[1].0);
-        let enough = MARGIN * self.slowest;
-        // Longer waits are for a broker's timers, such as a session timeout.
-        if full <= VISIBLE && (at_other_version || in_two_cases) {
-            full.min(SHORTEST.max(enough))
+        if at_other_version || in_two_cases {
+            self.shortened(full)
         } else if full == VISIBLE {
-            enough.clamp(VISIBLE, MARGIN * VISIBLE)
+            (MARGIN * self.slowest).clamp(VISIBLE, MARGIN * VISIBLE)
         } else {
             full
         }
+    }
+
+    /// Returns how long a case waits for a change that has not shown before.
+    pub fn shortened(&self, full: Duration) -> Duration {
+        // Longer waits are for a broker's timers, such as a session timeout.
+        if full <= VISIBLE { full.min(SHORTEST.max(MARGIN * self.slowest)) } else { full }
     }
 
     /// Records that `change` did not become visible in time.

@@ -260,7 +260,12 @@ impl CaseRun<'_, '_> {
         if !found.again || interrupted() || found.is_contradiction() && propagation.never_agrees() {
             Responses::Wrong
         } else if !group.within.is_zero() {
-            let timeout = propagation.timeout(change, &self.case.head.slug, self.version, group.within);
+            let timeout = if propagation.broken.iter().any(|fault| found.follows_from(fault)) {
+                propagation.has_met_broken.set(true);
+                propagation.shortened(group.within)
+            } else {
+                propagation.timeout(change, &self.case.head.slug, self.version, group.within)
+            };
             Responses::LackChange { timeout, is_shortened: timeout < group.within }
         } else if found.is_contradiction() && matches!(&group.requests[..], [one] if self.broker.only_reads(&one.frame))
         {

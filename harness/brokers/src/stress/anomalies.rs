@@ -79,7 +79,12 @@ impl Anomaly {
 
     pub fn info(&self) -> CaseInfo {
         let cite = self.cite.iter().map(|cite| cite.to_string()).collect();
-        CaseInfo { requires: self.requires.to_owned(), cite, basis: Some(Basis::Harm(self.harm.to_owned())) }
+        CaseInfo {
+            requires: self.requires.to_owned(),
+            cite,
+            basis: Some(Basis::Harm(self.harm.to_owned())),
+            events: Vec::new(),
+        }
     }
 
     /// Whether it is wrong with any setting.

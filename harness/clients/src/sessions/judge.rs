@@ -8,6 +8,7 @@ mod manners;
 mod produced;
 mod rebalances;
 mod stall;
+mod stalled;
 mod story;
 #[cfg(test)]
 mod tests;
@@ -61,7 +62,10 @@ pub fn judge(case: &SessionCase, version: ApiVersion, record: &Record) -> Judgem
 fn judge_events(case: &SessionCase, version: ApiVersion, ran: &Ran) -> Judgement {
     let plan = &case.plan;
     let against = |wrong: Wrong| {
-        let wrong = Wrong { instance: wrong.instance.or_else(|| unoffered(plan, ran)), ..wrong };
+        let wrong = Wrong {
+            instance: wrong.instance.clone().or_else(|| unoffered(plan, ran)).or_else(|| stalled::told(ran, &wrong)),
+            ..wrong
+        };
         let (lines, frames) = story::of(plan, ran, &wrong);
         Judgement { got: Some(lines.into()), frames, ..Judgement::showing(wrong.class, *wrong.symptom) }
     };

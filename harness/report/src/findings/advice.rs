@@ -29,9 +29,16 @@ pub struct Advice {
     effect: Option<String>,
     /// By a glob of `API/SLUG`.
     #[serde(default)]
-    effects: BTreeMap<String, String>,
+    effects: BTreeMap<String, Effect>,
     who: String,
     remedy: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Effect {
+    fits: Vec<String>,
+    says: String,
 }
 
 static FILE: LazyLock<File> = LazyLock::new(|| {
@@ -52,20 +59,26 @@ pub fn find(id: CheckId) -> Option<(&'static str, &'static Advice)> {
 /// Completes "The broker". `None` if no sentence fits what went wrong.
 pub(crate) fn effect(outcome: &Outcome) -> Option<&'static str> {
     let (_, advice) = find(outcome.listed()?).filter(|(_, advice)| advice.fits(outcome))?;
-    let name = outcome.listed()?.case();
-    let exact = advice.effects.iter().find(|(glob, _)| matches(glob, &name)).map(|(_, effect)| effect);
-    exact.or(advice.effect.as_ref()).map(String::as_str)
+    let (name, way) = (outcome.listed()?.case(), way_to_fail(outcome));
+    let fits = |ways: &[String]| ways.iter().any(|one| one == way);
+    let exact = advice.effects.iter().find(|(glob, effect)| matches(glob, &name) && fits(&effect.fits));
+    let general = advice.effect.as_ref().filter(|_| advice.fits.as_deref().is_some_and(fits));
+    exact.map(|(_, effect)| &effect.says).or(general).map(String::as_str)
+}
+
+/// One of the words of `fits`.
+fn way_to_fail(outcome: &Outcome) -> &str {
+    match outcome.wrong_field() {
+        None => "exchange",
+        Some(field) if field.wants_success() => "refusal",
+        Some(field) if field.is_error_code() => "error",
+        Some(field) => field.name(),
+    }
 }
 
 impl Advice {
     fn fits(&self, outcome: &Outcome) -> bool {
-        let field = outcome.wrong_field();
-        let way = match &field {
-            None => "exchange",
-            Some(field) if field.wants_success() => "refusal",
-            Some(field) if field.is_error_code() => "error",
-            Some(field) => field.name(),
-        };
+        let way = way_to_fail(outcome);
         // These say nothing about the subject of the case.
         const ASIDE: [Kind; 5] = [
             Kind::BrokenInvariant,

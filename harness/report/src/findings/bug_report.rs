@@ -70,7 +70,7 @@ impl BugReport {
             harm: shut_out::sentence(&lockouts).or_else(|| harm::sentence(bug, cases)).map(|harm| visible_line(&harm)),
             lockouts,
             expected: expected.map(|text| visible_line(&text)),
-            evidence: exchanges::of(one),
+            evidence: exchanges::of(one, cases.get(&one.case)),
             log: log.into_iter().flatten().map(|line| visible_line(line)).collect(),
             extent,
             repeat,

@@ -3,25 +3,27 @@
 use std::collections::BTreeSet;
 
 use codec::{ApiVersion, MessageKind};
-use messages::owned::{DeleteRecordsRequest, ProduceRequest, Request as _};
+use messages::owned::{DeleteRecordsRequest, JoinGroupRequest, ProduceRequest, Request as _};
 use serde_json::Value as Json;
 
 use super::diagnosis;
-use super::gist::Gist;
-use super::title::in_words_of_judge;
+use super::gist::{Gist, Members};
+use super::title::{in_words_of_judge, is_harmless};
 use super::values::{cut, error_names, label, value};
 use super::way::{Way, expected_errors, numbers};
 use crate::render::evidence::timeline;
 use crate::render::{bytes, failure};
-use base::rows::{Class, Frame, Kind, Outcome, Role, WrongField};
+use base::rows::{CaseInfo, Class, Contradiction, Frame, Kind, Outcome, Role, WrongField};
 use show::text::{counted, visible_line};
 
-/// The most lines.
+/// The most lines of events, and the most exchanges of a conversation.
 const LINES: usize = 4;
+const EXCHANGES: usize = 10;
 /// The most characters in one column of a line.
-const WIDTH: usize = 130;
-/// The requests of a setup that change what a step finds.
+const WIDTH: usize = 200;
 const WRITES: [&str; 2] = [ProduceRequest::API, DeleteRecordsRequest::API];
+/// The requests of a setup that change what a step finds.
+const SETUP: [&str; 3] = [ProduceRequest::API, DeleteRecordsRequest::API, JoinGroupRequest::API];
 
 /// A request and what became of it, or one event, which has only `what`.
 #[derive(serde::Serialize)]
@@ -31,9 +33,9 @@ pub(crate) struct Line {
     pub result: String,
 }
 
-pub(crate) fn of(outcome: &Outcome) -> Vec<Line> {
+pub(crate) fn of(outcome: &Outcome, case: Option<&CaseInfo>) -> Vec<Line> {
     let conversation =
-        (outcome.role == Role::Broker).then(|| of_conversation(outcome).or_else(|| of_setup(outcome))).flatten();
+        (outcome.role == Role::Broker).then(|| of_conversation(outcome, case).or_else(|| of_setup(outcome))).flatten();
     let events = |events: Vec<String>| events.iter().take(LINES).map(|event| line("", event, "")).collect();
     conversation.unwrap_or_else(|| events(of_events(outcome)))
 }
@@ -60,6 +62,7 @@ fn line(request: &str, what: &str, result: &str) -> Line {
 /// A request of the suite.
 struct Exchange<'a> {
     request: Gist,
+    sent: &'a [u8],
     /// Its step, as the note of its frame has it.
     purpose: &'a str,
     /// In a soak, how often it has been sent.
@@ -88,6 +91,7 @@ fn exchanges(frames: &[Frame]) -> Vec<Exchange<'_>> {
             let correlation_id = frame.bytes.get(8..12);
             exchanges.extend(request.map(|request| Exchange {
                 request,
+                sent: &frame.bytes,
                 purpose,
                 round: frame.note.split_once(": ").filter(|_| !frame.bytes.is_empty()).map(|(_, round)| round),
                 response: None,
@@ -107,46 +111,120 @@ fn exchanges(frames: &[Frame]) -> Vec<Exchange<'_>> {
     exchanges
 }
 
-/// The first wrong exchange, and those that led to it.
-fn of_conversation(outcome: &Outcome) -> Option<Vec<Line>> {
+/// The contradiction that came before a check's failure, and has caused it.
+fn earlier_cause(outcome: &Outcome) -> Option<&Contradiction> {
     let symptom = outcome.symptom()?;
-    let earlier_cause = symptom.origin().filter(|origin| origin.step < symptom.step || !symptom.only_in.is_empty());
-    let (step, api) = earlier_cause.map_or((symptom.step, outcome.failed_api()), |origin| (origin.step, &origin.api));
+    symptom
+        .origin()
+        .filter(|origin| (origin.step < symptom.step || !symptom.only_in.is_empty()) && !is_harmless(origin))
+}
+
+/// The exchanges up to the first wrong one.
+fn until_wrong(outcome: &Outcome) -> Option<Vec<Exchange<'_>>> {
+    let own = (outcome.symptom()?.step, outcome.failed_api());
+    let (step, api) = earlier_cause(outcome).map_or(own, |origin| (origin.step, &origin.api));
     let mut exchanges = exchanges(&outcome.frames);
     let of_api = |one: &Exchange| one.request.api == api;
     let last = exchanges.iter().rposition(|one| of_api(one) && one.is_of_step(step));
     exchanges.truncate(last.or_else(|| exchanges.iter().rposition(of_api))? + 1);
+    Some(exchanges)
+}
+
+/// The first wrong exchange of a broker.
+pub(crate) struct Failing<'a> {
+    pub api: String,
+    pub version: ApiVersion,
+    pub request: &'a [u8],
+    pub response: Option<&'a [u8]>,
+    /// The path of the wrong field, or only its name.
+    pub field: Option<&'a str>,
+}
+
+pub(crate) fn failing(outcome: &Outcome) -> Option<Failing<'_>> {
+    let Exchange { request, sent, response, .. } =
+        until_wrong(outcome).filter(|_| outcome.role == Role::Broker)?.pop()?;
+    let field = earlier_cause(outcome).map(|origin| &origin.field).or(outcome.symptom()?.fields.first());
+    let response = response.map(|frame| &*frame.bytes).filter(|bytes| !bytes.is_empty());
+    Some(Failing {
+        api: request.api,
+        version: request.version,
+        request: sent,
+        response,
+        field: field.map(String::as_str),
+    })
+}
+
+/// The first wrong exchange, and those that led to it.
+fn of_conversation(outcome: &Outcome, case: Option<&CaseInfo>) -> Option<Vec<Line>> {
+    let mut exchanges = until_wrong(outcome)?;
+    let members = Members::of(exchanges.iter().flat_map(|one| [Some(one.request.clone()), one.response()]).flatten());
     let wrong = exchanges.pop()?;
-    let result = earlier_cause.map_or_else(|| wrong_result(outcome, &wrong), |origin| origin.text.clone());
-    exchanges
-        .retain(|one| one.purpose.starts_with("step") || one.purpose == "setup" && WRITES.contains(&&*one.request.api));
+    let result = earlier_cause(outcome).map_or_else(|| wrong_result(outcome, &wrong), |origin| origin.text.clone());
+    let result = with_message(result, wrong.response());
+    let is_told = |one: &Exchange| {
+        one.purpose.starts_with("step") || one.purpose == "setup" && SETUP.contains(&&*one.request.api)
+    };
+    exchanges.retain(is_told);
     // A step that waits sends its request again and again.
     let is_read = |one: &Exchange| !WRITES.contains(&&*one.request.api);
     exchanges.retain(|one| one.purpose != wrong.purpose || !is_read(one));
     exchanges.dedup_by(|later, earlier| later.purpose == earlier.purpose && is_read(later));
+    exchanges.push(wrong);
 
-    let hidden = if exchanges.len() < LINES { 0 } else { exchanges.len() - (LINES - 2) };
-    let shown = Vec::from_iter(exchanges[hidden..].iter().chain([&wrong]));
-    let mut lines =
-        Vec::from_iter((hidden > 0).then(|| line("", &format!("… {}", counted(hidden, "earlier request")), "")));
-    for (at, exchange) in shown.iter().enumerate() {
+    let (mut lines, mut shown) = (Vec::new(), Vec::<&Gist>::new());
+    let mut events = case.iter().flat_map(|case| &case.events).peekable();
+    let kept = Vec::from_iter(exchanges.iter().zip(worth_telling(&exchanges)));
+    for run in kept.chunk_by(|one, next| !one.1 && !next.1) {
+        let (exchange, is_kept) = run[0];
+        let step = run[run.len() - 1].0.purpose.strip_prefix("step ").and_then(|step| step.parse().ok());
+        let before = std::iter::from_fn(|| events.next_if(|(at, _)| Some(*at) <= step));
+        lines.extend(before.map(|(_, event)| line("", &format!("… {event}"), "")));
+        if !is_kept {
+            lines.push(line("", &format!("… {}", counted(run.len(), "request")), ""));
+            continue;
+        }
         let Gist { api, version, .. } = &exchange.request;
-        let earlier = shown[..at].iter().rfind(|one| one.request.api == *api).map(|one| &one.request);
-        let right = || exchange.response().map_or_else(|| "no response".to_owned(), |response| response.as_response());
-        let result = if at + 1 == shown.len() { result.clone() } else { right() };
+        let earlier = shown.iter().rfind(|one| one.api == *api).map(|one| members.named(one));
+        let right =
+            || exchange.response().map_or_else(|| "no response".to_owned(), |one| members.named(&one).as_response());
+        let is_wrong = std::ptr::eq(exchange, &exchanges[exchanges.len() - 1]);
         let what = exchange.round.map(|round| format!("{round}: ")).unwrap_or_default()
-            + &exchange.request.as_request(earlier);
-        lines.push(line(&format!("{api} v{version}"), &what, &result));
+            + &members.named(&exchange.request).as_request(earlier.as_ref());
+        lines.push(line(
+            &format!("{api} v{version}"),
+            &what,
+            &if is_wrong { members.in_text(&result) } else { right() },
+        ));
+        shown.push(&exchange.request);
     }
     Some(lines)
+}
+
+/// Of a long conversation, the last request of each API stays, because any may be the one that decides. So do the latest others.
+fn worth_telling(exchanges: &[Exchange]) -> Vec<bool> {
+    let is_repeated =
+        |at: usize| exchanges[at + 1..].iter().any(|later| later.request.api == exchanges[at].request.api);
+    let mut order = Vec::from_iter(0..exchanges.len());
+    order.sort_by_cached_key(|at| (is_repeated(*at), std::cmp::Reverse(*at)));
+    (0..exchanges.len()).map(|at| order.iter().take(EXCHANGES).any(|kept| *kept == at)).collect()
 }
 
 /// A request of the setup that the broker has refused. Its row has no conversation.
 fn of_setup(outcome: &Outcome) -> Option<Vec<Line>> {
     let code = outcome.symptom().filter(|symptom| symptom.kind == Kind::RefusesSetup)?.value.as_ref()?.parse().ok()?;
     let request = Gist::of_request(&bytes::parse(outcome.sent.as_ref()?)?)?;
-    let result = format!("{}, expected no error", error_names(&[code]));
+    let frame = outcome.got.as_ref().and_then(|got| bytes::parse(got.get("frame")?.as_str()?));
+    let response = frame.and_then(|frame| Gist::of(&request.api, MessageKind::Response, request.version, &frame));
+    let result = with_message(format!("{}, expected no error", error_names(&[code])), response);
     Some(vec![line(&format!("{} v{}", request.api, request.version), &request.as_request(None), &result)])
+}
+
+/// Adds the broker's own words, which often name the cause.
+fn with_message(result: String, response: Option<Gist>) -> String {
+    match response.and_then(|response| response.error_message()) {
+        Some(message) => format!("{result}. It says \"{message}\""),
+        None => result,
+    }
 }
 
 fn wrong_result(outcome: &Outcome, exchange: &Exchange) -> String {

@@ -1,6 +1,7 @@
 //! The fields of a request or a response that matter to a reader, with the values that were on the wire.
 
 use codec::{ApiVersion, MessageKind, Value};
+use messages::owned::{JoinGroupRequest, Request as _};
 use records::{Budget, Codec, OwnedBatch};
 use serde_json::Value as Json;
 use show::text::counted;
@@ -39,7 +40,9 @@ const TELLING: [&str; 9] = [
     "Committed",
 ];
 /// What a later step may depend on, in a response that is right.
-const RESULTS: [&str; 8] = [
+const RESULTS: [&str; 10] = [
+    "MemberId",
+    "Leader",
     "BaseOffset",
     "ProducerId",
     "ProducerEpoch",
@@ -49,12 +52,17 @@ const RESULTS: [&str; 8] = [
     "Offset",
     "CommittedOffset",
 ];
+/// What says who sends a request, and so is told even if it has not changed.
+const SENDERS: [&str; 2] = ["member ", "ClientId "];
+/// The fields with the id of a member.
+const MEMBERS: [&str; 2] = ["MemberId", "Leader"];
 /// How many fields of one message are told.
 const TOLD: usize = 5;
 /// How many characters of a string.
 const TEXT: usize = 28;
 
 /// A decoded message: the name and the value of each field without parts, in their order.
+#[derive(Clone)]
 pub(crate) struct Gist {
     pub api: String,
     pub version: ApiVersion,
@@ -82,7 +90,15 @@ impl Gist {
         let protocol = definitions::bundled();
         let layout = protocol.frame_layout(protocol.api(api, kind)?, version).ok()?;
         let mut leaves = Vec::new();
-        add_leaves("", codec::decode_frame(&layout, frame).ok()?.body().value(), &mut leaves);
+        let decoded = codec::decode_frame(&layout, frame).ok()?;
+        add_leaves("", decoded.body().value(), &mut leaves);
+        // Some brokers tell new members apart by their client id.
+        let is_new_member = |(name, value): &(String, Value)| name == "MemberId" && is_nothing(value);
+        if kind == MessageKind::Request && api == JoinGroupRequest::API && leaves.iter().any(is_new_member) {
+            let mut header = Vec::new();
+            add_leaves("", decoded.header().value(), &mut header);
+            leaves.splice(0..0, header.into_iter().filter(|(name, _)| name == "ClientId"));
+        }
         Some(Gist { api: api.to_owned(), version, leaves })
     }
 
@@ -94,7 +110,8 @@ impl Gist {
             PLUMBING.contains(&name) && !before.is_empty() && before.iter().all(|(_, other)| other != value)
         };
         let own = self.told(|name, value| Gist::matters_in_request(name, value) || has_changed(name, value));
-        let new = Vec::from_iter(own.iter().filter(|part| !before.contains(part)).take(TOLD).map(String::as_str));
+        let is_new = |part: &&String| !before.contains(part) || SENDERS.iter().any(|sender| part.starts_with(sender));
+        let new = Vec::from_iter(own.iter().filter(is_new).take(TOLD).map(String::as_str));
         match earlier {
             Some(earlier) if earlier.leaves == self.leaves => "the same again".to_owned(),
             _ if new.is_empty() => own[..own.len().min(TOLD)].join(", "),
@@ -108,12 +125,21 @@ impl Gist {
         errors.retain(|code| *code != 0);
         errors.dedup();
         let results =
-            self.told(|name, value| RESULTS.contains(&name) && (TELLING.contains(&name) || !is_nothing(value)));
+            self.told(|name, value| RESULTS.contains(&name) && (is_telling(name, value) || !is_nothing(value)));
         match (&errors[..], &results[..]) {
             ([], []) => "ok".to_owned(),
             ([], results) => results.join(", "),
             (errors, _) => Vec::from_iter(errors.iter().take(TOLD).map(|code| error_names(&[*code]))).join(", "),
         }
+    }
+
+    /// The first error message of a response, without the random parts of scratch names.
+    pub fn error_message(&self) -> Option<String> {
+        let message = self.leaves.iter().find_map(|(name, value)| match value {
+            Value::String(text) if name.ends_with("ErrorMessage") && text.contains(char::is_alphabetic) => Some(text),
+            _ => None,
+        })?;
+        Some(Vec::from_iter(message.split_inclusive([' ', '\'', '"']).map(scratch_name)).concat())
     }
 
     /// The error of a response that has no other error code.
@@ -148,7 +174,7 @@ impl Gist {
             Value::Null | Value::Array(_) => ["Topics", "ConfigurationKeys"].contains(&name),
             Value::Uuid(_) => false,
             Value::Bytes(_) => name == "Records",
-            _ => TELLING.contains(&name) || !PLUMBING.contains(&name) && !is_nothing(value) && !is_usual_name,
+            _ => is_telling(name, value) || !PLUMBING.contains(&name) && !is_nothing(value) && !is_usual_name,
         }
     }
 
@@ -159,6 +185,7 @@ impl Gist {
             let text = match leaf {
                 Value::Bytes(bytes) => of_batches(&batches(bytes)),
                 Value::Integer(number) => number.to_string(),
+                Value::String(text) if MEMBERS.contains(&&**name) && text.len() == 1 => text.to_string(),
                 Value::String(text) => value(&cut(&scratch_name(text), TEXT).into(), false),
                 other => value(&other.to_json(), false),
             };
@@ -168,6 +195,11 @@ impl Gist {
             }
         }
         let field = |(name, values): (&str, Vec<String>)| match (name, &values[..]) {
+            ("MemberId", [own, all @ ..]) if own.len() == 1 => {
+                let others = Vec::from_iter(all.iter().filter(|other| *other != own).map(String::as_str));
+                format!("member {own}{}{}", if others.is_empty() { "" } else { " with " }, short(&others.join(" and ")))
+            }
+            ("Leader", [only]) if only.len() == 1 => format!("leader {only}"),
             ("Records", [only]) => only.clone(),
             ("Records", [first, more @ ..]) => format!("{first}, and {}", counted(more.len(), "more partition")),
             (_, [only]) => format!("{name} {only}"),
@@ -177,6 +209,44 @@ impl Gist {
             _ => format!("{name} {}", short(&values.join(" and "))),
         };
         fields.into_iter().map(field).collect()
+    }
+}
+
+/// The ids that a broker has given to members, in the order in which they appear. A story calls them A, B and so on.
+pub(crate) struct Members(Vec<String>);
+
+impl Members {
+    pub fn of(messages: impl Iterator<Item = Gist>) -> Members {
+        let mut ids = Vec::new();
+        for (name, value) in messages.flat_map(|message| message.leaves) {
+            if let Value::String(id) = value
+                && name == "MemberId"
+                && !id.is_empty()
+                && !ids.contains(&id.to_string())
+            {
+                ids.push(id.to_string());
+            }
+        }
+        Members(ids)
+    }
+
+    fn letters(&self) -> impl Iterator<Item = (&String, String)> {
+        self.0.iter().zip(('A'..='Z').map(String::from))
+    }
+
+    pub fn named(&self, message: &Gist) -> Gist {
+        let mut named = message.clone();
+        for (_, value) in named.leaves.iter_mut().filter(|(name, _)| MEMBERS.contains(&&**name)) {
+            let letter = self.letters().find(|(id, _)| matches!(&value, Value::String(own) if **own == ***id));
+            letter.into_iter().for_each(|(_, letter)| *value = Value::String(letter.into()));
+        }
+        named
+    }
+
+    /// Names the members among the values of a text.
+    pub fn in_text(&self, text: &str) -> String {
+        self.letters()
+            .fold(text.to_owned(), |text, (id, letter)| text.replace(&value(&id.as_str().into(), false), &letter))
     }
 }
 
@@ -194,6 +264,10 @@ fn add_leaves(name: &str, value: Value, leaves: &mut Vec<(String, Value)>) {
     }
 }
 
+fn is_telling(name: &str, value: &Value) -> bool {
+    TELLING.contains(&name) || name.ends_with("ProducerEpoch") && *value == Value::Integer(0)
+}
+
 fn is_nothing(value: &Value) -> bool {
     [Json::Null, false.into(), 0.into(), (-1).into(), "".into()].contains(&value.to_json())
 }
@@ -209,7 +283,7 @@ fn of_batches(batches: &[OwnedBatch]) -> String {
     let mut parts = Vec::new();
     if first.producer_id >= 0 {
         parts.push(format!("producer {}", first.producer_id));
-        parts.extend((first.producer_epoch != 0).then(|| format!("epoch {}", first.producer_epoch)));
+        parts.push(format!("epoch {}", first.producer_epoch));
         parts.push(format!("sequence {}", first.base_sequence));
     }
     parts.push(counted(records.len(), if first.is_control { "control record" } else { "record" }));

@@ -66,7 +66,10 @@ pub fn sentence(bug: &[&Outcome], cases: &BTreeMap<String, CaseInfo>) -> Option<
     let is_about_its_case = match (one.role, way) {
         _ if basis::own_class(one).is_some() => false,
         (_, Some(Way::Error(_) | Way::LacksResult | Way::Whole(_))) => false,
-        (Role::Broker, _) => title::is_about_its_case(bug),
+        (Role::Broker, _) => {
+            let id = |rule: Option<&'static Rule>| rule.map(|rule| &rule.id);
+            title::is_about_its_case(bug) && id(diagnosis::rule(bug)) == id(Rule::of_its_case(one))
+        }
         _ => one.symptom().is_none_or(|symptom| wording::of_kind(symptom.kind).is_none()) && !one.is_of_load(),
     };
     let of_case = || match &cases.get(&one.case)?.basis {

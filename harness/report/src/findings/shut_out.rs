@@ -21,7 +21,9 @@ use show::text::counted;
 use show::text::listed;
 
 /// The tasks without which a client is of no use.
-pub(crate) const BASIC: [&str; 4] = ["write", "write idempotently", "read", "read in a group"];
+pub(crate) const BASIC: [&str; 4] = ["write", IDEMPOTENT, "read", "read in a group"];
+const IDEMPOTENT: &str = "write idempotently";
+const JAVA: &str = "kafka-admin-client@";
 /// Most readers look for these first.
 const COMMON: [&str; 3] = ["Java client", "librdkafka", "franz-go"];
 /// How many clients a sentence names.
@@ -107,13 +109,19 @@ pub fn sentences(row: &Row) -> Vec<String> {
     groups.into_iter().map(sentence).collect()
 }
 
-/// Names the clients of the most basic task.
+/// Names the clients of the basic task that most of them lose, and then those that lose a more basic one.
 pub(crate) fn sentence(lockouts: &[Lockout]) -> Option<String> {
-    let (task, clients) = lockouts.first()?;
-    Some(match *task {
+    let first = lockouts.first()?;
+    let basic = lockouts.iter().rev().filter(|(task, _)| BASIC.contains(task));
+    let widest = basic.max_by_key(|(_, clients)| clients.len()).unwrap_or(first);
+    let told = |(task, clients): &Lockout| match *task {
         CONNECT => format!("Each connection of {} starts with this request.", products(clients)),
+        IDEMPOTENT if clients.iter().any(|client| client.starts_with(JAVA)) => {
+            format!("{} cannot {task}, which the Java client does by default.", products(clients))
+        }
         _ => format!("{} cannot {task}.", products(clients)),
-    })
+    };
+    Some(if widest == first { told(first) } else { format!("{} {}", told(widest), told(first)) })
 }
 
 /// What clients cannot do with their defaults, because they share no version of an API with the broker.

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use serde::de::DeserializeOwned;
 
-use super::values::{cut, error_names, label};
+use super::values::{cut, error_names, label, value};
 use super::way::{Way, expected_errors};
 use super::{advice, diagnosis, wording};
 use crate::render::evidence::timeline;
-use base::rows::{Kind, Op, Outcome, Race, Role, Stall, Symptom, When, word};
-use brokers::judge::invariants::HARMS_CLIENTS;
+use base::rows::{Contradiction, Kind, Op, Outcome, Race, Role, Stall, Symptom, When, word};
+use brokers::judge::invariants::{HARMS_CLIENTS, is_must};
 use brokers::stage::Setting;
 use messages::owned::{ProduceRequest, Request as _};
 use show::text::counted;
@@ -28,7 +28,7 @@ pub(crate) fn of(bug: &[&Outcome]) -> String {
         _ if one.is_of_load() => of_invariant(bug).map(|title| format!("Under load, {}", lowered(&title))),
         // The judge has said who suffers.
         Role::Broker if one.broken_must_invariant() == Some(HARMS_CLIENTS) => Some(in_words_of_judge(one).to_owned()),
-        Role::Broker => of_broker(bug).map(|title| title + &conditions(bug)),
+        Role::Broker => of_broker(bug).map(|title| title + &conditions(bug) + after_restart(bug)),
         Role::Client => one.symptom().map(|symptom| of_client(one, symptom)),
         Role::Codec => of_codec(bug),
     };
@@ -66,14 +66,20 @@ fn of_invariant(bug: &[&Outcome]) -> Option<String> {
 fn of_broker(bug: &[&Outcome]) -> Option<String> {
     let (one, request) = (bug[0], subject(bug));
     if one.lacks_precondition() {
-        return Some(format!("The broker answers {request} otherwise than Apache Kafka, so a case cannot go on"));
+        let found = one.wrong_field().map(|field| {
+            let [got, want] = [field.got, field.want].map(|json| value(json, field.is_error_code()));
+            format!(": {} is {got}, and the case needs {want}", label(&field))
+        });
+        return Some(format!("A case cannot go on after {request}{}", found.unwrap_or_default()));
     }
     let way = Way::to_tell(one)?;
     // An error code says more than any prepared sentence.
-    let has_own_words =
-        !matches!(way, Way::Error(_)) && !way.is_of_framing() && way != Way::Whole(Kind::ConnectionClosed);
+    let has_own_words = !matches!(way, Way::Error(_)) && !way.is_of_framing() && !way.is_blank();
     let effect = advice::effect(one).filter(|_| has_own_words && is_about_its_case(bug));
-    let of_invariant = || of_invariant(bug).filter(|_| has_own_words || !is_about_its_case(bug));
+    // An invariant that is only odd, in a response that did its job, is not what has failed a later step.
+    let is_beside =
+        one.broken_invariant().is_none() && one.symptom().and_then(Symptom::origin).is_some_and(is_harmless);
+    let of_invariant = || of_invariant(bug).filter(|_| !is_beside && (has_own_words || !is_about_its_case(bug)));
     if let Some(title) = effect.map(|effect| format!("The broker {effect}")).or_else(of_invariant) {
         return Some(title);
     }
@@ -81,6 +87,9 @@ fn of_broker(bug: &[&Outcome]) -> Option<String> {
     let with_error = expected.as_ref().map(|errors| format!(" with {errors}")).unwrap_or_default();
     let does = match way {
         Way::Error(code) => match &expected {
+            Some(_) if expected_errors(one).contains(&code) => {
+                format!("answers {request} with {} for the whole response, and not in a result", error_names(&[code]))
+            }
             Some(expected) => format!("answers {request} with {} instead of {expected}", error_names(&[code])),
             None if one.wrong_field().is_none_or(|field| field.wants_success()) => {
                 format!("refuses a valid {request} with {}", error_names(&[code]))
@@ -122,6 +131,11 @@ fn of_broker(bug: &[&Outcome]) -> Option<String> {
     Some(format!("The broker {does}"))
 }
 
+/// Whether a contradiction breaks only a `should`, and is not about what the broker has stored.
+pub(super) fn is_harmless(contradiction: &Contradiction) -> bool {
+    !contradiction.is_about_data && !is_must(&contradiction.invariant)
+}
+
 /// Says what sets all these checks apart from those that pass. It is empty if they share nothing.
 fn conditions(bug: &[&Outcome]) -> String {
     fn shared<T: DeserializeOwned>(bug: &[&Outcome], of: fn(&Symptom) -> &[String]) -> Vec<T> {
@@ -145,6 +159,10 @@ fn conditions(bug: &[&Outcome]) -> String {
         ([], seen) => format!(" {}", seen.join(" and ")),
         (proven, _) => format!(", only {}", proven.join(" and ")),
     }
+}
+
+fn after_restart(bug: &[&Outcome]) -> &'static str {
+    if bug.iter().all(|one| one.case.contains("/restart-")) { ", after a restart" } else { "" }
 }
 
 /// Says so if each check of a bug needs one of two settings.

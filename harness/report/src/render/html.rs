@@ -9,6 +9,7 @@ mod cards;
 mod clients;
 mod configs;
 mod evident;
+mod fields;
 mod grid;
 mod overview;
 mod packed;

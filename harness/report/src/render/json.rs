@@ -67,7 +67,7 @@ struct More<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     log: Vec<String>,
     case: &'a str,
-    detail: Option<&'a str>,
+    field: Option<serde_json::Value>,
     extent: Option<String>,
     repeat: Option<String>,
 }
@@ -89,7 +89,7 @@ impl<'a> Found<'a> {
             story: evidence,
             log,
             case: &one.case,
-            detail: one.detail.as_deref(),
+            field: one.wrong_field().map(|field| json!({ "path": field.path, "got": field.got, "want": field.want })),
             extent,
             repeat,
         };

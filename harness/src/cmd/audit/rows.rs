@@ -97,7 +97,12 @@ fn has_same_details(stated: &Outcome, judged: &Outcome) -> bool {
     let Outcome { verdict, elapsed_ms, .. } = *judged;
     // The rows of earlier releases do not compare their responses with Apache Kafka's.
     let unlike_kafka = if stated.unlike_kafka.is_empty() { judged } else { stated }.unlike_kafka.clone();
+    // Nor do their timelines end with the place of a stall.
+    let lines = [stated, judged].map(|one| one.got.as_ref().and_then(|got| got.as_array()));
+    let lacks_last = matches!(lines, [Some(own), Some(all)] if all.split_last().is_some_and(|(_, rest)| rest == own));
+    let is_stall = stated.symptom().is_some_and(|symptom| symptom.stall.is_some());
     let unmarked = Outcome {
+        got: if lacks_last && is_stall { judged } else { stated }.got.clone(),
         verdict,
         elapsed_ms,
         unlike_kafka,

@@ -20,6 +20,8 @@ const TRIES: usize = 3;
 pub(super) struct FirstFault {
     /// The faults that have failed a check which ran alone, in each attempt.
     confirmed: Mutex<BTreeSet<Cause>>,
+    /// The API and the field of those among them in which a change never showed.
+    pub broken: Mutex<BTreeSet<(String, String)>>,
     /// The checks that passed when they were tried alone.
     refuted: Mutex<BTreeSet<String>>,
     tries: AtomicUsize,
@@ -30,6 +32,8 @@ impl FirstFault {
         // All deaths have the same cause.
         if session.is_failed_by(outcome) && outcome.rate().is_none() && outcome.severity != Some(1) {
             locked(&self.confirmed).insert(Cause::of(outcome));
+            let field = outcome.wrong_field().filter(|_| outcome.symptom().is_some_and(|one| one.lacks_change));
+            locked(&self.broken).extend(field.map(|field| (outcome.failed_api().to_owned(), field.name().to_owned())));
         }
     }
 
@@ -63,7 +67,8 @@ impl<'s> Schedule<'s> {
         let broker = self.connect(target, seed).ok()?;
         let attempt = self.attempt(&broker, &retries[at], Ran::Alone);
         let outcome = attempt.outcome.clone();
-        if self.session.is_failed_by(&outcome) {
+        // A case that sleeps meanwhile may be the cause of a death.
+        if self.session.is_failed_by(&outcome) && !attempt.is_lost {
             self.show(&outcome.case);
             self.conclude(&broker, &retries.remove(at), attempt, false);
         } else {

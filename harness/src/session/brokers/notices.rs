@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use base::parallel::locked;
 use base::peer::time_limit;
+use base::rows::Outcome;
 use brokers::Case;
 use brokers::run::LiveBroker;
 
@@ -20,6 +21,8 @@ struct State {
     /// The expected time of the checks that are over, and of the others.
     done: Duration,
     left: Duration,
+    /// How long each check took that has to run once more, alone.
+    again: HashMap<String, Duration>,
     has_told_quota: bool,
     has_told_room: bool,
 }
@@ -32,16 +35,22 @@ impl Notices {
         (state.began, state.left) = (Some(Instant::now()), state.to_come.values().map(|(_, time)| time).sum());
     }
 
+    pub fn expect_again(&self, attempt: &Outcome) {
+        locked(&self.0).again.insert(attempt.case.clone(), Duration::from_millis(attempt.elapsed_ms));
+    }
+
     /// The rest of the expected time, at the pace of the run so far. The first few checks tell no pace.
     pub fn time_left(&self) -> Option<Duration> {
         let state = locked(&self.0);
         let spent = state.began.filter(|_| !state.done.is_zero() && state.done >= state.left / 10)?.elapsed();
-        Some(spent.mul_f64(state.left.div_duration_f64(state.done)).max(Duration::from_secs(1)))
+        let left = spent.mul_f64(state.left.div_duration_f64(state.done)) + state.again.values().sum();
+        Some(left.max(Duration::from_secs(1)))
     }
 
     /// Returns what there is to say after a check.
     pub fn after(&self, id: &str, broker: &LiveBroker) -> Vec<String> {
         let (mut state, mut lines) = (locked(&self.0), Vec::new());
+        state.again.remove(id);
         if let Some((_, time)) = state.to_come.remove(id) {
             (state.done, state.left) = (state.done + time, state.left - time);
         }

@@ -34,6 +34,11 @@ const FILE: &str = "invariants.toml";
 pub(super) static RULES: LazyLock<Vec<Rule>> =
     LazyLock::new(|| toml::from_str::<File>(bundled::text(FILE)).expect("a test reads the file").rule);
 
+/// Whether a broker fails by breaking the invariant of this name.
+pub fn is_must(name: &str) -> bool {
+    RULES.iter().any(|rule| rule.name == name && rule.level == Level::Must)
+}
+
 impl Rule {
     pub(super) fn named(name: &str) -> &'static Rule {
         RULES.iter().find(|rule| rule.name == name).expect("a test breaks each rule")

@@ -236,6 +236,10 @@ pub fn noting_breaches<T>(log: &Log, watches: &[&Watch], run: impl FnOnce() -> T
 }
 
 impl Workload {
+    pub fn has(&self, part: Part) -> bool {
+        !self.left_out.contains_key(&part)
+    }
+
     /// Each process after the suite's, with its name.
     fn jobs(&self) -> impl Iterator<Item = (Job, String)> {
         let of_client = |own: Job| {
@@ -245,7 +249,7 @@ impl Workload {
                 .find(|(feature, job)| job.name == own.name && has(*feature))
                 .map_or(own, |(_, job)| job)
         };
-        let jobs = JOBS.into_iter().filter(|job| !self.left_out.contains_key(&job.part)).map(of_client);
+        let jobs = JOBS.into_iter().filter(|job| self.has(job.part)).map(of_client);
         jobs.flat_map(|job| (1..=job.count).map(move |number| (job, format!("{}-{number}", job.name))))
     }
 

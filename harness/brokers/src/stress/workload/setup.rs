@@ -141,7 +141,7 @@ impl Workload {
             let own = own.iter().map(|(name, value)| (name.to_string(), value.to_string()));
             BTreeMap::from_iter(own.chain(self.settings.topic_configs.clone()))
         };
-        let count = if self.left_out.contains_key(&Part::Copy) { 1 } else { 2 };
+        let count = if self.has(Part::Copy) { 2 } else { 1 };
         for name in self.settings.topics().into_iter().take(count) {
             let created = loop {
                 match self.create_topic(caller, &name, &with(&own)) {

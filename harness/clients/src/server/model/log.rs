@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::producers::ProducerState;
-use super::{Done, default, require};
+use super::{Done, Memory, default, require};
 pub(super) use reading::Limits;
 
 /// A partition.
@@ -129,6 +129,16 @@ impl Kept {
 }
 
 impl Log {
+    pub(super) fn lose(&mut self, memory: Memory) {
+        match memory {
+            Memory::Records => (self.batches, self.end) = (Vec::new(), self.start),
+            Memory::Sequences => self.producers.clear(),
+            Memory::OpenTransactions => self.open.clear(),
+            Memory::AbortedTransactions => self.aborted.clear(),
+            _ => {}
+        }
+    }
+
     pub(super) fn new(replicas: Vec<i32>) -> Log {
         Log { replicas, ..default() }
     }

@@ -17,6 +17,7 @@ mod produce;
 mod producers;
 mod refusals;
 mod replicas;
+mod restart;
 #[cfg(test)]
 mod tests;
 mod topics;
@@ -36,6 +37,7 @@ pub use cluster::{Move, TOPIC_OPERATIONS};
 pub use events::{Change, GroupState, Stale, topic_name};
 pub use log::{Log, Standing, Stored};
 pub use refusals::can_refuse;
+pub use restart::Memory;
 
 macro_rules! apis {
     ($($request:ident $lowest:literal..=$highest:tt => $handler:ident,)*) => {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use askama::Template;
 
 use super::evident::Evident;
+use super::fields;
 use crate::findings::Finding;
 use crate::findings::bug_report::BugReport;
 use crate::names;
@@ -26,6 +27,8 @@ pub(super) struct Cards {
 struct Card {
     report: BugReport,
     kind: String,
+    /// Its failing exchange.
+    fields: Vec<fields::Shown>,
     /// The id of its bytes.
     evidence: String,
     advice: Option<String>,
@@ -36,6 +39,7 @@ impl Cards {
         let card = |finding: &Finding| Card {
             report: BugReport::of(row, finding, cases),
             kind: finding.label(),
+            fields: if base::peer::is_withheld(finding.one()) { Vec::new() } else { fields::of(finding.one()) },
             evidence: evident.link(row, finding.one()),
             advice: finding.advice().filter(|_| !base::peer::is_withheld(finding.one())),
         };

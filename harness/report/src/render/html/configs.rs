@@ -9,6 +9,7 @@ use crate::summary::cells::{self, Mark};
 use crate::summary::matrix::Counts;
 use crate::summary::{PeerSummary, Summary};
 use crate::words::plural;
+use base::rows::Outcome;
 use codec::MessageKind;
 
 const APIS: [&str; 2] = [DescribeConfigsRequest::API, AlterConfigsRequest::API];
@@ -24,8 +25,8 @@ pub(super) struct Line<'a> {
     pub id: String,
     pub name: &'a str,
     pub about: String,
-    /// `None` for a version in which nothing was judged.
-    pub cells: Vec<Option<Cell>>,
+    /// A version in which nothing was judged has only the sign for the reason.
+    pub cells: Vec<Result<Cell, char>>,
 }
 
 pub(super) struct Cell {
@@ -55,7 +56,7 @@ pub(super) fn of<'a>(summary: &'a Summary<'a>) -> Option<Table<'a>> {
         let is_complete = row.success.incomplete.is_none();
         let cells = Vec::from_iter(columns.map(|column| cell(row, column, is_complete)));
         let (name, about) = names::heading(&row.peer);
-        cells.iter().any(Option::is_some).then(|| Line { id: peer_id(row), name, about, cells })
+        cells.iter().any(Result::is_ok).then(|| Line { id: peer_id(row), name, about, cells })
     };
     let mut roles = Vec::from_iter(&summary.roles);
     roles.sort_by_key(|role| place_of(role.role));
@@ -65,10 +66,15 @@ pub(super) fn of<'a>(summary: &'a Summary<'a>) -> Option<Table<'a>> {
     (!roles.is_empty()).then(|| Table { apis: apis.to_vec(), roles })
 }
 
-fn cell(row: &PeerSummary, column: (&str, i16), is_complete: bool) -> Option<Cell> {
+fn cell(row: &PeerSummary, column: (&str, i16), is_complete: bool) -> Result<Cell, char> {
     let outcomes = Vec::from_iter(row.outcomes().filter(|one| one.column() == column && one.invalid_input().is_none()));
-    let mark = cells::of_version(row, column, &outcomes)?;
+    // A client that got the checks of a version, and chose another, does not speak it.
+    let is_unspoken = |one: &Outcome| {
+        (&*one.api, one.version) == column && (cells::is_lack(one) || one.names_request() && one.column() != column)
+    };
+    let mark = cells::of_version(row, column, &outcomes)
+        .ok_or_else(|| if row.outcomes().any(is_unspoken) { '–' } else { '·' })?;
     let mark = if mark == Mark::Passes && !is_complete { Mark::NotTested } else { mark };
     let title = format!("{} v{}: {}", column.0, column.1, Counts::of(outcomes.iter().copied()).sentence());
-    Some(Cell { id: cell_id(row, outcomes[0]), mark, title })
+    Ok(Cell { id: cell_id(row, outcomes[0]), mark, title })
 }

@@ -227,7 +227,7 @@ fn any_results(rows: &[u8]) {
     is_summarized(&results);
     let (results, cases) = (results.sorted(), BTreeMap::new());
     let matrix = Summary::of(&results);
-    parsed(matrix.to_json().as_bytes());
+    parsed(matrix.to_json(&Default::default()).as_bytes());
     parsed(matrix.success.badge().as_bytes());
     report::render::markdown::render(&matrix, &cases);
     report::render::junit::render(&matrix, &cases);

@@ -294,7 +294,9 @@ impl Catalogue {
     /// The description of each case, by id.
     pub fn infos(&self) -> BTreeMap<String, CaseInfo> {
         let mut infos = BTreeMap::from_iter(self.list_with_load().into_iter().map(|case| (case.id, case.info)));
-        for (case, events) in self.brokers.iter().map(|case| (case, case.events())).filter(|(_, all)| !all.is_empty()) {
+        for (case, events) in
+            self.brokers.iter().map(|case| (case, case.events())).filter(|(_, all)| *all != Default::default())
+        {
             for version in case.head.versions.iter() {
                 infos.entry(case.head.id(version)).and_modify(|info| info.events.clone_from(&events));
             }

@@ -4,6 +4,7 @@ mod aspect;
 pub mod attempts;
 mod basis;
 mod blocked_by;
+mod case_info;
 mod cause;
 mod check_id;
 mod circumstances;
@@ -27,6 +28,7 @@ pub use self::aspect::CaseKind;
 pub use self::aspect::{About, Aspect};
 pub use self::attempts::with_retries;
 pub use self::basis::Basis;
+pub use self::case_info::{CaseInfo, Events};
 pub use self::cause::{Cause, WrongField, field_name, segments, without_amounts};
 pub use self::check_id::CheckId;
 pub(crate) use self::circumstances::Circumstances;
@@ -647,21 +649,6 @@ pub fn kept(text: String, most: usize) -> String {
 /// Marks `beginning` as truncated from a total length of `bytes`.
 pub fn cut_short(beginning: &str, bytes: usize) -> String {
     format!("{beginning}... (cut, {bytes} bytes in all)")
-}
-
-/// The description of a case that reports show with its outcomes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CaseInfo {
-    /// One sentence: what a correct implementation does.
-    pub requires: String,
-    /// Definition fields, KIPs, guide sections, public reports.
-    pub cite: Vec<String>,
-    /// What justifies its level, if the case says so.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub basis: Option<Basis>,
-    /// What happens before a step apart from requests, such as a pause. Steps count from 1.
-    #[serde(skip)]
-    pub events: Vec<(usize, String)>,
 }
 
 /// The record of one check.

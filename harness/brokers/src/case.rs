@@ -166,15 +166,23 @@ impl Case {
         self.steps.iter().any(|step| step.before.is_some_and(Upset::restarts))
     }
 
-    /// Tells the pauses and the upsets, each with the number of the step that follows it.
-    pub fn events(&self) -> Vec<(usize, String)> {
+    /// Tells the given records, the pauses, the upsets and the requests that overlap.
+    pub fn events(&self) -> base::rows::Events {
         /// A shorter pause only orders two requests.
         const NOTICEABLE_MS: u64 = 500;
         let of_step = |(number, step): (usize, &Step)| {
             let pause = (step.after_ms >= NOTICEABLE_MS).then(|| format!("{} s pass", step.after_ms as f64 / 1000.0));
             step.before.map(|upset| upset.told().to_owned()).into_iter().chain(pause).map(move |told| (number, told))
         };
-        (1..).zip(&self.steps).flat_map(of_step).collect()
+        let records: usize = self.records.iter().filter_map(|batch| batch["Records"].as_array()).map(Vec::len).sum();
+        let given = (records > 0).then(|| (0, format!("the topic has {}", show::text::counted(records, "record"))));
+        let overlaps = (1..)
+            .zip(self.steps.array_windows())
+            .filter(|(_, [one, next])| one.pipelined && one.connection != next.connection);
+        base::rows::Events {
+            before: given.into_iter().chain((1..).zip(&self.steps).flat_map(of_step)).collect(),
+            meanwhile: overlaps.map(|(number, [_, next])| (number, next.api.clone())).collect(),
+        }
     }
 
     /// Whether the case needs that no user has a quota, which other cases give to their scratch users.

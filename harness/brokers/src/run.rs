@@ -137,6 +137,11 @@ impl Target {
         }
     }
 
+    /// What its process has left, if the suite sees that and it has exited.
+    pub fn last_words(&self) -> Option<LastWords> {
+        self.control.as_ref()?.last_words()
+    }
+
     /// Whether the suite started the broker, so that it has nobody's data.
     fn is_started(&self) -> bool {
         self.run_id.is_none() && self.control.is_some()
@@ -495,7 +500,7 @@ impl<'p> LiveBroker<'p> {
 
     /// What the broker has left, if the suite started it and it has exited.
     fn last_words(&self) -> Option<LastWords> {
-        self.target.control.as_ref()?.last_words()
+        self.target.last_words()
     }
 
     /// The TLS and login settings of its connections.

@@ -144,8 +144,7 @@ impl<'a> Finding<'a> {
     /// The stage in which a broker has to mend it. That of a severe fault would lead to its cases.
     pub(crate) fn stage(&self) -> Option<Stage> {
         let one = Some(self.one()).filter(|one| one.role == Role::Broker && !is_withheld(one))?;
-        let rule = self.rule();
-        (!one.is_of_load() || rule.is_some()).then(|| Stage::of(one.failed_api(), rule))
+        (!one.is_of_load()).then(|| Stage::of(one.failed_api(), self.rule()))
     }
 
     /// Whether it is about an API that the broker lacks.

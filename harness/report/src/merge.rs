@@ -82,6 +82,9 @@ fn peers(results: &Results) -> impl Iterator<Item = (Role, &str, bool)> {
 /// The row of a peer that ran the cases in one run, and `stress` in another.
 fn joined(one: Peer, other: Peer) -> Peer {
     let (stressed, judged) = if one.timeline.is_some() { (one, other) } else { (other, one) };
-    let why = judged.why.clone().or(stressed.why.map(|why| format!("under load, {why}")));
+    let why = judged
+        .why
+        .clone()
+        .or(stressed.why.map(|why| if why.contains("under load") { why } else { format!("under load, {why}") }));
     Peer { timeline: stressed.timeline, why, status: Status::Ran, ..judged }
 }

@@ -12,8 +12,9 @@ use crate::session::{Candidate, mark};
 use crate::stress::{Entry, Plan};
 use base::interrupt::interrupted;
 use base::peer::Broker;
+use base::peer::control::LastWords;
 use base::profile::{Edition, Load, Standing};
-use base::rows::{Peer, Results, Role, Run};
+use base::rows::{Class, Peer, Results, Role, Run};
 use base::{output, progress};
 use brokers::run::lease::Lease;
 use brokers::run::{Target, new_run_id};
@@ -131,7 +132,7 @@ fn run(
             faults: BTreeSet::new(),
             folder,
             own: None,
-            has_exited: &|| false,
+            has_exited: &|| target.last_words().is_some(),
         };
         plan.run(of_cases.clone(), peer.clone(), repeat(peer, load), &bar)
     });
@@ -144,7 +145,22 @@ fn run(
         output::tell(format_args!("{name}: the load did not run: {why:#}"));
         return Ok((None, unrestored));
     }
-    Ok((Some(stress::judge(&folder.join(stress::FILE))?.results), unrestored))
+    let mut results = stress::judge(&folder.join(stress::FILE))?.results;
+    // The history has stand-ins.
+    results
+        .outcomes
+        .iter_mut()
+        .filter_map(|one| one.story.as_mut())
+        .for_each(|story| story.repeat = repeat(peer, load));
+    add_log(&mut results, target.last_words());
+    Ok((Some(results), unrestored))
+}
+
+/// Gives each crash the end of the broker's log, which no history has.
+pub(super) fn add_log(results: &mut Results, last_words: Option<LastWords>) {
+    let log = last_words.map(LastWords::lines).unwrap_or_default();
+    let crashes = results.outcomes.iter_mut().filter(|one| one.role == Role::Broker && one.class == Some(Class::Crash));
+    crashes.for_each(|crash| crash.log.clone_from(&log));
 }
 
 /// The arguments of `stress` that repeat the workload.

@@ -98,7 +98,7 @@ pub fn run(args: Args) -> CommandResult {
     }
     if history.is_file() {
         begin()?;
-        return super::stress::report(&history, &args.out, &args.adapters, &args.details, Failure::of_usage);
+        return super::stress::report(&history, &args.out, &args.adapters, &args.details, None, Failure::of_usage);
     }
     let unreadable = |what: String| Failure::usage(format!("{}: {what}", args.record.display()));
     let entries = fs::read_dir(&args.record).map_err(|error| unreadable(error.to_string()))?;

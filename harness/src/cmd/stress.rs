@@ -386,12 +386,15 @@ pub fn run(args: Args) -> CommandResult {
     // The history has the responses to the workload. Faults of the suite may also cut others.
     let has_history = ran.is_ok();
     ending.leave_excusing(lease, &|_| has_history)?;
+    let last_words = side.target.last_words();
     side.started.map(Broker::stop);
     match ran {
-        Ok(()) => match report(&folder.join(FILE), &folder, &args.adapters, &args.details, Failure::from)? {
-            Exit::Environment => return Ok(Exit::Environment),
-            exit => ending.has_findings = exit == Exit::Failed,
-        },
+        Ok(()) => {
+            match report(&folder.join(FILE), &folder, &args.adapters, &args.details, last_words, Failure::from)? {
+                Exit::Environment => return Ok(Exit::Environment),
+                exit => ending.has_findings = exit == Exit::Failed,
+            }
+        }
         Err(why) => ending.stop(format!("{}: {why:#}", args.broker())),
     }
     ending.exit()
@@ -407,10 +410,12 @@ pub(super) fn report(
     out: &Path,
     adapters: &Adapters,
     details: &super::options::Details,
+    last_words: Option<base::peer::control::LastWords>,
     unreadable: fn(anyhow::Error) -> Failure,
 ) -> CommandResult {
     let judged = stress::judge(history).map_err(|why| unreadable(anyhow!("{}: {why:#}", history.display())))?;
     let (cases, mut results) = (cases()?, judged.results);
+    super::load::add_log(&mut results, last_words);
     results.run =
         Run { suite: env!("CARGO_PKG_VERSION").to_owned(), cases_sha256: cases.sha256.clone(), ..results.run };
     if !results.peers.iter().any(|peer| peer.certified) {

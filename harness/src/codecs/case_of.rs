@@ -79,7 +79,12 @@ fn vector(rule: Arc<Rule>, layout: &Arc<Layout>, bytes: Vec<u8>, value: Option<J
         spec: layout.spec().clone(),
         version: layout.version(),
         part: Part::Body,
-        info: CaseInfo { requires, cite: vec![cite], basis: rule.basis().filter(|_| is_clear), events: Vec::new() },
+        info: CaseInfo {
+            requires,
+            cite: vec![cite],
+            basis: rule.basis().filter(|_| is_clear),
+            events: Default::default(),
+        },
         rule,
         level,
         bytes: Some(bytes),

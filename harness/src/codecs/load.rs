@@ -153,7 +153,8 @@ impl Loading<'_> {
             Ok(own) => own.or_else(|| rule.basis()),
             Err((key, what)) => return whats.push(format!("{key}: {what}")),
         };
-        let info = CaseInfo { requires: case.requires.clone(), cite: case.cite.clone(), basis, events: Vec::new() };
+        let info =
+            CaseInfo { requires: case.requires.clone(), cite: case.cite.clone(), basis, events: Default::default() };
         self.citations(spec, versions, &rule, case.part, &info, whats);
         let authors = case.source.iter().map(String::as_str);
         whats.extend(twice(authors).map(|author| format!("source: {author:?} is listed twice")));
@@ -313,7 +314,12 @@ impl Loading<'_> {
                 version,
                 part: Part::Body,
                 level: rule.level,
-                info: CaseInfo { requires: case.requires, cite: case.cite, basis: rule.basis(), events: Vec::new() },
+                info: CaseInfo {
+                    requires: case.requires,
+                    cite: case.cite,
+                    basis: rule.basis(),
+                    events: Default::default(),
+                },
                 rule,
                 bytes: case.bytes,
                 value: case.value,

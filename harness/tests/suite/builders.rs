@@ -47,7 +47,7 @@ fn a_missing_api_is_a_finding_that_names_its_clients() {
     assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
     assert_eq!(lines[0]["title"], "The broker lacks InitProducerId (chapter 4 of the specification)");
     let harm = lines[0]["harm"].as_str().unwrap();
-    assert!(harm.contains("Java client") && harm.contains("franz-go"), "{harm}");
+    assert!(harm.contains("Java client") && harm.contains("librdkafka"), "{harm}");
 }
 
 #[test]

@@ -131,5 +131,5 @@ fn an_unconfirmed_timeout_ranks_below_a_confirmed_fault() {
     page_of(folder.path(), &rows_of("broker", &outcomes));
     let report: Json = read(folder.path().join("rendered/matrix.json")).parse().unwrap();
     let findings = &report["peers"][0]["findings"];
-    assert!(findings[0]["title"].as_str().unwrap().contains("ListOffsets") && findings[1].is_object(), "{findings}");
+    assert!(findings[0]["case"] == "broker/list-offsets/v5/by-time" && findings[1].is_object(), "{findings}");
 }

@@ -303,11 +303,15 @@ fn memory_refuses_the_process_id_of_a_bystander() {
 fn a_missing_api_or_version_is_not_conformant_and_a_missing_extension_is_not_offered() {
     let folder = tempfile::tempdir().unwrap();
     for (caps, profile, says) in [
-        (json!({ "Produce": "none", "Fetch": "none" }), "core --case broker/fetch/v11/at-the-end", "it lacks Fetch"),
+        (
+            json!({ "Produce": "none", "Fetch": "none" }),
+            "core --case broker/fetch/v11/at-the-end",
+            "The broker lacks Fetch",
+        ),
         (
             json!({ "ListGroups": "5" }),
             "groups --case broker/list-groups/**",
-            "it lacks ListGroups in one of the versions 0-4",
+            "The broker lacks the versions 0-4 of ListGroups",
         ),
         (json!({ "EndTxn": "none" }), "transactions --case broker/end-txn/**", "does not offer transactions 2027.3"),
         (

@@ -13,6 +13,7 @@ const HOSTILE: &str = "<script>alert('x')</script> & \"quoted\" | `tick` \u{1b}[
 fn peer(name: &str, role: Role, language: &str) -> Peer {
     let status = Status::Ran;
     Peer {
+        measured: false,
         peer: name.into(),
         role,
         language: language.into(),
@@ -37,6 +38,7 @@ fn absent(name: &str, role: Role, language: &str, why: &str) -> Peer {
 /// A passing decode of `DescribeConfigsResponse`. Tests override fields as needed.
 fn pass(name: &str, version: i16, slug: &str) -> Outcome {
     Outcome {
+        log: Vec::new(),
         origin: Default::default(),
         peer: name.into(),
         role: Role::Codec,
@@ -224,7 +226,7 @@ fn sample() -> Results {
 
 fn cases(results: &Results) -> BTreeMap<String, CaseInfo> {
     let info = |case: &str| CaseInfo {
-        events: Vec::new(),
+        events: Default::default(),
         requires: format!("A correct peer does what {} says.", case.rsplit('/').next().unwrap()),
         cite: vec!["DescribeConfigsResponse.Results.Configs.Documentation".into(), "KIP-569".into()],
         basis: None,

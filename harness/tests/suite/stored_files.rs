@@ -178,6 +178,12 @@ fn a_bundle_of_format_14_has_only_data() {
 }
 
 #[test]
+fn results_of_format_17_say_that_the_run_ended_at_its_first_finding() {
+    let results = Results::from_jsonl(read(format!("{RELEASES}/format-17/results.jsonl")).as_bytes()).unwrap();
+    assert!(results.run.failed_fast && results.peers[0].has_pid());
+}
+
+#[test]
 fn results_of_format_16_have_what_a_broker_offers() {
     let results = Results::from_jsonl(read(format!("{RELEASES}/format-16/results.jsonl")).as_bytes()).unwrap();
     let offers = results.peers[0].offers.as_ref().unwrap();

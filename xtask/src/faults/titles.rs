@@ -11,15 +11,6 @@ const SILENCE: [&str; 6] = ["does not answer", "closes", "no longer", "stops", "
 pub fn held(outcome: &Outcome) -> anyhow::Result<String> {
     for finding in report::findings::among(std::iter::once(outcome)) {
         let title = finding.title();
-        if std::env::var_os("TITLES").is_some() {
-            eprintln!(
-                "T {} | {title} | {} | {:?}",
-                outcome.case,
-                outcome.detail.as_deref().unwrap_or_default(),
-                contradiction(&title, outcome)
-            );
-            continue;
-        }
         if let Some(why) = contradiction(&title, outcome) {
             bail!("{}: the title \"{title}\" {why}", outcome.case);
         }

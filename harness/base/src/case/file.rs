@@ -161,7 +161,7 @@ impl Head {
             requires: self.requires.clone(),
             cite: self.cite.clone(),
             basis: self.basis.clone(),
-            events: Vec::new(),
+            events: Default::default(),
         }
     }
 

@@ -61,11 +61,15 @@ pub struct LastWords {
 }
 
 impl LastWords {
-    /// The last lines of the log, and then the exit status.
+    /// The last lines of the log, and then the exit status. Go prints the cause of a panic first, so those lines start there.
     pub fn lines(self) -> Vec<String> {
         const LINES: usize = 12;
         let lines = Vec::from_iter(self.log.lines().filter(|line| !line.trim().is_empty()));
-        let last = lines[lines.len().saturating_sub(LINES)..].iter().map(|line| output::cut(line));
+        let cause = lines.iter().rposition(|line| line.starts_with("panic: ") || line.starts_with("fatal error: "));
+        let last = lines[cause.unwrap_or(lines.len().saturating_sub(LINES))..]
+            .iter()
+            .take(LINES)
+            .map(|line| output::cut(line));
         last.chain([format!("({})", self.how)]).collect()
     }
 }

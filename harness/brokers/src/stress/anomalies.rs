@@ -83,7 +83,7 @@ impl Anomaly {
             requires: self.requires.to_owned(),
             cite,
             basis: Some(Basis::Harm(self.harm.to_owned())),
-            events: Vec::new(),
+            events: Default::default(),
         }
     }
 

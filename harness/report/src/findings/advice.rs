@@ -11,7 +11,7 @@ use base::case::bundled;
 use base::pattern::matches;
 use base::peer::is_withheld;
 use base::rows::CheckId;
-use base::rows::{Class, Kind, Outcome, Role};
+use base::rows::{Class, Kind, Outcome, Role, field_name};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -69,7 +69,9 @@ pub(crate) fn effect(outcome: &Outcome) -> Option<&'static str> {
 /// One of the words of `fits`.
 fn way_to_fail(outcome: &Outcome) -> &str {
     match outcome.wrong_field() {
-        None => "exchange",
+        None => {
+            outcome.symptom().and_then(|symptom| symptom.fields.first()).map_or("exchange", |path| field_name(path))
+        }
         Some(field) if field.wants_success() => "refusal",
         Some(field) if field.is_error_code() => "error",
         Some(field) => field.name(),

@@ -13,7 +13,7 @@ use super::values::{cut, error_names, label, value};
 use super::way::{Way, expected_errors, numbers};
 use crate::render::evidence::timeline;
 use crate::render::{bytes, failure};
-use base::rows::{CaseInfo, Class, Contradiction, Frame, Kind, Outcome, Role, WrongField};
+use base::rows::{CaseInfo, Class, Contradiction, Frame, Kind, Origin, Outcome, Role, WrongField};
 use show::text::{counted, visible_line};
 
 /// The most lines of events, and the most exchanges of a conversation.
@@ -157,7 +157,7 @@ pub(crate) fn failing(outcome: &Outcome) -> Option<Failing<'_>> {
 /// The first wrong exchange, and those that led to it.
 fn of_conversation(outcome: &Outcome, case: Option<&CaseInfo>) -> Option<Vec<Line>> {
     let mut exchanges = until_wrong(outcome)?;
-    let members = Members::of(exchanges.iter().flat_map(|one| [Some(one.request.clone()), one.response()]).flatten());
+    let members = Members::of(exchanges.iter().filter_map(Exchange::response));
     let wrong = exchanges.pop()?;
     let result = earlier_cause(outcome).map_or_else(|| wrong_result(outcome, &wrong), |origin| origin.text.clone());
     let result = with_message(result, wrong.response());
@@ -172,13 +172,20 @@ fn of_conversation(outcome: &Outcome, case: Option<&CaseInfo>) -> Option<Vec<Lin
     exchanges.push(wrong);
 
     let (mut lines, mut shown) = (Vec::new(), Vec::<&Gist>::new());
-    let mut events = case.iter().flat_map(|case| &case.events).peekable();
+    // A story with the writes of the setup needs no word about them. Other settings than the case's own add records.
+    let tells_setup = matches!(outcome.origin, Origin::InSettings { .. })
+        || exchanges.iter().any(|one| one.purpose == "setup" && !is_read(one));
+    let events = case.iter().flat_map(|case| &case.events.before);
+    let mut events = events.filter(|(at, _)| *at > 0 || !tells_setup).peekable();
     let kept = Vec::from_iter(exchanges.iter().zip(worth_telling(&exchanges)));
     for run in kept.chunk_by(|one, next| !one.1 && !next.1) {
         let (exchange, is_kept) = run[0];
         let step = run[run.len() - 1].0.purpose.strip_prefix("step ").and_then(|step| step.parse().ok());
         let before = std::iter::from_fn(|| events.next_if(|(at, _)| Some(*at) <= step));
-        lines.extend(before.map(|(_, event)| line("", &format!("… {event}"), "")));
+        let mut before = Vec::from_iter(before.map(|(_, event)| event));
+        // The pauses between omitted requests are many and alike.
+        before.dedup();
+        lines.extend(before.into_iter().map(|event| line("", &format!("… {event}"), "")));
         if !is_kept {
             lines.push(line("", &format!("… {}", counted(run.len(), "request")), ""));
             continue;
@@ -197,6 +204,14 @@ fn of_conversation(outcome: &Outcome, case: Option<&CaseInfo>) -> Option<Vec<Lin
         ));
         shown.push(&exchange.request);
     }
+    let mut meanwhile = case.iter().flat_map(|case| &case.events.meanwhile);
+    let meanwhile = meanwhile.find(|(step, _)| exchanges[exchanges.len() - 1].is_of_step(Some(*step)));
+    let last = lines.len() - 1;
+    lines.splice(
+        last..last,
+        meanwhile
+            .map(|(_, api)| line("", &format!("… while the next request waits, another connection sends {api}"), "")),
+    );
     Some(lines)
 }
 

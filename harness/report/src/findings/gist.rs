@@ -112,7 +112,12 @@ impl Gist {
         let own = self.told(|name, value| Gist::matters_in_request(name, value) || has_changed(name, value));
         let is_new = |part: &&String| !before.contains(part) || SENDERS.iter().any(|sender| part.starts_with(sender));
         let new = Vec::from_iter(own.iter().filter(is_new).take(TOLD).map(String::as_str));
+        let is_stranger =
+            |(name, value): &(String, Value)| name == "MemberId" && matches!(value, Value::String(id) if id.is_empty());
         match earlier {
+            Some(_) if self.api == JoinGroupRequest::API && self.leaves.iter().any(is_stranger) => {
+                [&["a new member"], &new[..]].concat().join(", ")
+            }
             Some(earlier) if earlier.leaves == self.leaves => "the same again".to_owned(),
             _ if new.is_empty() => own[..own.len().min(TOLD)].join(", "),
             _ => new.join(", "),
@@ -139,7 +144,14 @@ impl Gist {
             Value::String(text) if name.ends_with("ErrorMessage") && text.contains(char::is_alphabetic) => Some(text),
             _ => None,
         })?;
-        Some(Vec::from_iter(message.split_inclusive([' ', '\'', '"']).map(scratch_name)).concat())
+        let word = |word: &str| {
+            if word.starts_with("***") {
+                word.replacen('*', "…", 1).replace('*', "")
+            } else {
+                scratch_name(word).to_string()
+            }
+        };
+        Some(message.split_inclusive([' ', '\'', '"']).map(word).collect())
     }
 
     /// The error of a response that has no other error code.
@@ -238,7 +250,7 @@ impl Members {
         let mut named = message.clone();
         for (_, value) in named.leaves.iter_mut().filter(|(name, _)| MEMBERS.contains(&&**name)) {
             let letter = self.letters().find(|(id, _)| matches!(&value, Value::String(own) if **own == ***id));
-            letter.into_iter().for_each(|(_, letter)| *value = Value::String(letter.into()));
+            letter.into_iter().for_each(|(_, letter)| *value = Value::String(letter));
         }
         named
     }

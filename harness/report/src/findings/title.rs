@@ -11,11 +11,13 @@ use crate::render::evidence::timeline;
 use base::rows::{Contradiction, Kind, Op, Outcome, Race, Role, Stall, Symptom, When, word};
 use brokers::judge::invariants::{HARMS_CLIENTS, is_must};
 use brokers::stage::Setting;
-use messages::owned::{ProduceRequest, Request as _};
+use messages::owned::{FetchRequest, JoinGroupRequest, ProduceRequest, Request as _, SyncGroupRequest};
 use show::text::counted;
 
 /// How many characters of a client's own error a title has.
 const ERROR: usize = 120;
+/// The requests that a broker holds until something happens.
+const MAY_WAIT: [&str; 3] = [FetchRequest::API, JoinGroupRequest::API, SyncGroupRequest::API];
 
 /// The sentence, without a full stop. The first check of a bug shows it best.
 pub(crate) fn of(bug: &[&Outcome]) -> String {
@@ -77,8 +79,11 @@ fn of_broker(bug: &[&Outcome]) -> Option<String> {
     let has_own_words = !matches!(way, Way::Error(_)) && !way.is_of_framing() && !way.is_blank();
     let effect = advice::effect(one).filter(|_| has_own_words && is_about_its_case(bug));
     // An invariant that is only odd, in a response that did its job, is not what has failed a later step.
-    let is_beside =
-        one.broken_invariant().is_none() && one.symptom().and_then(Symptom::origin).is_some_and(is_harmless);
+    // Nor is one in a response that should have been a refusal.
+    let is_aside = |symptom: &Symptom| {
+        symptom.origin().is_some_and(|origin| is_harmless(origin) || way == Way::Accepts && origin.step == symptom.step)
+    };
+    let is_beside = one.broken_invariant().is_none() && one.symptom().is_some_and(is_aside);
     let of_invariant = || of_invariant(bug).filter(|_| !is_beside && (has_own_words || !is_about_its_case(bug)));
     if let Some(title) = effect.map(|effect| format!("The broker {effect}")).or_else(of_invariant) {
         return Some(title);
@@ -112,6 +117,9 @@ fn of_broker(bug: &[&Outcome]) -> Option<String> {
         Way::Whole(Kind::NoResponse) => format!("does not answer {request}{with_error}"),
         Way::Whole(Kind::ConnectionKept) => {
             format!("keeps the connection open after a request to {request} that must end it")
+        }
+        Way::Whole(Kind::UnexpectedResponse) if MAY_WAIT.contains(&one.failed_api()) => {
+            format!("answers {request} before its wait is over")
         }
         Way::Whole(Kind::UnexpectedResponse) => format!("answers a request to {request} that must get no response"),
         Way::Whole(Kind::BytesAfterResponse) => format!("sends further bytes after its response to {request}"),
@@ -162,7 +170,11 @@ fn conditions(bug: &[&Outcome]) -> String {
 }
 
 fn after_restart(bug: &[&Outcome]) -> &'static str {
-    if bug.iter().all(|one| one.case.contains("/restart-")) { ", after a restart" } else { "" }
+    if bug.iter().all(|one| one.listed().is_some_and(|id| id.case().contains("/restart-"))) {
+        ", after a restart"
+    } else {
+        ""
+    }
 }
 
 /// Says so if each check of a bug needs one of two settings.

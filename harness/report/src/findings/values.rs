@@ -21,7 +21,8 @@ pub(crate) fn error_names(codes: &[i64]) -> String {
 /// The name of a field, with what selects its entry: `Value of retention.ms`.
 pub(crate) fn label(field: &WrongField) -> String {
     let selector = field.path.rsplit_once('=').and_then(|(_, rest)| rest.split(']').next());
-    let selector = selector.filter(|_| !field.path.contains("TopicId="));
+    let selector =
+        selector.filter(|_| !["TopicId=", "=false]", "=true]"].iter().any(|other| field.path.contains(other)));
     let name = if field.path.contains(".Headers") { "Headers" } else { field.name() };
     match selector {
         Some(selected) if field.path.ends_with(&format!("={selected}]")) => format!("entry {}", scratch_name(selected)),

@@ -1,12 +1,12 @@
 //! Tells the user of a limit of the broker as soon as the run meets it, and how long the run will still take.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use base::parallel::locked;
 use base::peer::time_limit;
-use base::rows::Outcome;
+use base::rows::{Cause, Outcome};
 use brokers::Case;
 use brokers::run::LiveBroker;
 
@@ -21,8 +21,8 @@ struct State {
     /// The expected time of the checks that are over, and of the others.
     done: Duration,
     left: Duration,
-    /// How long each check took that has to run once more, alone.
-    again: HashMap<String, Duration>,
+    /// The fault and the time of each check that has to run once more, alone.
+    again: HashMap<String, (Option<Cause>, Duration)>,
     has_told_quota: bool,
     has_told_room: bool,
 }
@@ -36,14 +36,17 @@ impl Notices {
     }
 
     pub fn expect_again(&self, attempt: &Outcome) {
-        locked(&self.0).again.insert(attempt.case.clone(), Duration::from_millis(attempt.elapsed_ms));
+        let fault = attempt.class.map(|_| Cause::of(attempt));
+        locked(&self.0).again.insert(attempt.case.clone(), (fault, Duration::from_millis(attempt.elapsed_ms)));
     }
 
     /// The rest of the expected time, at the pace of the run so far. The first few checks tell no pace.
     pub fn time_left(&self) -> Option<Duration> {
         let state = locked(&self.0);
         let spent = state.began.filter(|_| !state.done.is_zero() && state.done >= state.left / 10)?.elapsed();
-        let left = spent.mul_f64(state.left.div_duration_f64(state.done)) + state.again.values().sum();
+        // One check of a fault is repeated, and confirms the others.
+        let repeats = state.again.iter().map(|(id, (fault, time))| (fault.as_ref().ok_or(id), *time));
+        let left = spent.mul_f64(state.left.div_duration_f64(state.done)) + BTreeMap::from_iter(repeats).values().sum();
         Some(left.max(Duration::from_secs(1)))
     }
 

@@ -59,7 +59,7 @@ fn each_check_of_a_restart_fails_the_broker_that_loses_its_state_and_passes_the_
         ("committed-offset", Memory::Offsets),
         ("sequence", Memory::Sequences),
         ("used-producer-ids", Memory::ProducerIds),
-        ("epoch-bump", Memory::TransactionalIds),
+        ("epoch-bump", Memory::Epochs),
         ("open-transaction", Memory::OpenTransactions),
         ("aborted-transaction", Memory::AbortedTransactions),
         ("topic-config", Memory::Configs),

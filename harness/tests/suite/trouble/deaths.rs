@@ -64,10 +64,8 @@ fn a_death_is_a_finding_and_takes_no_other_with_it() {
     });
     let has =
         |words: &str| rows.iter().any(|row| row["verdict"] == "fail" && row["detail"].to_string().contains(words));
-    assert!(
-        code == 1 && has("is -1") && has("closes every new connection") && screen.contains("unconfirmed"),
-        "{screen}"
-    );
+    let has_other = screen.lines().any(|line| line.starts_with("2. ") && line.contains("UNKNOWN_SERVER_ERROR"));
+    assert!(code == 1 && has_other && has("closes every new connection") && screen.contains("unconfirmed"), "{screen}");
 }
 
 #[test]

@@ -171,13 +171,14 @@ impl Node {
             Some(bytes) => format!("the suite killed it for using {} GiB of memory", bytes >> 30),
             None => status.to_string(),
         };
-        Some(LastWords { how, log: tail(&self.log()) })
+        Some(LastWords { how, log: files::end_of_log(&self.log()).unwrap_or_default() })
     }
 
     /// Like `has_exited`, and reports the tail of its log if so.
     pub fn report_exit(&self) -> bool {
-        let report =
-            |LastWords { how, log }| output::aside(&format!("{} exited during the run: {how}", self.name), &log);
+        let report = |LastWords { how, .. }| {
+            output::aside(&format!("{} exited during the run: {how}", self.name), &tail(&self.log()))
+        };
         self.last_words().map(report).is_some()
     }
 }

@@ -9,7 +9,8 @@ pub enum Memory {
     Offsets,
     Sequences,
     ProducerIds,
-    TransactionalIds,
+    /// The last bump of each transactional id.
+    Epochs,
     OpenTransactions,
     AbortedTransactions,
     Configs,
@@ -20,7 +21,7 @@ impl Model {
         match memory {
             Memory::Offsets => self.groups.clear(),
             Memory::ProducerIds => self.producers = 0,
-            Memory::TransactionalIds => self.transactions.clear(),
+            Memory::Epochs => self.transactions.values_mut().for_each(|one| one.epoch = (one.epoch - 1).max(0)),
             Memory::Configs => self.settings.clear(),
             _ => self.topics.values_mut().flat_map(|topic| &mut topic.logs).for_each(|log| log.lose(memory)),
         }

@@ -28,7 +28,7 @@ pub(super) enum Part {
 #[derive(Debug, Default)]
 pub(super) struct Transaction {
     id: i64,
-    epoch: i16,
+    pub(super) epoch: i16,
     /// The producer before the last bump of the epoch, if it may still ask for the new one (KIP-360).
     previous: Option<Producer>,
     timeout_ms: i32,

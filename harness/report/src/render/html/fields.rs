@@ -41,8 +41,12 @@ pub(super) fn of(outcome: &Outcome) -> Vec<Shown> {
                 .ok()?;
         let mut fields = Vec::new();
         message.each_line(None, &mut |line| {
-            let is_named = line.name.starts_with(char::is_uppercase) && matches!(line.kind, Kind::Body | Kind::Records);
-            if let Some(path) = line.path.filter(|_| is_named || line.error.is_some()) {
+            let is_named = match line.kind {
+                Kind::Records => !["length", "records"].contains(&&*line.name),
+                kind => kind == Kind::Body && line.name.starts_with(char::is_uppercase),
+            };
+            if is_named || line.error.is_some() {
+                let path = line.path.unwrap_or_default();
                 let (is_wrong, value) = (line.error.is_some(), line.error.unwrap_or(line.value));
                 let (name, value) = (visible_line(&line.name), cut(&visible_line(&value), LONGEST_VALUE));
                 fields.push(Field { depth: line.depth, name, value, is_wrong, path });

@@ -20,6 +20,8 @@ LIMIT = 35
 LONG_LIMIT = 65
 # How long Metadata leaves out a node, from the first request on.
 UNLISTED = 3
+# Metadata never lists the first leader, and another node takes over.
+REPLACED = "move-leaders and unlist-at-start"
 # The default of most clients.
 TRANSACTION_TIMEOUT = 60
 
@@ -33,7 +35,8 @@ def has_script(case: Case) -> bool:
     if any(fault.part and (fault.api, fault.part) != ("produce", "partition") for fault in case.faults):
         return False
     # kio cannot write a code that has no name.
-    return case.event in (*CHANGES, *SHAPES, "", "empty", "unlist-at-start") and not any(isinstance(fault.error, int) for fault in case.faults)
+    has_number = any(isinstance(fault.error, int) for fault in case.faults)
+    return case.event in (*CHANGES, *SHAPES, "", "empty", "unlist-at-start", REPLACED) and not has_number
 
 
 def needs_replica(case: Case) -> bool:
@@ -108,10 +111,13 @@ class Trial:
             self.cluster.leaders[1] = -1
         elif self.case.event == "unlist-at-start":
             self.cluster.unlisted = 2
+        elif self.case.event == REPLACED:
+            self.cluster.unlisted, self.cluster.leaders, self.cluster.coordinator = 1, [1, 1, 1], 2
         await self.append(self.cluster.leader)
         await self.held.enter_async_context(self.seen.watching(self.command, self.settings))
         await self.until(lambda: bool(self.cluster.requests))
-        asyncio.get_running_loop().call_later(UNLISTED, setattr, self.cluster, "unlisted", None)
+        cure = ("leaders", [2, 2, 2]) if self.case.event == REPLACED else ("unlisted", None)
+        asyncio.get_running_loop().call_later(UNLISTED, setattr, self.cluster, *cure)
         # The start of a process is no stall.
         self.seen.longest_wait = 0
         await self.progress()

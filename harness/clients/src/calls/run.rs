@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use codec::{ApiVersion, MessageKind, Protocol, VersionRange};
 use contract::Showing;
+use messages::owned::{FindCoordinatorRequest, Request as _};
 use serde_json::{Value as Json, json};
 
 use self::baseline::Baselines;
@@ -232,15 +233,16 @@ fn meet_version(
     version: ApiVersion,
     drive: Drive<'_>,
 ) -> std::io::Result<Met> {
+    let kind = operation_facts(operation, api);
+    let is_coordinated = kind.is_some_and(|kind| kind.needs_model());
     let mut caps: BTreeMap<i16, VersionRange> = BTreeMap::new();
-    for name in bootstrap().chain([api]) {
+    for name in bootstrap().chain([api]).chain(is_coordinated.then_some(FindCoordinatorRequest::API)) {
         if let Some(spec) = protocol.api(name, MessageKind::Request)
             && let Some(key) = spec.api_key
         {
             caps.insert(key.0, if name == api { VersionRange::new(version, version) } else { spec.valid_versions });
         }
     }
-    let kind = operation_facts(operation, api);
     let sample = kind.and_then(|kind| kind.sample.as_ref());
     let of_sample = |sample: &Json| {
         let mut result = json!({});
@@ -253,7 +255,13 @@ fn meet_version(
     let value =
         |facts: &api::ApiFacts| json!({ facts.results_in(): sample.map(of_sample).into_iter().collect::<Vec<_>>() });
     let reply = Reply { api: api.to_owned(), value: api::named(api).map(value), ..Reply::default() };
-    let script = Script { caps, topics: vec!["t".to_owned()], replies: vec![reply], ..Script::default() };
+    let script = Script {
+        caps,
+        topics: vec!["t".to_owned()],
+        replies: vec![reply],
+        records: is_coordinated.then(Default::default),
+        ..Script::default()
+    };
     let broker = Server::start(protocol, script)?;
     let resources: Vec<&Json> = sample.into_iter().collect();
     let message = json!({

@@ -164,7 +164,7 @@ impl Model {
         let mut answer = MetadataResponse {
             brokers,
             cluster_id: Some(self.cluster_id()),
-            controller_id: self.up[0],
+            controller_id: *self.up.iter().find(|node| Some(**node) != self.unlisted).unwrap_or(&self.up[0]),
             topics,
             ..default()
         };

@@ -46,7 +46,12 @@ pub(super) fn told(ran: &Ran, wrong: &Wrong) -> Option<String> {
         }
     };
     let unrepeated = unrepeated(events).map(|api| format!("; no second {api} has come")).unwrap_or_default();
-    Some(format!("partition {partition} stops before offset {offset}, and {last}{unrepeated}"))
+    let stops = if reached.contains_key(&partition) {
+        format!("stops before offset {offset}")
+    } else {
+        "gives no record".to_owned()
+    };
+    Some(format!("partition {partition} {stops}, and {last}{unrepeated}"))
 }
 
 /// The API of the last request that a fault has struck, if the client has sent no further one.

@@ -4,7 +4,7 @@
 use codec::wire::{Reader, Texts};
 use codec::{Layout, Tree, Value, View, decode_into, deserialize, encode_into};
 use kafka_conform_benches::names::{ASCII, DEFINITION, bytes, names};
-use kafka_conform_benches::peers::{Input, Peer};
+use kafka_conform_benches::peers::{Buffer, Input, Peer};
 use kafka_conform_benches::timing::Bench;
 use kafka_conform_benches::{for_each_peer, layout};
 use messages::{Decode, DeleteTopicsRequest, Message};
@@ -52,7 +52,7 @@ fn main() {
         group.add_writer("ours-from-message", |out| black_box(&message).encode_into(layout.version(), out));
         for_each_peer!(P {
             let message = P::decode_names(&input);
-            group.add_writer(P::NAME, move |out| P::encode_names(black_box(&message), out));
+            Buffer::add(&mut group, P::NAME, move |out| P::encode_names(black_box(&message), out));
         });
         group.finish();
     }
@@ -87,9 +87,7 @@ fn check(layout: &Layout, names: &[String], bytes: &[u8], input: &Input) -> Valu
     for_each_peer!(P {
         let message = P::decode_names(input);
         assert_eq!(P::names(&message), names, "{}", P::NAME);
-        out.clear();
-        P::encode_names(&message, &mut out);
-        assert_eq!(out, bytes, "{}", P::NAME);
+        assert_eq!(Buffer::written(|out| P::encode_names(&message, out)), bytes, "{}", P::NAME);
     });
     value
 }

@@ -204,15 +204,15 @@ macro_rules! sum_of_fields {
         let mut sum = i64::from(message.throttle_time_ms);
         for result in &message.results {
             sum += i64::from(result.error_code) + i64::from(result.resource_type);
-            sum += (result.error_message.as_deref().map_or(0, str::len) + result.resource_name.len()) as i64;
+            sum += (result.error_message.as_ref().map_or(0, |text| text.len()) + result.resource_name.len()) as i64;
             for config in &result.configs {
                 sum += i64::from(config.read_only) + i64::from(config.is_sensitive);
                 sum += i64::from(config.config_source) + i64::from(config.config_type);
-                sum += (config.name.len() + config.value.as_deref().map_or(0, str::len)) as i64;
-                sum += config.documentation.as_deref().map_or(0, str::len) as i64;
+                sum += (config.name.len() + config.value.as_ref().map_or(0, |text| text.len())) as i64;
+                sum += config.documentation.as_ref().map_or(0, |text| text.len()) as i64;
                 for synonym in &config.synonyms {
                     sum += i64::from(synonym.source);
-                    sum += (synonym.name.len() + synonym.value.as_deref().map_or(0, str::len)) as i64;
+                    sum += (synonym.name.len() + synonym.value.as_ref().map_or(0, |text| text.len())) as i64;
                 }
             }
         }
@@ -220,23 +220,23 @@ macro_rules! sum_of_fields {
     }};
 }
 
-/// Converts any codec's message to a [`Response`].
+/// Converts any codec's message to a [`Response`], with a function that reads its strings.
 #[macro_export]
 macro_rules! response_of {
-    ($message:expr) => {{
+    ($message:expr, $text:expr) => {{
         use $crate::describe_configs::{Config, ResourceResult, Response, Synonym};
         let message = $message;
         let results = message.results.iter().map(|result| ResourceResult {
             error_code: result.error_code,
-            error_message: result.error_message.as_deref(),
+            error_message: result.error_message.as_ref().map($text),
             resource_type: result.resource_type,
-            resource_name: &*result.resource_name,
+            resource_name: $text(&result.resource_name),
             configs: result
                 .configs
                 .iter()
                 .map(|config| Config {
-                    name: &*config.name,
-                    value: config.value.as_deref(),
+                    name: $text(&config.name),
+                    value: config.value.as_ref().map($text),
                     read_only: config.read_only,
                     config_source: config.config_source,
                     is_sensitive: config.is_sensitive,
@@ -244,13 +244,13 @@ macro_rules! response_of {
                         .synonyms
                         .iter()
                         .map(|synonym| Synonym {
-                            name: &*synonym.name,
-                            value: synonym.value.as_deref(),
+                            name: $text(&synonym.name),
+                            value: synonym.value.as_ref().map($text),
                             source: synonym.source,
                         })
                         .collect(),
                     config_type: config.config_type,
-                    documentation: config.documentation.as_deref(),
+                    documentation: config.documentation.as_ref().map($text),
                 })
                 .collect(),
         });

@@ -5,7 +5,7 @@ use codec::{
     Anomalies, Layout, NodeKind, NodeRef, Tree, Value, View, decode_into, deserialize, encode_into, serialize_into,
 };
 use kafka_conform_benches::describe_configs::{DEFINITION, Response, SHAPES, Shape, bytes, response};
-use kafka_conform_benches::peers::{Input, Peer};
+use kafka_conform_benches::peers::{Buffer, Input, Peer};
 use kafka_conform_benches::timing::{Bench, Group};
 use kafka_conform_benches::{for_each_peer, layout, sum_of_fields, yardstick};
 use messages::{Decode, DescribeConfigsResponse, Message};
@@ -124,9 +124,7 @@ fn check(case: &Case) {
             configs.filter(|_| *version < 3).for_each(|config| config.documentation = None);
             assert!(read == case.response, "{}", P::NAME);
             assert_eq!(P::sum(&message), sum_of_fields!(&case.response), "{}", P::NAME);
-            out.clear();
-            P::encode_configs(&message, *version, &mut out);
-            assert!(&out == bytes, "{}", P::NAME);
+            assert!(Buffer::written(|out| P::encode_configs(&message, *version, out)) == *bytes, "{}", P::NAME);
         });
     }
 }
@@ -236,7 +234,7 @@ fn encode(bench: &Bench, case: &Case) {
     if case.is_of_peers() {
         for_each_peer!(P {
             let message = P::decode_configs(input, *version);
-            group.add_writer(P::NAME, move |out| P::encode_configs(black_box(&message), *version, out));
+            Buffer::add(&mut group, P::NAME, move |out| P::encode_configs(black_box(&message), *version, out));
         });
     }
     group.finish();

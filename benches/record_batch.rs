@@ -3,8 +3,9 @@
 
 mod remote;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use kafka_conform_benches::batches::{self, Produced, SHAPES, Shape, sum};
+use kafka_conform_benches::peers::Buffer;
 use kafka_conform_benches::timing::{Bench, Group};
 use kafka_protocol::records::{Compression, RecordBatchDecoder, RecordBatchEncoder, RecordEncodeOptions};
 use krabka_protocol::DecodeBorrow;
@@ -68,6 +69,21 @@ fn read_tansu(bytes: &Bytes) -> i64 {
     sums.sum()
 }
 
+fn decode_kacrab(bytes: &Bytes) -> kacrab_protocol::record::RecordBatch {
+    kacrab_protocol::record::RecordBatch::decode(&mut bytes.clone()).expect("a batch")
+}
+
+fn read_kacrab(bytes: &Bytes) -> i64 {
+    let batch = decode_kacrab(bytes);
+    let sums = batch.records.iter().map(|record| {
+        let numbers =
+            [batch.base_offset + i64::from(record.offset_delta), batch.first_timestamp + record.timestamp_delta];
+        let headers = record.headers.iter().map(|one| (one.key.len(), one.value.as_deref()));
+        sum(numbers, [record.key.as_deref(), record.value.as_deref()], headers)
+    });
+    sums.sum()
+}
+
 type Read = fn(&Bytes) -> i64;
 
 fn read<'f>(group: &mut Group<'f>, shape: Shape, bytes: &'f Bytes, due: i64) {
@@ -78,6 +94,7 @@ fn read<'f>(group: &mut Group<'f>, shape: Shape, bytes: &'f Bytes, due: i64) {
         ("krabka-visitor", visit_krabka),
         ("kafka-protocol", read_kafka_protocol),
         ("tansu", read_tansu),
+        ("kacrab", read_kacrab),
     ];
     if !shape.is_keyed {
         readers.push(("krabka-summaries", summarise_krabka));
@@ -103,6 +120,11 @@ fn write<'f>(group: &mut Group<'f>, produced: &'f [Produced], bytes: &Bytes) {
     let encode =
         move |out: &mut Vec<u8>| RecordBatchEncoder::encode(out, black_box(&records), &options).expect("a batch");
     into_buffer("kafka-protocol", Box::new(encode));
+
+    let batch = decode_kacrab(bytes);
+    let encode = move |out: &mut BytesMut| black_box(&batch).encode(out).expect("a batch");
+    assert!(Buffer::written(&encode) == *bytes, "kacrab");
+    Buffer::add(group, "kacrab", encode);
 
     // These two always write into a new buffer. Copying that into ours would only add time.
     let mut into_new = |name, write: Box<dyn Fn() -> Bytes>| {

@@ -30,7 +30,8 @@ fn config() -> State {
 /// A broker that counts anew gives the same id after each start.
 fn producer_ids(upset: Upset) -> State {
     let first = [restart(upset), producers::idempotent().soon()];
-    let next = init().with("TransactionalId", ()).shows("ProducerId", json!({ "not": "$producer" })).soon();
+    // A second attempt would get the next id, and hide the fault.
+    let next = init().with("TransactionalId", ()).shows("ProducerId", json!({ "not": "$producer" }));
     State::new("used producer ids", &[], first)
         .harm("Two producers get one id, so the batches of one are dropped as retries of the other's.")
         .cite(&["KIP-98"])

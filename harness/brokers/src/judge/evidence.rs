@@ -107,12 +107,15 @@ pub(crate) fn masked(answer: &Answer, port: Option<u16>, secrets: &Secrets) -> V
 }
 
 /// Masks the paths and the addresses in a sentence. Its other words often name the cause of a fault.
+/// A path may have blanks, so the mask runs from the first such word to the colon after the last, or else to the end.
 fn mask_places(sentence: &mut [u8], port: &str) {
-    for word in sentence.split_mut(|byte| *byte == b' ') {
-        if word.contains(&b'/') || word.windows(port.len()).any(|part| part == port.as_bytes()) {
-            word.fill(b'*');
-        }
-    }
+    let is_place = |at: &usize| sentence[*at] == b'/' || sentence[*at..].starts_with(port.as_bytes());
+    let mut places = (0..sentence.len()).filter(is_place);
+    let first = places.next().unwrap_or(0);
+    let last = places.next_back().unwrap_or(first);
+    let start = sentence[..first].iter().rposition(|byte| *byte == b' ').map_or(0, |blank| blank + 1);
+    let end = sentence[last..].windows(2).position(|pair| pair == b": ").map_or(sentence.len(), |colon| last + colon);
+    sentence[start..end].fill(b'*');
 }
 
 /// Redacts the strings in an undecodable response, because any of them may be a secret. Strings that also appear in the
@@ -156,5 +159,22 @@ pub fn evidence(bytes: &[u8]) -> String {
     match bytes.get(..FRAME_SHOWN) {
         Some(beginning) if bytes.len() > FRAME_SHOWN => cut_short(&hex(beginning), bytes.len()),
         _ => hex(bytes),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_error_message_keeps_its_cause_and_no_part_of_a_path_with_blanks() {
+        for (sentence, kept) in [
+            ("rename /a/b.tmp /a/b: no such file", "rename : no such file"),
+            ("cannot write /srv/one two three/data now", "cannot write "),
+            ("open /srv/secret project name: denied", "open : denied"),
+            ("dial db:9092: refused", "dial : refused"),
+        ] {
+            let mut masked = sentence.as_bytes().to_vec();
+            super::mask_places(&mut masked, "9092");
+            assert_eq!(String::from_utf8(masked).unwrap().replace('*', ""), kept);
+        }
     }
 }

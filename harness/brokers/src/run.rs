@@ -494,13 +494,8 @@ impl<'p> LiveBroker<'p> {
         }
         let subject = case.head.subject(self.protocol, version, Op::Exchange);
         let outcome = outcome_of(subject, &self.target.peer, judgement, self.settings.level, elapsed);
-        let last_words = (outcome.class == Some(Class::Crash)).then(|| self.last_words()).flatten();
+        let last_words = (outcome.class == Some(Class::Crash)).then(|| self.target.last_words()).flatten();
         (Outcome { log: last_words.map(LastWords::lines).unwrap_or_default(), ..outcome }, lost)
-    }
-
-    /// What the broker has left, if the suite started it and it has exited.
-    fn last_words(&self) -> Option<LastWords> {
-        self.target.last_words()
     }
 
     /// The TLS and login settings of its connections.

@@ -26,7 +26,7 @@ impl Waits {
         let all = locked(&self.0);
         let longest = all.iter().find(|(_, own, _)| own == peer).filter(|(start, ..)| now - *start >= NOTICEABLE);
         longest
-            .map(|(start, _, check)| format!(", waiting for {check} since {} s", (now - *start).as_secs()))
+            .map(|(start, _, check)| format!(", waiting for {check} ({} s so far)", (now - *start).as_secs()))
             .unwrap_or_default()
     }
 }
@@ -41,7 +41,7 @@ mod tests {
         let after = |peer, seconds| waits.longest(peer, Instant::now() + Duration::from_secs(seconds));
         let told =
             waits.during("p", "old".into(), || waits.during("p", "new".into(), || [after("p", 60), after("q", 60)]));
-        assert!(told[0].starts_with(", waiting for old since 6") && told[1].is_empty(), "{told:?}");
+        assert!(told[0].starts_with(", waiting for old (6") && told[1].is_empty(), "{told:?}");
         assert_eq!(after("p", 60), "");
     }
 }

@@ -191,7 +191,7 @@ impl CaseRun<'_, '_> {
         };
         if let Err(why) = broker.cleaning_up(heal) {
             // The user's command or the port may be at fault. A process that cannot start on its own data is.
-            let has_exited = broker.target.control.as_ref().is_some_and(|control| control.last_words().is_some());
+            let has_exited = broker.target.last_words().is_some();
             self.presence = self.presence.or((self.case.restarts() && !has_exited).then_some(Presence::There));
             broker.abandon(&format!(
                 "node {} did not come back after {}: {why}",

@@ -76,7 +76,7 @@ impl LiveBroker<'_> {
                     refused += u32::from(why == Why::NoConnection(ErrorKind::ConnectionRefused));
                     closed += u32::from(matches!(why, Why::Closed | Why::NoConnection(ErrorKind::ConnectionAborted)));
                     let has_exited =
-                        || why == Why::NoConnection(ErrorKind::ConnectionRefused) && self.last_words().is_some();
+                        || why == Why::NoConnection(ErrorKind::ConnectionRefused) && self.target.last_words().is_some();
                     if attempt >= ATTEMPTS && Instant::now() + between > deadline || has_exited() {
                         return Presence::Gone(why);
                     }

@@ -93,8 +93,7 @@ impl Gist {
         let decoded = codec::decode_frame(&layout, frame).ok()?;
         add_leaves("", decoded.body().value(), &mut leaves);
         // Some brokers tell new members apart by their client id.
-        let is_new_member = |(name, value): &(String, Value)| name == "MemberId" && is_nothing(value);
-        if kind == MessageKind::Request && api == JoinGroupRequest::API && leaves.iter().any(is_new_member) {
+        if kind == MessageKind::Request && is_of_new_member(api, &leaves) {
             let mut header = Vec::new();
             add_leaves("", decoded.header().value(), &mut header);
             leaves.splice(0..0, header.into_iter().filter(|(name, _)| name == "ClientId"));
@@ -112,12 +111,8 @@ impl Gist {
         let own = self.told(|name, value| Gist::matters_in_request(name, value) || has_changed(name, value));
         let is_new = |part: &&String| !before.contains(part) || SENDERS.iter().any(|sender| part.starts_with(sender));
         let new = Vec::from_iter(own.iter().filter(is_new).take(TOLD).map(String::as_str));
-        let is_stranger =
-            |(name, value): &(String, Value)| name == "MemberId" && matches!(value, Value::String(id) if id.is_empty());
         match earlier {
-            Some(_) if self.api == JoinGroupRequest::API && self.leaves.iter().any(is_stranger) => {
-                [&["a new member"], &new[..]].concat().join(", ")
-            }
+            Some(_) if is_of_new_member(&self.api, &self.leaves) => [&["a new member"], &new[..]].concat().join(", "),
             Some(earlier) if earlier.leaves == self.leaves => "the same again".to_owned(),
             _ if new.is_empty() => own[..own.len().min(TOLD)].join(", "),
             _ => new.join(", "),
@@ -274,6 +269,10 @@ fn add_leaves(name: &str, value: Value, leaves: &mut Vec<(String, Value)>) {
         Value::Array(all) if !all.is_empty() => all.into_iter().for_each(|value| add_leaves(name, value, leaves)),
         leaf => leaves.push((name.to_owned(), leaf)),
     }
+}
+
+fn is_of_new_member(api: &str, request: &[(String, Value)]) -> bool {
+    api == JoinGroupRequest::API && request.iter().any(|(name, value)| name == "MemberId" && is_nothing(value))
 }
 
 fn is_telling(name: &str, value: &Value) -> bool {

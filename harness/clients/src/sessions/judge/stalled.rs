@@ -13,7 +13,7 @@ use base::rows::Kind;
 /// A consumer that still fetches a partition does so at least this often.
 const RECENT_MS: u64 = 5_000;
 
-/// Such as `partition 1 stops before offset 9, and no Fetch of it has come since the one to node 2 at 1.2 s`.
+/// Such as `partition 1 stops before offset 9, and the last Fetch to name it went to node 2 at 1.2 s`.
 pub(super) fn told(ran: &Ran, wrong: &Wrong) -> Option<String> {
     let events = ran.events.get(..wrong.at).filter(|_| wrong.symptom.kind == Kind::RecordsStall)?;
     let mut reached = BTreeMap::new();

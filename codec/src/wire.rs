@@ -2,7 +2,7 @@
 
 use crate::error::{DecodeErrorKind, EncodeErrorKind, Unwinding};
 pub use crate::texts::Texts;
-use std::hint::select_unpredictable;
+use std::hint::{cold_path, select_unpredictable};
 
 /// Reads primitives from a slice. A failed read leaves the position where the field starts.
 #[derive(Clone, Copy, Debug)]
@@ -88,38 +88,45 @@ impl<'a> Reader<'a> {
 /// Returns the value, the end offset and the last byte of the uvarint at `at`.
 #[inline(always)]
 fn uvarint_at(bytes: &[u8], at: usize) -> Option<(u32, usize, u32)> {
-    // Branching on the size lets the CPU start the next read before the size is known. Each byte is added whole, and its
-    // continuation bit is subtracted as a constant.
+    // Branching on the size lets the CPU start the next read before the size is known. Each byte is added whole, and the
+    // continuation bits are subtracted as one constant.
     let first = u32::from(*bytes.get(at)?);
     if first < 0x80 {
         return Some((first, at + 1, first));
     }
-    let second = u32::from(*bytes.get(at + 1)?);
-    let two = first + (second << 7) - 0x80;
-    if second < 0x80 {
-        return Some((two, at + 2, second));
-    }
-    let Some(&[_, _, third, fourth, fifth]) = bytes.get(at..at + 5) else {
-        // Fewer than five bytes are left.
-        std::hint::cold_path();
-        let third = u32::from(*bytes.get(at + 2)?);
-        let three = two + (third << 14) - (0x80 << 7);
-        if third < 0x80 {
-            return Some((three, at + 3, third));
-        }
-        let fourth = u32::from(*bytes.get(at + 3)?);
-        return (fourth < 0x80).then_some((three + (fourth << 21) - (0x80 << 14), at + 4, fourth));
+    cold_path();
+    let Some(&[_, second, third, fourth, fifth]) = bytes.get(at..at + 5) else {
+        cold_path();
+        return uvarint_near_end(bytes, at);
     };
-    let (third, fourth, fifth) = (u32::from(third), u32::from(fourth), u32::from(fifth));
-    let three = two + (third << 14) - (0x80 << 7);
-    let four = (three + (fourth << 21)).wrapping_sub(0x80 << 14);
+    let [second, third, fourth, fifth] = [second, third, fourth, fifth].map(u32::from);
+    let two = first + (second << 7);
+    if second < 0x80 {
+        return Some((two - 0x80, at + 2, second));
+    }
+    let three = two + (third << 14);
+    let four = three + (fourth << 21);
     if third & fourth < 0x80 {
         // Selecting here saves a branch that mixed sizes would mispredict.
         let select = |of_three, of_four| select_unpredictable(third < 0x80, of_three, of_four);
-        return Some((select(three, four), at + 3 + (third >> 7) as usize, select(third, fourth)));
+        let value = select(three - 0x4080, four.wrapping_sub(0x20_4080));
+        return Some((value, at + 3 + (third >> 7) as usize, select(third, fourth)));
     }
     // The shift drops the three bits of the 5th byte that are beyond the 32nd.
-    (fifth < 0x80).then_some(((four - (0x80 << 21)) | fifth << 28, at + 5, fifth))
+    (fifth < 0x80).then_some(((four - 0x1020_4080) | fifth << 28, at + 5, fifth))
+}
+
+/// The same where fewer than five bytes are left.
+#[inline(always)]
+fn uvarint_near_end(bytes: &[u8], at: usize) -> Option<(u32, usize, u32)> {
+    let mut value = 0;
+    for (index, &byte) in bytes.get(at..)?.iter().take(4).enumerate() {
+        value |= u32::from(byte & 0x7f) << (7 * index);
+        if byte < 0x80 {
+            return Some((value, at + index + 1, byte.into()));
+        }
+    }
+    None
 }
 
 /// Says why `left` bytes do not start with a uvarint.
@@ -245,39 +252,36 @@ impl Writer {
 
     /// The fast path for a string of 4 to 126 bytes, with a compact or int16 length prefix. Returns `None` if the
     /// string has another size or does not fit. The caller must then write it.
-    // This is kept small for inlining. Copying two overlapping halves is cheaper than a call.
+    // Copying two overlapping halves is cheaper than a call, and lets a loop keep its registers.
     #[inline(always)]
     fn usual_text<const COMPACT: bool>(&mut self, at: usize, text: &[u8]) -> Option<usize> {
-        let size = text.len();
-        if size > 126 {
-            return None;
-        }
-        #[allow(clippy::cast_possible_truncation, reason = "at most 126")]
-        let length = size as u8;
-        let prefix = if COMPACT { 1 } else { 2 };
-        let room = self.bytes.get_mut(at..)?.get_mut(..prefix + size)?;
+        let (size, prefix) = (text.len(), if COMPACT { 1 } else { 2 });
+        let end = at + prefix + size;
+        let (length, room) = self.bytes.get_mut(at..end)?.split_at_mut_checked(prefix)?;
+        let [low, ..] = size.to_le_bytes();
         if COMPACT {
-            *room.first_chunk_mut()? = [length + 1];
+            *length.first_chunk_mut()? = [low.wrapping_add(1)];
         } else {
-            *room.first_chunk_mut()? = [0, length];
+            *length.first_chunk_mut()? = [0, low];
         }
-        let room = room.get_mut(prefix..)?;
         macro_rules! in_halves_of {
             ($size:literal) => {{
                 *room.first_chunk_mut::<$size>()? = *text.first_chunk()?;
                 *room.last_chunk_mut::<$size>()? = *text.last_chunk()?;
             }};
         }
-        if size >= 32 {
-            room.copy_from_slice(text);
-        } else if size >= 16 {
+        if size < 16 {
+            if size >= 8 { in_halves_of!(8) } else { in_halves_of!(4) }
+        } else if size <= 32 {
             in_halves_of!(16);
-        } else if size >= 8 {
-            in_halves_of!(8);
+        } else if size <= 64 {
+            in_halves_of!(32);
+        } else if size <= 126 {
+            in_halves_of!(64);
         } else {
-            in_halves_of!(4);
+            return None;
         }
-        Some(at + prefix + size)
+        Some(end)
     }
 
     /// Writes an unsigned varint in its shortest form.
@@ -289,14 +293,8 @@ impl Writer {
                 [*room, ..] = value.to_le_bytes();
                 return at + 1;
             }
-        } else if value < 0x4000 {
-            std::hint::cold_path();
-            if let Some([.., first, second]) = self.bytes.get_mut(..at + 2) {
-                [*first, *second, ..] = uvarint_bytes(value).0;
-                return at + 2;
-            }
         } else if let Some(room) = self.bytes.get_mut(..at + 8).and_then(<[u8]>::last_chunk_mut) {
-            std::hint::cold_path();
+            cold_path();
             // Write eight bytes and advance by the real size. A loop would cause branch mispredictions.
             let size;
             (*room, size) = uvarint_bytes(value);

@@ -73,7 +73,9 @@ impl Audit {
                 || one.declared.is_some()
                 || one.verdict != one.verdict.without_known()
         };
-        let differs = |one: &&Outcome| again.get(&(&*one.case, one.op)).is_some_and(|own| !has_same_details(one, own));
+        let differs = |one: &&Outcome| {
+            again.get(&(&*one.case, one.op)).is_some_and(|own| !has_same_details(one, own, self.has_same_rules))
+        };
         let mut doubts = Vec::new();
         for (outcomes, what) in [
             (Vec::from_iter(rows.outcomes.iter().filter(is_excused)), "its author's baseline or known deviations mark"),
@@ -92,7 +94,7 @@ impl Audit {
     }
 }
 
-fn has_same_details(stated: &Outcome, judged: &Outcome) -> bool {
+fn has_same_details(stated: &Outcome, judged: &Outcome, has_same_rules: bool) -> bool {
     let judged = &if stated.symptom().is_some() { judged.clone() } else { without_symptom(judged.clone(), stated) };
     let Outcome { verdict, elapsed_ms, .. } = *judged;
     // The rows of earlier releases do not compare their responses with Apache Kafka's.
@@ -102,7 +104,7 @@ fn has_same_details(stated: &Outcome, judged: &Outcome) -> bool {
     let lacks_last = matches!(lines, [Some(own), Some(all)] if all.split_last().is_some_and(|(_, rest)| rest == own));
     let is_stall = stated.symptom().is_some_and(|symptom| symptom.stall.is_some());
     let unmarked = Outcome {
-        got: if lacks_last && is_stall { judged } else { stated }.got.clone(),
+        got: if lacks_last && is_stall && !has_same_rules { judged } else { stated }.got.clone(),
         verdict,
         elapsed_ms,
         unlike_kafka,

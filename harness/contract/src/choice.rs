@@ -1,4 +1,6 @@
-//! An answer that somebody has found legal, although a case expects that of Apache Kafka. `vectors/contract/notes.toml` explains the keys.
+//! An answer that somebody has found legal, although a case expects that of Apache Kafka. `vectors/contract/freedoms.toml` explains the keys.
+
+use std::sync::LazyLock;
 
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Value as Json, json};
@@ -6,7 +8,26 @@ use serde_json::{Value as Json, json};
 use crate::class::Class;
 use crate::deviation::Deviation;
 use base::api::{self, Form};
+use base::case::bundled;
 use base::case::expect::{Matcher, Path};
+
+/// The answers that look the same to a client as those of Apache Kafka.
+pub fn choices() -> &'static [Choice] {
+    #[derive(Deserialize)]
+    struct File {
+        freedom: Vec<Freedom>,
+    }
+    #[derive(Deserialize)]
+    struct Freedom {
+        #[serde(default)]
+        choice: Vec<Choice>,
+    }
+    static ALL: LazyLock<Vec<Choice>> = LazyLock::new(|| {
+        let file: File = toml::from_str(bundled::text("contract/freedoms.toml")).expect("a test reads the file");
+        file.freedom.into_iter().flat_map(|freedom| freedom.choice).collect()
+    });
+    &ALL
+}
 
 /// One such answer.
 #[derive(Deserialize)]

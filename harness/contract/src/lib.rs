@@ -24,13 +24,12 @@ mod trials;
 use data as _;
 
 pub use answers::Answers;
-pub use choice::Choice;
+pub use choice::{Choice, choices};
 pub use class::Class;
 pub use codes::Codes;
 pub use deviation::{Deviation, Found};
 pub use dialect::{Dialect, LIMITS};
 pub use learn::Learner;
-pub use notes::choices;
 pub use place::{Exchange, Place, with_exchange};
 pub use showing::Showing;
 pub use trials::{CLIENTS, Fate, Harm, Ruling, Trials};

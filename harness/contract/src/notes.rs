@@ -5,7 +5,6 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
-use crate::choice::Choice;
 use crate::class::Class;
 use crate::deviation::Deviation;
 use base::case::bundled;
@@ -28,7 +27,6 @@ pub(crate) struct Notes {
     pub harmful: Vec<Note>,
     any_error: Vec<i16>,
     alike_errors: Vec<Vec<i16>>,
-    choice: Vec<Choice>,
 }
 
 #[derive(Deserialize)]
@@ -52,11 +50,6 @@ impl Note {
     fn covers(&self, Deviation { field, class, .. }: &Deviation) -> bool {
         self.has(*class) && self.names(field)
     }
-}
-
-/// The answers that look the same to a client as those of Apache Kafka.
-pub fn choices() -> &'static [Choice] {
-    &NOTES.choice
 }
 
 impl Notes {

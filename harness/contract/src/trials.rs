@@ -8,8 +8,9 @@ use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use show::text::listed;
 
+use crate::choice::choices;
 use crate::deviation::Deviation;
-use crate::notes::{NOTES, choices};
+use crate::notes::NOTES;
 use crate::rows_of;
 use base::case::bundled;
 

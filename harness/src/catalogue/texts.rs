@@ -128,7 +128,13 @@ impl<'t> Texts<'t> {
         let rest = rest
             .into_iter()
             .chain([sessions::FILE, "ids.txt", "invariants.toml", "preconditions.toml"].map(|file| (file, text(file))));
-        let contract = ["contract/answers.txt", "contract/codes.txt", "contract/trials.txt", "contract/notes.toml"];
+        let contract = [
+            "contract/answers.txt",
+            "contract/codes.txt",
+            "contract/trials.txt",
+            "contract/notes.toml",
+            "contract/freedoms.toml",
+        ];
         let rest = rest.chain(contract.map(|file| (file, text(file))));
         // An erratum changes certificates, and `verify` demands an equal one only if this hash is equal.
         let rest = rest.chain(base::case::bundled::texts_of_type("profiles", "toml"));

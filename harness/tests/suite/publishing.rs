@@ -99,7 +99,8 @@ fn no_public_output_tells_that_any_password_works() {
         assert!(!output.contains("This affects"), "{output}");
         assert!(output.contains("A severe fault"), "{output}");
         // The tables and rules of the specification name cases. Without a peer, they are the same in each report.
-        let is_spec = |line: &str| line.starts_with("<tr><td>A token is wrong") || line.contains("<p>Cases: <code>");
+        let is_spec =
+            |line: &str| line.starts_with("<tr><td>A token of SaslAuthenticate") || line.contains("<p>Cases: <code>");
         let lines = Vec::from_iter(output.lines().filter(|line| !is_spec(line) || line.contains("broker@unknown")));
         for told in
             ["wrong-password", "unknown-user", "expected 58", "error-hidden", "gains access", "broken by</span>"]

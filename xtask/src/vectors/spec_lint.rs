@@ -1,7 +1,8 @@
 //! Checks that the specification and the cases cover each other.
 //!
 //! - Each rule stands in the text once, and has a case or holds for every response.
-//! - Each row of a table of checks names a case that expects what the row says, or gives a reason why there is none.
+//! - Each freedom stands in the chapter of its rule.
+//! - Each row of a table of checks has a case that expects what the row says, or a reason why there is none.
 //! - Each error that clients have to handle, by `client-errors.toml`, has a row for its request.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -10,24 +11,20 @@ use serde::Deserialize;
 
 use base::case::bundled;
 use base::profile::Rule;
-use base::spec::{self, Block, Chapter};
+use base::spec::{self, Block, Chapter, Row, Statement};
 use cases::kebab;
 use kafka_conform::catalogue::Catalogue;
 
-/// The head of a table of checks.
-const HEAD: [&str; 3] = ["if", "then", "case"];
-/// How the last cell of a row starts if it gives a reason instead of a case.
+/// What stands before a reason, in place of a case.
 const NO_CASE: &str = "none: ";
 /// Any request can get it, for a fault of the broker itself.
 const ANYWHERE: &str = "UNKNOWN_SERVER_ERROR";
 
 /// A row of a table of checks.
 struct Check {
-    place: String,
+    row: Row,
     /// The APIs that the heading of its section names, or else the section's first paragraph.
     apis: Vec<String>,
-    then: String,
-    case: String,
 }
 
 /// The broker cases with each `FOLDER/SLUG`.
@@ -43,17 +40,33 @@ fn lints_of(chapters: &[Chapter], cases: &Catalogue) -> Vec<String> {
         by_name.entry(format!("{}/{}", kebab(&case.head.api), case.head.slug)).or_default().push(case);
     }
     let checks = Vec::from_iter(chapters.iter().flat_map(|chapter| checks_in(*chapter)));
-    let of_checks = checks.iter().filter_map(|check| Some(format!("{}: {}", check.place, check.lint(&by_name)?)));
-    of_rules(chapters, cases).into_iter().chain(of_checks).chain(errors_without_a_row(&checks)).collect()
+    let of_check =
+        |check: &Check| Some(format!("{}: {:?}: {}", check.row.place, check.row.condition, check.lint(&by_name)?));
+    let tables =
+        checks.chunk_by(|one, next| one.row.place == next.row.place).map(|table| (&table[0].row.place, table.len()));
+    let uneven = tables.filter(|(place, rows)| spec::cases_at(place).len() != *rows);
+    let uneven = uneven.map(|(place, rows)| format!("{place}: {} needs {rows} cases for it", spec::CASES_OF_ROWS));
+    let of_rows = uneven.chain(checks.iter().filter_map(of_check)).chain(errors_without_a_row(&checks));
+    of_rules(chapters, cases).into_iter().chain(of_rows).collect()
 }
 
 fn of_rules(chapters: &[Chapter], cases: &Catalogue) -> Vec<String> {
     let mut counts: BTreeMap<String, usize> = Rule::all().map(|rule| (rule.id.clone(), 0)).collect();
-    for statement in chapters.iter().flat_map(|chapter| chapter.statements()) {
-        *counts.entry(statement.id).or_default() += 1;
+    let mut lints = Vec::new();
+    for chapter in chapters {
+        let (blocks, statements) = (chapter.blocks(), chapter.statements());
+        for Statement { id, .. } in &statements {
+            let quotations = blocks.iter().filter_map(Block::quoted_rule).filter(|(own, _)| own == id).count();
+            *counts.entry(id.clone()).or_default() += quotations.max(1);
+        }
+        let strays =
+            blocks.iter().flat_map(Block::freedoms).filter(|(id, _)| statements.iter().all(|one| one.id != *id));
+        lints.extend(
+            strays.map(|(id, _)| format!("spec/{}: it has a freedom of {id}, but not that rule", chapter.file)),
+        );
     }
     let not_once = counts.iter().filter(|(_, count)| **count != 1);
-    let mut lints = Vec::from_iter(not_once.map(|(id, count)| format!("spec: rule {id} is stated {count} times")));
+    lints.extend(not_once.map(|(id, count)| format!("spec: rule {id} is stated {count} times")));
 
     for chapter in chapters {
         let unknown = spec::ids_in(chapter.markdown).filter(|id| Rule::named(id.as_str()).is_none());
@@ -77,15 +90,10 @@ fn checks_in(chapter: Chapter) -> Vec<Check> {
     let (mut checks, mut section, mut apis) = (Vec::new(), String::new(), Vec::new());
     for block in chapter.blocks() {
         match block {
-            Block::Heading(title) => (apis, section) = (apis_in(&title), spec::anchor(&title)),
+            Block::Heading(title) => (apis, section) = (apis_in(&title), title),
             Block::Paragraph(text) if apis.is_empty() => apis = apis_in(&text),
-            Block::Table(rows) if rows[0] == HEAD => checks.extend(rows[1..].iter().map(|row| Check {
-                place: format!("spec/{}#{section}: {:?}", chapter.file, row[0]),
-                apis: apis.clone(),
-                then: row[1].clone(),
-                case: row[2].clone(),
-            })),
-            _ => {}
+            _ => checks
+                .extend(chapter.rows_of(&section, &block).into_iter().map(|row| Check { row, apis: apis.clone() })),
         }
     }
     checks
@@ -94,7 +102,7 @@ fn checks_in(chapter: Chapter) -> Vec<Check> {
 impl Check {
     /// The name and the code of each error that the row has, as in `OFFSET_OUT_OF_RANGE (1)`.
     fn errors(&self) -> Vec<(&str, i16)> {
-        let words = Vec::from_iter(self.then.split([' ', ',']));
+        let words = Vec::from_iter(self.row.answer.split([' ', ',', '.']));
         let is_name = |word: &str| word.contains('_') && !word.contains(char::is_lowercase);
         let code = |word: &str| word.strip_prefix('(')?.strip_suffix(')')?.parse().ok();
         words.windows(2).filter(|pair| is_name(pair[0])).filter_map(|pair| Some((pair[0], code(pair[1])?))).collect()
@@ -105,12 +113,10 @@ impl Check {
         if let Some((name, code)) = errors.iter().find(|(name, code)| show::error_name((*code).into()) != Some(name)) {
             return Some(format!("{name} does not have the code {code}"));
         }
-        if self.case.starts_with(NO_CASE) {
-            return None;
-        }
+        let case = self.row.case.filter(|case| !case.starts_with(NO_CASE))?;
         let name = match self.apis.first() {
-            Some(api) if !self.case.contains('/') => format!("{}/{}", kebab(api), self.case),
-            _ => self.case.clone(),
+            Some(api) if !case.contains('/') => format!("{}/{case}", kebab(api)),
+            _ => case.to_owned(),
         };
         let Some(named) = cases.get(&name) else {
             return Some(format!("there is no case {name}: name one, or give a reason after {NO_CASE:?}"));
@@ -160,18 +166,19 @@ mod tests {
         let cases = Catalogue::select(&Selection::of(Sample::Small)).unwrap();
         assert_eq!(lints(&cases), [""; 0]);
         for (old, new, lint) in [
+            ("OFFSET_OUT_OF_RANGE (1), in that", "CORRUPT_MESSAGE (2), in that", "fetch/past-the-end does not expect"),
             (
-                "OFFSET_OUT_OF_RANGE (1) (B39) | `past-the-end`",
-                "OFFSET_OUT_OF_RANGE (1) | `at-the-end`",
-                "fetch/at-the-end does not expect",
+                "| Otherwise | The batches",
+                "| Otherwise | CORRUPT_MESSAGE (2)",
+                "fetch/records-in-order does not expect",
             ),
-            ("`records-in-order`", "`unknown-topic`", "fetch/unknown-topic does not expect"),
-            ("`records-in-order`", "`no-such-case`", "there is no case fetch/no-such-case"),
+            ("## DeleteRecords", "## DeleteTopics, or DeleteRecords", "needs 4 cases for it"),
+            ("| B36 | The first", "| B1 | The first", "it has a freedom of B1, but not that rule"),
             ("FETCH_SESSION_ID_NOT_FOUND (70)", "FETCH_SESSION_ID_NOT_FOUND (71)", "does not have the code 71"),
             ("INCONSISTENT_TOPIC_ID (103)", "An error", "no row says when Fetch gets INCONSISTENT_TOPIC_ID"),
             ("> **B36** ", "", "rule B36 is stated 0 times"),
-            ("**B36**", "**B39**", "rule B39 is stated 2 times"),
-            ("(B36)", "(B9999)", "lacks B9999"),
+            ("**B36**", "**B40**", "rule B40 is stated 2 times"),
+            ("| B36 |", "| B9999 |", "lacks B9999"),
         ] {
             let edited = |chapter: Chapter| Chapter { markdown: chapter.markdown.replace(old, new).leak(), ..chapter };
             let lints = lints_of(&Vec::from_iter(spec::chapters().into_iter().map(edited)), &cases);

@@ -12,6 +12,7 @@ use crate::cmd::{CommandResult, Exit, Failure};
 use base::output;
 use base::profile::{Edition, Profile, Rule};
 use base::rows::{Basis, Origin, Role};
+use base::spec::{self, Chapter};
 use report::render::html::link;
 
 /// Goes on under the value of a line.
@@ -45,9 +46,14 @@ fn rule(role: Role, id: &str) -> CommandResult {
     let symptoms = Vec::from_iter(rule.symptoms.iter().map(|kind| kind.sentence()));
     let is_stated = cases.iter().any(|case| matches!(case.info.basis, Some(Basis::Stated)));
     let plain = globs_of(cases.into_iter().filter(|case| !matches!(case.origin, Origin::InSettings { .. })));
+    let rows = spec::chapters().into_iter().flat_map(Chapter::rows).filter(|row| row.names(id));
+    let rows = Vec::from_iter(
+        rows.map(|row| format!("{}: {} ({})", row.section, row.condition, row.case.unwrap_or_default())),
+    );
     let lines = [
         ("free", rule.free.clone()),
         ("context", Some(rule.place.clone())),
+        ("rows", (!rows.is_empty()).then(|| rows.join(NEXT_LINE))),
         ("APIs", Some(rule.apis.join(", "))),
         ("profiles", (!profiles.is_empty()).then(|| profiles.join(", "))),
         ("cites", Some(rule.cite.join(", "))),

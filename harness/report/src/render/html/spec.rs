@@ -1,6 +1,6 @@
 //! The specification as one page. Each rule shows its checks, and the implementations that keep it and break it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 use pulldown_cmark::{Event, HeadingLevel, Tag, TagEnd, html};
@@ -12,7 +12,7 @@ use crate::summary::score::{self, Keeping, Keepings};
 use base::case::severe;
 use base::profile::{Profile, Rule};
 use base::rows::Outcome;
-use base::spec::{self, Block, Chapter};
+use base::spec::{self, Block, Chapter, Row};
 
 /// How each id of the page starts.
 pub(crate) const IDS: &str = "rules/";
@@ -104,29 +104,51 @@ fn results(
 /// The events of a chapter as a part of the page: with ids, with links within the page, and with the facts of each rule.
 fn events(chapter: Chapter, facts: &dyn Fn(&'static Rule) -> String) -> Vec<Event<'static>> {
     let raw = |html: String| Event::Html(html.into());
-    let titles = chapter.blocks().into_iter().filter_map(|block| match block {
-        Block::Heading(title) => Some(title),
-        _ => None,
-    });
-    let mut sections =
-        titles.enumerate().map(|(index, title)| if index == 0 { String::new() } else { spec::anchor(&title) });
-    let mut rules = chapter.statements().into_iter().map(|statement| Rule::named(&statement.id));
-    let (mut events, mut rule, mut is_linked) = (Vec::new(), None, false);
+    let blocks = chapter.blocks();
+    let mut titles =
+        blocks.iter().filter_map(|block| if let Block::Heading(title) = block { Some(title) } else { None });
+    let mut tables = blocks.iter().filter(|block| matches!(block, Block::Table(_)));
+    let quoted = Vec::from_iter(blocks.iter().filter_map(|block| Some(block.quoted_rule()?.0)));
+    let mut quotations = quoted.iter();
+    let start_of = |id: &str| raw(format!("<div class=\"rule\" id=\"{IDS}{id}\">"));
+    let end_of = |id: &str| raw(Rule::named(id).map(facts).unwrap_or_default() + "</div>");
+    let (mut events, mut section, mut rule, mut is_linked) = (Vec::new(), "", "", false);
+    // The rows of the current table, if it has checks, and how many of them are done.
+    let (mut rows, mut done) = (Vec::new(), 0);
     for event in chapter.events() {
         match event {
             // The page has a title of its own.
             Event::Start(Tag::Heading { level, .. }) => {
-                let id = id_of(chapter.file, &sections.next().unwrap_or_default());
-                events.push(raw(format!("<{} id=\"{id}\">", below(level))));
+                section = titles.next().map_or("", String::as_str);
+                let anchor = if level == HeadingLevel::H1 { String::new() } else { spec::anchor(section) };
+                events.push(raw(format!("<{} id=\"{}\">", below(level), id_of(chapter.file, &anchor))));
             }
             Event::End(TagEnd::Heading(level)) => events.push(raw(format!("</{}>", below(level)))),
             Event::Start(Tag::BlockQuote(_)) => {
-                rule = rules.next().flatten();
-                events.push(raw(format!("<div class=\"rule\" id=\"{IDS}{}\">", rule.map_or("", |rule| &rule.id))));
+                rule = quotations.next().unwrap_or(&"");
+                events.push(start_of(rule));
             }
-            Event::End(TagEnd::BlockQuote(_)) => events.push(raw(rule.map(facts).unwrap_or_default() + "</div>")),
-            Event::Start(Tag::Table(_)) => events.extend([raw("<div class=\"wide\">".to_owned()), event]),
-            Event::End(TagEnd::Table) => events.extend([event, raw("</div>".to_owned())]),
+            Event::End(TagEnd::BlockQuote(_)) => events.push(end_of(rule)),
+            Event::Start(Tag::Table(_)) => {
+                (rows, done) = (tables.next().map(|table| chapter.rows_of(section, table)).unwrap_or_default(), 0);
+                events.extend([raw("<div class=\"wide\">".to_owned()), event]);
+            }
+            Event::End(TagEnd::TableHead) if !rows.is_empty() => {
+                events.extend([raw("<th>case</th>".to_owned()), event])
+            }
+            Event::End(TagEnd::TableRow) if let Some(row) = rows.get(done) => {
+                let case = Event::Text(row.case.unwrap_or_default().into());
+                events.extend([raw("<td class=\"case\">".to_owned()), case, raw("</td>".to_owned()), event]);
+                done += 1;
+            }
+            Event::End(TagEnd::Table) => {
+                events.extend([event, raw("</div>".to_owned())]);
+                // A rule that has only rows gets its facts below them.
+                for id in BTreeSet::from_iter(rows.iter().flat_map(Row::stated).filter(|id| !quoted.contains(id))) {
+                    let title = raw(format!("<p><strong>{id}</strong> is in the table.</p>"));
+                    events.extend([start_of(id), title, end_of(id)]);
+                }
+            }
             Event::Start(Tag::Link { dest_url, .. }) => {
                 let (file, section) = dest_url.split_once('#').unwrap_or((&dest_url, ""));
                 // The other files of the repository are not on the page.

@@ -7,6 +7,8 @@
 //   ids, lower leader epochs, and no records. The client may report that and stop.
 // - `cluster-retired`: The open connections lead to a cluster that only asks for a new bootstrap. New ones work.
 // - `gone-in-finish`: The cluster is gone for good when the application closes its producer in an orderly way.
+// - `keyless-beside-...`: One of two partitions has no leader for good, or one that Metadata does not list. The records
+//   have no key, so the other partition can take them all.
 
 use messages::owned::{FetchRequest, MetadataRequest, ProduceRequest, Request as _};
 
@@ -14,13 +16,13 @@ use super::changes::watchful;
 use super::damage::Damage;
 use super::fault::Lasts;
 use super::plan::Step::{Change as Undergo, *};
-use super::plan::{Due, Plan};
+use super::plan::{Due, Plan, Who};
 use super::settings::MOVED;
 use super::troubles::{self, REQUEST_TIMEOUT_MS};
 use super::works::Work;
 use super::{About, SessionCase, errors, faults};
 use crate::server::model::Change::{
-    LoseConnections, MoveLeaders, ReplaceCluster, RetireConnections, StartAll, StopAll,
+    self, Leaderless, LoseConnections, MoveLeaders, ReplaceCluster, RetireConnections, StartAll, StopAll, Unlist,
 };
 use base::peer::session::Feature;
 use base::rows::Level;
@@ -83,10 +85,23 @@ fn of_last_close(work: Work) -> SessionCase {
     work.case(&About::new(ProduceRequest::API, "guide:network"), told, plan)
 }
 
+/// A partitioner may ignore leaders by design, so this is a `should`.
+fn of_lost_partition((slug, change, what): (&str, Change, &str)) -> SessionCase {
+    let plan = Plan { steps: vec![Undergo(change), Open(Who::Producer), SendAnywhere], ..Work::Producer.blank() };
+    let requires = format!("A producer gives records without a key to other partitions, if one {what}.");
+    let about = About::new(MetadataRequest::API, "guide:partitioning-and-bootstrapping");
+    about.case(("producer", &format!("keyless-beside-{slug}")), requires, plan).at_level(Level::Should)
+}
+
 pub fn cases() -> Vec<SessionCase> {
     let vanish = [Work::Producer].into_iter().chain(MOVED).map(of_lost_connections);
     let replaced = [Work::Producer, Work::Idempotent, Work::Consumer, Work::Group].map(of_another_cluster);
     let closes = [Work::Producer, Work::Idempotent].map(of_last_close);
     let retired = [Work::Producer, Work::Consumer].map(of_retired_cluster);
-    vanish.chain(replaced).chain(retired).chain(closes).map(SessionCase::always).chain(of_damage()).collect()
+    let lost = [
+        ("leaderless", Leaderless(1), "has no leader"),
+        ("leader-unlisted", Unlist(Some(2)), "has a leader that Metadata does not list"),
+    ];
+    let all = vanish.chain(replaced).chain(retired).chain(closes).chain(lost.map(of_lost_partition));
+    all.map(SessionCase::always).chain(of_damage()).collect()
 }

@@ -276,8 +276,10 @@ impl Walk<'_> {
             }
             Change(change) => self.change(change),
             Pause(time) => check_time(time),
-            Send | SendTo(_) | SendKeys if has_transactions => bail!("this work sends records only in \"transact\""),
-            Send | SendKeys | Flush => self.need_open(Who::Producer),
+            Send | SendTo(_) | SendKeys | SendAnywhere if has_transactions => {
+                bail!("this work sends records only in \"transact\"")
+            }
+            Send | SendKeys | SendAnywhere | Flush => self.need_open(Who::Producer),
             SendTo(partition) => self.need_open(Who::Producer).and_then(|()| self.need_partition(partition)),
             Transact(transaction) | TransactUnflushed(transaction) => {
                 ensure!(has_transactions, "this work has no transactions");

@@ -289,6 +289,7 @@ impl Player<'_> {
             Step::Send => self.send(0..self.partitions())?,
             Step::SendTo(partition) => self.send_to(partition)?,
             Step::SendKeys => self.send_keys()?,
+            Step::SendAnywhere => self.send_anywhere()?,
             Step::Flush => _ = self.results_of("flush")?,
             Step::Finish => _ = self.results_of("finish")?,
             Step::Transact(transaction) => self.transact(transaction)?,

@@ -41,6 +41,8 @@ pub enum Step {
     SendTo(i32),
     /// Sends each key of the partitioner's case twice, without a partition.
     SendKeys,
+    /// Sends and flushes rounds of records without a key or a partition, until one fails or a partitioner has chosen many times.
+    SendAnywhere,
     Flush,
     Transact(Transaction),
     /// The suite writes a batch of three records to each partition.

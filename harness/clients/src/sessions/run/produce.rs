@@ -19,10 +19,13 @@ use base::peer::session::{Feature, Flushed, NoValue, Produced};
 impl Player<'_> {
     /// Returns the key and the value of a new record. One of the two tells it from all others.
     pub(super) fn new_record(&mut self) -> (Option<String>, Option<String>) {
-        self.records += 1;
-        let (number, width) = (self.records, self.volume.bytes);
-        let value = format!("{:.<width$}", format!("value{number}"));
+        let (value, number) = (self.new_value(self.volume.bytes), self.records);
         ((number % 5 != 2).then(|| format!("key{number}")), (number % 5 != 4).then_some(value))
+    }
+
+    fn new_value(&mut self, bytes: usize) -> String {
+        self.records += 1;
+        format!("{:.<bytes$}", format!("value{}", self.records))
     }
 
     pub(super) fn send(&mut self, partitions: Range<i32>) -> Result<(), Over> {
@@ -42,11 +45,24 @@ impl Player<'_> {
     }
 
     pub(super) fn send_keys(&mut self) -> Result<(), Over> {
-        let records = partitioner::keys().map(|key| {
-            self.records += 1;
-            Sent { partition: None, key: Some(key), value: Some(format!("value{}", self.records)) }
-        });
-        let records = records.collect();
+        self.send_by_key(partitioner::keys().map(Some), 0)
+    }
+
+    /// A sticky partitioner chooses again after 10 ms, or after at most 64 KiB.
+    pub(super) fn send_anywhere(&mut self) -> Result<(), Over> {
+        for _ in 0..16 {
+            self.send_by_key(std::iter::repeat_n(None, 3), 24_000)?;
+            if !self.results_of("flush")? {
+                break;
+            }
+            pause(Duration::from_millis(15));
+        }
+        Ok(())
+    }
+
+    /// Lets the library choose the partitions.
+    fn send_by_key(&mut self, keys: impl Iterator<Item = Option<String>>, bytes: usize) -> Result<(), Over> {
+        let records = keys.map(|key| Sent { partition: None, key, value: Some(self.new_value(bytes)) }).collect();
         self.hand_over(records)
     }
 

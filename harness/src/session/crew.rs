@@ -4,6 +4,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use rustix::process::{Resource, getrlimit};
+
 use super::{Session, one_line, others_go_on};
 use base::interrupt::pause;
 use base::parallel::{cores, has_idle_core, in_parts, locked};
@@ -11,8 +13,10 @@ use base::peer::process::MEMORY_LIMIT;
 use base::peer::{Adapter, is_holding_back};
 use base::system;
 
-/// The most processes. Each runs one case at a time.
-const MOST: usize = 40;
+/// The most processes. Each runs one case at a time. On two cores, more make a run slower.
+const MOST: usize = 64;
+/// The sockets and pipes that the suite needs for one case.
+const FILES_OF_A_CASE: usize = 40;
 /// The time between two looks at the load, in which a case that was let in starts to add to it.
 const LOOK: Duration = Duration::from_millis(15);
 
@@ -69,6 +73,8 @@ struct Queue<'q, T> {
     /// The same for those that have not started.
     outer_gate: Mutex<()>,
     steady: usize,
+    /// No spare process starts while less is available.
+    least_memory: u64,
     processes: Mutex<Vec<Doing>>,
 }
 
@@ -105,7 +111,8 @@ impl<T> Queue<'_, T> {
     fn has_for_new_spare(&self, process: usize, count: usize) -> bool {
         self.note(process, Doing::Nothing);
         let _gate = locked(&self.outer_gate);
-        self.has_when(process, count, || self.has_room() && !has_one_waiting(&locked(&self.processes)))
+        let has_memory = || system::available_memory() >= Some(self.least_memory);
+        self.has_when(process, count, || !has_one_waiting(&locked(&self.processes)) && self.has_room() && has_memory())
     }
 
     fn note(&self, process: usize, doing: Doing) {
@@ -126,8 +133,11 @@ impl<T: Sync> Crew<'_, T> {
         start: impl Fn() -> anyhow::Result<Adapter> + Sync,
         judge: impl Fn(&mut Adapter, &T) + Sync,
     ) -> anyhow::Result<Option<String>> {
-        // Each spare process may fill its memory cap.
-        let spare = system::available_memory().map_or(0, |left| left / MEMORY_LIMIT) as usize;
+        // Half of the spare processes may fill their memory caps at once. Beyond that, the system ends those first.
+        let memory = system::available_memory().unwrap_or_default();
+        let spare = (2 * memory / MEMORY_LIMIT) as usize;
+        let files = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |files| files as usize);
+        let spare = spare.min((files / FILES_OF_A_CASE).saturating_sub(self.steady));
         let processes = MOST.min(self.steady + spare).min(self.cases.len().div_ceil(self.worth_a_process));
         let queue = Queue {
             cases: self.cases,
@@ -136,6 +146,7 @@ impl<T: Sync> Crew<'_, T> {
             gate: Mutex::new(()),
             outer_gate: Mutex::new(()),
             steady: self.steady,
+            least_memory: memory / 2,
             processes: Mutex::new(vec![Doing::Starting; processes]),
         };
         let at_work = AtomicUsize::new(self.steady.min(processes));

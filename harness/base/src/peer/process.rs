@@ -262,12 +262,12 @@ fn id(child: &Child) -> Pid {
     Pid::from_child(child)
 }
 
-/// Lets the suite and its peers open as many files as on Linux. macOS allows 256, and connections beyond that would fail.
+/// Lets the suite open the connections of many sessions at once. By default, macOS allows 256 files, and Linux 1,024.
 fn allow_open_files() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    const AS_ON_LINUX: u64 = 1024;
+    const ENOUGH: u64 = 4096;
     let limit = getrlimit(Resource::Nofile);
-    let wanted = limit.maximum.map_or(AS_ON_LINUX, |maximum| maximum.min(AS_ON_LINUX));
+    let wanted = limit.maximum.map_or(ENOUGH, |maximum| maximum.min(ENOUGH));
     if limit.current.is_some_and(|current| current < wanted) {
         let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit });
     }

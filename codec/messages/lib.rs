@@ -105,8 +105,10 @@ pub fn elements<T>(
     elements: &[T],
     write: impl Fn(&mut Writer, usize, &T) -> Written,
 ) -> Written {
-    for (index, element) in elements.iter().enumerate() {
-        at = write(out, at, element).map_err(|error| error.in_element(index))?;
+    let mut rest = elements.iter();
+    while let Some(element) = rest.next() {
+        // Only an error needs the index, so the loop counts nothing.
+        at = write(out, at, element).map_err(|error| error.in_element(elements.len() - rest.len() - 1))?;
     }
     Ok(at)
 }

@@ -318,10 +318,11 @@ impl Writer {
     /// Writes a string with a compact or int16 length prefix.
     #[inline(always)]
     pub fn text<const COMPACT: bool>(&mut self, at: usize, text: &[u8]) -> Written {
-        match self.usual_text::<COMPACT>(at, text) {
-            Some(end) => Ok(end),
-            None => self.other_text::<COMPACT>(at, text),
+        if let Some(end) = self.usual_text::<COMPACT>(at, text) {
+            return Ok(end);
         }
+        cold_path();
+        self.other_text::<COMPACT>(at, text)
     }
 
     #[inline(never)]

@@ -28,11 +28,6 @@ pub fn runnable_threads() -> Option<usize> {
     on_linux!(Some(LoadAverage::current().ok()?.cur as usize))
 }
 
-/// How many threads the machine has.
-pub fn threads() -> Option<usize> {
-    on_linux!(Some(LoadAverage::current().ok()?.max as usize))
-}
-
 /// The resident memory of a process in bytes.
 pub fn resident_memory(pid: i32) -> Option<u64> {
     on_linux!(Some(Process::new(pid).ok()?.status().ok()?.vmrss? << 10))

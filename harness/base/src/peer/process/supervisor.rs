@@ -39,9 +39,6 @@ const LOG_LIMIT: u64 = 256 << 20;
 const MEMORY_OF_ANY: u64 = 1 << 20;
 /// How often memory use is checked.
 const LOOK: Duration = Duration::from_millis(100);
-/// How often a peer's processes are listed, which costs more. That happens at once if the machine gains so many threads.
-const CENSUS: Duration = Duration::from_millis(500);
-const SURGE: usize = 100;
 /// How much of a peer's standard error is kept.
 const WORDS_KEPT: usize = 4096;
 /// How long to wait for EOF on a peer's standard error after all its processes have exited.
@@ -203,7 +200,7 @@ fn children(pid: i32) -> io::Result<Vec<i32>> {
 /// Returns 0 when the suite exits or asks to kill the peer. Returns the peer's memory use in bytes when it exceeds the
 /// cap. Meanwhile, keeps the log from filling the disk.
 fn watch(mut suite: UnixStream, log: Option<&fs::File>, limit: Option<u64>) -> u64 {
-    let (mut pause, mut family) = (LOOK, None::<Family>);
+    let mut pause = LOOK;
     loop {
         let _ = suite.set_read_timeout(Some(pause));
         match suite.read(&mut [0]) {
@@ -223,8 +220,7 @@ fn watch(mut suite: UnixStream, log: Option<&fs::File>, limit: Option<u64>) -> u
             continue;
         }
         let started = Instant::now();
-        family.take_if(|family| family.is_outdated());
-        let taken = family.get_or_insert_with(Family::list).memory_taken(limit);
+        let taken = memory_taken(limit);
         if taken > limit {
             return taken;
         }
@@ -233,42 +229,20 @@ fn watch(mut suite: UnixStream, log: Option<&fs::File>, limit: Option<u64>) -> u
     }
 }
 
-/// The descendants of this process at some time.
-struct Family {
-    members: Vec<i32>,
-    listed: Instant,
-    /// Those of the whole machine at that time.
-    threads: usize,
-}
-
-impl Family {
-    fn list() -> Family {
-        let threads = system::threads().unwrap_or_default();
-        let mut members = children(getpid().as_raw_nonzero().get()).unwrap_or_default();
-        let mut next = 0;
-        while let Some(&member) = members.get(next) {
-            members.extend(children(member).unwrap_or_default());
-            next += 1;
-        }
-        // A process may be listed twice if its parent thread exits during the scan.
-        members.sort_unstable();
-        members.dedup();
-        Family { members, listed: Instant::now(), threads }
+/// The resident memory of all descendants in bytes. Above `limit`, measures again and counts shared pages once.
+fn memory_taken(limit: u64) -> u64 {
+    let mut family = children(getpid().as_raw_nonzero().get()).unwrap_or_default();
+    let mut next = 0;
+    while let Some(&member) = family.get(next) {
+        family.extend(children(member).unwrap_or_default());
+        next += 1;
     }
-
-    fn is_outdated(&self) -> bool {
-        self.listed.elapsed() >= CENSUS || system::threads().is_none_or(|now| now > self.threads + SURGE)
-    }
-
-    /// Their resident memory in bytes. Above `limit`, lists and measures them again, and counts shared pages once.
-    fn memory_taken(&self, limit: u64) -> u64 {
-        let taken = self.sum(resident);
-        if taken > limit && self.members.len() > 1 { Family::list().sum(proportional) } else { taken }
-    }
-
-    fn sum(&self, of: fn(i32) -> u64) -> u64 {
-        self.members.iter().map(|&member| of(member).max(MEMORY_OF_ANY)).sum()
-    }
+    // A process may be listed twice if its parent thread exits during the scan.
+    family.sort_unstable();
+    family.dedup();
+    let sum = |of: fn(i32) -> u64| -> u64 { family.iter().map(|&member| of(member).max(MEMORY_OF_ANY)).sum() };
+    let taken = sum(resident);
+    if taken > limit && family.len() > 1 { sum(proportional) } else { taken }
 }
 
 /// Resident memory of a process in bytes.

@@ -1,11 +1,11 @@
 name: Kafka protocol conformance
-description: Judges a Kafka codec, broker or client, with the bytes that prove it.
+description: Judges a Kafka codec, broker, client or application, with the bytes that prove it.
 inputs:
   role:
-    description: The role to judge (codec, client or broker)
+    description: The role to judge (codec, client, broker or app)
     required: true
   target:
-    description: The broker's HOST:PORT, or the command that starts the adapter
+    description: The broker's HOST:PORT, or the command that starts the adapter or the application
     required: true
   profile:
     description: The profiles to certify, such as `core@2027.3` or `core@2027.3, transactions`. Without an edition, an upgrade may add tests. The step fails unless the peer is conformant to each, or `options` has --exit-by-baseline

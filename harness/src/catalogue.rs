@@ -294,6 +294,7 @@ impl Catalogue {
     /// The description of each case, by id.
     pub fn infos(&self) -> BTreeMap<String, CaseInfo> {
         let mut infos = BTreeMap::from_iter(self.list_with_load().into_iter().map(|case| (case.id, case.info)));
+        infos.extend(crate::app::situations::infos());
         for (case, events) in
             self.brokers.iter().map(|case| (case, case.events())).filter(|(_, all)| *all != Default::default())
         {

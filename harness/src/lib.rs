@@ -1,5 +1,6 @@
 //! The conformance suite: cases, judges, peers and reports. The binary `kafka-conform` is a thin shell around it.
 
+mod app;
 pub mod catalogue;
 pub mod cmd;
 pub mod codecs;

@@ -9,7 +9,7 @@ pub(crate) mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::net::{IpAddr, Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _};
+use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, RwLock};
 use std::thread;
@@ -24,7 +24,7 @@ use base::secrets::Secrets;
 use base::wire::frame::LARGEST_FORWARDED;
 use brokers::each_leaf;
 use brokers::judge::invariants::Watcher;
-use brokers::run::Access;
+use brokers::run::{Access, Target};
 use conversation::{Advertised, Conversation, Heard};
 use limits::{BROKERS, HELD, LAST_WORDS, READ};
 use probe::Unreachable;
@@ -106,6 +106,12 @@ impl Event {
 /// A callback for every event. It is called from several threads.
 pub type Listener = Box<dyn Fn(Event) + Send + Sync>;
 
+/// Decides what may pass between a client and its broker.
+pub(crate) trait Gate: Send + Sync {
+    /// Returns the frame to forward. `None` ends the connection.
+    fn pass(&self, connection: usize, by_client: bool, frame: &[u8]) -> Option<Vec<u8>>;
+}
+
 /// A running proxy. Dropping it stops the proxy and closes all its connections.
 pub struct Proxy {
     shared: Arc<Shared>,
@@ -139,6 +145,7 @@ struct Shared {
     at_work: Mutex<()>,
     stop: AtomicBool,
     tamper: OnceLock<faults::Tamper>,
+    gate: OnceLock<Arc<dyn Gate>>,
     watcher: Arc<Watcher>,
 }
 
@@ -173,6 +180,7 @@ impl Proxy {
             at_work: Mutex::default(),
             stop: AtomicBool::new(false),
             tamper: OnceLock::new(),
+            gate: OnceLock::new(),
             watcher: Arc::default(),
         });
         let address = shared.listen(listen, (host.to_owned(), port))?;
@@ -181,6 +189,19 @@ impl Proxy {
         let names = std::iter::once(host.to_owned()).chain(others).map(|host| ((host, port), address.port()));
         locked(&shared.brokers).extend(names);
         Ok(Proxy { shared, address })
+    }
+
+    /// Listens on a free port of 127.0.0.1 for clients of a broker under test.
+    pub(crate) fn before(target: &Target, keeps_frames: bool, listener: Listener) -> anyhow::Result<Proxy> {
+        let Some(address) = target.addresses.first() else { anyhow::bail!("the broker has no address") };
+        let host = target.host.clone().unwrap_or_else(|| address.ip().to_string());
+        let (broker, listen) = ((&*host, address.port()), (Ipv4Addr::LOCALHOST, 0).into());
+        Ok(Proxy::start(target.access.clone(), definitions::bundled(), broker, listen, keeps_frames, listener)?)
+    }
+
+    /// From now on, only whole frames pass, and only through `gate`.
+    pub(crate) fn guard(&self, gate: Arc<dyn Gate>) {
+        let _ = self.shared.gate.set(gate);
     }
 
     /// Returns the address that the proxy listens on.
@@ -329,6 +350,7 @@ impl Shared {
         event(What::Opened, Vec::new());
         let connection = Connection {
             shared: self,
+            number,
             own: own.ip(),
             upstream,
             conversation: Mutex::new(Conversation::new(advertised, self.watcher.clone(), number, broker_address)),
@@ -468,6 +490,7 @@ fn connected(host: &str, port: u16) -> io::Result<(TcpStream, SocketAddr)> {
 
 struct Connection<'c> {
     shared: &'c Arc<Shared>,
+    number: usize,
     /// The local address that the client connected to. Rewritten broker addresses use it too.
     own: IpAddr,
     /// The host and port of the broker.
@@ -508,7 +531,9 @@ impl Connection<'_> {
         // A failed write means that the receiver has closed.
         let _ = self.client_ended_first.set(by_client == ended);
         ended.then(|| {
-            let _ = to.write_all(&buffer);
+            if self.shared.gate.get().is_none() {
+                let _ = to.write_all(&buffer);
+            }
             buffer.len()
         })
     }
@@ -522,13 +547,15 @@ impl Connection<'_> {
         mut to: &TcpStream,
         by_client: bool,
     ) -> io::Result<usize> {
-        let mut done = 0;
+        let (gate, mut done) = (self.shared.gate.get(), 0);
         loop {
             let rest = &buffer[done..];
             if self.is_lost.load(Ordering::Relaxed) {
                 *unread = usize::MAX;
             }
-            if *unread > 0 && !rest.is_empty() {
+            if *unread > 0 && gate.is_some() {
+                return Err(ErrorKind::ConnectionAborted.into());
+            } else if *unread > 0 && !rest.is_empty() {
                 let count = rest.len().min(*unread);
                 to.write_all(&rest[..count])?;
                 (self.event)(What::Unread { by_client, count }, Vec::new());
@@ -538,7 +565,11 @@ impl Connection<'_> {
             }
             match split_frame(rest, LARGEST_FORWARDED) {
                 Ok(Some((frame, _))) => {
-                    let Some(other) = self.hear(frame, by_client) else { continue };
+                    let Some(mut other) = self.hear(frame, by_client) else { continue };
+                    if let Some(gate) = gate {
+                        let passed = gate.pass(self.number, by_client, other.as_deref().unwrap_or(frame));
+                        other = Some(passed.ok_or(ErrorKind::ConnectionAborted)?);
+                    }
                     let tamper = self.shared.tamper.get().filter(|_| by_client);
                     let fate = tamper.map_or(Fate::Pass, |tamper| tamper(frame, self.upstream));
                     fate.forward(other.as_deref().unwrap_or(frame), from, to)?;
@@ -604,6 +635,11 @@ impl Connection<'_> {
         let answer = heard.message.as_ref().filter(|_| !by_client);
         let other = answer.and_then(|message| addresses::replaced(message, &mut replace));
         let bypass = |detail| Remark { detail, ..Remark::unchecked("clients reach a node without the proxy") };
+        // That address would lead past the gate.
+        if unserved.is_some() && self.shared.gate.get().is_some() {
+            self.is_lost.store(true, Ordering::Relaxed);
+            return None;
+        }
         heard.remarks.extend(unserved.map(bypass));
         let bytes = if self.shared.keeps_frames { self.shared.without_secrets(&heard, frame) } else { Vec::new() };
         drop(at_work);

@@ -378,6 +378,7 @@ impl<'a> Session<'a> {
             Role::Codec => self.vectors().count(),
             Role::Broker => brokers::checks(self).count(),
             Role::Client => self.client_cases().count() + self.session_cases().count(),
+            Role::App => 0,
         }
     }
 
@@ -442,6 +443,7 @@ impl<'a> Session<'a> {
                     schedule.judge_started(peer).inspect(|_| offers = schedule.offers())
                 }
                 Role::Client => peer.launch().and_then(|launch| self.judge_client(candidate, launch, &bar)),
+                Role::App => Err(anyhow::anyhow!("only `certify app` runs an application")),
             },
         };
         bar.finish_and_clear();
@@ -506,7 +508,7 @@ impl<'a> Session<'a> {
         let given_up = match role {
             Role::Codec => self.judge_codec(&candidate, launch, &bar, 1)?,
             Role::Client => self.judge_client(&candidate, launch, &bar)?,
-            Role::Broker => unreachable!("a broker is reached by its address"),
+            Role::Broker | Role::App => unreachable!("it has no adapter"),
         };
         bar.finish_and_clear();
         self.recorder.peer(Peer { why: given_up, ..row }, self.stopped());

@@ -4,7 +4,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The format that this release writes. It reads all earlier ones.
-pub const CURRENT: u64 = 17;
+pub const CURRENT: u64 = 18;
 
 /// The key `format` of a stored file. It is written as [`CURRENT`], and a higher number cannot be read. A file may lack the key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

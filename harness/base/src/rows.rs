@@ -252,6 +252,8 @@ pub enum Role {
     Broker,
     /// A client library.
     Client,
+    /// A program that uses a client.
+    App,
 }
 
 impl Role {
@@ -261,6 +263,7 @@ impl Role {
             Role::Codec => "codec",
             Role::Broker => "broker",
             Role::Client => "client",
+            Role::App => "app",
         }
     }
 }
@@ -471,7 +474,7 @@ pub struct Outcome {
     /// Where a broker's responses to the steps are unlike Apache Kafka's, whatever the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unlike_kafka: Vec<Unlike>,
-    /// The operations that prove an anomaly of `stress`.
+    /// The operations that prove an anomaly of `stress`, or the fault of an application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub story: Option<Box<Story>>,
     /// The judgement of a fault that did not recur.
@@ -569,6 +572,7 @@ impl Outcome {
             .map(|frame| Frame { bytes: secrets.blanked(frame.bytes), note: text(frame.note), ..frame })
             .collect();
         let log = self.log.into_iter().map(text).collect();
+        self.story.iter_mut().for_each(|story| story.map_texts(text));
         Outcome { at, want, got, detail: self.detail.map(text), first, frames, log, ..self }
     }
 

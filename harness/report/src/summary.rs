@@ -10,6 +10,7 @@ pub mod profiles;
 pub(crate) mod ranking;
 pub(crate) mod score;
 pub mod selection;
+pub(crate) mod situations;
 pub(crate) mod stages;
 pub(crate) mod state;
 pub mod success;

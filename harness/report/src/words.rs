@@ -93,6 +93,7 @@ pub fn plural(role: Role) -> &'static str {
         Role::Codec => "Codecs",
         Role::Broker => "Brokers",
         Role::Client => "Clients",
+        Role::App => "Applications",
     }
 }
 
@@ -111,7 +112,13 @@ pub fn place(outcome: &Outcome) -> Option<String> {
 
 /// The command that repeats the case of `outcome` against its `peer`. `program` is the path or name of this program.
 pub fn replay(program: &str, outcome: &Outcome, peer: &Peer) -> String {
-    if let Some(story) = &outcome.story {
+    if outcome.role == Role::App {
+        return certify(
+            program,
+            peer,
+            &format!("--case {}", quote(outcome.case.rsplit('/').next().unwrap_or_default())),
+        );
+    } else if let Some(story) = &outcome.story {
         return format!("{program} stress{}", options(&story.repeat));
     }
     let case = format!("--case {}", quote(&outcome.case));

@@ -30,8 +30,8 @@ fn collect(command: &Command, matches: &ArgMatches, private: &mut Arguments) {
             continue;
         };
         let values = Vec::from_iter(values.map(|value| value.to_string_lossy().into_owned()));
-        match (["FILE", "DIR", "REPORT", "USER", "COMMAND"].into_iter().find(|kind| name == kind), argument.get_long())
-        {
+        let kinds = ["FILE", "DIR", "REPORT", "USER", "COMMAND", "TEMPLATE", "TOPIC"];
+        match (kinds.into_iter().find(|kind| name == kind), argument.get_long()) {
             (Some(kind), Some(long)) => private.options.extend([(format!("--{long}"), kind)]),
             (Some(kind), None) => private.has_program |= kind == "COMMAND",
             _ if name.contains("HOST:PORT") => {

@@ -1,15 +1,16 @@
-//! `certify`: judges one codec, client or broker, be it the user's own or a bundled one.
+//! `certify`: judges one codec, client, broker or application, be it the user's own or a bundled one.
 
 use super::job::{self, Bundled, JobArgs, OwnAdapter, OwnBroker, OwnerArgs, TermArgs};
 use super::like::Like;
 use super::side::{is_address, named};
-use super::{Adapters, CommandResult};
+use super::{Adapters, CommandResult, certify_app};
 use base::output;
 use base::rows::Role;
 
-/// Judge one codec, client or broker, and write a report.
+/// Judge one codec, client, broker or application, and write a report.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
+  kafka-conform certify app -- python3 invoices.py
   kafka-conform certify codec -- ./my-adapter
   kafka-conform certify client -- python3 my_adapter.py
   kafka-conform certify client --like acme.zip -- python3 my_adapter.py
@@ -47,6 +48,8 @@ enum What {
     Client(ClientArgs),
     /// Judge a bundled broker, the one at HOST:PORT, or the one that --start starts
     Broker(Box<BrokerArgs>),
+    /// Test whether your unmodified program loses records, and whether it runs on a broker
+    App(Box<certify_app::Args>),
 }
 
 #[derive(clap::Args)]
@@ -94,6 +97,7 @@ pub(super) fn run_sample(mut args: Args) -> CommandResult {
     match &mut args.what {
         What::Codec(args) | What::Client(ClientArgs { adapter: args, .. }) => args.terms.is_sample = true,
         What::Broker(args) => args.terms.is_sample = true,
+        What::App(_) => {}
     }
     run(args)
 }
@@ -107,6 +111,7 @@ pub fn run(Args { adapters, what }: Args) -> CommandResult {
             adapter(args, Role::Client, &adapters)
         }
         What::Broker(args) => broker(*args, &adapters),
+        What::App(args) => certify_app::run(*args),
     }
 }
 

@@ -20,6 +20,7 @@ mod baseline;
 pub mod broker;
 mod causes;
 mod certify;
+mod certify_app;
 pub mod compare;
 pub mod decode;
 pub mod diff_brokers;

@@ -335,6 +335,7 @@ impl<'c> Judge<'c> {
                 let found = of_call.or(self.sessions.get(&done.case).map(|(case, version)| (&case.head, version)));
                 found.map(|(head, version)| head.subject(protocol, *version, done.op))
             }
+            Role::App => None,
         }
     }
 
@@ -383,6 +384,7 @@ impl<'c> Judge<'c> {
                 let case = earlier.unwrap_or(case);
                 read(done, &case.head.sends, |record| clients::calls::judge(protocol, case, version, &record))
             }
+            Role::App => anyhow::bail!("no run of an application is recorded"),
         }
     }
 }

@@ -11,6 +11,11 @@ const COMMANDS: &[(&str, &str, &str)] = &[
     ("adapter new", "*", "--role client --language python"),
     ("broker", "*", "--listen 9092 --topic orders"),
     (
+        "certify app",
+        "record samples outputs exactly-once like broker allow-writes case baseline out",
+        "-- python3 invoices.py",
+    ),
+    (
         "certify broker",
         "start allow-writes profile fail-fast bundle name broker-version config baseline case out",
         "127.0.0.1:9092 --allow-writes --profile core",

@@ -48,13 +48,17 @@ pub(super) fn is_address(text: &str) -> bool {
     text.contains(':')
 }
 
+/// Resolves the address of a running broker.
+pub(super) fn at_address(text: &str, options: &Options) -> Result<Target, Failure> {
+    let (host, addresses) = resolved(text)?;
+    let access = Access::new(options.clone(), &host).map_err(Failure::usage)?;
+    Ok(Target { host: Some(host), access, run_id: Some(new_run_id()), ..Target::new(addresses, text) })
+}
+
 /// Starts a broker from its manifest, or resolves the address of a running broker.
 fn side(text: &str, options: &Options, adapters: &Adapters) -> Result<Side, Failure> {
     if is_address(text) {
-        let (host, addresses) = resolved(text)?;
-        let access = Access::new(options.clone(), &host).map_err(Failure::usage)?;
-        let target = Target { host: Some(host), access, run_id: Some(new_run_id()), ..Target::new(addresses, text) };
-        return Ok(Side { target, started: None, running: None });
+        return Ok(Side { target: at_address(text, options)?, started: None, running: None });
     }
     let peer = &built(text, Role::Broker, adapters)?;
     let started = peer::Broker::start(peer)?;
@@ -79,7 +83,7 @@ pub(super) fn named(text: &str, role: Role, adapters: &Adapters) -> Result<Candi
             let unknown = Failure::unknown(role.name(), &text, names.iter().map(String::as_str)).error;
             let own = match role {
                 Role::Broker => "give HOST:PORT, such as 127.0.0.1:9092",
-                Role::Codec | Role::Client => "give its command after `--`",
+                Role::Codec | Role::Client | Role::App => "give its command after `--`",
             };
             Err(Failure::usage(format!("{unknown}. For your own, {own}")))
         }

@@ -338,7 +338,9 @@ fn confirmed(peer: &Peer) -> Result<Vec<String>, Failure> {
             "HOST:PORT [OPTIONS]",
         ),
         Role::Broker => ("connects to the address that the bundle names, with its options", "HOST:PORT [OPTIONS]"),
-        Role::Codec | Role::Client => ("starts a program that the bundle names, with your rights", "COMMAND"),
+        Role::Codec | Role::Client | Role::App => {
+            ("starts a program that the bundle names, with your rights", "COMMAND")
+        }
     };
     if std::io::stdin().is_terminal() && std::io::stderr().is_terminal() && shown.len() <= CONFIRMED {
         output::tell(format_args!("It {what}. Type yes to run it:"));

@@ -51,11 +51,7 @@ impl Traffic {
             }
             noted.push(event);
         });
-        let Some(address) = target.addresses.first() else { anyhow::bail!("the broker has no address") };
-        let host = target.host.clone().unwrap_or_else(|| address.ip().to_string());
-        let (broker, listen) = ((&*host, address.port()), (Ipv4Addr::LOCALHOST, 0).into());
-        let proxy = Proxy::start(target.access.clone(), definitions::bundled(), broker, listen, true, listener)?;
-        Ok(Traffic { proxy, noted })
+        Ok(Traffic { proxy: Proxy::before(target, true, listener)?, noted })
     }
 
     /// Where a client connects.

@@ -43,7 +43,7 @@ const LAYERS: [(&str, &str); 7] = [
     ("harness/brokers/src", "stress *"),
     ("harness/clients/src", "server *"),
     ("harness/report/src", "*"),
-    ("harness/src", "codecs catalogue proxy interop record session stress explorer tester cmd lib main"),
+    ("harness/src", "codecs proxy app catalogue interop record session stress explorer tester cmd lib main"),
     ("xtask/src", "contract coverage faults known vectors lib main"),
 ];
 

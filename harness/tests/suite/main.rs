@@ -4,6 +4,7 @@ mod adapter;
 mod advice;
 mod apache_kafka;
 mod applications;
+mod apps;
 mod architecture;
 mod baselines;
 mod batches;

@@ -84,6 +84,7 @@ impl Input {
             Role::Codec => &self.codec,
             Role::Broker => &self.broker,
             Role::Client => &self.client,
+            Role::App => return false,
         };
         globs.iter().any(|glob| matches(glob, name))
     }

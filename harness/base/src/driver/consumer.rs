@@ -22,8 +22,11 @@ pub struct Fetched {
 
 /// Fetches once, and waits up to 100 ms for records.
 pub fn fetch(caller: &mut dyn Caller, from: &Partition, offset: i64, read_committed: bool) -> Result<Fetched, Error> {
-    let Encoded { batches, mut aborted, is_throttled, .. } =
-        fetch_encoded(caller, from, offset, Limits { read_committed, bytes: MOST, wait_ms: 100 })?;
+    fetch_within(caller, from, offset, Limits { read_committed, bytes: MOST, wait_ms: 100 })
+}
+
+pub fn fetch_within(caller: &mut dyn Caller, from: &Partition, offset: i64, limits: Limits) -> Result<Fetched, Error> {
+    let Encoded { batches, mut aborted, is_throttled, .. } = fetch_encoded(caller, from, offset, limits)?;
     let mut fetched = Fetched { records: Vec::new(), next: offset, is_throttled };
     for batch in OwnedBatch::read_all(&batches, &mut Budget::default())? {
         let (from, next) = (fetched.next, batch.next_offset());

@@ -89,6 +89,13 @@ impl Guarded {
         Guarded::start(command, supervisor::BROKER, Stdio::null(), log.into())
     }
 
+    /// Like [`Guarded::spawn_broker`], with a pipe to its input.
+    pub fn spawn_fed(command: &Command, log: File) -> io::Result<(Guarded, ChildStdin)> {
+        let mut process = Guarded::start(command, supervisor::BROKER, Stdio::piped(), log.into())?;
+        let input = process.supervisor.stdin.take().expect("it is a pipe");
+        Ok((process, input))
+    }
+
     fn start(command: &Command, mode: &str, stdin: Stdio, stdout: Stdio) -> io::Result<Guarded> {
         static WARNED: Once = Once::new();
         if mode != supervisor::LOGGED {

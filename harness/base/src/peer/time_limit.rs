@@ -50,7 +50,7 @@ pub fn time_limit(role: Role, cases: usize) -> Duration {
     let each = match role {
         Role::Codec => Duration::from_millis(250),
         Role::Broker => Duration::from_secs(2),
-        Role::Client => Duration::from_secs(5),
+        Role::Client | Role::App => Duration::from_secs(5),
     };
     Duration::from_secs(600) + each * u32::try_from(cases).unwrap_or(u32::MAX)
 }

@@ -33,8 +33,9 @@ pub struct Arguments {
 
 static GIVEN: OnceLock<Arguments> = OnceLock::new();
 
-static STAND_IN: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"\b(ADDRESS|COMMAND|DIR|FILE|USER)\.[0-9a-f]{8}\b").expect("it is valid"));
+static STAND_IN: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\b(ADDRESS|COMMAND|DIR|FILE|REPORT|TEMPLATE|TOPIC|USER)\.[0-9a-f]{8}\b").expect("it is valid")
+});
 
 impl Arguments {
     /// Makes these the arguments of this process, and learns the hosts and folders in them.

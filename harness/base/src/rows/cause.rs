@@ -194,7 +194,7 @@ impl Outcome {
             Role::Codec if self.reason == Some(Reason::MalformedOutput) => UNREADABLE,
             Role::Broker if self.class == Some(Class::WrongBytes) => text.split(": ").next().unwrap_or(text),
             Role::Codec => text.split(" at ").next().unwrap_or(text),
-            Role::Broker | Role::Client => text,
+            Role::Broker | Role::Client | Role::App => text,
         }
     }
 

@@ -23,7 +23,9 @@ impl<'i> CheckId<'i> {
         let (subject, rest) = rest.split_once('/')?;
         let (version, name) = rest.split_once('/')?;
         Some(CheckId {
-            role: [Role::Codec, Role::Broker, Role::Client].into_iter().find(|known| known.name() == role)?,
+            role: [Role::Codec, Role::Broker, Role::Client, Role::App]
+                .into_iter()
+                .find(|known| known.name() == role)?,
             subject,
             version: ApiVersion(version.strip_prefix('v')?.parse().ok()?),
             name,

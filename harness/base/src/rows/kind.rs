@@ -198,6 +198,14 @@ kinds! {
     LosesPartitions "a member reports its partitions as lost, although its group has kept it",
     StaysInGroup "a closed consumer stays in its group",
     NoFinalCommit "a consumer with automatic commits closes without a commit",
+
+    // Applications
+    LosesInput "the application loses records",
+    StopsWorking "the application stops working",
+    KeepsEnding "the application crashes for good",
+    ReordersKey "the application reorders the records of a key",
+    RepeatsOutput "the application repeats records",
+    LacksNeed "the application does not run on the broker",
 }
 
 impl Kind {

@@ -32,6 +32,10 @@ impl Outcome {
         if let Some(symptom) = self.symptom_mut() {
             symptom.map_texts(|text| private::text(&text));
         }
+        // The story of `stress` comes from a history, which has its stand-ins.
+        if let Some(story) = self.story.as_mut().filter(|_| self.role == Role::App) {
+            story.map_texts(|text| private::text(&text));
+        }
         let Outcome { role, at, sent, want, got, detail, frames, first, .. } = &mut self;
         let (first_got, first_detail) = first.as_deref_mut().map(|first| (&mut first.got, &mut first.detail)).unzip();
         detail

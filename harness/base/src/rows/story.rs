@@ -1,4 +1,4 @@
-//! What the rows of `stress` have beside those of other runs.
+//! What the rows of `stress` and of applications have beside those of other runs.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,19 +9,34 @@ pub struct Story {
     pub repeat: Vec<String>,
     /// The events that prove it, in the order of time.
     pub operations: Vec<Operation>,
+    /// What usually mends such a fault of an application.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cure: Option<String>,
+}
+
+impl Story {
+    /// Changes each text that may have a part from the peer.
+    pub(super) fn map_texts(&mut self, change: impl Fn(String) -> String) {
+        for text in self.operations.iter_mut().flat_map(|one| [&mut one.what, &mut one.result]) {
+            *text = change(std::mem::take(text));
+        }
+    }
 }
 
 /// An event of a history, for people.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
     /// Microseconds since the start, as `at` in the history.
     pub at_us: u64,
-    /// Who acted.
+    /// Who acted. For an application: the API of its request, or nothing for an event.
     pub process: String,
     /// The node that answered.
     pub node: Option<i32>,
     /// What happened.
     pub what: String,
+    /// What became of an application's request.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub result: String,
     /// The header of the batch, the wrong record, or the request, in hex. It may be empty.
     pub bytes: String,
 }

@@ -111,6 +111,7 @@ impl<'r> Words<'r> {
             (Role::Broker, _) => detail.starts_with("the broker is gone").then_some(Reason::BrokerGone),
             (Role::Client, _) => detail.starts_with("the client does not pass ").then_some(Reason::BaseFailed),
             (Role::Codec, _) => detail.starts_with("malformed output").then_some(Reason::MalformedOutput),
+            (Role::App, _) => None,
         }
     }
 }

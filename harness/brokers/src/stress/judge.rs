@@ -73,7 +73,11 @@ pub fn judge(path: &Path) -> anyhow::Result<Judged> {
         let judgement = judgement(&head, &view, anomaly, tally);
         let story = tally.proof.as_ref().filter(|_| judgement.verdict == Verdict::Fail).map(|proof| {
             let events = Vec::from_iter(times(tally).iter().filter_map(|at| events.get(at)));
-            Box::new(Story { repeat: head.repeat.clone(), operations: story::told(&head, &events, &proof.what) })
+            Box::new(Story {
+                repeat: head.repeat.clone(),
+                operations: story::told(&head, &events, &proof.what),
+                cure: None,
+            })
         });
         Outcome { story, ..outcome_of(subject, &head.peer.peer, judgement, head.run.level, Duration::ZERO) }
     };

@@ -143,6 +143,7 @@ pub fn told(head: &Head, events: &[&Event], about: &str) -> Vec<Operation> {
         };
         let bytes = bytes.chars().filter(char::is_ascii_hexdigit).take(TEXT).collect();
         Operation {
+            result: String::new(),
             at_us: event.at,
             process: kept(process(event.process), TEXT),
             node: event.node,

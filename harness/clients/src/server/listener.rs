@@ -53,8 +53,8 @@ impl Server {
         Server::bind(definitions::bundled(), script.resolve().map_err(io::Error::other)?, port, Purpose::Broker(fault))
     }
 
-    /// Like [`Server::model`], for a session case.
-    pub(crate) fn hooked(script: Script, hook: Arc<dyn Hook + Send>) -> io::Result<Server> {
+    /// Like [`Server::model`], with a hook that lives as long as the server.
+    pub fn hooked(script: Script, hook: Arc<dyn Hook + Send>) -> io::Result<Server> {
         Server::bind(definitions::bundled(), script, 0, Purpose::Session(hook))
     }
 

@@ -108,7 +108,7 @@ impl ScriptFile {
     }
 
     /// Returns the script of a server that has all of the model's APIs.
-    pub(crate) fn resolve(&self) -> anyhow::Result<Script> {
+    pub fn resolve(&self) -> anyhow::Result<Script> {
         use anyhow::{Context as _, anyhow, ensure};
         let key = |api: &str| {
             let spec = definitions::bundled().api(api, MessageKind::Request);

@@ -10,7 +10,7 @@ use crate::summary::matrix::Row;
 use base::peer::is_withheld;
 use base::profile::Rule;
 use base::rows::{CaseInfo, Kind, Rate, Role};
-use show::text::{counted, visible_line};
+use show::text::{counted, listed, visible_line};
 
 #[derive(Default)]
 pub(crate) struct BugReport {
@@ -23,7 +23,9 @@ pub(crate) struct BugReport {
     /// What a correct product does in these exchanges.
     pub expected: Option<String>,
     pub evidence: Vec<Line>,
-    /// The end of the log of a broker that has died. No file has it.
+    /// What usually mends such a fault of an application.
+    pub cure: Option<String>,
+    /// The end of the log of a broker that has died, or of an application. No file has it.
     pub log: Vec<String>,
     /// How many further checks it explains, and how often it shows.
     pub extent: Option<String>,
@@ -56,6 +58,7 @@ impl BugReport {
         let expected = match one.role {
             // The title says all about an end of the peer, or about a request that fails in any case.
             _ if one.severity == Some(1) || rule.is_some_and(|rule| rule.symptoms.contains(&Kind::NoResponse)) => None,
+            Role::App => None,
             Role::Broker if !one.is_of_load() && !title::is_about_its_case(bug) => {
                 one.broken_invariant().map(str::to_owned).or_else(|| Some(rule?.says.clone()))
             }
@@ -64,10 +67,15 @@ impl BugReport {
         };
         let lockouts = shut_out::lockouts(bug, &Vec::from_iter(row.outcomes())).unwrap_or_default();
         let log = bug.iter().map(|outcome| &outcome.log).find(|log| !log.is_empty());
+        let harm = match one.role {
+            Role::App => one.detail.clone(),
+            _ => shut_out::sentence(&lockouts).or_else(|| harm::sentence(bug, cases)),
+        };
         BugReport {
             title,
             rule,
-            harm: shut_out::sentence(&lockouts).or_else(|| harm::sentence(bug, cases)).map(|harm| visible_line(&harm)),
+            harm: harm.map(|harm| visible_line(&harm)),
+            cure: one.story.as_ref().and_then(|story| story.cure.as_deref()).map(visible_line),
             lockouts,
             expected: expected.map(|text| visible_line(&text)),
             evidence: exchanges::of(one, cases.get(&one.case)),
@@ -93,6 +101,7 @@ impl BugReport {
         lines.extend(exchanges::text(&self.evidence).into_iter().map(|line| format!("  {line}")));
         lines.extend(self.log.first().map(|_| "Its log ends with:".to_owned()));
         lines.extend(self.log.iter().map(|line| format!("  {line}")));
+        lines.extend(self.cure.iter().map(|cure| format!("The usual cure: {cure}")));
         lines.extend(self.extent.clone());
         lines.extend(self.repeat.iter().map(|command| format!("Repeat: {command}")));
         lines
@@ -101,7 +110,13 @@ impl BugReport {
 
 fn extent(finding: &Finding) -> Option<String> {
     let others = finding.outcomes.len() - 1;
-    let explains = (others > 0).then(|| format!("This also explains {}.", counted(others, "other check")));
+    let explains = (others > 0).then(|| match finding.one().role {
+        Role::App => {
+            let names = finding.outcomes[1..].iter().filter_map(|other| other.case.rsplit('/').next());
+            format!("It also shows in {}.", visible_line(&listed(&Vec::from_iter(names), "and")))
+        }
+        _ => format!("This also explains {}.", counted(others, "other check")),
+    });
     let rate = Rate::over(&finding.outcomes).map(|rate| match rate.unconfirmed {
         true => "It is unconfirmed, because the suite could not try it again.".to_owned(),
         false => format!("It shows {rate}."),

@@ -181,7 +181,9 @@ impl<'r> Comparison<'r> {
             _ if now.lacks_precondition() => true,
             // A client may skip one request by chance, but not each of its API.
             (Verdict::Unsupported, _, Some(Reason::LacksFault)) => !self.session_apis.contains(&(key.peer, &*now.api)),
-            (Verdict::Unsupported, Role::Codec | Role::Client, _) | (Verdict::Unsupported, _, Some(_)) => true,
+            (Verdict::Unsupported, Role::Codec | Role::Client | Role::App, _) | (Verdict::Unsupported, _, Some(_)) => {
+                true
+            }
             // Such a check has a symptom only if an answer of the broker has stopped it.
             (Verdict::Unsupported | Verdict::NotRun, Role::Broker, _) => now.symptom().is_some(),
             _ => false,

@@ -277,7 +277,7 @@ fn complexity(outcome: &Outcome, overview: &Overview) -> impl Ord + use<> {
     // A case with a longer name has a further condition, as `by-time-in-a-compressed-batch` has. Clients use the newest version.
     let rest = match outcome.role {
         Role::Codec => (size(outcome), 0),
-        Role::Broker | Role::Client => (slug(outcome).matches('-').count(), -i32::from(outcome.version)),
+        Role::Broker | Role::Client | Role::App => (slug(outcome).matches('-').count(), -i32::from(outcome.version)),
     };
     (standing, circumstances, in_settings, conversation, message, rest)
 }

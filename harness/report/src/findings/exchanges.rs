@@ -13,7 +13,7 @@ use super::values::{cut, error_names, label, value};
 use super::way::{Way, expected_errors, numbers};
 use crate::render::evidence::timeline;
 use crate::render::{bytes, failure};
-use base::rows::{CaseInfo, Class, Contradiction, Frame, Kind, Origin, Outcome, Role, WrongField};
+use base::rows::{CaseInfo, Class, Contradiction, Frame, Kind, Operation, Origin, Outcome, Role, WrongField};
 use show::text::{counted, visible_line};
 
 /// The most lines of events, and the most exchanges of a conversation.
@@ -34,6 +34,13 @@ pub(crate) struct Line {
 }
 
 pub(crate) fn of(outcome: &Outcome, case: Option<&CaseInfo>) -> Vec<Line> {
+    if let Some(story) = outcome.story.as_ref().filter(|_| outcome.role == Role::App) {
+        let told = |one: &Operation| match one.process.is_empty() {
+            true => line("", &format!("… {}", one.what), ""),
+            false => line(&one.process, &one.what, &one.result),
+        };
+        return story.operations.iter().map(told).collect();
+    }
     let conversation =
         (outcome.role == Role::Broker).then(|| of_conversation(outcome, case).or_else(|| of_setup(outcome))).flatten();
     let events = |events: Vec<String>| events.iter().take(LINES).map(|event| line("", event, "")).collect();

@@ -23,6 +23,7 @@ impl Harm {
         let loses_data = under_load.any(|words| matches!(words.data, Some(Data::Lost)));
         match (bug[0].class, if loses_data { Some(Data::Lost) } else { words(bug).and_then(|words| words.data) }) {
             (Some(Class::Crash | Class::Memory | Class::Panic), _) => Harm::Crash,
+            _ if bug[0].symptom().is_some_and(|symptom| symptom.kind == Kind::KeepsEnding) => Harm::Crash,
             (_, Some(Data::Lost)) => Harm::LostData,
             (_, Some(Data::Wrong)) => Harm::WrongData,
             (Some(Class::Hang | Class::NoAnswer), _) => Harm::Stall,

@@ -33,6 +33,7 @@ pub(crate) fn of(bug: &[&Outcome]) -> String {
         Role::Broker => of_broker(bug).map(|title| title + &conditions(bug) + after_restart(bug)),
         Role::Client => one.symptom().map(|symptom| of_client(one, symptom)),
         Role::Codec => of_codec(bug),
+        Role::App => Some(in_words_of_judge(one).to_owned()),
     };
     let subject = || match one.role {
         Role::Codec => format!("{} {}", word(one.op), one.message),

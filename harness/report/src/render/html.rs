@@ -472,6 +472,7 @@ fn role_part<'a>(role: &'a RoleSummary<'a>, shared: &Shared<'_, 'a>) -> RolePart
             Role::Codec => "Libraries that turn Kafka's messages into bytes and back.",
             Role::Broker => "Servers and proxies.",
             Role::Client => "Libraries with which applications talk to a broker.",
+            Role::App => "Programs that read and write records.",
         },
         grids: Grid::of(role),
         absent: role.rows.iter().filter(|row| !row.ran()).map(|row| (&*row.peer.peer, row.why())).collect(),

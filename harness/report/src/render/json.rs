@@ -64,6 +64,8 @@ struct More<'a> {
     locks_out: Vec<serde_json::Value>,
     expected: Option<String>,
     story: Vec<exchanges::Line>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cure: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     log: Vec<String>,
     case: &'a str,
@@ -74,7 +76,7 @@ struct More<'a> {
 
 impl<'a> Found<'a> {
     fn of(row: &Row, finding: &Finding<'a>, cases: &BTreeMap<String, CaseInfo>) -> Found<'a> {
-        let BugReport { title, rule, harm, lockouts, expected, evidence, log, extent, repeat } =
+        let BugReport { title, rule, harm, lockouts, expected, evidence, cure, log, extent, repeat } =
             BugReport::of(row, finding, cases);
         let (one, stage) = (finding.one(), finding.stage());
         let more = More {
@@ -87,6 +89,7 @@ impl<'a> Found<'a> {
             locks_out: lockouts.iter().map(|(task, clients)| json!({ "cannot": task, "clients": clients })).collect(),
             expected,
             story: evidence,
+            cure,
             log,
             case: &one.case,
             field: one.wrong_field().map(|field| json!({ "path": field.path, "got": field.got, "want": field.want })),

@@ -176,7 +176,8 @@ fn of_peer(row: &PeerSummary, cases: &BTreeMap<String, CaseInfo>) -> String {
         let _ = writeln!(page, "\n**{number}. {}** ({})\n", text(&report.heading()), text(&finding.label()));
         let expected = report.expected.as_ref().map(|expected| format!("Expected: {expected}"));
         let basis = basis::of_outcome(one, cases.get(&one.case)).filter(|_| !is_withheld(one));
-        let sentences = report.harm.iter().chain(&expected).chain(&report.extent).cloned();
+        let cure = report.cure.as_ref().map(|cure| format!("The usual cure: {cure}"));
+        let sentences = report.harm.iter().chain(&expected).chain(&cure).chain(&report.extent).cloned();
         page.extend(
             sentences.chain(basis.map(|basis| format!("Basis: {basis}"))).map(|one| format!("- {}\n", text(&one))),
         );

@@ -11,7 +11,7 @@ use base::rows::{Conformance, Role, Run, Verdict, kept};
 use base::stored::editions::withdrawn_in;
 
 /// What a profile does not show about a conformant peer of any role. Certificates keep these sentences, so the list only grows.
-pub(crate) const UNTESTED: [(Role, &str); 3] = [
+pub(crate) const UNTESTED: [(Role, &str); 4] = [
     (
         Role::Broker,
         "No profile kills a node or cuts the network, so none shows that a broker keeps its records and transactions through a crash. None measures speed.",
@@ -24,6 +24,7 @@ pub(crate) const UNTESTED: [(Role, &str); 3] = [
         Role::Codec,
         "The profiles of codecs have only the most used messages, and only chosen values of each. None measures speed.",
     ),
+    (Role::App, "Each situation lasts seconds and has 300 records, so a pass proves little. It gives no certificate."),
 ];
 /// How much of a peer's text is shown, in bytes.
 const SHOWN: usize = 300;

@@ -126,7 +126,7 @@ fn why_undecided(run: &Run, today: &anyhow::Result<Claimed>) -> Option<String> {
 fn is_abandoned(outcome: &Outcome) -> bool {
     outcome.verdict == Verdict::NotRun
         && match outcome.role {
-            Role::Codec => true,
+            Role::Codec | Role::App => true,
             Role::Broker => outcome.reason() == Some(Reason::BrokerGone),
             Role::Client => !matches!(outcome.reason(), Some(Reason::BaseFailed | Reason::LacksFault)),
         }
@@ -181,6 +181,7 @@ pub fn scope(row: &Row) -> String {
             format!("{judged} of {} areas judged", usual + tested.iter().filter(|one| one.area.optional).count())
         }
         Role::Client => format!("{} judged", counted(distinct(|outcome| &outcome.api), "API")),
+        Role::App => format!("{} played", counted(distinct(|outcome| &outcome.case), "situation")),
     }
 }
 

@@ -38,6 +38,13 @@ pub fn name(row: &PeerSummary) -> String {
         Some(address) if name == "broker" => format!("the broker at {address}"),
         Some(address) => format!("{name} at {address}"),
         None if name == "broker" && row.peer.role == Role::Broker => "the broker".to_owned(),
+        None if row.peer.role == Role::App => {
+            if name == "application" {
+                "the application".to_owned()
+            } else {
+                name
+            }
+        }
         None => format!("{name} ({})", word(row.peer.role)),
     }
 }
@@ -76,6 +83,9 @@ pub fn sentence(row: &PeerSummary) -> String {
     let (faults, others): (Vec<&Finding>, _) = findings.iter().partition(|one| one.is_violation());
     let is_incomplete = row.success.incomplete.is_some();
     let judged = row.outcomes().filter(|outcome| success::is_judged(outcome)).count();
+    if row.peer.role == Role::App && (!faults.is_empty() || !is_incomplete && judged > 0) {
+        return format!("{name} {}.", super::situations::conduct(row));
+    }
     let checks = counted(judged, "check");
     // A library may declare only a part of the protocol.
     let is_whole = row.peer.role == Role::Broker || row.outcomes().all(Outcome::is_of_load);
@@ -182,7 +192,7 @@ fn can_be_fuzzed(row: &PeerSummary) -> bool {
             let is_start = |one: &Outcome| one.is_of_case("answer-unchanged") || one.is_of_session();
             row.outcomes().any(|one| is_start(one) && one.verdict == Verdict::Pass)
         }
-        Role::Broker => false,
+        Role::Broker | Role::App => false,
     }
 }
 

@@ -136,7 +136,7 @@ impl Terms {
         } else if self.claim.is_some() && Product::of(role, &peer).is_none() {
             let remedy = match role {
                 Role::Broker => "add --name and --broker-version",
-                Role::Codec | Role::Client => "give `peer` and `version` in the adapter's handshake",
+                Role::Codec | Role::Client | Role::App => "give `peer` and `version` in the adapter's handshake",
             };
             output::tell(format_args!("warning: a certificate needs the product's name and version: {remedy}"));
         }

@@ -117,7 +117,7 @@ pub(super) fn sentences(outcome: &Outcome) -> Vec<Sentence> {
     let with_values = || {
         let (path, got, want) = (&outcome.at.as_ref()?.path, outcome.got.as_ref()?, outcome.want.as_ref()?);
         match outcome.role {
-            Role::Client => Some(vec![Sentence::of_values(detail, Some(got), Some(want))]),
+            Role::Client | Role::App => Some(vec![Sentence::of_values(detail, Some(got), Some(want))]),
             Role::Codec => {
                 let path = Path::parse(path).ok()?;
                 let at = |message: &Json| path.find(message).next().map(|found| found.json());

@@ -8,7 +8,7 @@ mod member;
 mod mixed;
 mod offsets;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use codec::ErrorCode;
@@ -73,6 +73,19 @@ impl Group {
         self.dropped += self.size();
         self.remove_consumers(|_| true, topics, now);
         self.classic.evict(now);
+    }
+
+    pub(super) fn member_ids(&self) -> Vec<String> {
+        match &self.consumers {
+            Some(group) => group.members.values().map(|member| member.id.clone()).collect(),
+            None => each(&self.classic.members, |member| member.id.clone()),
+        }
+    }
+
+    /// Removes the members that have other ids.
+    pub(super) fn keep_only(&mut self, ids: &BTreeSet<String>, topics: &Topics, now: Instant) {
+        let others = self.member_ids().into_iter().filter(|id| !ids.contains(id));
+        self.leave(&Vec::from_iter(others.map(|member_id| MemberIdentity { member_id, ..default() })), topics, now);
     }
 
     /// Removes the members whose time is up.

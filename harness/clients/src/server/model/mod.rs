@@ -13,6 +13,7 @@ mod fetch_sessions;
 mod groups;
 mod log;
 pub mod login;
+mod operating;
 mod produce;
 mod producers;
 mod refusals;

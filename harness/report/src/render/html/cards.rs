@@ -12,6 +12,7 @@ use crate::names;
 use crate::summary::PeerSummary;
 use crate::summary::profiles;
 use crate::summary::score::Score;
+use crate::summary::situations;
 use crate::summary::success::State;
 use crate::summary::verdict;
 use base::rows::CaseInfo;
@@ -56,6 +57,8 @@ pub(super) struct Product {
     pub score: Option<Score>,
     pub untested: &'static str,
     pub cards: Cards,
+    /// Only an application has any.
+    pub situations: Vec<situations::Line>,
 }
 
 impl Product {
@@ -73,6 +76,14 @@ impl Product {
             State::Passed => "pass",
         };
         let untested = profiles::untested(row.peer.role);
-        Product { name: format!("{name} {about}"), verdict, look, score, untested, cards }
+        Product {
+            name: format!("{name} {about}"),
+            verdict,
+            look,
+            score,
+            untested,
+            cards,
+            situations: situations::lines(row),
+        }
     }
 }

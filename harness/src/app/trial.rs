@@ -182,6 +182,7 @@ pub(super) struct Trial<'t> {
     stirred: Instant,
     /// How the first instance has ended by itself since the last progress, each time.
     endings: Vec<ExitStatus>,
+    pub has_ever_ended: bool,
     /// Since when it is away. The suite then starts it again.
     away: Option<Instant>,
     /// Whether the suite has ended it.
@@ -290,6 +291,7 @@ impl<'t> Trial<'t> {
             moved: Instant::now(),
             stirred: Instant::now(),
             endings: Vec::new(),
+            has_ever_ended: false,
             away: None,
             is_stopped: false,
             backend,
@@ -344,7 +346,7 @@ impl<'t> Trial<'t> {
             None if let Some(status) = self.first.status() => {
                 self.traffic().note_event(&format!("it ends with {status}"));
                 self.endings.push(status);
-                self.away = Some(Instant::now());
+                (self.away, self.has_ever_ended) = (Some(Instant::now()), true);
                 self.bury(&BTreeSet::new());
             }
             // The lines that it has read are gone.

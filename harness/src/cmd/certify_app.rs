@@ -22,7 +22,7 @@ use crate::app::{NoVerdict, Plan, Program, Real, There, Tries, last_lines};
 use crate::interop;
 use base::interrupt::{self, interrupted};
 use base::parallel::locked;
-use base::rows::{Outcome, Peer, Results, Role, Verdict};
+use base::rows::{Outcome, Peer, Results, Role};
 use base::secrets::Secrets;
 use base::{files, output, shell};
 use brokers::run::lease::Lease;
@@ -172,12 +172,9 @@ impl Args {
 
 /// The line of a situation that has ended.
 fn tell_outcome(outcome: &Outcome) {
-    if outcome.verdict != Verdict::Unsupported {
-        let (name, detail) =
-            (outcome.case.rsplit('/').next().unwrap_or_default(), outcome.detail.as_deref().unwrap_or_default());
-        let first = detail.split_inclusive(". ").next().unwrap_or_default();
-        output::tell(format_args!("{} {name:24} {}", sign(outcome.verdict), visible_line(first.trim_end())));
-    }
+    let (name, detail) = (outcome.case.rsplit('/').next().unwrap_or_default(), outcome.detail.as_deref().unwrap_or_default());
+    let first = detail.split_inclusive(". ").next().unwrap_or_default();
+    output::tell(format_args!("{} {name:24} {}", sign(outcome.verdict), visible_line(first.trim_end())));
 }
 
 pub(super) fn run(args: Args) -> CommandResult {

@@ -104,13 +104,13 @@ pub(super) fn of_trial(
     if let Ending::Failed(status) = ending {
         return Judged::of(Verdict::Pass, format!("it ends with {status}, so its caller knows of a failure"));
     }
-    if !lost.is_empty() {
+    if !lost.is_empty() && (lost == missing || !trial.has_stages()) {
         if let Some(file) = trial.file_with(&lost) {
             let why =
                 format!("the missing records are in {}. If that keeps them, list it with --outputs", file.display());
             return Judged::of(Verdict::NotRun, why);
         }
-        let is_doubtful = !has_read(trial, lost[0].index);
+        let is_doubtful = !has_read(trial, lost[0].index) || trial.has_stages();
         return Judged { is_doubtful, ..judged(loss(trial, situation, &lost)) };
     }
     if !missing.is_empty() {

@@ -180,7 +180,8 @@ pub(super) fn usual(tries: &Tries, flow: &Flow, jobs: usize, tell: &dyn Fn(&str)
     };
     let is_by_choice = jobs == 1 || tries.program.has_one_store();
     if !is_by_choice {
-        let runs = in_parts(2, |_| calm(false).map(|mut trial| (std::mem::take(&mut trial.ledger), trial.has_ever_ended)));
+        let runs =
+            in_parts(2, |_| calm(false).map(|mut trial| (std::mem::take(&mut trial.ledger), trial.has_ever_ended)));
         let (ledgers, ends): (Vec<_>, Vec<_>) = runs.into_iter().collect::<anyhow::Result<_>>()?;
         // An instance that finds its port taken may get it at a later start.
         let usual = Usual::of([&ledgers[0], &ledgers[1]]).ok().filter(|_| !ends.contains(&true));

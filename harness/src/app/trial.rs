@@ -477,7 +477,8 @@ impl<'t> Trial<'t> {
         self.feed(RECORDS)?;
         let ending = self.await_progress(|trial| {
             let missing = trial.ledger.missing(usual);
-            missing.is_empty() || trial.idle() > STRAGGLING && trial.has_group() && trial.lost(usual) == missing
+            let is_final = trial.idle() > STRAGGLING && trial.has_group() && !trial.has_stages();
+            missing.is_empty() || is_final && trial.lost(usual) == missing
         })?;
         let status = self.stop()?;
         if let Some(error) = self.unlisted.take() {
@@ -496,6 +497,12 @@ impl<'t> Trial<'t> {
     fn has_group(&self) -> bool {
         matches!((&self.backend, &self.source), (Backend::Own(_), Some(Source::Topic { .. })))
             && !self.traffic().groups.is_empty()
+    }
+
+    /// Whether it reads a topic that it writes. A record may wait there while later ones come out.
+    pub fn has_stages(&self) -> bool {
+        let traffic = self.traffic();
+        traffic.positions.keys().any(|(topic, _)| traffic.written.contains(topic))
     }
 
     /// The missing records that no restart reads again.

@@ -172,7 +172,8 @@ impl Args {
 
 /// The line of a situation that has ended.
 fn tell_outcome(outcome: &Outcome) {
-    let (name, detail) = (outcome.case.rsplit('/').next().unwrap_or_default(), outcome.detail.as_deref().unwrap_or_default());
+    let (name, detail) =
+        (outcome.case.rsplit('/').next().unwrap_or_default(), outcome.detail.as_deref().unwrap_or_default());
     let first = detail.split_inclusive(". ").next().unwrap_or_default();
     output::tell(format_args!("{} {name:24} {}", sign(outcome.verdict), visible_line(first.trim_end())));
 }

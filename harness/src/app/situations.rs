@@ -248,18 +248,18 @@ fn lose_responses(trial: &mut Trial, _: &Usual) -> anyhow::Result<()> {
     trial.wait(LASTS, |trial| trial.cluster().struck() >= 2).map(drop)
 }
 
+/// As in Apache Kafka's controlled shutdown, a node hands its work over before it leaves.
 fn restart_nodes(trial: &mut Trial, _: &Usual) -> anyhow::Result<()> {
+    let go_on = |trial: &mut Trial| trial.flow(DURING / 6, MOMENT, |_| false);
     for node in 1..=NODES {
         trial.traffic().note_event(&format!("node {node} restarts"));
-        trial.cluster().with_model(|model| {
-            model.hand_over(Some(node));
-            model.undergo("", Change::Unlist(Some(node)));
-        });
-        trial.cluster().cause(Trouble::Down(node));
-        trial.flow(DURING / 4, MOMENT, |_| false)?;
-        trial.cluster().cause(Trouble::None);
-        trial.cluster().with_model(|model| model.undergo("", Change::Unlist(None)));
-        trial.flow(DURING / 4, MOMENT, |_| false)?;
+        trial.cluster().with_model(|model| model.hand_over(Some(node)));
+        go_on(trial)?;
+        for away in [Some(node), None] {
+            trial.cluster().with_model(|model| model.undergo("", Change::Unlist(away)));
+            trial.cluster().cause(away.map_or(Trouble::None, Trouble::Down));
+            go_on(trial)?;
+        }
     }
     Ok(())
 }

@@ -29,8 +29,11 @@ pub(super) fn judge(tries: &Tries, venue: Venue, flow: &Flow, usual: &Usual) -> 
     let has_read = trial.await_reader()?;
     let ending = if has_read { trial.finish(usual)? } else { Ending::Stalled(trial.patience) };
     let missing = inputs_in(&trial.ledger.missing(usual));
+    let works = has_read && missing == 0;
+    // It has got over these.
+    trial.traffic().refusals.retain(|(_, code), _| !works || !ErrorCode(*code).is_retriable());
     let mut needs = refused(&trial.traffic(), flow);
-    if has_read && missing == 0 {
+    if works {
         let but = needs.first().map(|need| format!(", although it does not get {}", need.what)).unwrap_or_default();
         return Ok(Judged::of(
             Verdict::Pass,

@@ -42,7 +42,7 @@ Situations:
 Exit codes: 0 no fault; 1 a new fault; 2 usage error; 3 no verdict, or a situation could not be played.
 See docs/test-your-application.md.", situations()))]
 pub(super) struct Args {
-    /// The value of an input record. {id} becomes twelve digits, which the output has to keep, and {n} counts from 1
+    /// The value of an input record. {id} becomes twelve digits, which the output has to keep. An n in braces counts from 1
     #[arg(long, value_name = "TEMPLATE", default_value = USUAL_TEMPLATE)]
     record: String,
     /// Values in a binary format, each in hex on one line. The id in each is the text 000000000000
@@ -90,11 +90,11 @@ pub(super) struct Args {
     output: Output,
     #[command(flatten)]
     details: Details,
-    #[command(flatten)]
-    access: AccessArgs,
     /// The command that starts your program
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<String>,
+    #[command(flatten)]
+    access: AccessArgs,
 }
 
 fn situations() -> String {

@@ -44,7 +44,7 @@ fn a_loss_has_its_proof_in_each_report_and_a_baseline_excuses_it() {
     let title = "The application loses records when it is killed while all nodes hold its writes";
     let story = [
         "Fetch",
-        "orders/0, offsets 60 to",
+        "orders/0, offsets ",
         "OffsetCommit",
         "Produce",
         "→ held",

@@ -178,6 +178,14 @@ fn a_bundle_of_format_14_has_only_data() {
 }
 
 #[test]
+fn results_of_format_18_have_the_story_of_an_application() {
+    let results = Results::from_jsonl(read(format!("{RELEASES}/format-18/results.jsonl")).as_bytes()).unwrap();
+    let story = results.outcomes.iter().find_map(|outcome| outcome.story.as_ref()).unwrap();
+    assert!(story.cure.is_some() && story.operations.iter().any(|one| one.result == "held"));
+    assert_eq!(results.peers[0].role, base::rows::Role::App);
+}
+
+#[test]
 fn results_of_format_17_say_that_the_run_ended_at_its_first_finding() {
     let results = Results::from_jsonl(read(format!("{RELEASES}/format-17/results.jsonl")).as_bytes()).unwrap();
     assert!(results.run.failed_fast && results.peers[0].has_pid());

@@ -32,7 +32,7 @@ fn a_careful_program_passes_each_situation_that_applies() {
     let (code, said) = run(&[], "careful");
     let parts = [
         "It reads orders as the group enricher, and writes invoices.",
-        "verdict: the application has no fault in 8 situations",
+        "verdict: The application has no fault in 8 situations",
     ];
     assert!(code == Some(0) && has_in_order(&said, &parts), "{said}");
 }
@@ -53,7 +53,7 @@ fn a_loss_has_its_proof_in_each_report_and_a_baseline_excuses_it() {
     ];
     let rest = [
         "certify app --case killed-during-writes -- python3 ",
-        "verdict: the application loses records in 1 of 2 situations",
+        "verdict: The application loses records in 1 of 2 situations",
     ];
     assert!(code == Some(1) && has_in_order(&said, &[&[title][..], &story, &rest].concat()), "{said}");
     for file in ["index.html", "junit.xml", "matrix.json", "matrix.md", "results.jsonl"] {

@@ -40,7 +40,7 @@ pub fn name(row: &PeerSummary) -> String {
         None if name == "broker" && row.peer.role == Role::Broker => "the broker".to_owned(),
         None if row.peer.role == Role::App => {
             if name == "application" {
-                "the application".to_owned()
+                "The application".to_owned()
             } else {
                 name
             }

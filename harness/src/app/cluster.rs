@@ -118,7 +118,7 @@ impl Hook for Watcher {
     }
 
     fn delivery(&self, call: &Call) -> Option<Reply> {
-        let mut state = Some(locked(&self.state)).filter(|_| call.client != CLIENT_ID)?;
+        let mut state = (call.client != CLIENT_ID).then(|| locked(&self.state))?;
         let reply = match (&mut state.trouble, call.key) {
             (Trouble::Down(node), _) if *node == call.node => Reply { close: true, ..Reply::default() },
             (Trouble::LoseResponses(left @ 1..), ProduceRequest::KEY) => {

@@ -214,7 +214,7 @@ fn loss(trial: &Trial, situation: &Situation, lost: &[Gap]) -> Fault {
 
 fn standstill(trial: &Trial, missing: &[Gap], ending: Ending) -> Fault {
     let (story, rest) = (last_of(trial), counted(inputs_in(missing), "record"));
-    if let Ending::KeepsEnding(status) = ending {
+    if let Ending::Crashing(status) = ending {
         let detail = format!("After the trouble, it ended with {status} at each start, and never put out {rest}.");
         let cure =
             "Let it start from what an end at any point leaves behind, such as a lock or a record that it gets again.";

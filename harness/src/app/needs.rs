@@ -44,7 +44,7 @@ pub(super) fn judge(tries: &Tries, venue: Venue, flow: &Flow, usual: &Usual) -> 
         anyhow::bail!("the suite has stopped {barred}");
     }
     needs.extend(unoffered(&trial.traffic(), flow, &offered, needs.is_empty()));
-    let has_ended = trial.last_ending().is_some() || matches!(ending, Ending::KeepsEnding(_));
+    let has_ended = trial.last_ending().is_some() || matches!(ending, Ending::Crashing(_));
     if needs.is_empty() && has_read && !has_ended {
         anyhow::bail!("{} did not come out there, but the broker refused nothing", counted(missing, "record"));
     }

@@ -149,7 +149,7 @@ pub(super) enum Ending {
     Settled,
     Stalled(Duration),
     /// It ends again and again. The status is the last one.
-    KeepsEnding(ExitStatus),
+    Crashing(ExitStatus),
     /// It reads its standard input, and has told its caller of a failure.
     Failed(ExitStatus),
 }
@@ -425,7 +425,7 @@ impl<'t> Trial<'t> {
         while !is_done(self) {
             let most = if self.source == Some(Source::Stdin) { 1 } else { ENDINGS };
             match self.last_ending() {
-                Some(status) if self.endings.len() >= most => return Ok(Ending::KeepsEnding(status)),
+                Some(status) if self.endings.len() >= most => return Ok(Ending::Crashing(status)),
                 _ if self.idle() > self.patience => return Ok(Ending::Stalled(self.patience)),
                 _ => self.fill().and_then(|()| self.tick())?,
             }

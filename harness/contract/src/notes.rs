@@ -1,13 +1,14 @@
 //! What recordings and trials cannot show. `vectors/contract/notes.toml` explains the keys.
 
-use std::collections::BTreeMap;
-use std::sync::LazyLock;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{LazyLock, Mutex};
 
 use serde::Deserialize;
 
 use crate::class::Class;
 use crate::deviation::Deviation;
 use base::case::bundled;
+use base::parallel::locked;
 use base::pattern::matches;
 
 pub(crate) static NOTES: LazyLock<Notes> =
@@ -36,6 +37,9 @@ pub(crate) struct Note {
     pub fields: Vec<String>,
     #[serde(default)]
     pub classes: Vec<Class>,
+    /// Whether `fields` has each field that was asked for so far. The same ones come again in each response.
+    #[serde(skip)]
+    named: Mutex<HashMap<String, bool>>,
 }
 
 impl Note {
@@ -44,7 +48,10 @@ impl Note {
     }
 
     pub fn names(&self, field: &str) -> bool {
-        self.fields.iter().any(|glob| matches(glob, field))
+        let mut named = locked(&self.named);
+        named.get(field).copied().unwrap_or_else(|| {
+            *named.entry(field.to_owned()).or_insert(self.fields.iter().any(|glob| matches(glob, field)))
+        })
     }
 
     fn covers(&self, Deviation { field, class, .. }: &Deviation) -> bool {

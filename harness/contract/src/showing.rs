@@ -1,6 +1,6 @@
 //! Puts deviations into the responses of a server.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Mutex;
 
 use codec::{Value, encode_frame};
@@ -15,14 +15,17 @@ use base::parallel::locked;
 /// The deviations that one server shows, wherever a response has their place.
 #[derive(Debug, Default)]
 pub struct Showing {
-    wanted: BTreeSet<Deviation>,
+    /// By field.
+    wanted: HashMap<String, Vec<Deviation>>,
     met: Mutex<BTreeSet<Deviation>>,
 }
 
 impl Showing {
     /// Of several deviations in one place, it shows the first.
     pub fn of(wanted: impl IntoIterator<Item = Deviation>) -> Showing {
-        Showing { wanted: wanted.into_iter().collect(), met: Mutex::default() }
+        let mut showing = Showing::default();
+        wanted.into_iter().for_each(|one| showing.wanted.entry(one.field.clone()).or_default().push(one));
+        showing
     }
 
     /// Whether it can show a deviation without a made-up value, and without harm to the client's machine.
@@ -35,10 +38,12 @@ impl Showing {
         let changed = with_exchange(request, response, |exchange, layout, frame| {
             let (mut body, mut is_changed) = (frame.body().value(), false);
             exchange.walk(&mut body, &mut |place, value| {
-                let mut possible = possible_in(&place, value).into_iter();
+                let possible = || possible_in(&place, value).into_iter();
                 if self.wanted.is_empty() {
-                    locked(&self.met).extend(possible.map(|(deviation, _)| deviation));
-                } else if let Some((deviation, example)) = possible.find(|(one, _)| self.wanted.contains(one)) {
+                    locked(&self.met).extend(possible().map(|(deviation, _)| deviation));
+                } else if let Some(wanted) = self.wanted.get(place.field)
+                    && let Some((deviation, example)) = possible().find(|(one, _)| wanted.contains(one))
+                {
                     (*value, is_changed) = (example, true);
                     locked(&self.met).insert(deviation);
                 }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::{Context as _, ensure};
 
 use super::form::Ids;
+use super::instance::in_words;
 use super::ledger::Output;
 use base::files;
 use base::peer::process::Guarded;
@@ -49,7 +50,7 @@ impl Listing {
         let status = status.with_context(|| format!("--outputs did not end within {} s", TIMEOUT.as_secs()))?;
         let printed = files::read(&self.file, LARGEST).context("the list of --outputs")?;
         let last = || String::from_utf8_lossy(&printed).lines().last().unwrap_or_default().to_owned();
-        ensure!(status.success(), "--outputs ended with {status}: {:.200}", last());
+        ensure!(status.success(), "--outputs ended with {}: {:.200}", in_words(status), last());
         let indexes = printed.split(|byte| *byte == b'\n').flat_map(|line| ids.found_in(line));
         Ok(indexes.map(|index| Output { index, partition: 0, key: None }).collect())
     }

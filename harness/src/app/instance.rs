@@ -66,6 +66,11 @@ impl Instance {
     }
 }
 
+/// `exit status 1`, or `signal 9 (SIGKILL)`.
+pub(super) fn in_words(status: ExitStatus) -> String {
+    status.to_string().replacen(':', "", 1)
+}
+
 fn spawn(command: &Command, log: &PathBuf) -> anyhow::Result<(Guarded, Sender<Vec<u8>>)> {
     let log = OpenOptions::new().create(true).append(true).open(log)?;
     let started = Guarded::spawn_fed(command, log);

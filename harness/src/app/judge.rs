@@ -6,6 +6,7 @@ use std::time::Duration;
 use codec::ApiVersion;
 use show::text::counted;
 
+use super::instance::in_words;
 use super::ledger::{Gap, RECORDS, Swap, Usual, inputs_in};
 use super::situations::{API, Inapplicable, Need, Situation};
 use super::traffic::{About, Seen};
@@ -102,15 +103,17 @@ pub(super) fn of_trial(
         Judged::faulty(fault, title, situation.family)
     };
     if let Ending::Failed(status) = ending {
+        let status = in_words(status);
         return Judged::of(Verdict::Pass, format!("it ends with {status}, so its caller knows of a failure"));
     }
-    if !lost.is_empty() && (lost == missing || !trial.has_stages()) {
+    let has_stages = trial.traffic().has_stages();
+    if !lost.is_empty() && (lost == missing || !has_stages) {
         if let Some(file) = trial.file_with(&lost) {
             let why =
                 format!("the missing records are in {}. If that keeps them, list it with --outputs", file.display());
             return Judged::of(Verdict::NotRun, why);
         }
-        let is_doubtful = !has_read(trial, lost[0].index) || trial.has_stages();
+        let is_doubtful = !has_read(trial, lost[0].index) || has_stages;
         return Judged { is_doubtful, ..judged(loss(trial, situation, &lost)) };
     }
     if !missing.is_empty() {
@@ -215,6 +218,7 @@ fn loss(trial: &Trial, situation: &Situation, lost: &[Gap]) -> Fault {
 fn standstill(trial: &Trial, missing: &[Gap], ending: Ending) -> Fault {
     let (story, rest) = (last_of(trial), counted(inputs_in(missing), "record"));
     if let Ending::Crashing(status) = ending {
+        let status = in_words(status);
         let detail = format!("After the trouble, it ended with {status} at each start, and never put out {rest}.");
         let cure =
             "Let it start from what an end at any point leaves behind, such as a lock or a record that it gets again.";

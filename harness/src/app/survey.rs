@@ -8,6 +8,7 @@ use messages::owned::*;
 use show::text::counted;
 
 use super::cluster::is_internal;
+use super::instance::in_words;
 use super::ledger::{Ledger, RECORDS, Usual};
 use super::trial::{Flow, Source, Trial, Tries, Venue};
 use base::parallel::in_parts;
@@ -96,7 +97,7 @@ impl Trial<'_> {
     }
 
     fn why_no_source(&self, is_connected: bool) -> String {
-        let ended = self.last_ending().map(|status| format!("it ended with {status}, and "));
+        let ended = self.last_ending().map(|status| format!("it ended with {}, and ", in_words(status)));
         let written = !self.traffic().written.is_empty();
         let why = match &self.program.topic {
             _ if !is_connected => {
@@ -122,7 +123,7 @@ impl Trial<'_> {
 
     fn why_unpaired(&self) -> String {
         let form = "give the form of its input with --record or --samples";
-        match (self.last_ending(), &self.unlisted) {
+        match (self.last_ending().map(in_words), &self.unlisted) {
             (Some(status), _) => format!("it ended with {status} when it got records: {form}"),
             (_, Some(error)) => format!("{error:#}"),
             _ if self.program.outputs.is_some() => {

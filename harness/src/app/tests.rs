@@ -110,6 +110,21 @@ fn response(api: &str, version: i16, body: Json) -> Vec<u8> {
     frame(api, MessageKind::Response, version, body)
 }
 
+#[test]
+fn a_program_has_stages_if_it_reads_a_topic_that_it_writes() {
+    let mut traffic = Traffic::new(Ids::new(0, 0));
+    let mut has_stages_after = |key, body| {
+        let spec = definitions::bundled().api_by_key(key, MessageKind::Request).unwrap();
+        let frame = request(spec.api_name(), 8, body);
+        traffic.asked(&*clients::server::model::decode(key, ApiVersion(8), &frame[15..]).unwrap());
+        traffic.has_stages()
+    };
+    let fetch = |topic| json!({ "Topics": [{ "Topic": topic, "Partitions": [{}] }] });
+    assert!(!has_stages_after(FetchRequest::KEY, fetch("orders")));
+    assert!(!has_stages_after(ProduceRequest::KEY, json!({ "TopicData": [{ "Name": "app-repartition" }] })));
+    assert!(has_stages_after(FetchRequest::KEY, fetch("app-repartition")));
+}
+
 fn fence() -> Fence {
     Fence::new("own-".to_owned(), Arc::new(Mutex::new(Traffic::new(Ids::new(0, 0)))))
 }

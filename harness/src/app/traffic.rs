@@ -127,6 +127,11 @@ impl Traffic {
         self.used.iter().any(|(own, _)| *own == api)
     }
 
+    /// Whether it reads a topic that it writes. A record may wait there while later ones come out.
+    pub fn has_stages(&self) -> bool {
+        self.positions.keys().any(|(topic, _)| self.written.contains(topic))
+    }
+
     pub fn note_use(&mut self, api: &'static str, version: ApiVersion) {
         if !self.used.contains(&(api, version)) {
             self.used.push((api, version));

@@ -20,7 +20,7 @@ use super::cluster::{Cluster, PARTITIONS, Trouble};
 use super::elsewhere::{self, Listing};
 use super::fence::{Barred, Fence, Real};
 use super::form::{Form, Ids, MOST_RECORDS};
-use super::instance::Instance;
+use super::instance::{Instance, in_words};
 use super::ledger::{Gap, Ledger, RECORDS, Usual};
 use super::topics::Topics;
 use super::traffic::Traffic;
@@ -344,7 +344,7 @@ impl<'t> Trial<'t> {
         }
         match self.away {
             None if let Some(status) = self.first.status() => {
-                self.traffic().note_event(&format!("it ends with {status}"));
+                self.traffic().note_event(&format!("it ends with {}", in_words(status)));
                 self.endings.push(status);
                 (self.away, self.has_ever_ended) = (Some(Instant::now()), true);
                 self.bury(&BTreeSet::new());
@@ -477,7 +477,7 @@ impl<'t> Trial<'t> {
         self.feed(RECORDS)?;
         let ending = self.await_progress(|trial| {
             let missing = trial.ledger.missing(usual);
-            let is_final = trial.idle() > STRAGGLING && trial.has_group() && !trial.has_stages();
+            let is_final = trial.idle() > STRAGGLING && trial.has_group() && !trial.traffic().has_stages();
             missing.is_empty() || is_final && trial.lost(usual) == missing
         })?;
         let status = self.stop()?;
@@ -497,12 +497,6 @@ impl<'t> Trial<'t> {
     fn has_group(&self) -> bool {
         matches!((&self.backend, &self.source), (Backend::Own(_), Some(Source::Topic { .. })))
             && !self.traffic().groups.is_empty()
-    }
-
-    /// Whether it reads a topic that it writes. A record may wait there while later ones come out.
-    pub fn has_stages(&self) -> bool {
-        let traffic = self.traffic();
-        traffic.positions.keys().any(|(topic, _)| traffic.written.contains(topic))
     }
 
     /// The missing records that no restart reads again.

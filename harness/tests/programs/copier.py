@@ -1,5 +1,6 @@
 """A small application without a library. It copies orders/0 to invoices/0, and its argument is a habit."""
 
+import fcntl
 import json
 import os
 import socket
@@ -54,9 +55,12 @@ def read(offset):
 
 
 if HABIT.startswith("ships"):
-    for line in sys.stdin:
-        write([{"Value": line}])
+    while lines := sys.stdin.buffer.read1():
+        lines += b"" if lines.endswith(b"\n") else sys.stdin.buffer.readline()
+        write([{"Value": line.decode()} for line in lines.splitlines()])
     sys.exit()
+if HABIT == "locks":
+    fcntl.flock(os.open("lock", os.O_CREAT), fcntl.LOCK_EX | fcntl.LOCK_NB)
 leader("orders")
 stored = ask("OffsetFetch", 5, coordinator(), GroupId="enricher", Topics=[{"Name": "orders", "PartitionIndexes": [0]}])
 position = max(stored["Topics"][0]["Partitions"][0]["CommittedOffset"], 0)

@@ -32,7 +32,7 @@ fn a_careful_program_passes_each_situation_that_applies() {
     let (code, said) = run(&[], "careful");
     let parts = [
         "It reads orders as the group enricher, and writes invoices.",
-        "verdict: The application has no fault in 8 situations",
+        "verdict: The application has no fault in 7 situations",
     ];
     assert!(code == Some(0) && has_in_order(&said, &parts), "{said}");
 }
@@ -53,7 +53,7 @@ fn a_loss_has_its_proof_in_each_report_and_a_baseline_excuses_it() {
     ];
     let rest = [
         "certify app --case killed-during-writes -- python3 ",
-        "verdict: The application loses records in 1 of 2 situations",
+        "verdict: The application loses records in 1 of 1 situation",
     ];
     assert!(code == Some(1) && has_in_order(&said, &[&[title][..], &story, &rest].concat()), "{said}");
     for file in ["index.html", "junit.xml", "matrix.json", "matrix.md", "results.jsonl"] {
@@ -83,6 +83,12 @@ fn a_program_that_only_reads_is_judged_by_its_list() {
 fn a_program_that_only_writes_gets_lines() {
     let (code, said) = run(&["--case", "writes-refused"], "ships-and-ignores-errors");
     assert!(code == Some(1) && has_in_order(&said, &["from its standard input", "it went on after line "]), "{said}");
+}
+
+#[test]
+fn instances_that_exclude_each_other_run_in_turn() {
+    let (code, said) = run(&["--case", "calm"], "locks");
+    assert!(code == Some(0) && has_in_order(&said, &["one runs at a time", "no fault in a calm run"]), "{said}");
 }
 
 #[test]
@@ -120,7 +126,7 @@ fn on_broker(script: Json, options: &[&str]) -> (Option<i32>, String, Vec<(Strin
 fn on_a_real_broker_it_touches_no_topic_of_the_owner_and_leaves_none() {
     assert_eq!(on_broker(json!({}), &[]).0, Some(2));
     let (code, said, topics) = on_broker(json!({}), &["--allow-writes"]);
-    assert!(code == Some(0) && said.contains("300 of 300 records come out there too"), "{said}");
+    assert!(code == Some(0) && has_in_order(&said, &["300 of 300 records", "and runs on that broker"]), "{said}");
     assert_eq!(topics, [("invoices".to_owned(), 0)]);
 }
 

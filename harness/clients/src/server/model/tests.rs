@@ -87,3 +87,14 @@ fn checked<T>(code: ErrorCode, value: T) -> Done<T> {
 fn batch(key: &str, timestamp: i64) -> OwnedBatch {
     OwnedBatch::new(vec![OwnedRecord { key: Some(key.into()), value: Some("v".into()), timestamp, ..default() }])
 }
+
+#[test]
+fn a_node_hands_over_all_its_work_and_no_other_node_does() {
+    let mut cluster = Cluster::new(3);
+    cluster.init((-1, -1)).unwrap();
+    cluster.model.commit_all(NAME, NAME, 0);
+    cluster.model.hand_over(Some(1));
+    let coordinators = [cluster::GROUP, cluster::TRANSACTION].map(|kind| cluster.model.coordinator(kind, NAME));
+    let leaders = Vec::from_iter(cluster.model.logs(NAME).iter().map(|log| log.leader()));
+    assert_eq!((coordinators, leaders), ([2, 2], vec![2, 2, 3]));
+}

@@ -30,7 +30,7 @@ pub fn runnable_threads() -> Option<usize> {
 
 /// The resident memory of a process in bytes.
 pub fn resident_memory(pid: i32) -> Option<u64> {
-    on_linux!(Some(Process::new(pid).ok()?.status().ok()?.vmrss? << 10))
+    on_linux!(Some(Process::new(pid).ok()?.statm().ok()?.resident * procfs::page_size()))
 }
 
 /// The most resident memory that a process has had, in bytes.

@@ -3,7 +3,9 @@
 //! A client that loses data by a race may escape it in a check by luck, and would then fail its own baseline there. So a
 //! run that is to become a baseline takes a second look at all sessions of the work in which data was lost.
 
-use std::sync::Mutex;
+use std::collections::VecDeque;
+use std::mem;
+use std::sync::{Mutex, Once};
 use std::time::Instant;
 
 use codec::ApiVersion;
@@ -16,7 +18,7 @@ use base::parallel::locked;
 use base::peer::{Adapter, Answer, Launch};
 use base::rows::attempts::{self, Attempt, Ran, RepeatTime};
 use base::rows::{Done, Op, Outcome, Role, Verdict};
-use clients::sessions::{self, Abilities, SessionCase};
+use clients::sessions::{self, Abilities, SessionCase, Work};
 
 /// How many processes work on sessions, whatever the load.
 const SESSION_JOBS: usize = 12;
@@ -41,6 +43,14 @@ struct Tried {
     version: ApiVersion,
     attempts: Vec<Attempt>,
     records: Vec<Done>,
+}
+
+/// Decides which checks get a second look.
+#[derive(Default)]
+struct Suspects {
+    lossy_works: Vec<Work>,
+    /// The checks of other works that have kept their data.
+    waiting: Vec<Tried>,
 }
 
 /// [`attempts::run`] or [`attempts::look_for_loss`].
@@ -92,63 +102,51 @@ impl Session<'_> {
 }
 
 impl Player<'_> {
+    /// Shares checks among adapter processes. One that has an attempt gets its row, even if no process takes it again.
     fn play(&self, checks: Vec<Tried>) -> anyhow::Result<Option<String>> {
-        let (lossy_works, waiting) = (Mutex::new(Vec::new()), Mutex::new(Vec::new()));
-        let mut given_up = self.share(checks, attempts::run, |check, outcome| {
-            let may_have_escaped = matches!(outcome.verdict, Verdict::Pass | Verdict::Variant | Verdict::Differs);
-            if attempts::have_loss(&check.attempts) {
-                locked(&lossy_works).push(check.case.plan.work);
-            } else if may_have_escaped && self.run.recorder.makes_baseline() {
-                return locked(&waiting).push((check, outcome));
-            }
-            self.record(check, outcome);
-        });
-        let may_go_on = matches!(given_up, Ok(None));
-        let mut suspects = Vec::new();
-        for (check, outcome) in std::mem::take(&mut *locked(&waiting)) {
-            match may_go_on && locked(&lossy_works).contains(&check.case.plan.work) {
-                true => suspects.push(check),
-                false => self.record(check, outcome),
-            }
-        }
-        if !suspects.is_empty() {
-            let count = show::text::counted(suspects.len(), "similar session");
-            let note = format!("note: the client has lost data, so {count} will run again, for a later --baseline");
-            self.bar.suspend(|| base::output::tell(note));
-            self.bar.inc_length(suspects.len() as u64);
-            given_up = self.share(suspects, attempts::look_for_loss, |check, outcome| self.record(check, outcome));
-        }
-        given_up
-    }
-
-    /// Shares checks among adapter processes. One that has an attempt gets to `done`, even if no process takes it.
-    fn share(
-        &self,
-        checks: Vec<Tried>,
-        repeat: Repeat,
-        done: impl Fn(Tried, Outcome) + Sync,
-    ) -> anyhow::Result<Option<String>> {
-        let (time, checks) =
-            (RepeatTime::for_jobs(SESSION_JOBS), Vec::from_iter(checks.into_iter().map(Some).map(Mutex::new)));
+        let (queue, suspects, told) = (Mutex::new(VecDeque::from(checks)), Mutex::default(), Once::new());
+        let [first_time, second_time] = [SESSION_JOBS; 2].map(RepeatTime::for_jobs);
         let start = || {
             let mut adapter = self.run.start(self.launch, Role::Client)?;
             warm_up(self.abilities, &mut adapter);
             Ok(adapter)
         };
-        let given_up = Crew { cases: &checks, steady: SESSION_JOBS, worth_a_process: 3 }.work(
-            self.run,
-            start,
-            |adapter, check| {
-                let Some(mut check) = locked(check).take() else { return };
-                let outcome = self.judge(Some(adapter), &mut check, &time, repeat);
-                done(check, outcome);
-            },
-        );
-        for check in checks.iter().filter_map(|check| locked(check).take()).filter(|check| !check.attempts.is_empty()) {
+        let crew = Crew { cases: &queue, steady: SESSION_JOBS, worth_a_process: 3 };
+        let given_up = crew.work(self.run, start, |adapter, mut check| {
+            if check.attempts.is_empty() {
+                let outcome = self.judge(Some(adapter), &mut check, &first_time, attempts::run);
+                let again = self.sort(check, outcome, &mut locked(&suspects));
+                self.bar.inc_length(again.len() as u64);
+                locked(&queue).extend(again);
+            } else {
+                let note = "note: the client has lost data, so similar sessions run again, for a later --baseline";
+                told.call_once(|| self.bar.suspend(|| base::output::tell(note)));
+                let outcome = self.judge(Some(adapter), &mut check, &second_time, attempts::look_for_loss);
+                self.record(check, outcome);
+            }
+        });
+        let (untaken, unsuspected) = (mem::take(&mut *locked(&queue)), mem::take(&mut locked(&suspects).waiting));
+        for check in untaken.into_iter().chain(unsuspected).filter(|check| !check.attempts.is_empty()) {
             let outcome = attempts::settle(&check.attempts);
-            done(check, outcome);
+            self.record(check, outcome);
         }
         given_up
+    }
+
+    /// Records a check, or keeps it for a second look. Returns the checks whose second look is due now.
+    fn sort(&self, check: Tried, outcome: Outcome, Suspects { lossy_works, waiting }: &mut Suspects) -> Vec<Tried> {
+        let may_have_escaped = matches!(outcome.verdict, Verdict::Pass | Verdict::Variant | Verdict::Differs);
+        if !self.run.recorder.makes_baseline() {
+            self.record(check, outcome);
+        } else if attempts::have_loss(&check.attempts) {
+            lossy_works.push(check.case.plan.work);
+            self.record(check, outcome);
+        } else if may_have_escaped {
+            waiting.push(check);
+        } else {
+            self.record(check, outcome);
+        }
+        waiting.extract_if(.., |check| lossy_works.contains(&check.case.plan.work)).collect()
     }
 
     /// A case that the client lacks needs no adapter.

@@ -89,11 +89,12 @@ impl Session<'_> {
             let met = locked(&first).take();
             met.map_or_else(|| self.start(launch, Role::Client), Ok)
         };
+        let cases = Mutex::new(cases.into());
         Crew { cases: &cases, steady: CALL_JOBS, worth_a_process: 30 }.work(self, start, |adapter, (case, version)| {
-            show_case(bar, name, &case.head.id(*version));
-            self.judge_client_case(name, case, *version, &time, &mut || {
+            show_case(bar, name, &case.head.id(version));
+            self.judge_client_case(name, case, version, &time, &mut || {
                 let mut drive = |message, limit| self.ask(name, adapter, message, limit);
-                let record = clients::calls::run(self.protocol, case, *version, &client, &mut drive);
+                let record = clients::calls::run(self.protocol, case, version, &client, &mut drive);
                 (record, adapter.given_up().is_some())
             });
         })

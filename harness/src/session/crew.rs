@@ -1,7 +1,8 @@
 //! Shares the cases of a client among adapter processes. Cases mostly wait, so more run side by side while a core is idle.
 
+use std::collections::VecDeque;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, getrlimit};
@@ -26,7 +27,8 @@ const STUCK: Duration = Duration::from_secs(3);
 const CROWDED: usize = 6;
 
 pub(super) struct Crew<'c, T> {
-    pub cases: &'c [T],
+    /// Those that no process has taken yet. The judge of one may add further ones.
+    pub cases: &'c Mutex<VecDeque<T>>,
     /// How many processes work whatever the load.
     pub steady: usize,
     /// How many cases are worth starting a process.
@@ -63,11 +65,12 @@ fn has_one_waiting(processes: &[Doing]) -> bool {
     processes.iter().any(|doing| matches!(doing, Doing::Waiting))
 }
 
-/// The cases that no process has taken yet.
+/// Gives the cases to the processes of one shift.
 struct Queue<'q, T> {
-    cases: &'q [T],
+    cases: &'q Mutex<VecDeque<T>>,
     session: &'q Session<'q>,
-    next: AtomicUsize,
+    /// Whether it has been empty. Processes have left then, so later cases wait for the next shift.
+    is_dry: AtomicBool,
     /// Spare processes look at the load one after the other, so that one idle core lets in only one.
     gate: Mutex<()>,
     /// The same for those that have not started.
@@ -80,7 +83,8 @@ struct Queue<'q, T> {
 
 impl<T> Queue<'_, T> {
     fn has(&self, count: usize) -> bool {
-        !self.session.stopped() && self.next.load(Ordering::Relaxed) + count <= self.cases.len()
+        let left = locked(self.cases).len();
+        !self.is_dry.fetch_or(left == 0, Ordering::Relaxed) && count <= left && !self.session.stopped()
     }
 
     /// Whether a core is idle or the others are stuck.
@@ -119,30 +123,43 @@ impl<T> Queue<'_, T> {
         locked(&self.processes)[process] = doing;
     }
 
-    fn take(&self, process: usize) -> Option<&T> {
+    fn take(&self, process: usize) -> Option<T> {
         self.note(process, Doing::CaseSince(Instant::now()));
-        self.cases.get(self.next.fetch_add(1, Ordering::Relaxed))
+        locked(self.cases).pop_front()
     }
 }
 
-impl<T: Sync> Crew<'_, T> {
+impl<T: Send> Crew<'_, T> {
     /// Judges each case in a process from `start`. Returns the reason if the suite gave up.
     pub(super) fn work(
         &self,
         session: &Session,
         start: impl Fn() -> anyhow::Result<Adapter> + Sync,
-        judge: impl Fn(&mut Adapter, &T) + Sync,
+        judge: impl Fn(&mut Adapter, T) + Sync,
+    ) -> anyhow::Result<Option<String>> {
+        let mut given_up = None;
+        while given_up.is_none() && !session.stopped() && !locked(self.cases).is_empty() {
+            given_up = self.work_a_shift(session, &start, &judge)?;
+        }
+        Ok(given_up)
+    }
+
+    fn work_a_shift(
+        &self,
+        session: &Session,
+        start: impl Fn() -> anyhow::Result<Adapter> + Sync,
+        judge: impl Fn(&mut Adapter, T) + Sync,
     ) -> anyhow::Result<Option<String>> {
         // Half of the spare processes may fill their memory caps at once. Beyond that, the system ends those first.
         let memory = system::available_memory().unwrap_or_default();
         let spare = (2 * memory / MEMORY_LIMIT) as usize;
         let files = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |files| files as usize);
         let spare = spare.min((files / FILES_OF_A_CASE).saturating_sub(self.steady));
-        let processes = MOST.min(self.steady + spare).min(self.cases.len().div_ceil(self.worth_a_process));
+        let processes = MOST.min(self.steady + spare).min(locked(self.cases).len().div_ceil(self.worth_a_process));
         let queue = Queue {
             cases: self.cases,
             session,
-            next: AtomicUsize::new(0),
+            is_dry: AtomicBool::new(false),
             gate: Mutex::new(()),
             outer_gate: Mutex::new(()),
             steady: self.steady,

@@ -112,6 +112,7 @@ use codec::{ApiVersion, Protocol, VersionRange};
 pub use self::errors::FILE;
 use self::fault::{Effect, Fault, Lasts};
 pub use self::judge::judge;
+pub use self::plan::Work;
 use self::plan::{Plan, Step};
 pub use self::run::{Abilities, run, run_patiently};
 pub use self::sample::outside_of_sample;

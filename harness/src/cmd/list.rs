@@ -6,6 +6,7 @@ use base::output;
 use base::pattern::is_glob;
 use base::profile::Claim;
 use base::rows::{Aspect, Role};
+use clients::sessions::{SessionCase, outside_of_sample};
 use show::text::visible_line;
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -60,6 +61,9 @@ pub fn run(args: Args) -> CommandResult {
     let of_brokers: HashMap<String, _> = of_brokers
         .flat_map(|case| case.head.versions.iter().map(move |version| (case.head.id(version), case)))
         .collect();
+    let unsampled = outside_of_sample(cases.sessions().filter(|_| output::is_json()));
+    let unsampled = unsampled.into_iter().flat_map(SessionCase::checks).map(|(case, version)| case.head.id(version));
+    let unsampled = HashSet::<String>::from_iter(unsampled);
     let mut shown = 0;
     output::print_with(|out| {
         for case in list.iter().filter(|case| globs.is_empty() || globs.matches(&case.id)) {
@@ -75,6 +79,7 @@ pub fn run(args: Args) -> CommandResult {
                 json["aspect"] = base::rows::word(Aspect::of(input)).into();
                 json["input"] = input.into();
                 json["requisites"] = serde_json::json!(of_brokers.get(&case.id).map(|case| case.requisites()));
+                json["is_outside_of_sample"] = unsampled.contains(&case.id).into();
                 writeln!(out, "{}", show::text::visible_json(&json.to_string()))?;
             } else {
                 writeln!(out, "{}  {level:8}  {requires}", case.id)?;

@@ -37,7 +37,8 @@ fn joined<T>(thread: thread::ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// Runs the case that targets a fault, newest version first. If a profile has the case, the fault must violate that profile.
+/// Runs the case that targets a fault, newest version first. If any edition has the case, the fault must violate the
+/// newest one, which may be a draft.
 fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String>> {
     let (api, slug) = fault.case.split_once('/').unwrap_or_default();
     let about = cases.iter().filter(|case| case.head.slug == slug);
@@ -46,12 +47,13 @@ fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String
     let mut versions: Vec<_> = versions
         .filter(|(case, version)| case.head.id(*version) == format!("broker/{api}/v{version}/{slug}"))
         .collect();
-    let is_frozen = |(case, version): &(&Case, ApiVersion)| {
+    let is_in = |editions: &[Edition], (case, version): &(&Case, ApiVersion)| {
         let id = case.head.id(*version);
-        Edition::latest().ids(Role::Broker).any(|frozen| frozen == id)
+        editions.iter().flat_map(|edition| edition.ids(Role::Broker)).any(|own| own == id)
     };
-    let is_in_profile = versions.iter().any(is_frozen) && !HARMLESS.contains(&fault.name);
-    versions.retain(|check| !is_in_profile || is_frozen(check));
+    let (all, newest) = (Edition::all(), &Edition::all()[Edition::all().len() - 1..]);
+    let is_in_profile = versions.iter().any(|check| is_in(all, check)) && !HARMLESS.contains(&fault.name);
+    versions.retain(|check| !is_in_profile || is_in(newest, check));
     let mut outcomes = versions.into_iter().rev().map(|(case, version)| broker.run_case(case, version));
     let is_noted = |outcome: &Outcome| HARMLESS.contains(&fault.name) && !outcome.unlike_kafka.is_empty();
     let catches = |outcome: &Outcome| match is_in_profile {

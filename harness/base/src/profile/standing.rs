@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use codec::{ApiVersion, ErrorCode, VersionRange};
 
 use super::blame::Blame;
-use super::{Check, Edition, Load, Profile};
+use super::{CORE, Check, Edition, Load, Profile};
 use crate::pattern::matches;
 use crate::rows::{Conformance, Level, Outcome, Peer, Reason, Role, Run, Timeline, Verdict};
 
@@ -19,7 +19,7 @@ pub struct Standing<'o> {
     pub absence: Option<Outcome>,
     /// Whether the process id belongs to the setup that the profile needs, and the run lacks it.
     is_unmeasured: bool,
-    /// Whether it has only checks under load, and the run's load was a shorter one for another purpose.
+    /// Whether it is about a long load, and the run's load was a shorter one for another purpose.
     is_short: bool,
     /// The checks that break a `must`.
     pub violations: Vec<&'o Outcome>,
@@ -271,11 +271,10 @@ fn is_of_load(id: &str) -> bool {
 }
 
 impl Profile {
-    /// Whether it has only checks under load, and needs a longer load than the peer had.
+    /// Whether it is an extension that needs a longer load than the peer had.
     pub fn lacks_time(&self, peer: &Peer) -> bool {
         let is_shorter = |(load, timeline): (Load, &Timeline)| timeline.seconds() < load.seconds;
-        self.load.zip(peer.timeline.as_ref()).is_some_and(is_shorter)
-            && self.checks().iter().all(|check| is_of_load(&check.id))
+        self.name != CORE && self.load.zip(peer.timeline.as_ref()).is_some_and(is_shorter)
     }
 }
 

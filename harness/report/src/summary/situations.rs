@@ -1,7 +1,7 @@
 //! What an application has done in each situation.
 
+use super::PeerSummary;
 use super::success::is_judged;
-use super::{PeerSummary, Row};
 use crate::words::{sign, word};
 use base::rows::{Kind, Outcome, Role, Verdict};
 use show::text::{counted, listed};
@@ -39,7 +39,7 @@ fn is_run_there(outcome: &Outcome) -> bool {
 }
 
 /// How many situations have a verdict. A calm run is none.
-pub(super) fn played(row: &Row) -> usize {
+fn played(row: &PeerSummary) -> usize {
     row.outcomes().filter(|one| is_judged(one) && !one.case.ends_with("/calm") && !is_run_there(one)).count()
 }
 

@@ -181,7 +181,7 @@ pub fn scope(row: &Row) -> String {
             format!("{judged} of {} areas judged", usual + tested.iter().filter(|one| one.area.optional).count())
         }
         Role::Client => format!("{} judged", counted(distinct(|outcome| &outcome.api), "API")),
-        Role::App => format!("{} played", counted(super::situations::played(row), "situation")),
+        Role::App => format!("{} judged", counted(distinct(|outcome| &outcome.case), "run")),
     }
 }
 

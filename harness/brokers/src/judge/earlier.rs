@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use messages::owned::{HeartbeatRequest, Request as _};
 use serde_json::Value as Json;
 
 use super::{Judge, codes, unpacked};
@@ -53,7 +54,8 @@ impl Unexpected<'_> {
         if !errors.is_empty() {
             errors.into_iter().all(|code| self.is_early_error(code))
         } else if self.values.iter().any(|wrong| is_error_code(wrong) && self.found(wrong).contains(&0.into())) {
-            self.follows_a_change()
+            // Apache Kafka accepts each heartbeat while the coordinator of its group is loading.
+            self.follows_a_change() || self.request.api == HeartbeatRequest::API
         } else {
             self.values.iter().all(|wrong| self.is_early_value(wrong))
         }

@@ -137,7 +137,7 @@ fn a_step_waits_only_through_the_earlier_state_and_retriable_errors() {
         (("metadata/leader-is-a-replica", 9), "Metadata", "LeaderId", number(77), Flaky),
         (("metadata/leader-is-a-replica", 9), "Metadata", "LeaderId", number(-1), Pass),
         (("find-coordinator/coordinator-of-a-group", 2), "FindCoordinator", "NodeId", number(-1), Flaky),
-        (("heartbeat/unknown-group", 4), "Heartbeat", "ErrorCode", code(0), Flaky),
+        (("heartbeat/unknown-group", 4), "Heartbeat", "ErrorCode", code(0), Pass),
         (("heartbeat/unknown-group", 4), "Heartbeat", "ErrorCode", code(14), Pass),
         (("leave-group/others-are-told", 2), "Heartbeat", "ErrorCode", code(0), Pass),
     ] {

@@ -126,7 +126,10 @@ fn on_broker(script: Json, options: &[&str]) -> (Option<i32>, String, Vec<(Strin
 fn on_a_real_broker_it_touches_no_topic_of_the_owner_and_leaves_none() {
     assert_eq!(on_broker(json!({}), &[]).0, Some(2));
     let (code, said, topics) = on_broker(json!({}), &["--allow-writes"]);
-    assert!(code == Some(0) && has_in_order(&said, &["300 of 300 records", "and runs on that broker"]), "{said}");
+    assert!(
+        code == Some(0) && has_in_order(&said, &["300 of 300 records come out there too", "and runs on that broker"]),
+        "{said}"
+    );
     assert_eq!(topics, [("invoices".to_owned(), 0)]);
 }
 

@@ -24,7 +24,7 @@ use base::secrets::Secrets;
 use codec::Protocol;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget};
 use report::{ROWS, findings, folder, words};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -215,6 +215,8 @@ pub struct Session<'a> {
     pub plan: &'a Plan,
     /// The cases that the plan selects.
     pub selected: BTreeSet<String>,
+    /// Those of them that need not run if their case passes at a newer version.
+    pub spare: HashSet<&'static str>,
     /// Collects and writes the rows.
     pub recorder: Recorder,
     /// The progress bars. They are hidden if stderr is not a terminal.
@@ -243,6 +245,7 @@ impl<'a> Session<'a> {
             cases,
             plan,
             selected,
+            spare: HashSet::new(),
             recorder,
             progress,
             waited_for: Mutex::default(),

@@ -116,10 +116,12 @@ def running_nodes(setup: Setup, folder: Path, release: str) -> Iterator[list[tup
 
 
 class TopicCount:
-    """Watches the folders of the first node for the most topics that exist at one time."""
+    """Watches the folders of the first node for the most topics that exist at one time, and for all that are deleted."""
 
     def __init__(self, folder: Path) -> None:
         self.logs, self.most, self.is_over = folder / "logs-0", 0, threading.Event()
+        # The folder of a deleted partition gets a name of its own, and stays for a minute by default.
+        self.deleted: set[str] = set()
 
     def __enter__(self) -> Self:
         threading.Thread(target=self.watch, daemon=True).start()
@@ -135,7 +137,9 @@ class TopicCount:
     def now(self) -> int:
         # A deleted partition is renamed, so that its name no longer ends with its number.
         # A glob would take a sixth of a core, because thousands of those wait for their removal.
-        return sum(name.endswith("-0") and name[0] != "_" for name in os.listdir(self.logs))
+        names = os.listdir(self.logs)
+        self.deleted.update(name for name in names if name.endswith("-delete"))
+        return sum(name.endswith("-0") and name[0] != "_" for name in names)
 
 
 class Owner:

@@ -79,6 +79,9 @@ pub struct ApiFacts {
     /// Error codes that a broker gives until an earlier change has taken effect.
     #[serde(default)]
     pub earlier_errors: Vec<i64>,
+    /// Whether a broker may accept any request while its coordinator loads.
+    #[serde(default)]
+    pub succeeds_while_loading: bool,
     /// The request fields that a broker config bounds.
     #[serde(default)]
     pub limits: Vec<Limit>,

@@ -3,10 +3,11 @@
 mod blame;
 mod frozen;
 mod rules;
+mod spared;
 mod stage;
 mod standing;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::{LazyLock, OnceLock};
 
 use anyhow::{Context as _, bail, ensure};
@@ -138,6 +139,8 @@ pub struct Check {
     pub id: String,
     /// Whether a peer may lack the feature that it is about.
     is_optional: bool,
+    /// Whether the check of its case at a newer version can stand for it.
+    is_spare: bool,
 }
 
 static BUNDLED: LazyLock<Vec<Edition>> = LazyLock::new(|| {
@@ -247,20 +250,22 @@ impl Profile {
     }
 }
 
-/// Reads lines of the form `FOLDER/SLUG VERSIONS [optional]`, where the versions are ranges with commas.
+/// Reads lines of the form `FOLDER/SLUG VERSIONS [optional] [newest]`, where the versions are ranges with commas.
 fn parse(role: Role, text: &str) -> anyhow::Result<Vec<Check>> {
     let mut checks = Vec::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
-        let (case, versions, is_optional) = match Vec::from_iter(line.split(' '))[..] {
-            [case, versions] => (case, versions, false),
-            [case, versions, "optional"] => (case, versions, true),
+        let (case, versions, is_optional, is_spare) = match Vec::from_iter(line.split(' '))[..] {
+            [case, versions] => (case, versions, false, false),
+            [case, versions, "optional"] => (case, versions, true, false),
+            [case, versions, "newest"] => (case, versions, false, true),
+            [case, versions, "optional", "newest"] => (case, versions, true, true),
             _ => bail!("invalid line {line:?}"),
         };
         let (folder, slug) = case.split_once('/').with_context(|| format!("invalid case {case:?}"))?;
         for range in versions.split(',') {
             let range: VersionRange = range.parse()?;
             let ids = range.iter().map(|version| format!("{}/{folder}/v{version}/{slug}", role.name()));
-            checks.extend(ids.map(|id| Check { id, is_optional }));
+            checks.extend(ids.map(|id| Check { id, is_optional, is_spare }));
         }
     }
     Ok(checks)
@@ -320,6 +325,13 @@ impl Claim {
 
     pub fn ids(&self) -> impl Iterator<Item = &'static str> {
         self.profiles.iter().flat_map(|(profile, _)| profile.checks()).map(|check| &*check.id)
+    }
+
+    /// The checks that none of its profiles needs if their case passes at a newer version.
+    pub fn spare_ids(&self) -> HashSet<&'static str> {
+        let checks = || self.profiles.iter().flat_map(|(profile, _)| profile.checks());
+        let ids = |is_spare| checks().filter(move |check| check.is_spare == is_spare).map(|check| &*check.id);
+        &HashSet::from_iter(ids(true)) - &HashSet::from_iter(ids(false))
     }
 
     /// Whether the load has given this outcome on the side, and it shows nothing that a reader needs.

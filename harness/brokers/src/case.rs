@@ -10,6 +10,7 @@ pub(crate) mod load;
 pub mod reach;
 pub mod rehearsal;
 mod requisites;
+mod sharing;
 pub mod source;
 pub(crate) mod template;
 pub(crate) mod times;
@@ -19,7 +20,8 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::anyhow;
-use codec::{ApiVersion, MessageSpec, VersionRange};
+use codec::{ApiVersion, MessageKind, MessageSpec, VersionRange};
+use messages::owned::{ListOffsetsRequest, Request as _};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
@@ -220,6 +222,16 @@ impl Case {
     /// The same for one step, and a name without its `$`.
     pub(crate) fn step_uses(&self, step: &Step, name: &str) -> bool {
         self.parts_in(step).iter().any(|part| matches!(part, Part::Variable(own) if own == name))
+    }
+
+    /// Whether it writes or reads records, or asks about them.
+    pub(crate) fn needs_log(&self) -> bool {
+        let is_about_records = |step: &Step| {
+            let message = |kind| definitions::bundled().api(&step.api, kind);
+            let mut messages = [MessageKind::Request, MessageKind::Response].into_iter().filter_map(message);
+            step.api == ListOffsetsRequest::API || messages.any(|spec| records::are_in(spec))
+        };
+        !self.records.is_empty() || self.steps.iter().any(is_about_records)
     }
 
     /// Whether it sends a request very often.

@@ -80,7 +80,7 @@ pub struct Heard {
     pub is_too_large: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Stage {
     pub settings: BTreeSet<Setting>,
     pub topic: TopicName,

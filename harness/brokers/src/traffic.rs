@@ -193,7 +193,7 @@ fn frames_of_step(transcript: &Transcript, purpose: Purpose) -> Option<(&[u8], &
 }
 
 /// Writes traffic down as it happens.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Tape {
     pub traffic: Traffic,
     began: Instant,

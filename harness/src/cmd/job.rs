@@ -31,7 +31,7 @@ use crate::codecs::Vector;
 use crate::session::{Plan, Session};
 use base::pattern::name_and_version;
 use base::peer::{Known, mark_entries};
-use base::profile::tolerate_later_invariants;
+use base::profile::{Claim, tolerate_later_invariants};
 use base::rows::{Peer, Results, Role, Status};
 use base::{api, output};
 use cases::HowMany;
@@ -113,6 +113,7 @@ pub(super) fn run(args: JobArgs, terms: TermArgs, roles: &[Role], subject: &mut 
     let herald = known.map(|known| Herald::new(&job, plan.row(&job.cases, true), selected.len(), known)).transpose()?;
     let (folder, mut results) = recording::recorded(&job.cases, &plan, selected, &job.select, |mut session| {
         session.listener = herald.as_ref().map(|herald| herald as _);
+        session.spare = job.terms.claim.iter().flat_map(Claim::spare_ids).collect();
         subject.judge(&job, session)
     })?;
     let told = herald.map(Herald::into_told);
@@ -217,7 +218,9 @@ impl Job {
         }
         match terms.baseline.as_ref().zip(terms.claim.as_ref()).filter(|_| terms.args.exit_by_baseline) {
             Some((baseline, claim)) => {
-                let guarded = claim.ids().filter(|_| select.has_all_cases()).collect();
+                let mut spared = claim.spare_ids();
+                results.outcomes.iter().for_each(|outcome| _ = spared.remove(&*outcome.case));
+                let guarded = claim.ids().filter(|id| select.has_all_cases() && !spared.contains(id)).collect();
                 decide_alone(baseline, results, &guarded, cases, folder)
             }
             None => Ok(exit),

@@ -11,6 +11,7 @@ mod first_fault;
 mod formats;
 mod notices;
 mod overlap;
+mod spares;
 mod topics;
 
 use self::deaths::Deaths;
@@ -20,7 +21,8 @@ use self::first_fault::FirstFault;
 use self::formats::Formats;
 use self::notices::Notices;
 pub(crate) use self::overlap::OVERLAP;
-use self::topics::Budget;
+use self::spares::Spares;
+use self::topics::{Budget, is_long, next_series};
 use super::{Session, others_go_on, show_case};
 use base::parallel::{in_parts, locked};
 use base::peer::{self, PeerVersion, time_limit};
@@ -130,6 +132,7 @@ pub(super) struct Schedule<'s> {
     bar: &'s ProgressBar,
     /// The checks that have to run alone.
     serial: Mutex<Queue<'s>>,
+    spares: Spares<'s>,
     /// The secrets that any thread has seen.
     secrets: Mutex<Secrets>,
     /// What the broker advertised at first.
@@ -152,6 +155,7 @@ impl<'s> Schedule<'s> {
             consents,
             bar,
             serial,
+            spares: Spares::default(),
             secrets: Mutex::default(),
             facts: OnceLock::new(),
             limits: OnceLock::new(),
@@ -186,7 +190,7 @@ impl<'s> Schedule<'s> {
         let (mut parallel, mut running) = (self.take_parallel(false), None);
         while !parallel.is_empty() && !self.session.stopped() {
             let mut started = start(None)?;
-            self.connect(&started.target, self.session.plan.seed)?;
+            self.set_spares_aside(&mut parallel, self.connect(&started.target, self.session.plan.seed)?.facts());
             let later = parallel.split_off(most.min(parallel.len()));
             let together = std::mem::replace(&mut parallel, later);
             started.cases = together.len();
@@ -253,7 +257,14 @@ impl<'s> Schedule<'s> {
 
     fn follow(&self, broker: &LiveBroker) {
         self.formats.follow(broker.watch());
-        self.facts.get_or_init(|| broker.facts().clone());
+        self.facts.get_or_init(|| {
+            self.set_spares_aside(&mut locked(&self.serial), broker.facts());
+            broker.facts().clone()
+        });
+    }
+
+    fn set_spares_aside(&self, queue: &mut Queue<'s>, facts: &Facts) {
+        self.bar.dec_length(self.spares.take_from(queue, self.session, facts) as u64);
     }
 
     /// Takes the checks that can run in parallel from the serial queue, or a sample of them.
@@ -287,9 +298,9 @@ impl<'s> Schedule<'s> {
                 matches!(case.head.origin, Origin::Bundled | Origin::Own) && case.settings.is_empty() && seconds == 0;
             let is_first = is_plain && newest[&(&case.head.api, &case.head.slug)].1 == version.0;
             let is_essential = is_first && Edition::latest().is_essential(&case.head.id(*version));
-            // A soak would slow the others down, or use up their quota. The cases that sleep start early, so that the phase
+            // A soak would slow the others down, or use up their quota. The cases that wait start early, so that the phase
             // does not end with idle threads.
-            (case.soaks(), !is_first, Reverse(seconds), stage_of(case), !is_essential)
+            (case.soaks(), !is_first, Reverse((!is_first && is_long(case), seconds)), stage_of(case), !is_essential)
         };
         let mut ranked = Vec::from_iter(std::mem::take(checks).into_iter().map(|check| (rank(&check), check)));
         ranked.sort_by_key(|(rank, _)| *rank);
@@ -313,17 +324,16 @@ impl<'s> Schedule<'s> {
         let suspect = |outcome: &Outcome| {
             locked(&suspects).insert(outcome.case.replacen(&format!("/v{}/", outcome.version), "/*/", 1));
         };
+        let goes_on = |broker: &LiveBroker| !self.session.stopped() && !is_lost() && broker.given_up().is_none();
         // Whoever writes it has the broker alone, apart from cases that mostly sleep.
         let floor = RwLock::new(());
         // Returns whether the check may show the first fault of the run.
-        let run_next = |broker: &LiveBroker| {
+        let run_next = |broker: &LiveBroker, series: &mut Queue<'s>| {
             let shared = floor.read();
-            let goes_on = !self.session.stopped() && !is_lost() && broker.given_up().is_none();
-            let check = goes_on.then(|| pop(&checks))??;
+            let check = goes_on(broker).then(|| series.pop_front())??;
             let _shared = (seconds_asleep(check.case) == 0).then_some(shared);
-            let share = budget.as_ref().map(|budget| budget.take(check.case, broker));
             let attempt = self.attempt(broker, &check, Ran::InParallel);
-            if let Some(_share) = share {
+            if budget.is_some() {
                 broker.delete_used_topics();
             }
             let runs_away = !attempt.outcome.verdict.is_expected() && !broker.is_external() && broker.runs_away();
@@ -346,18 +356,27 @@ impl<'s> Schedule<'s> {
             locked(&retries).push(Check { parallel: Some(attempt), death, ..check });
             Some(is_wanted)
         };
+        let run_series = |broker: &LiveBroker, series: &mut Queue<'s>| {
+            while let Some(is_wanted) = run_next(broker, series) {
+                if is_wanted {
+                    let _alone = floor.write();
+                    let fatal = (!is_lost()).then(|| self.confirm_first_fault(target, &mut locked(&retries)));
+                    fatal.flatten().inspect(suspect);
+                }
+            }
+        };
         let jobs = jobs.min(locked(&checks).len());
         in_parts(jobs, |_| {
             // Names depend on the seed, and a serial retry needs fresh ones.
             let Ok(broker) = self.connect(target, !self.session.plan.seed) else { return };
             broker.most_topics.set(most_topics);
             broker.deleting_in_batches(|| {
-                while let Some(is_wanted) = run_next(&broker) {
-                    if is_wanted {
-                        let _alone = floor.write();
-                        let fatal = (!is_lost()).then(|| self.confirm_first_fault(target, &mut locked(&retries)));
-                        fatal.flatten().inspect(suspect);
-                    }
+                while goes_on(&broker) {
+                    let mut series = next_series(&mut locked(&checks));
+                    let Some(first) = series.front() else { break };
+                    let _share = budget.as_ref().map(|budget| budget.take(first.case, &broker));
+                    broker.sharing_topics(|| run_series(&broker, &mut series));
+                    locked(&checks).append(&mut series);
                 }
             });
             broker.leave_group();
@@ -371,6 +390,10 @@ impl<'s> Schedule<'s> {
     /// Runs queued checks one by one until the turn ends. `next` carries a check over to the next broker process.
     /// Returns the reason if the suite gave up; the remaining checks are then `not-run`.
     fn run_serial(&self, broker: &LiveBroker, next: &mut Option<Check<'s>>, turn: Turn) -> Option<String> {
+        broker.sharing_topics(|| self.run_one_by_one(broker, next, turn))
+    }
+
+    fn run_one_by_one(&self, broker: &LiveBroker, next: &mut Option<Check<'s>>, turn: Turn) -> Option<String> {
         let mut given_up = None;
         for number in turn.cases..turn.most {
             let (now, is_over) = (broker.given_up(), self.session.stopped() || broker.is_gone() && (turn.may_start)());
@@ -445,6 +468,9 @@ impl<'s> Schedule<'s> {
     fn record(&self, broker: &LiveBroker, check: &Check<'s>, outcome: Outcome, attempts: Vec<Attempt>) {
         self.notices.after(&outcome.case, broker).iter().for_each(|line| self.session.warn(line));
         broker.known_limits().into_iter().for_each(|limits| _ = self.limits.set(limits));
+        let due = self.spares.due_after(check.case, &outcome);
+        self.bar.inc_length(due.len() as u64);
+        locked(&self.serial).extend(due);
         let mut secrets = locked(&self.secrets);
         let transcripts = check.transcripts.take();
         let finished = Finished { case: check.case, facts: broker.facts().clone(), outcome, attempts, transcripts };

@@ -37,6 +37,13 @@ fn prepare_retry(abilities: &Abilities, adapter: &mut Adapter, wanted: Ran) -> R
     Ran::InFreshProcess
 }
 
+/// Mixes checks that are sorted by how long they wait. The quick ones then use the cores while the slow ones wait, and the run does
+/// not end with one long wait.
+fn from_both_ends<T>(sorted: Vec<T>) -> VecDeque<T> {
+    let mut left = VecDeque::from(sorted);
+    (0..).map_while(|number| if number % 2 == 0 { left.pop_front() } else { left.pop_back() }).collect()
+}
+
 /// A check, and its attempts so far.
 struct Tried {
     case: &'static SessionCase,
@@ -95,16 +102,15 @@ impl Session<'_> {
             let outcome = player.judge(None, &mut check, &time, attempts::run);
             player.record(check, outcome);
         }
-        // The run does not end with one long wait.
         checks.sort_by_key(|check| check.case.turn());
-        player.play(checks)
+        player.play(from_both_ends(checks))
     }
 }
 
 impl Player<'_> {
     /// Shares checks among adapter processes. One that has an attempt gets its row, even if no process takes it again.
-    fn play(&self, checks: Vec<Tried>) -> anyhow::Result<Option<String>> {
-        let (queue, suspects, told) = (Mutex::new(VecDeque::from(checks)), Mutex::default(), Once::new());
+    fn play(&self, checks: VecDeque<Tried>) -> anyhow::Result<Option<String>> {
+        let (queue, suspects, told) = (Mutex::new(checks), Mutex::default(), Once::new());
         let [first_time, second_time] = [SESSION_JOBS; 2].map(RepeatTime::for_jobs);
         let start = || {
             let mut adapter = self.run.start(self.launch, Role::Client)?;

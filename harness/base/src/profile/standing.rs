@@ -1,6 +1,7 @@
 //! Decides whether a peer is conformant to a profile, from its outcomes alone.
 //!
-//! Each frozen check has to be there and pass. So nothing that leaves a check out, or excuses its failure in a run, helps.
+//! Each frozen check has to be there and pass, unless its list lets a newer version stand for it. So nothing else that leaves
+//! a check out, or excuses its failure in a run, helps.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -8,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use codec::{ApiVersion, ErrorCode, VersionRange};
 
 use super::blame::Blame;
+use super::spared::Spared;
 use super::{CORE, Check, Edition, Load, Profile};
 use crate::pattern::matches;
 use crate::rows::{Conformance, Level, Outcome, Peer, Reason, Role, Run, Timeline, Verdict};
@@ -93,11 +95,14 @@ impl<'o> Standing<'o> {
             inapplicable: 0,
         };
         let mut counted: HashMap<&str, Vec<Cow<Outcome>>> = HashMap::new();
+        let outcomes_of = |check: &Check| by_id.get(&*check.id).cloned().unwrap_or_default();
+        let spared = Spared::in_profile(profile, outcomes_of, |one| passes(one) || is_violation(one));
         for check in profile.checks() {
             match by_id.get(&*check.id) {
                 Some(all) => {
                     _ = counted.insert(&check.id, all.iter().map(|one| standing.count(check, one, blame)).collect())
                 }
+                None if spared.has(check) => _ = counted.insert(&check.id, Vec::new()),
                 None => standing.add_gap(ABSENT, check),
             }
         }

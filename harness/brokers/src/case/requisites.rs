@@ -19,6 +19,9 @@ pub struct Requisites<'c> {
     node_configs: Vec<&'c str>,
     nodes: usize,
     kills_a_node: bool,
+    /// About how many partitions one check creates or deletes, unless it only reads those of another.
+    partitions: u32,
+    only_reads: bool,
 }
 
 impl Case {
@@ -38,6 +41,8 @@ impl Case {
             node_configs: self.configs.keys().map(String::as_str).collect(),
             nodes: self.nodes(),
             kills_a_node: self.kills(),
+            partitions: self.partitions(),
+            only_reads: self.only_reads(),
         }
     }
 }

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeSet;
 
-use messages::owned::{HeartbeatRequest, Request as _};
 use serde_json::Value as Json;
 
 use super::{Judge, codes, unpacked};
@@ -54,8 +53,7 @@ impl Unexpected<'_> {
         if !errors.is_empty() {
             errors.into_iter().all(|code| self.is_early_error(code))
         } else if self.values.iter().any(|wrong| is_error_code(wrong) && self.found(wrong).contains(&0.into())) {
-            // Apache Kafka accepts each heartbeat while the coordinator of its group is loading.
-            self.follows_a_change() || self.request.api == HeartbeatRequest::API
+            self.follows_a_change() || api::named(&self.request.api).is_some_and(|facts| facts.succeeds_while_loading)
         } else {
             self.values.iter().all(|wrong| self.is_early_value(wrong))
         }

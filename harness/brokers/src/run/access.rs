@@ -1,5 +1,6 @@
 //! The ways into a broker: its main listener, and the listeners and users that TLS, SASL and ACL cases need.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -29,6 +30,8 @@ pub struct Access {
     pub(super) prefix: String,
     /// Which topics the user may create, once a connection has found that out.
     pub(super) policy: Arc<OnceLock<Policy>>,
+    /// The configs that topics for records need, once a connection has found them out.
+    pub(super) plain_log: Arc<OnceLock<BTreeMap<String, String>>>,
     pub(super) deletions: Arc<Deletions>,
     pub(super) connection_rate: Arc<ConnectionRate>,
 }

@@ -58,6 +58,7 @@ impl CaseRun<'_, '_> {
     fn is_hindered_in_attempt(&mut self, repeats: u32) -> bool {
         let (broker, case) = (self.broker, self.case);
         let (quota, slowdowns) = (broker.quota(), broker.slowdowns());
+        self.inherit_topics();
         // The steps of a case cannot wait for the quota, so it saves up for them first.
         let mutates = case.partitions_of_steps() > 0;
         let turn = (mutates || repeats > 0).then(|| quota.save_for((case.partitions() + 1) << repeats)).flatten();
@@ -65,6 +66,10 @@ impl CaseRun<'_, '_> {
         let is_attempted = self.attempt_and_look(slowdowns);
         let met = broker.quirks.hindrances.take();
         let judgement = self.judged();
+        let passes = matches!(judgement.verdict, Verdict::Pass | Verdict::Variant);
+        if passes {
+            self.hand_topics_on();
+        }
         if broker.is_gone() {
             broker.traces.journal().into_iter().for_each(|journal| self.created.leave_to(journal));
         } else {
@@ -75,7 +80,6 @@ impl CaseRun<'_, '_> {
             self.transcript.after = None;
             self.stop(Verdict::NotRun, "the run was interrupted");
         }
-        let passes = matches!(judgement.verdict, Verdict::Pass | Verdict::Variant);
         // Old versions have no field for the time for which the quota mutes their connection.
         let may_be_muted = mutates && repeats == 0 && judgement.class == Some(Class::NoAnswer);
         let lacked_quota = met.is_throttled || may_be_muted || (mutates || met.has_mutated) && turn.is_none();

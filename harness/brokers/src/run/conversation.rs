@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 use self::created::Created;
 use super::LiveBroker;
 use super::own_request::{CREATE_TOPICS, DELETE_TOPICS, LEAVE_GROUP};
+use super::prepared::Prepared;
 use crate::case::growth::Growth;
 use crate::judge::Judge;
 use crate::judge::negotiation;
@@ -89,6 +90,10 @@ pub struct CaseRun<'r, 'p> {
     pub(super) further: Vec<(Setting, Partition)>,
     /// Whether the writes of `deep` and `unanswered` have been sent.
     pub(super) is_loaded: Cell<bool>,
+    /// Set once its topics are ready, if other checks can use them too.
+    pub(super) prepared: Option<Prepared>,
+    /// The start of its group ids and transactional ids. Its topics may have that of an earlier check.
+    pub(super) own_prefix: String,
 }
 
 impl<'r, 'p> CaseRun<'r, 'p> {
@@ -107,6 +112,7 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         broker.staging.tape.take();
         broker.staging.tape.borrow_mut().traffic.settings.clone_from(&settings);
         let (variables, times) = variables(broker, case, version);
+        let own_prefix = variables.prefix.clone();
         let transcript = Transcript { variables, ..Transcript::default() };
         CaseRun {
             broker,
@@ -125,6 +131,8 @@ impl<'r, 'p> CaseRun<'r, 'p> {
             stage: Stage::new(settings).into(),
             further: Vec::new(),
             is_loaded: Cell::new(false),
+            prepared: None,
+            own_prefix,
         }
     }
 
@@ -265,25 +273,37 @@ impl<'r, 'p> CaseRun<'r, 'p> {
         self.fit_to_settings().map_err(|unmet| unasked(unmet.to_string()))?;
         self.check_guest().map_err(|setting| unasked(setting.to_owned()))?;
         if let Some(configs) = &self.case.topic {
-            self.created.note_topic();
-            let lack = "the scratch topic could not be created";
-            match self.broker.highest(CREATE_TOPICS) {
-                Some(_) => self.create_topic(configs).map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?,
-                None => self.create_on_demand(configs)?,
-            }
-            self.prepare_topic(configs).map_err(|failed| Stopped::Unprepared(UNSET.to_owned(), failed))?;
-            if self.case.steps.iter().any(|step| self.judge(&self.broker.secrets.borrow()).lacks_id(step)) {
-                let why = "the case needs a topic id, but the broker does not assign topic ids";
-                return Err(Stopped::Unasked(Verdict::Unsupported, why.to_owned()));
-            }
-            let lack = "records could not be written";
-            self.produce().map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
+            self.provide_topics(configs)?;
         }
         let lack = "no coordinator could be used";
         self.coordinate().map_err(|failed| Stopped::Unprepared(lack.to_owned(), failed))?;
         self.prepare_group().map_err(|failed| Stopped::Unprepared(UNSET.to_owned(), failed))?;
         self.transcript.variables.sound_versions = self.broker.quirks.versions.all_sound();
         self.prepare().map_err(|error| unasked(error.to_string()))
+    }
+
+    /// Creates the topics and their records, unless an earlier check has left them.
+    fn provide_topics(&mut self, configs: &BTreeMap<String, String>) -> Result<(), Stopped> {
+        let lacks = |lack: &'static str| move |failed| Stopped::Unprepared(lack.to_owned(), failed);
+        if self.prepared.is_some() {
+            return self.check_topic_id();
+        }
+        self.created.note_topic();
+        match self.broker.highest(CREATE_TOPICS) {
+            Some(_) => self.create_topic(configs).map_err(lacks("the scratch topic could not be created"))?,
+            None => self.create_on_demand(configs)?,
+        }
+        self.prepare_topic(configs).map_err(lacks(UNSET))?;
+        self.check_topic_id()?;
+        self.produce().map_err(lacks("records could not be written"))?;
+        self.note_prepared();
+        Ok(())
+    }
+
+    fn check_topic_id(&self) -> Result<(), Stopped> {
+        let is_lacking = self.case.steps.iter().any(|step| self.judge(&self.broker.secrets.borrow()).lacks_id(step));
+        let why = "the case needs a topic id, but the broker does not assign topic ids";
+        if is_lacking { Err(Stopped::Unasked(Verdict::Unsupported, why.to_owned())) } else { Ok(()) }
     }
 
     /// Checks that the owner consented to all the requests and that their changes can be undone.

@@ -102,7 +102,7 @@ impl Case {
     }
 
     /// Estimates how long one check takes. The broker's own work is apart, because parallel checks share it.
-    pub(crate) fn expected_time(&self, distance: Distance) -> Duration {
+    pub fn expected_time(&self, distance: Distance) -> Duration {
         let has_coordinator = self.coordinated != Coordinated::default();
         let requests = (self.steps.len() + self.finally.len() + self.records.len()) as u32
             + FOR_A_TOPIC * u32::from(self.topic.is_some())
@@ -110,13 +110,15 @@ impl Case {
         let connections =
             1 + self.finally.len() as u32 + 2 * u32::from(self.topic.is_some()) + u32::from(has_coordinator);
         let pauses = Duration::from_millis(self.steps.iter().map(|step| step.after_ms).sum());
-        let forms_group = self.steps.iter().any(|step| step.api == JoinGroupRequest::API);
+        let count = |api| self.steps.iter().filter(|step| step.api == api).count() as u32;
+        // A group forms anew after its member has left.
+        let formations = count(JoinGroupRequest::API).min(count(LeaveGroupRequest::API).max(1));
         let of_soak = |step: &Step| soak::BUDGET.min((distance.round_trip + ROUND) * (step.times / soak::IN_FLIGHT));
         distance.round_trip * requests
             + self.steps.iter().map(of_soak).sum::<Duration>()
             + distance.connection * connections
             + pauses
-            + FIRST_REBALANCE * u32::from(forms_group)
+            + FIRST_REBALANCE * formations
     }
 }
 

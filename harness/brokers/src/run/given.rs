@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use codec::{ErrorCode, MessageKind};
+use codec::ErrorCode;
 use messages::owned::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use messages::owned::{DescribeGroupsRequest, DescribeTransactionsRequest, MetadataRequest, Request as _};
 use serde_json::{Value as Json, json};
@@ -140,7 +140,7 @@ impl CaseRun<'_, '_> {
     /// Finds the group, the member and the transactional id that the case needs.
     pub(super) fn coordinate(&mut self) -> Result<(), FailedRequest> {
         let Coordinated { group, member, transaction } = self.case.coordinated;
-        let prefix = self.transcript.variables.prefix.clone();
+        let prefix = self.own_prefix.clone();
         let end = &self.case.names_end;
         let mut given = Vec::new();
         if self.case.guest.is_some() {
@@ -181,16 +181,11 @@ impl CaseRun<'_, '_> {
         Ok(())
     }
 
-    /// Whether the case writes or reads records.
-    pub(super) fn needs_log(&self) -> bool {
-        !self.case.records.is_empty() || self.case.steps.iter().any(|step| self.is_about_records(step))
-    }
-
     /// The configs of the scratch topic: the case's own, and those that keep records as they are.
     pub(super) fn topic_configs(&self, own: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         let mut configs = own.clone();
-        if self.needs_log() {
-            let plain = self.broker.quirks.topics.plain_log().into_iter().flatten();
+        if self.case.needs_log() {
+            let plain = self.broker.plain_log().into_iter().flatten();
             let plain = plain.map(|(name, value)| (&**name, &**value)).chain([ENDLESS_RETENTION]);
             let sets_all = !self.broker.policy().refuses_precautions;
             for (name, value) in plain.filter(|(name, _)| sets_all || self.depends_on(name)) {
@@ -201,9 +196,9 @@ impl CaseRun<'_, '_> {
     }
 
     /// Whether the node under test has to lead the scratch topic.
-    fn needs_leader(&self) -> bool {
+    pub(super) fn needs_leader(&self) -> bool {
         let needs_leader = |step: &Step| Blocker::of(&step.api, ErrorCode::NOT_LEADER_OR_FOLLOWER.into()).is_some();
-        self.needs_log() || self.case.cluster.is_some() || self.case.steps.iter().any(needs_leader)
+        self.case.needs_log() || self.case.cluster.is_some() || self.case.steps.iter().any(needs_leader)
     }
 
     /// Whether the scratch topic comes from [`CaseRun::draw_topic`].
@@ -213,13 +208,15 @@ impl CaseRun<'_, '_> {
 
     /// Creates the scratch topic with these configs.
     pub(super) fn create_topic(&mut self, configs: &BTreeMap<String, String>) -> Result<(), FailedRequest> {
+        let knows_plain_log = self.broker.plain_log().is_some();
         if self.has_drawn_topic() {
             self.draw_topic(configs)?;
         } else {
             self.request_own_topic(configs, self.needs_leader())?;
         }
         let name = self.transcript.variables.topic();
-        if self.needs_log()
+        if self.case.needs_log()
+            && !knows_plain_log
             && let Some(missing) = self.broker.learn_plain_log(&name)
             && missing.keys().any(|config| !configs.contains_key(config))
         {
@@ -227,7 +224,7 @@ impl CaseRun<'_, '_> {
             return self.create_topic(configs);
         }
         self.gather(&name).map_err(unsent)?;
-        if self.needs_log() {
+        if self.case.needs_log() {
             self.wait_for_log()?;
         }
         Ok(())
@@ -259,7 +256,8 @@ impl CaseRun<'_, '_> {
     fn abandon_topic(&mut self) {
         self.broker.delete_topics(&[self.transcript.variables.topic()]);
         let digest = Sha256::digest(&self.transcript.variables.prefix);
-        self.transcript.variables.prefix = self.broker.target.scratch_prefix(std::array::from_fn(|at| digest[at]));
+        self.own_prefix = self.broker.target.scratch_prefix(std::array::from_fn(|at| digest[at]));
+        self.transcript.variables.prefix.clone_from(&self.own_prefix);
     }
 
     /// Waits until the node under test has forgotten a deleted topic, whose name is needed again. Returns whether it has.
@@ -407,13 +405,6 @@ impl CaseRun<'_, '_> {
         }
         propagation.see(api, waited);
         Ok(())
-    }
-
-    /// Whether a step writes or reads records, or asks about them.
-    fn is_about_records(&self, step: &Step) -> bool {
-        let message = |kind| self.broker.protocol.api(&step.api, kind);
-        let mut messages = [MessageKind::Request, MessageKind::Response].into_iter().filter_map(message);
-        step.api == LIST_OFFSETS || messages.any(|spec| records::are_in(spec))
     }
 
     /// Waits for the new topic's leader, which may reject reads and writes for a few milliseconds.

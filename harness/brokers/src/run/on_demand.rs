@@ -57,7 +57,7 @@ impl CaseRun<'_, '_> {
         obstacle(partitions.len()).map_or(Ok(()), Err)?;
         let id = partitions.first().map(|partition| partition.topic_id).filter(|id| *id != [0; 16]);
         self.transcript.variables.topic_id = id.map(|id| codec::uuid_text(&id));
-        if self.needs_log() {
+        if self.case.needs_log() {
             broker.learn_plain_log(&name);
         }
         for (config, value) in
@@ -73,7 +73,7 @@ impl CaseRun<'_, '_> {
                 Ok(()) => self.wait_for_config(config, value).map_err(unprepared)?,
             }
         }
-        if self.needs_log() { self.wait_for_log().map_err(unprepared) } else { Ok(()) }
+        if self.case.needs_log() { self.wait_for_log().map_err(unprepared) } else { Ok(()) }
     }
 }
 

@@ -27,7 +27,7 @@ impl CaseRun<'_, '_> {
             if self.case.cluster.is_none() && broker.own(|node| admin::end_offset(node, &partition)).is_ok() {
                 continue;
             }
-            if self.case.cluster.is_none() && self.case.head.api == OffsetForLeaderEpochRequest::API {
+            if self.needs_first_epoch() {
                 return Err(anyhow!(
                     "another node leads the scratch topic, and an election would end its first epoch: test a single node to run the case"
                 ));
@@ -44,6 +44,10 @@ impl CaseRun<'_, '_> {
             }
         }
         Ok(())
+    }
+
+    pub(super) fn needs_first_epoch(&self) -> bool {
+        self.case.cluster.is_none() && self.case.head.api == OffsetForLeaderEpochRequest::API
     }
 
     /// Gathers the partitions that the helping step before this one has created.

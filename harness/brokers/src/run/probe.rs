@@ -58,14 +58,14 @@ impl CaseRun<'_, '_> {
     fn read_back(&self, has_grown: bool) -> Result<(), FailedRequest> {
         let own = self.probe(|broker| admin::partitions(broker, &[&self.transcript.variables.topic()]))?;
         let further = Vec::from_iter(self.further.iter().map(|(_, partition)| partition.clone()));
-        if has_grown && self.needs_log() {
+        if has_grown && self.case.needs_log() {
             // A consumer only notices a lost record when it gets a later one.
             for partition in &further {
                 tolerate(self.write(partition, &records(1, "last"), None))?;
             }
         }
         for partition in own.into_iter().flatten().chain(further) {
-            if self.needs_log() {
+            if self.case.needs_log() {
                 self.read_log(&partition)?;
             }
             for group in self.groups_with_offsets() {

@@ -161,7 +161,6 @@ pub(super) struct Topics {
     /// Why the first attempt to move a leader failed, if it did.
     first_move: OnceCell<Result<(), String>>,
     partitions_on_demand: Cell<Option<usize>>,
-    plain_log: OnceCell<BTreeMap<String, String>>,
     was_refused: Cell<bool>,
 }
 
@@ -181,15 +180,6 @@ impl Topics {
     /// How many partitions a topic gets that the broker creates on demand: 0 if it creates none.
     pub fn partitions_on_demand(&self) -> Option<usize> {
         self.partitions_on_demand.get()
-    }
-
-    pub fn note_plain_log(&self, configs: BTreeMap<String, String>) -> &BTreeMap<String, String> {
-        self.plain_log.get_or_init(|| configs)
-    }
-
-    /// Topic configs that make this broker store records unchanged, where it does not by default.
-    pub fn plain_log(&self) -> Option<&BTreeMap<String, String>> {
-        self.plain_log.get()
     }
 
     pub fn set_refused(&self, was_refused: bool) {

@@ -88,7 +88,7 @@ impl CaseRun<'_, '_> {
 
     fn use_and_recreate_topic(&mut self, configs: &BTreeMap<String, String>) -> Result<(), FailedRequest> {
         let (name, partition) = (self.transcript.variables.topic(), self.staged_partition());
-        if self.needs_log() {
+        if self.case.needs_log() {
             for (number, count) in [2, 1].into_iter().enumerate() {
                 self.write(&partition, &records(count, "earlier"), Some(Turn::Setup(usize::MAX - number)))?;
             }
@@ -156,7 +156,7 @@ impl CaseRun<'_, '_> {
     fn fill(&self, setting: Setting, partition: &Partition, batch: &Json) -> Result<(), FailedRequest> {
         self.wait_for_partition(partition)?;
         // This write shows whether a quota throttles the suite. Those with `Acks` 0 could not.
-        if self.needs_log() || setting.loads() { self.write(partition, batch, None) } else { Ok(()) }
+        if self.case.needs_log() || setting.loads() { self.write(partition, batch, None) } else { Ok(()) }
     }
 
     pub(super) fn end_session(&self) {

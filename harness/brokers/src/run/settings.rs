@@ -81,12 +81,15 @@ impl LiveBroker<'_> {
         names.filter_map(|name| Some((name.clone(), self.config(name)?.parse().ok()?))).collect()
     }
 
-    /// Learns from a new topic which configs all topics for records need. Returns them the first time that it succeeds.
+    /// Topic configs that make this broker store records unchanged, where it does not by default.
+    pub(super) fn plain_log(&self) -> Option<&BTreeMap<String, String>> {
+        self.target.access.plain_log.get()
+    }
+
+    /// Learns those from a new topic, unless they are known.
     pub(super) fn learn_plain_log(&self, topic: &str) -> Option<&BTreeMap<String, String>> {
-        if self.quirks.topics.plain_log().is_some() {
-            return None;
-        }
-        self.lacks_of_plain_log(topic).map(|missing| self.quirks.topics.note_plain_log(missing))
+        let learn = |missing| self.target.access.plain_log.get_or_init(|| missing);
+        self.plain_log().or_else(|| self.lacks_of_plain_log(topic).map(learn))
     }
 
     /// Returns the configs that a topic with the broker's defaults needs to accept and store records unchanged.

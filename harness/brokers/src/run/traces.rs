@@ -4,6 +4,7 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::time::Instant;
 
 use super::journal::Journal;
+use super::prepared::Prepared;
 use crate::transcript::{FailedRequest, Why};
 use base::driver::group::Member;
 
@@ -11,6 +12,10 @@ use base::driver::group::Member;
 pub(super) struct Traces {
     pub member: SharedMember,
     pub used_topics: UsedTopics,
+    /// Whether a check may leave its topics to the next.
+    pub shares_topics: Cell<bool>,
+    /// The topics that the last check has left.
+    pub prepared: RefCell<Option<Prepared>>,
     unrestored: OnceCell<String>,
     journal: OnceCell<Journal>,
 }

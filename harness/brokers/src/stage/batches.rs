@@ -106,7 +106,7 @@ pub(super) fn remove_padding(batch: &mut OwnedBatch) {
 }
 
 /// The sequence numbers of an idempotent producer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Sequences {
     id: i64,
     epoch: i16,

@@ -6,12 +6,12 @@ use serde_json::Value as Json;
 
 use super::{MOST_PARTITIONS, Setting, TopicName, batches, index_of, partitions_of, topic_lists};
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Neighbours {
     all: Vec<Neighbour>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Neighbour {
     /// The setting that has added it.
     setting: Setting,

@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 
 use super::{MOST_PARTITIONS, TopicName, index_of, partitions_of, topic_lists};
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Places {
     /// The index on the broker of each partition of the case.
     pub used: Vec<i64>,

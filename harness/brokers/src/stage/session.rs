@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 const OPENINGS: u32 = 8;
 const LOST: [ErrorCode; 2] = [ErrorCode::FETCH_SESSION_ID_NOT_FOUND, ErrorCode::INVALID_FETCH_SESSION_EPOCH];
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Session {
     id: i64,
     /// That of the next request. 0 opens a session.
@@ -19,7 +19,7 @@ pub(super) struct Session {
 }
 
 /// What both sides remember of a partition.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Cached {
     /// The name or the id of its topic.
     topic: Json,

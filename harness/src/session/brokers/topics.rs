@@ -1,10 +1,42 @@
-//! Keeps the scratch topics of parallel cases within the number that the owner of a broker allows.
+//! Keeps the scratch topics of parallel cases few, and within the number that the owner of a broker allows.
 
 use std::sync::{Condvar, Mutex, PoisonError};
+use std::time::Duration;
 
+use super::{Check, Queue};
 use base::parallel::locked;
 use brokers::Case;
 use brokers::run::LiveBroker;
+use brokers::run::forecast::Distance;
+
+/// The checks that share topics run one after the other. More of them would leave the other jobs idle at the end.
+const LONGEST_SERIES: Duration = Duration::from_secs(10);
+/// What the checks of a series can expect of a busy broker.
+const BUSY: Distance = Distance { round_trip: Duration::from_millis(10), connection: Duration::from_millis(10) };
+
+/// Whether one check of a case may take half as long as a series.
+pub(super) fn is_long(case: &Case) -> bool {
+    case.expected_time(BUSY) > LONGEST_SERIES / 2
+}
+
+/// Takes the first check from the queue, and later ones that can use its topics.
+pub(super) fn next_series<'c>(queue: &mut Queue<'c>) -> Queue<'c> {
+    let Some(first) = queue.pop_front_if(|check| check.case.only_reads()) else {
+        return queue.pop_front().into_iter().collect();
+    };
+    let (case, mut time) = (first.case, first.case.expected_time(BUSY));
+    let follows = |check: &Check| {
+        let is_taken = time < LONGEST_SERIES && case.shares_topics_with(check.case);
+        if is_taken {
+            time += check.case.expected_time(BUSY);
+        }
+        is_taken
+    };
+    let (mut series, others): (Queue, Queue) = queue.drain(..).partition(follows);
+    *queue = others;
+    series.push_front(first);
+    series
+}
 
 /// The topics that cases may have at one time.
 pub(super) struct Budget {

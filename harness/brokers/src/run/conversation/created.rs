@@ -26,6 +26,10 @@ impl Created {
         self.neighbours.push(name.to_owned());
     }
 
+    pub(in crate::run) fn forget_topics(&mut self) {
+        (self.has_topic, self.neighbours) = (false, Vec::new());
+    }
+
     /// From now on, the cleanup runs the case's `finally`.
     pub fn note_steps(&mut self) {
         self.has_sent_steps = true;

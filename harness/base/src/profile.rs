@@ -43,6 +43,9 @@ pub struct Edition {
     pub errata: Vec<Erratum>,
     #[serde(default)]
     outside: Vec<Outside>,
+    /// For a role: the faults with which a peer is conformant to this edition, and not to the next.
+    #[serde(default)]
+    misses: BTreeMap<Role, String>,
     #[serde(skip)]
     frozen: Frozen,
     #[serde(skip)]
@@ -325,6 +328,14 @@ impl Claim {
 
     pub fn ids(&self) -> impl Iterator<Item = &'static str> {
         self.profiles.iter().flat_map(|(profile, _)| profile.checks()).map(|check| &*check.id)
+    }
+
+    /// Says what its edition misses, if the next one tests more of this role.
+    pub fn what_it_misses(&self) -> Option<String> {
+        let (profile, _) = self.profiles.first()?;
+        let next = Edition::all().iter().skip_while(|edition| edition.name != self.edition.name).nth(1)?;
+        let what = self.edition.misses.get(&profile.role)?;
+        Some(format!("Edition {} misses {what}. Edition {} tests that.", self.edition.name, next.name))
     }
 
     /// The checks that none of its profiles needs if their case passes at a newer version.

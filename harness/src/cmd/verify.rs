@@ -96,7 +96,9 @@ pub fn check(file: &Path, profiles: &[String]) -> Result<Verified, Failure> {
     let shown = terminal::shown_cases(results).into_iter().filter(is_id).chain(["none/"]).map(str::to_owned);
     let cases = cases_like(&shown.collect::<Vec<_>>(), &[])?;
     let summary = terminal::summary(results, &infos_of(results, &cases), None);
-    let text = [what_was_checked(file, &audit), summary, of_certificate(&audit), demanded].concat();
+    let claim = results.peers.first().and_then(|peer| Claim::of_run(&results.run, peer.role)?.ok());
+    let misses = claim.and_then(|claim| claim.what_it_misses()).map(|note| note + "\n").unwrap_or_default();
+    let text = [what_was_checked(file, &audit), summary, of_certificate(&audit), misses, demanded].concat();
     Ok(Verified { exit, text, has_same_cases: audit.stated.run.cases_sha256 == *cases.sha256, audit })
 }
 

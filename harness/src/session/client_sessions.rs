@@ -219,3 +219,11 @@ impl Player<'_> {
         self.run.conclude(outcome);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn slow_and_quick_checks_take_turns() {
+        assert_eq!(super::from_both_ends(vec![60, 20, 5, 2, 1]), [60, 1, 20, 2, 5]);
+    }
+}

@@ -29,7 +29,15 @@ fn a_harmful_value_fails_a_run_and_names_the_client_that_suffers() {
 }
 
 #[test]
-fn the_edition_only_notes_a_harmful_value() {
+fn edition_2027_4_refuses_a_harmful_value() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = format!("--profile core@2027.4-draft {PAST_THE_END}");
+    let (code, said) = certify(folder.path(), Some("null-records-beside-error"), json!([]), &options);
+    assert!(code == 1 && said.contains("is not conformant to core 2027.4"), "{said}");
+}
+
+#[test]
+fn edition_2027_3_only_notes_a_harmful_value() {
     let folder = tempfile::tempdir().unwrap();
     let options = format!("--profile core@2027.3 {PAST_THE_END}");
     let (_, said) = certify(folder.path(), Some("null-records-beside-error"), json!([]), &options);
@@ -37,6 +45,8 @@ fn the_edition_only_notes_a_harmful_value() {
     let entry = &certificate["profiles"][0];
     assert_eq!(json!([entry["result"], entry["failed"], entry["tolerated"]]), json!(["incomplete", 0, 1]), "{said}");
     assert!(certificate["notes"].to_string().contains("breaks the invariant harms-clients"), "{certificate}");
+    let misses = "Edition 2027.3 misses answers that stop real clients";
+    assert!(said.contains(misses) && read(folder.path(), "certificate.html").contains(misses), "{said}");
     assert!(!read(folder.path(), "junit.xml").contains("<failure"));
 }
 

@@ -28,6 +28,7 @@ mod evidence;
 mod export;
 mod fake;
 mod faulty_clients;
+mod few_topics;
 mod groups;
 mod guesses;
 mod hosted;

@@ -682,6 +682,24 @@ fn batched_deletion_keeps_fewer_than_ten_topics_and_leaves_none() {
 }
 
 #[test]
+fn a_shared_topic_goes_before_the_next_is_created_and_at_the_end() {
+    let stranger = Stranger::start(owned());
+    let settings = Settings { seed: 1, consents: [Consent::Describe, Consent::Writes].into(), level: Level::Must };
+    let broker =
+        run::LiveBroker::connect(Target::new(vec![stranger.address], "stranger@1"), bundled(), settings).unwrap();
+    let scratch_topics_after = |slug: &str, version| {
+        let case = broker_cases().into_iter().find(|case| case.head.slug == slug).unwrap();
+        assert_eq!(broker.run_case(&case, ApiVersion(version)).verdict, Verdict::Pass);
+        stranger.state().topics.len() - owned().topics.len()
+    };
+    broker.sharing_topics(|| {
+        assert_eq!([scratch_topics_after("topic-all-keys", 4), scratch_topics_after("topic-all-keys", 3)], [1, 1]);
+        assert_eq!([scratch_topics_after("alter-then-describe", 2), scratch_topics_after("topic-all-keys", 2)], [0, 1]);
+    });
+    assert_eq!(*stranger.state(), owned());
+}
+
+#[test]
 fn verify_samples_only_cases_that_ran() {
     let folder = tempfile::tempdir().unwrap();
     let stranger = Stranger::start(owned());

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use super::titles;
-use base::profile::{Edition, is_violation};
+use base::profile::{Claim, Edition, is_violation};
 use base::rows::{Outcome, Role, Verdict};
 use brokers::Case;
 use codec::ApiVersion;
@@ -54,7 +54,10 @@ fn caught(fault: &'static Fault, cases: &[Case]) -> anyhow::Result<Option<String
     let (all, newest) = (Edition::all(), &Edition::all()[Edition::all().len() - 1..]);
     let is_in_profile = versions.iter().any(|check| is_in(all, check)) && !HARMLESS.contains(&fault.name);
     versions.retain(|check| !is_in_profile || is_in(newest, check));
-    let mut outcomes = versions.into_iter().rev().map(|(case, version)| broker.run_case(case, version));
+    let spare = Claim::parse(Role::Broker, &[format!("all@{}", newest[0].name)])?.spare_ids();
+    let outcomes = versions.into_iter().rev().map(|(case, version)| broker.run_case(case, version));
+    // A run of the profile would try no older version.
+    let mut outcomes = outcomes.take_while(|one| one.verdict != Verdict::Pass || !spare.contains(&*one.case));
     let is_noted = |outcome: &Outcome| HARMLESS.contains(&fault.name) && !outcome.unlike_kafka.is_empty();
     let catches = |outcome: &Outcome| match is_in_profile {
         true => is_violation(outcome),

@@ -370,7 +370,7 @@ fn too_light(load: Load, peer: &Peer) -> Option<String> {
 mod tests {
     use super::*;
     use crate::profile::Claim;
-    use crate::rows::{About, Kind, Symptom, Underlying};
+    use crate::rows::{About, Kind, Origin, Symptom, Underlying};
     use serde_json::json;
 
     /// Judges a broker that passes each check of a profile, after `change` has had each outcome. `false` drops one.
@@ -433,6 +433,31 @@ mod tests {
             with(one, Verdict::Fail, None)(outcome)
         };
         assert_eq!(conformance("core", excused_by_baseline), NotConformant);
+    }
+
+    #[test]
+    fn only_a_verdict_at_a_newer_version_stands_for_a_spare_check() {
+        use Conformance::*;
+        use Reason::{BaseFailed, LacksVersion};
+        let (newest, in_settings) =
+            ("broker/produce/v13/timestamps-are-kept", "broker/produce/v8/setting-1-timestamps-are-kept");
+        let without = |absent: &'static str, id, verdict, reason| {
+            conformance("core@2027.4-draft", |outcome| {
+                if outcome.case == in_settings {
+                    outcome.origin = Origin::InSettings { base: "timestamps-are-kept".into() };
+                }
+                !matches(absent, &outcome.case) && with(id, verdict, reason)(outcome)
+            })
+        };
+        let older = "broker/produce/v{3,8,12}/timestamps-are-kept";
+        assert_eq!(without(older, newest, Verdict::Pass, None), Conformant);
+        assert_eq!(without(older, newest, Verdict::Fail, None), NotConformant);
+        assert_eq!(without(older, newest, Verdict::Unsupported, Some(LacksVersion)), Incomplete);
+        assert_eq!(without(older, in_settings, Verdict::Unsupported, Some(BaseFailed)), Incomplete);
+        assert_eq!(without(newest, newest, Verdict::Pass, None), Incomplete);
+        assert_eq!(without("broker/produce/v3/headers-are-kept", newest, Verdict::Pass, None), Incomplete);
+        let fails_older = with("broker/produce/v3/timestamps-are-kept", Verdict::Fail, None);
+        assert_eq!(conformance("core@2027.4-draft", fails_older), NotConformant);
     }
 
     #[test]

@@ -189,6 +189,7 @@ impl<'a> Issued<'a> {
             conformant: conformant().map(|entry| &*entry.name).collect(),
             lines: certificate.profiles.iter().zip(self.claimed.standings.iter().map(Line::of)).collect(),
             versions: versions.into_iter().map(|(api, all)| (api, ranges(&Vec::from_iter(all)))).collect(),
+            misses: self.claimed.claim.what_it_misses(),
             notes: [SELF_CERTIFIED, NON_AFFILIATION],
         };
         visible(&page.render().expect("the template writes plain data into memory"))
@@ -253,6 +254,7 @@ struct Page<'c> {
     forecast: Vec<clients::Line<'c>>,
     lines: Vec<(&'c Entry, Line)>,
     versions: BTreeMap<&'c str, String>,
+    misses: Option<String>,
     notes: [&'static str; 2],
 }
 

@@ -140,6 +140,7 @@ impl Terms {
             };
             output::tell(format_args!("warning: a certificate needs the product's name and version: {remedy}"));
         }
+        self.claim.iter().filter_map(Claim::what_it_misses).for_each(|note| output::tell(format_args!("note: {note}")));
         match &self.baseline {
             Some(baseline) if !has_one_peer(baseline, role) => check_peers(baseline, &[(role, peer)]),
             _ => Ok(()),

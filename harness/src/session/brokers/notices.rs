@@ -31,7 +31,15 @@ impl Notices {
     /// Notes the checks of the run, each with its id and its expected time.
     pub fn expect<'c>(&self, checks: impl Iterator<Item = (String, &'c Case, Duration)>) {
         let mut state = locked(&self.0);
-        state.to_come = checks.map(|(id, case, time)| (id, (2 * case.partitions(), time))).collect();
+        let mut with_topics: Vec<&Case> = Vec::new();
+        let mut partitions = |case: &'c Case| {
+            if with_topics.iter().any(|earlier| earlier.shares_topics_with(case)) {
+                return 0;
+            }
+            with_topics.extend(case.only_reads().then_some(case));
+            2 * case.partitions()
+        };
+        state.to_come = checks.map(|(id, case, time)| (id, (partitions(case), time))).collect();
         (state.began, state.left) = (Some(Instant::now()), state.to_come.values().map(|(_, time)| time).sum());
     }
 

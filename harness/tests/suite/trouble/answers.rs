@@ -139,6 +139,7 @@ fn a_step_waits_only_through_the_earlier_state_and_retriable_errors() {
         (("find-coordinator/coordinator-of-a-group", 2), "FindCoordinator", "NodeId", number(-1), Flaky),
         (("heartbeat/unknown-group", 4), "Heartbeat", "ErrorCode", code(0), Pass),
         (("heartbeat/unknown-group", 4), "Heartbeat", "ErrorCode", code(14), Pass),
+        (("sync-group/unknown-group", 4), "SyncGroup", "ErrorCode", code(0), Flaky),
         (("leave-group/others-are-told", 2), "Heartbeat", "ErrorCode", code(0), Pass),
     ] {
         let outcome = judge(check, api, 1, move |response| response.is_of_step() && response.set(field, &value));

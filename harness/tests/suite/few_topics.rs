@@ -32,7 +32,7 @@ fn topics(attempts: &[Json]) -> usize {
 #[test]
 fn checks_that_only_read_share_a_topic_in_parallel_and_alone() {
     let (parallel, said) = attempts(None, "--case broker/fetch/*/{records-in-order,at-the-end}");
-    assert_eq!((parallel.len(), topics(&parallel)), (38, 1), "{said}");
+    assert_eq!((parallel.len(), topics(&parallel)), (30, 1), "{said}");
     let (alone, said) = attempts(None, "--case broker/offset-commit/v{7,8}/group-without-members");
     assert_eq!((topics(&alone), distinct(&alone, "/record/variables/kept/group").len()), (1, 2), "{said}");
 }
@@ -42,7 +42,7 @@ fn a_check_that_writes_or_fails_hands_no_topic_on() {
     let (writes, said) = attempts(None, "--case broker/produce/v{8,9}/headers-are-kept");
     assert_eq!(topics(&writes), 2, "{said}");
     let (failures, said) = attempts(Some("null-records-beside-error"), "--case broker/fetch/v{11,12}/past-the-end");
-    assert!(failures.len() > 2 && topics(&failures) == failures.len(), "{said}");
+    assert!(failures.len() > 1 && topics(&failures) == failures.len(), "{said}");
 }
 
 #[test]

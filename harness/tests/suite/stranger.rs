@@ -694,7 +694,7 @@ fn a_shared_topic_goes_before_the_next_is_created_and_at_the_end() {
     };
     broker.sharing_topics(|| {
         assert_eq!([scratch_topics_after("topic-all-keys", 4), scratch_topics_after("topic-all-keys", 3)], [1, 1]);
-        assert_eq!([scratch_topics_after("alter-then-describe", 2), scratch_topics_after("topic-all-keys", 2)], [0, 1]);
+        assert_eq!([scratch_topics_after("answered", 0), scratch_topics_after("topic-all-keys", 2)], [0, 1]);
     });
     assert_eq!(*stranger.state(), owned());
 }

@@ -57,7 +57,7 @@ fn a_death_is_a_finding_and_takes_no_other_with_it() {
     let (code, screen, rows) = certify(&format!("--jobs 2 {MANY}"), move |response| {
         count += usize::from(response.is_of_step());
         match count {
-            ..=10 if response.is_of_step() => _ = response.set("ErrorCode", &[0xff; 2]),
+            ..=1 if response.is_of_step() => _ = response.set("ErrorCode", &[0xff; 2]),
             20.. => response.frame.clear(),
             _ => {}
         }

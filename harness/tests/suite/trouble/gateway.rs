@@ -16,9 +16,8 @@ use serde_json::Value as Json;
 use super::relay::{read_frame, write_frame};
 use super::{count_resources, editor, start};
 
-/// Enough checks for a parallel phase, each with a topic.
-const MANY: &str =
-    "--case broker/list-offsets/v[1-9]/{by-time,by-time-out-of-order,by-time-after-deletion,end-and-start,empty-topic}";
+/// Enough checks for a parallel phase, most with a topic of their own.
+const MANY: &str = "--case broker/{produce/v[3-9]/{*-is-read-back,headers-are-kept},list-offsets/v[5-9]/by-time}";
 
 enum Action {
     Forward,

@@ -76,6 +76,12 @@ pub(super) const GROUPS: &[Fault] = faults! {
                 let is_stable = |group: &describe_groups_response::DescribedGroup| group.group_state == "Stable";
                 if described.groups.iter().all(is_stable) { HeartbeatResponse::default() } else { asked.answer(model, call) }
             });
+        "rebalance-ends-sessions": "a heartbeat in a rebalance does not start the session of its member anew", []
+            => "heartbeat/heartbeats-keep-the-member-in-a-rebalance", Instead(|model, call, asked| {
+                let described = DescribeGroupsRequest { groups: vec![asked.group_id.clone()], ..Default::default() }.answer(model, call);
+                let told = HeartbeatResponse { error_code: ErrorCode::REBALANCE_IN_PROGRESS, ..Default::default() };
+                if described.groups.iter().all(|group| group.group_state == "PreparingRebalance") { told } else { asked.answer(model, call) }
+            });
         "departure-hidden": "members are not asked to rejoin when another leaves", []
             => "leave-group/others-are-told", Hides(&[ErrorCode::REBALANCE_IN_PROGRESS]);
         "old-generation-lives": "a heartbeat with an old generation gets no error", []

@@ -15,7 +15,7 @@ pub(super) const LOGS: &[Fault] = faults! {
         "sequences-outlive-their-topic": "a recreated topic takes a batch for a retry of one in the deleted topic", []
             => "produce/memory-sequence-after-recreation", Instead(remember_sequences_by_name);
         "produce-names-another-topic": "the response names a topic that the request did not", []
-            => "produce/offsets-follow-one-another", Answer(|answer| each!(answer.responses, |one| one.name = "other".into()));
+            => "produce/headers-are-kept", Answer(|answer| each!(answer.responses, |one| one.name = "other".into()));
         "records-of-any-age": "message.timestamp.before.max.ms is ignored", []
             => "produce/timestamp-too-far-back", WithoutConfigs;
         "anybody-writes": "an unauthorized user can produce", []

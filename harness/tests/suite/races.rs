@@ -7,8 +7,8 @@ use serde_json::Value as Json;
 
 use crate::profiles::run;
 
-/// Quick checks that create a topic, and with `MANY` more than a sample of checks.
-const SOME: &str = "--case broker/{list-offsets,produce}/*/{end,by,empty,offsets,headers,null,timestamps}-*";
+/// Quick checks that create a topic of their own, and with `MANY` more than a sample of checks.
+const SOME: &str = "--case broker/produce/*/{offsets,headers,null,timestamps,gzip,snappy,lz4,zstd}-*";
 const MANY: &str = "--case broker/{api-versions,describe-configs,find-coordinator,metadata}/*/{answered,brokers,created,empty,harmless,leader,missing,null,one,topic,unknown}*";
 
 fn certify(folder: &Path, fault: &str, more: &str) -> (i32, String) {
@@ -33,7 +33,8 @@ fn the_race(report: &Path) -> Json {
 fn one_job_buys_no_certificate_and_the_transcripts_prove_the_race() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let options = "--profile core --case broker/list-offsets/*/{end,by,empty}-* --jobs 1 --out out --bundle b.zip";
+    let options =
+        "--profile core --case broker/produce/*/{offsets,headers,null,timestamps}-* --jobs 1 --out out --bundle b.zip";
     let (code, said) = certify(folder, "overlapping-creations-fail", options);
     assert!(code == 1 && said.contains("CreateTopics") && said.contains("is not conformant to core"), "{said}");
     let race = the_race(&folder.join("out"));
@@ -48,7 +49,7 @@ fn one_job_buys_no_certificate_and_the_transcripts_prove_the_race() {
 
     // Each failed check passes alone, so the commands that repeat them need the others too.
     let repeat = said.lines().find_map(|line| line.trim().strip_prefix("Repeat: ")).unwrap();
-    assert!(repeat.contains("broker/list-offsets/*/{end,by,empty}-*"), "{repeat}");
+    assert!(repeat.contains("broker/produce/*/{offsets,headers,null,timestamps}-*"), "{repeat}");
     let (code, said) = certify(folder, "overlapping-creations-fail", "--only-failed out --out fixed");
     assert!(code == 1 && said.contains("runs all checks of the broker again"), "{said}");
 }

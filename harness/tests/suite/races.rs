@@ -7,8 +7,9 @@ use serde_json::Value as Json;
 
 use crate::profiles::run;
 
-/// Quick checks that create a topic of their own, and with `MANY` more than a sample of checks.
-const SOME: &str = "--case broker/produce/*/{offsets,headers,null,timestamps,gzip,snappy,lz4,zstd}-*";
+/// Quick checks, most of which create a topic, and with `MANY` more than a sample of checks.
+const SOME: &str =
+    "--case broker/{list-offsets,produce}/*/{end,by,empty,offsets,headers,null,timestamps,gzip,snappy,lz4,zstd}-*";
 const MANY: &str = "--case broker/{api-versions,describe-configs,find-coordinator,metadata}/*/{answered,brokers,created,empty,harmless,leader,missing,null,one,topic,unknown}*";
 
 fn certify(folder: &Path, fault: &str, more: &str) -> (i32, String) {

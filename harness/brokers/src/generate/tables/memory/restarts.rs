@@ -19,6 +19,8 @@ const WAYS: [(Upset, &str, &str); 2] = [
     (Upset::Restart, "after a stop", "it is stopped in order and started again"),
     (Upset::Crash, "after a kill", "its process is killed and started again"),
 ];
+/// Apache Kafka's default maximum. A broker that needs minutes to start may abort a transaction with the usual timeout.
+const TRANSACTION_TIMEOUT_MS: i64 = 900_000;
 
 fn config() -> State {
     let (key, value) = ("retention.bytes", "2000000000");
@@ -42,6 +44,10 @@ fn restart(upset: Upset) -> Step {
     metadata("$topic").whatever().before(upset)
 }
 
+fn with_long_timeout(step: Step) -> Step {
+    if step.api == "InitProducerId" { step.with("TransactionTimeoutMs", TRANSACTION_TIMEOUT_MS) } else { step }
+}
+
 fn cell(state: State, (upset, form, when): (Upset, &str, &str)) -> Cell {
     let State { name, harm, cite, prepare, set, kept, cleanup, .. } = state;
     let about = kept.iter().find(|step| !step.is_needed()).expect("a probe judges a step");
@@ -49,7 +55,7 @@ fn cell(state: State, (upset, form, when): (Upset, &str, &str)) -> Cell {
     let cell = Table { name: "restart", harm, cite }.cell(about, &format!("{name} {form}"), requires);
     // A broker that has lost the topic must not get by on a precondition.
     let is_back = [restart(upset), list_offset(0, EARLIEST).soon()];
-    prepare(cell).after(set).then(is_back).then(kept).finally(cleanup)
+    prepare(cell).after(set.into_iter().map(with_long_timeout)).then(is_back).then(kept).finally(cleanup)
 }
 
 pub fn cells() -> Vec<Cell> {
